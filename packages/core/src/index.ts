@@ -185,3 +185,12 @@ export {
   withDefaultSuffix,
 } from './unit-file/unit-name.ts';
 export type { UnitName, UnitType } from './unit-file/unit-name.ts';
+export { maxProjectUnits, projectNamePattern, removals } from './model/project.ts';
+export type {
+  Project,
+  ProjectRevision,
+  ProjectUnit,
+  Removal,
+  RevisionContent,
+  WantedUnit,
+} from './model/project.ts';

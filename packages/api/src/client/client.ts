@@ -4,6 +4,8 @@ import { eventsSearch, readEvents } from './read-events.ts';
 import type { EventsLine, EventsQuery } from './read-events.ts';
 import { maintenanceClient } from './maintenance-client.ts';
 import type { MaintenanceClient } from './maintenance-client.ts';
+import { projectClient } from './project-client.ts';
+import type { ProjectClient } from './project-client.ts';
 import { parseEndpoint, UnreachableError } from './endpoint.ts';
 import type { Endpoint } from './endpoint.ts';
 import { sendToAnyVersion } from './older-daemon.ts';
@@ -85,6 +87,15 @@ export type {
 } from '../v1/types.ts';
 export type { ErrorBody } from '../http/http-error.ts';
 
+export type {
+  AppliedBody,
+  ProjectPlanBody,
+  ProjectRequest,
+  ProjectsBody,
+  RevisionsBody,
+  RolloutBody,
+  UnitChangeBody,
+} from '../v1/project-types.ts';
 export type { DrainBody } from '../v1/move-types.ts';
 export type {
   RebalanceBegunBody,
@@ -126,7 +137,7 @@ export interface JournalOptions {
  * A typed client for the API of one musterd. Every method throws {UnreachableError} when there is
  * no response, and {ApiError} when the response is an error.
  */
-export interface ApiClient extends MaintenanceClient {
+export interface ApiClient extends MaintenanceClient, ProjectClient {
   /**
    * Returns since when musterd has had no contact with etcd, in ms since the epoch, and forgets it.
    * Responses since the last call then show the cluster as it was at that time. null: none of these
@@ -242,6 +253,7 @@ export function createApiClient(options: ApiClientOptions): ApiClient {
   const unitPath = (name: string): string => `/v1/units/${encodeURIComponent(name)}`;
   return {
     ...maintenanceClient({ json, longPoll }),
+    ...projectClient({ json, longPoll }),
     takeSilence: () => {
       const since = silentSince;
       silentSince = null;

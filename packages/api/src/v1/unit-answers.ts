@@ -6,6 +6,9 @@ import { count, nullable, words } from './schema.ts';
 const unit = Type.String({ description: 'Name of the unit.' });
 const hash = Type.String({ description: 'SHA-1 of the normalised unit file, in hex.' });
 const desiredState = words(desiredStates, { description: 'What users asked for.' });
+const project = Type.Optional(
+  Type.String({ description: 'The project that the unit belongs to, if there is one.' }),
+);
 const role = words(roles, {
   description:
     '`holder` runs the unit. `released` keeps an old copy until another machine has taken over.',
@@ -42,6 +45,7 @@ export const unitAnswer = Type.Object(
       description: 'Requests for single machines, by machine id.',
     }),
     failures: nullable(failures, { description: 'null: it was not moved for a failure.' }),
+    project,
     origin,
     revision: count({ description: 'Changes with each change of the unit.' }),
   },
@@ -146,6 +150,7 @@ export const unitResult = Type.Object(
     hash,
     desiredState,
     isGlobal: Type.Boolean(),
+    project,
     isNewContent: Type.Boolean({ description: 'The unit has got another unit file.' }),
     warnings: Type.Array(Type.String(), { description: 'One sentence each.' }),
   },
@@ -167,6 +172,7 @@ export const destroyResult = Type.Object(
       description: '`absent`: there was no such unit.',
     }),
     revision: count({ description: 'Of the write. 0 if nothing was written.' }),
+    project,
   },
   { title: 'DestroyResult' },
 );

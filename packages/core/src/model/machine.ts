@@ -27,8 +27,9 @@ export interface Capacity {
  * Grows with each kind of record that every musterd has to follow. A leader with a lower number
  * would ignore such records.
  * - 1: `maintenance/<machine>`, `moves`, and `rolling` in `unit/<name>`
+ * - 2: `project/<name>`, its revisions, and `project` in `unit/<name>`
  */
-export const recordVersion = 1;
+export const recordVersion = 2;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so

@@ -1,3 +1,4 @@
+import { recordVersion } from '@muster/core';
 import { StoreUnavailableError, StoreUntrustedError } from '@muster/core';
 import type { Leadership } from '@muster/core';
 import { MemoryKnownStore, MemoryLeaseStore } from '../fake-registry.ts';
@@ -203,7 +204,7 @@ export function describeRegistryContract(name: string, make: () => Promise<Store
       expect(snapshot.leader).toEqual({
         machine: 'a',
         apiUrl: null,
-        recordVersion: 1,
+        recordVersion,
         at: expect.any(Number),
         createRevision: leadership.fence,
       });

@@ -1,3 +1,4 @@
+import { recordVersion } from '@muster/core';
 import * as records from './codec.ts';
 import * as states from './state-codec.ts';
 import { encodeLeader, parseLeader } from './leader-codec.ts';
@@ -114,7 +115,7 @@ test('what is encoded is parsed back, with what key and etcd say', () => {
     machine: {
       type: 'parsed',
       record: {
-        machine: { ...facts('m1'), recordVersion: 1, awaySince: 5, modRevision: 9 },
+        machine: { ...facts('m1'), recordVersion, awaySince: 5, modRevision: 9 },
         token: 'token',
       },
     },
@@ -132,7 +133,7 @@ test('what is encoded is parsed back, with what key and etcd say', () => {
     },
     leader: {
       type: 'parsed',
-      record: { machine: 'm1', apiUrl: null, recordVersion: 1, createRevision: 3 },
+      record: { machine: 'm1', apiUrl: null, recordVersion, createRevision: 3 },
     },
     cluster: { type: 'parsed', record: { id: 'id', format: 1, createRevision: 3 } },
     audit: { type: 'parsed', record: auditEntries },

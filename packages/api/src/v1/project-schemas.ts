@@ -1,0 +1,204 @@
+import * as Type from '@sinclair/typebox';
+import { desiredStates, projectNamePattern } from '@muster/core';
+import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
+import { unitName } from './requests.ts';
+import { count, nullable, request, requestList, words } from './schema.ts';
+
+/** Requests and answers about projects: directories of unit files that are applied as a whole. */
+
+export const projectName = Type.String({
+  description: 'Name of a project.',
+  pattern: projectNamePattern.source,
+  fault: () => 'must be 1 to 63 of the characters a-z, 0-9 and -',
+});
+
+const flag = (description: string) => Type.Optional(Type.Boolean({ description }));
+
+const wantedUnit = request({
+  name: unitName,
+  file: Type.Optional(
+    Type.String({ description: 'Without it, an instance has the file of its template.' }),
+  ),
+  desiredState: words(desiredStates),
+  isCounted: flag('For a template: `units` has all the instances that it should have.'),
+});
+
+export const projectRequest = request(
+  {
+    units: Type.Optional(
+      requestList(wantedUnit, {
+        description: 'All units of the project.',
+        minItems: 1,
+        emptyFault: () => 'must have at least one unit',
+      }),
+    ),
+    undo: Type.Optional(
+      count({
+        description:
+          'Brings back the units of this revision. 0: of the last completed one before the present.',
+      }),
+    ),
+    destroy: flag('Destroys all units of the project, and its history.'),
+    commit: Type.Optional(
+      request({
+        id: Type.String({
+          pattern: '^[0-9a-f]{4,64}(-dirty)?$',
+          fault: () => 'must be the hash of a commit',
+        }),
+        subject: Type.String(),
+      }),
+    ),
+    prune: flag('Destroys units of the project that are not among `units`.'),
+    most: Type.Optional(
+      count({ description: 'How many `prune` may destroy. Default: half of the project, or 2.' }),
+    ),
+    adopt: flag('Takes over units that belong to no project, or to another one.'),
+    reset: flag('Also undoes what was changed by hand.'),
+    base: Type.Optional(
+      count({ description: 'Refuses unless the project is at this revision. 0: it is new.' }),
+    ),
+    plan: Type.Optional(Type.String({ description: 'Refuses unless the plan has this id.' })),
+  },
+  { title: 'ProjectRequest', description: 'Has exactly one of `units`, `undo` and `destroy`.' },
+);
+
+const source = {
+  number: count({ description: 'The revision of the project, from 1.' }),
+  origin,
+  subject: nullable(Type.String(), { description: "The first line of the commit's message." }),
+  restores: nullable(count(), { description: 'For an undo: the revision that it brings back.' }),
+};
+
+const unitChange = Type.Object(
+  {
+    unit: Type.String(),
+    action: words(['create', 'update', 'destroy', 'leave', 'keep'], {
+      description:
+        '`leave`: the directory does not have it, and it stays without `prune`. `keep`: it was changed by hand, and stays so without `reset`.',
+    }),
+    from: nullable(words(desiredStates), { description: 'Its desired state. null: it is absent.' }),
+    to: nullable(words(desiredStates), { description: 'The same after the rollout.' }),
+    isAdopted: Type.Boolean({ description: 'It is taken over from others.' }),
+    isRestarted: Type.Boolean(),
+    isGlobal: Type.Boolean(),
+    atOnce: nullable(count(), {
+      description:
+        'For a restart: how many instances or copies may be down at once. 0: it starts on another machine first.',
+    }),
+    isFirst: Type.Boolean({ description: 'It is destroyed first: a new unit needs its place.' }),
+    options: Type.Array(
+      Type.Object({
+        section: Type.String(),
+        name: Type.String(),
+        before: Type.Array(Type.String()),
+        after: Type.Array(Type.String()),
+        needsRestart: Type.Boolean(),
+      }),
+      { description: 'For an update: how the new file differs from the one that machines have.' },
+    ),
+    byHand: nullable(Type.String(), {
+      description:
+        'What was done by hand, such as `stopped by root@node-1`. It is lost, unless the action is `keep`.',
+    }),
+    placement: nullable(Type.Object({ machines: Type.Array(machine), reason }), {
+      description: 'Where it would go; no machines: none can take it. null: it does not move.',
+    }),
+    warnings: Type.Array(Type.String(), { description: 'One sentence each.' }),
+  },
+  { title: 'UnitChange' },
+);
+
+export const projectPlanAnswer = Type.Object(
+  {
+    revision,
+    project: projectName,
+    id: Type.String({ description: 'The same as long as the same would be done to each unit.' }),
+    base: count({ description: 'The present revision of the project. 0: it is new.' }),
+    hasChanges: Type.Boolean({ description: 'false: an apply writes nothing.' }),
+    ...source,
+    changes: Type.Array(unitChange, { description: 'Sorted. Units that stay are left out.' }),
+    others: Type.Array(
+      Type.Object({
+        unit: Type.String(),
+        leaves: Type.Array(machine),
+        takes: Type.Array(machine),
+        reason,
+      }),
+      { description: 'Other units that the scheduler would move because of the changes.' },
+    ),
+    refusals: Type.Array(Type.String(), {
+      description: 'Why an apply would be refused, one sentence each.',
+    }),
+  },
+  { title: 'ProjectPlan' },
+);
+
+export const appliedAnswer = Type.Object(
+  {
+    revision,
+    project: projectName,
+    number: source.number,
+    hasChanges: Type.Boolean({ description: 'false: nothing was written.' }),
+  },
+  { title: 'Applied' },
+);
+
+const rollout = {
+  project: projectName,
+  ...source,
+  state: words(['rolling', 'stuck', 'done'], {
+    description: '`stuck`: something is left to do, and nothing is under way.',
+  }),
+  why: nullable(Type.String(), { description: 'What it waits for, as one phrase.' }),
+  since: nullable(Type.Number(), {
+    description: 'When it was completed, or else applied, in ms since the epoch.',
+  }),
+};
+
+export const projectsAnswer = Type.Object(
+  { revision, projects: Type.Array(Type.Object(rollout)), silentSince },
+  { title: 'Projects' },
+);
+
+export const rolloutAnswer = Type.Object(
+  {
+    revision,
+    ...rollout,
+    completed: Type.Array(count(), { description: 'The stored revisions that were completed.' }),
+    units: Type.Array(
+      Type.Object({
+        unit: Type.String(),
+        to: nullable(words(desiredStates), { description: 'null: it is destroyed.' }),
+        state: words(['done', 'skipped', 'changing', 'waiting', 'failed', 'blocked'], {
+          description:
+            "`skipped`: its machine is absent, and is not waited for. `waiting`: its turn has not come. `blocked`: no machine can take it, or it is somebody else's.",
+        }),
+        machines: Type.Array(machine, { description: 'Where it is, or where it has failed.' }),
+        reason: nullable(reason),
+      }),
+      { description: 'The units that this rollout changes. Sorted.' },
+    ),
+    silentSince,
+  },
+  { title: 'Rollout' },
+);
+
+export const revisionsAnswer = Type.Object(
+  {
+    revision,
+    project: projectName,
+    revisions: Type.Array(
+      Type.Object({
+        ...source,
+        state: words(['rolling', 'stuck', 'done', 'superseded'], {
+          description: '`superseded`: another revision came before it was completed.',
+        }),
+        units: count({ description: 'How many units it has.' }),
+        changed: count({ description: 'How many units it creates, changes or destroys.' }),
+      }),
+      { description: 'The last 10 and the last completed one, oldest first.' },
+    ),
+    silentSince,
+  },
+  { title: 'Revisions' },
+);

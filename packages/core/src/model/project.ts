@@ -1,0 +1,71 @@
+import type { DesiredState, Origin, Revision } from './unit.ts';
+
+export const projectNamePattern = /^[a-z0-9-]{1,63}$/;
+
+/** A revision lists all its units in one record, which has to fit into a transaction of etcd. */
+export const maxProjectUnits = 10_000;
+
+/**
+ * The units that one directory of unit files owns, stored under `project/<name>`. The API points it
+ * to a new revision, and the leader notes how far it has carried that out. The revisions of a
+ * project count from 1, and have nothing to do with those of etcd.
+ */
+export interface Project {
+  readonly name: string;
+  /** The revision that is wanted. */
+  readonly revision: number;
+  /** The last revision whose units the leader has written, except `unwritten`. 0: none. */
+  readonly written: number;
+  /** Units of that revision that could not be written, as when somebody else has the name. */
+  readonly unwritten: readonly string[];
+  /** The stored revisions whose rollout was completed, in ascending order. */
+  readonly done: readonly number[];
+  /** When the last of them was completed, in ms since the epoch. */
+  readonly doneAt?: number;
+  readonly modRevision: Revision;
+}
+
+/** What a directory says about one unit. */
+export interface WantedUnit {
+  readonly hash: string;
+  readonly desiredState: DesiredState;
+  /** A template for which the directory says which instances there are. */
+  readonly isCounted?: true;
+}
+
+export interface ProjectUnit extends WantedUnit {
+  /** The revision that last asked for the unit to be made like this. */
+  readonly since: number;
+}
+
+/**
+ * What becomes of a unit that the directory does not have any more:
+ * - `never`: it stays, until an apply is told to prune.
+ * - `last`: it is destroyed when everything else is up.
+ * - `first`: it is destroyed at once, because a new unit needs its place.
+ */
+export const removals = ['never', 'last', 'first'] as const;
+export type Removal = (typeof removals)[number];
+
+/** The units of a revision. */
+export interface RevisionContent {
+  /** All units of the directory. Empty: the project is being destroyed. */
+  readonly units: ReadonlyMap<string, ProjectUnit>;
+  /** Units of the project that the directory does not have. */
+  readonly dropped: ReadonlyMap<string, Removal>;
+  /** Units that the project takes over from others → their incarnation. */
+  readonly adopted: ReadonlyMap<string, Revision>;
+}
+
+/** One state of a directory, stored under `revision/<project>/<number>`. It never changes. */
+export interface ProjectRevision extends RevisionContent {
+  readonly project: string;
+  readonly number: number;
+  readonly origin: Origin;
+  /** The first line of the commit's message. */
+  readonly subject?: string;
+  /** For an undo: the revision whose units it brings back. */
+  readonly restores?: number;
+  /** A unit that was created later than this is not the one that `dropped` means. */
+  readonly createRevision: Revision;
+}
