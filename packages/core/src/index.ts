@@ -155,6 +155,8 @@ export { rescheduleDelayMs } from './options/reschedule.ts';
 export type { Reschedule } from './options/reschedule.ts';
 export { endsWhenDone } from './options/service-type.ts';
 export { reservedNameProblem } from './unit-file/reserved-names.ts';
+export { changedOptions, needsRestart, runtimeHash } from './unit-file/compare.ts';
+export type { ChangedOption } from './unit-file/compare.ts';
 export { decodeLeniently, decodeText } from './text/decode-text.ts';
 export { formatTimeSpan, parseTimeSpan } from './text/time-span.ts';
 export {

@@ -1,0 +1,75 @@
+import { hashUnitFile } from './parser.ts';
+import type { UnitFile, UnitOption } from './parser.ts';
+
+/** An option that differs between two versions of a unit file. */
+export interface ChangedOption {
+  readonly section: string;
+  readonly name: string;
+  /** The values as they are written, with empty ones. None: the file does not have the option. */
+  readonly before: string[];
+  /** The same as `before` if the option has only changed its place in the section. */
+  readonly after: string[];
+  readonly needsRestart: boolean;
+}
+
+/**
+ * Whether a unit that runs has to be restarted for this change of its file. It need not be for
+ * `[X-Fleet]` (except `OnPartition=`), `[Install]`, `Description=` and `Documentation=`.
+ *
+ * The order of sections does not count. The order of options in a section does, because they can
+ * override each other (`TimeoutSec=`, `TimeoutStopSec=`) or form one list (`ListenStream=`,
+ * `ListenDatagram=`).
+ */
+export function needsRestart(before: UnitFile, after: UnitFile): boolean {
+  return runtimeHash(before) !== runtimeHash(after);
+}
+
+/** Returns a hash that changes exactly if the change of the file needs a restart. */
+export function runtimeHash(file: UnitFile): string {
+  return hashUnitFile({ options: runtimeOptions(file) });
+}
+
+/**
+ * Returns the options that differ, in the order of the new file, and then those that were removed.
+ * If only the order of options makes a restart necessary, the first one that has moved is included.
+ * So one of the results needs a restart exactly if the whole change does.
+ */
+export function changedOptions(before: UnitFile, after: UnitFile): ChangedOption[] {
+  const all = new Map<string, ChangedOption>();
+  const entryOf = (option: UnitOption): ChangedOption => {
+    const { section, name } = option;
+    const empty = { section, name, before: [], after: [], needsRestart: isForRuntime(option) };
+    const entry = all.get(keyOf(option)) ?? empty;
+    all.set(keyOf(option), entry);
+    return entry;
+  };
+  for (const option of after.options) entryOf(option).after.push(option.value);
+  for (const option of before.options) entryOf(option).before.push(option.value);
+  const changed = [...all.values()].filter(hasOtherValues);
+  if (changed.some((each) => each.needsRestart)) return changed;
+  const oldOrder = runtimeOptions(before).map(keyOf);
+  const moved = runtimeOptions(after).find((option, i) => keyOf(option) !== oldOrder[i]);
+  return moved === undefined ? changed : [...changed, entryOf(moved)];
+}
+
+function hasOtherValues({ before, after }: ChangedOption): boolean {
+  return before.length !== after.length || before.some((value, i) => value !== after[i]);
+}
+
+function keyOf({ section, name }: UnitOption): string {
+  return `[${section}]${name}`;
+}
+
+/** Sorted by section. Options of one section keep their order. */
+function runtimeOptions({ options }: UnitFile): UnitOption[] {
+  return options
+    .filter(isForRuntime)
+    .sort((a, b) => Number(a.section > b.section) - Number(a.section < b.section));
+}
+
+function isForRuntime({ section, name }: UnitOption): boolean {
+  // For `OnPartition=stop` muster adds a dependency and an environment variable to the unit.
+  if (section === 'X-Fleet') return name === 'OnPartition';
+  if (section === 'Unit') return name !== 'Description' && name !== 'Documentation';
+  return section !== 'Install';
+}
