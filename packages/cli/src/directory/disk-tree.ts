@@ -1,0 +1,56 @@
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  statSync,
+} from 'node:fs';
+import type { Dirent, Stats } from 'node:fs';
+import path from 'node:path';
+import { formatBytes } from '@muster/core';
+import type { FileTree } from './file-tree.ts';
+
+/** @param directories - links may lead into these, and into the repositories that they are in */
+export function diskTree(directories: readonly string[]): FileTree {
+  const roots = directories.filter((each) => existsSync(each)).map(rootOf);
+  return {
+    list: (directory) =>
+      readdirSync(directory, { withFileTypes: true }).map((entry) => ({
+        name: entry.name,
+        type: entry.isSymbolicLink() ? 'link' : typeOf(entry),
+      })),
+    follow: (link) => {
+      const name = path.basename(readlinkSync(link));
+      const stats = statSync(link, { throwIfNoEntry: false });
+      if (stats === undefined) return { type: 'missing', name, isOutside: false };
+      const target = realpathSync.native(link);
+      if (target === '/dev/null') return { type: 'null-device', name, isOutside: false };
+      return { type: typeOf(stats), name, isOutside: !roots.some((root) => isIn(root, target)) };
+    },
+    read: (file, maxBytes) => {
+      if (statSync(file).size > maxBytes) throw new Error(`larger than ${formatBytes(maxBytes)}`);
+      return readFileSync(file);
+    },
+  };
+}
+
+function typeOf(entry: Dirent | Stats): 'file' | 'directory' | 'other' {
+  if (entry.isFile()) return 'file';
+  return entry.isDirectory() ? 'directory' : 'other';
+}
+
+/** Returns the top of the directory's repository, or else the directory. This needs no git. */
+function rootOf(directory: string): string {
+  const real = realpathSync.native(directory);
+  for (let above = real; ; above = path.dirname(above)) {
+    if (existsSync(path.join(above, '.git'))) return above;
+    if (above === path.dirname(above)) return real;
+  }
+}
+
+/** `.git` counts as outside: it is in no commit, and its configuration may hold a password. */
+function isIn(root: string, file: string): boolean {
+  const parts = path.relative(root, file).split(path.sep);
+  return parts[0] !== '..' && !parts.includes('.git');
+}

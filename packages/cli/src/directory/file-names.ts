@@ -1,0 +1,43 @@
+import path from 'node:path';
+import {
+  closestWithin,
+  isUnitType,
+  parseUnitName,
+  unitTypes,
+  withDefaultSuffix,
+} from '@muster/core';
+
+export const settingsFileName = 'muster.yaml';
+
+/**
+ * Returns the unit name for an argument, which may be a path. `.service` is added if there is no
+ * type. A type in capitals is accepted, because some programs and file systems write names like
+ * that.
+ */
+export function unitNameOf(argument: string): string {
+  const base = path.basename(argument);
+  const dot = base.lastIndexOf('.') + 1;
+  const type = base.slice(dot).toLowerCase();
+  return withDefaultSuffix(dot > 0 && isUnitType(type) ? `${base.slice(0, dot)}${type}` : base);
+}
+
+export function hasType(fileName: string): boolean {
+  return isUnitType(parseUnitName(fileName).type.toLowerCase());
+}
+
+/**
+ * Returns `web.service` for `web.servcie` and `web.service.txt`. null for names that are far from
+ * that of a unit, and for backups such as `web.service~`.
+ */
+export function intendedUnitName(fileName: string): string | null {
+  const { stem, type } = parseUnitName(fileName);
+  if (type.toLowerCase() === 'txt' && hasType(stem)) return unitNameOf(stem);
+  if (!/^[a-z ]+$/i.test(type) || hasType(stem)) return null;
+  const near = closestWithin(type, unitTypes, 2);
+  return near === null ? null : `${stem}.${near}`;
+}
+
+/** The order in which systemd sorts file names, whatever the locale is. */
+export function compareNames(a: string, b: string): number {
+  return Number(a > b) - Number(a < b);
+}

@@ -1,0 +1,181 @@
+import { join } from 'node:path';
+import { isUnitType, templateOf } from '@muster/core';
+import {
+  compareNames,
+  hasType,
+  intendedUnitName,
+  settingsFileName,
+  unitNameOf,
+} from './file-names.ts';
+import type { FileTree, LinkTarget, TreeEntry } from './file-tree.ts';
+import type { Report } from './problems.ts';
+import { readText, unreadable } from './read-text.ts';
+
+export interface LayerFile {
+  readonly path: string;
+  /**
+   * `masked`: a link to /dev/null. `instance`: a link to the unit's own template. `refused`: it
+   * must not be read, and the reason has been reported.
+   */
+  readonly type: 'file' | 'masked' | 'instance' | 'refused';
+}
+
+/** The files of one directory. */
+export interface Layer {
+  /** By the name of the unit. */
+  readonly units: ReadonlyMap<string, LayerFile>;
+  /** By the name of the directory without `.d`. */
+  readonly dropIns: ReadonlyMap<string, DropInDirectory>;
+  /** The path of muster.yaml. */
+  readonly settings: string | null;
+}
+
+interface DropInDirectory {
+  readonly path: string;
+  /** By the name of the file. */
+  readonly files: ReadonlyMap<string, LayerFile>;
+}
+
+export interface Reading {
+  readonly tree: FileTree;
+  readonly report: Report;
+  /** Links out of the repository are followed. They are reported in any case. */
+  readonly followsAllLinks: boolean;
+}
+
+type Entry = TreeEntry & { readonly path: string };
+
+/** Finds the unit files, drop-ins and muster.yaml of a directory. Other files are passed over. */
+export function listLayer(directory: string, reading: Reading): Layer {
+  const units = new Map<string, LayerFile>();
+  const dropIns = new Map<string, DropInDirectory>();
+  let settings: string | null = null;
+  const entries = list(directory, reading);
+  for (const entry of entries ?? []) {
+    const { name, path } = entry;
+    if (name === settingsFileName) {
+      if (fileOf(entry, reading).type === 'file') settings = path;
+    } else if (hasType(name)) {
+      const unit = unitNameOf(name);
+      const other = units.get(unit);
+      if (other !== undefined) {
+        const message = `${other.path} is the unit ${unit} as well: remove one of them`;
+        reading.report({ kind: 'invalid', path, line: null, message });
+      }
+      units.set(unit, fileOf(entry, reading));
+    } else if (name.endsWith('.d') && entry.type !== 'file') {
+      const stem = name.slice(0, -2);
+      if (hasType(stem) || isUnitType(stem)) {
+        const files = listDropIns(entry, reading);
+        // git does not know empty directories, so they must not make a difference.
+        if (files.size > 0) dropIns.set(hasType(stem) ? unitNameOf(stem) : stem, { path, files });
+      } else dropIns.set(stem, { path, files: new Map() });
+    } else checkOtherFile(entry, reading);
+  }
+  const hasDropIns = [...dropIns.values()].some(({ files }) => files.size > 0);
+  if (entries !== null && units.size === 0 && !hasDropIns && settings === null) {
+    const message = `it has no unit file, drop-in or ${settingsFileName}`;
+    reading.report({ kind: 'empty', path: directory, line: null, message });
+  }
+  return { units, dropIns, settings };
+}
+
+function listDropIns(directory: Entry, reading: Reading): Map<string, LayerFile> {
+  const files = new Map<string, LayerFile>();
+  const target = resolve(directory, reading);
+  if (target === null) return files;
+  if (target.type !== 'directory') {
+    const advice = 'to take a drop-in away, link that file to /dev/null';
+    reportUnused(directory, `it is not a directory: ${advice}`, reading);
+    return files;
+  }
+  for (const entry of list(directory.path, reading) ?? []) {
+    if (entry.name.endsWith('.conf')) files.set(entry.name, fileOf(entry, reading));
+    // Names such as 10-limits.conf.orig and 10-limits.conf~ are those of backups.
+    else if (!/\.conf(?:~|\.(?!txt$))/.test(entry.name) && hasUnitSection(entry, reading)) {
+      reportUnused(entry, 'the name of a drop-in has to end in .conf', reading);
+    }
+  }
+  return files;
+}
+
+/** Reports a misnamed file. Passing over it would look as if its unit had been removed. */
+function checkOtherFile(entry: Entry, reading: Reading): void {
+  const { name, type } = entry;
+  const intended = type === 'directory' ? null : intendedUnitName(name);
+  if (/^muster\.ya?ml(?:\.txt)?$/i.test(name)) {
+    reportUnused(entry, `it is not read: rename it to ${settingsFileName}`, reading);
+  } else if (hasType(name.replace(/\.(?:wants|requires|upholds)$/, ''))) {
+    const advice = 'name the units in Wants=, Requires= or Upholds=';
+    reportUnused(entry, `directories of dependencies are not supported: ${advice}`, reading);
+  } else if (intended !== null) {
+    // Short types are close to many other endings, as .path is to .patch.
+    if (!intended.endsWith('.service') && !hasUnitSection(entry, reading)) return;
+    const message = `its name does not end in the type of a unit: rename it to ${intended}`;
+    reportUnused(entry, message, reading);
+  }
+}
+
+function hasUnitSection({ type, path }: Entry, { tree }: Reading): boolean {
+  if (type !== 'file') return false;
+  const lines = (readText(tree, path, () => {}) ?? '').split('\n');
+  const first = lines.find((line) => /^\s*[^\s#;]/.test(line)) ?? '';
+  const section = /^\s*\[([\w-]+)\]/.exec(first)?.[1] ?? '';
+  return ['Unit', 'Install', 'X-Fleet'].includes(section) || isUnitType(section.toLowerCase());
+}
+
+function fileOf(entry: Entry, reading: Reading): LayerFile {
+  const { name, path } = entry;
+  const target = resolve(entry, reading);
+  if (target === null) return { path, type: 'refused' };
+  if (target.type === 'null-device') return { path, type: 'masked' };
+  if (isInstanceLink(name, target)) return { path, type: 'instance' };
+  if (target.type === 'file') return { path, type: 'file' };
+  reportUnused(entry, 'it is not a regular file', reading);
+  return { path, type: 'refused' };
+}
+
+/** The target may be missing, because the template can be in another layer. */
+function isInstanceLink(name: string, target: LinkTarget): boolean {
+  const isFileOrMissing = target.type === 'file' || target.type === 'missing';
+  return isFileOrMissing && hasType(name) && target.name === templateOf(name);
+}
+
+/** Returns null after it has reported why a link cannot be followed. */
+function resolve(entry: Entry, reading: Reading): LinkTarget | null {
+  const { name, type, path } = entry;
+  if (type !== 'link') return { type, name, isOutside: false };
+  try {
+    const target = reading.tree.follow(path);
+    if (target.type === 'missing' && !isInstanceLink(name, target)) {
+      reportUnused(entry, 'it is a link to a file that does not exist', reading);
+      return null;
+    }
+    if (!target.isOutside) return target;
+    const message =
+      'it is a link out of the repository or the given directories: replace it with a copy';
+    reading.report({ kind: 'outside', path, line: null, message });
+    return reading.followsAllLinks ? target : null;
+  } catch (cause) {
+    reading.report(unreadable(path, cause));
+    return null;
+  }
+}
+
+/** Leaves out hidden files, and those that Emacs saves automatically. */
+function list(directory: string, { tree, report }: Reading): Entry[] | null {
+  try {
+    return tree
+      .list(directory)
+      .filter(({ name }) => !/^\.|^#.*#$/.test(name))
+      .map((entry) => ({ ...entry, path: join(directory, entry.name) }))
+      .sort((a, b) => compareNames(a.name, b.name));
+  } catch (cause) {
+    report(unreadable(directory, cause));
+    return null;
+  }
+}
+
+function reportUnused({ path }: Entry, message: string, { report }: Reading): void {
+  report({ kind: 'unused', path, line: null, message });
+}

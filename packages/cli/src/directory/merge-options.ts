@@ -1,0 +1,48 @@
+import type { UnitOption } from '@muster/core';
+import type { Place } from './problems.ts';
+
+/** An option, and where it was written. */
+export interface PlacedOption extends UnitOption {
+  readonly path: string;
+  readonly line: number;
+}
+
+/**
+ * Merges the options of a unit file and its drop-ins, in the order of the normalised text. All
+ * assignments stay, also empty ones: only systemd knows which options add up and which replace.
+ *
+ * The files have to be parsed one by one. In joined texts, an open section or a backslash at the
+ * end of one file would reach into the next.
+ */
+export function mergeOptions(files: readonly (readonly PlacedOption[])[]): PlacedOption[] {
+  const sections = new Map<string, PlacedOption[]>();
+  for (const options of files) {
+    for (const option of options) {
+      const group = sections.get(option.section);
+      if (group === undefined) sections.set(option.section, [option]);
+      else group.push(option);
+    }
+  }
+  return [...sections.values()].flat();
+}
+
+/**
+ * Returns where a line of a unit's merged text was written. A continued line gives the first line
+ * of its option, and the header of a section gives its first option.
+ * @param line - from 1; null gives the unit file as a whole
+ */
+export function placeOfLine(
+  unit: { readonly path: string; readonly options: readonly PlacedOption[] },
+  line: number | null,
+): Place {
+  let section: string | null = null;
+  let lastLine = 0;
+  for (const option of unit.options) {
+    // Each header but the first has a blank line before it.
+    if (option.section !== section) lastLine += section === null ? 1 : 2;
+    section = option.section;
+    lastLine += option.value.split('\n').length;
+    if (line !== null && line <= lastLine) return { path: option.path, line: option.line };
+  }
+  return { path: unit.path, line: null };
+}

@@ -1,0 +1,170 @@
+import {
+  checkUnitName,
+  desiredStates,
+  maxProjectUnits,
+  parseUnitName,
+  projectNamePattern,
+  withDefaultSuffix,
+} from '@muster/core';
+import type { DesiredState } from '@muster/core';
+import type * as Yaml from 'yaml';
+import type { Place, Report } from './problems.ts';
+
+/** What one muster.yaml says. */
+export interface Settings {
+  readonly project: string | null;
+  readonly units: ReadonlyMap<string, UnitSetting>;
+}
+
+/** It has either a state or instances. */
+export interface UnitSetting {
+  readonly place: Place;
+  readonly desiredState?: DesiredState;
+  /** The full names of a template's instances. */
+  readonly instances?: readonly string[];
+}
+
+/** Parses a muster.yaml. What is wrong is reported and left out. */
+export async function parseSettings(path: string, text: string, report: Report): Promise<Settings> {
+  // The library is loaded on demand, because it takes a third of the start-up time.
+  return new SettingsParser(await import('yaml'), { path, text }, report).parse();
+}
+
+class SettingsParser {
+  readonly #yaml: typeof Yaml;
+  readonly #path: string;
+  readonly #report: Report;
+  readonly #lines: Yaml.LineCounter;
+  readonly #document: Yaml.Document;
+
+  constructor(yaml: typeof Yaml, file: { path: string; text: string }, report: Report) {
+    this.#yaml = yaml;
+    this.#path = file.path;
+    this.#report = report;
+    this.#lines = new yaml.LineCounter();
+    this.#document = yaml.parseDocument(file.text.replace(/\r\n?/g, '\n'), {
+      // All values stay text, so that the instances 01 and 1.10 keep their names.
+      schema: 'failsafe',
+      // The library's check takes quadratic time, and misses that `web` is `web.service`.
+      uniqueKeys: false,
+      prettyErrors: false,
+      lineCounter: this.#lines,
+    });
+  }
+
+  parse(): Settings {
+    let project: string | null = null;
+    let units = new Map<string, UnitSetting>();
+    const [error] = this.#document.errors;
+    if (error !== undefined) {
+      const reason = error.code === 'MULTIPLE_DOCS' ? 'a second document begins' : error.message;
+      this.#refuse(this.#placeAt(error.pos[0]), `it is not valid YAML: ${reason}`);
+      return { project, units };
+    }
+    for (const { key, value, place } of this.#pairs(this.#document.contents, 'project: shop')) {
+      if (key === 'project') project = this.#project(value, place);
+      else if (key === 'units') units = this.#units(value);
+      else this.#refuse(place, `the key "${key}" is unknown: there are only project and units`);
+    }
+    return { project, units };
+  }
+
+  #project(value: unknown, place: Place): string | null {
+    const name = this.#text(value) ?? '';
+    if (projectNamePattern.test(name)) return name;
+    return this.#refuse(
+      place,
+      'the name of a project has 1 to 63 of the characters a-z, 0-9 and -',
+    );
+  }
+
+  #units(node: unknown): Map<string, UnitSetting> {
+    const units = new Map<string, UnitSetting>();
+    for (const { key, value, place } of this.#pairs(node, 'web@: 3', withDefaultSuffix)) {
+      const setting = this.#unit(key, value, place);
+      if (setting !== null) units.set(key, setting);
+    }
+    return units;
+  }
+
+  #unit(name: string, value: unknown, place: Place): UnitSetting | null {
+    const nameProblem = checkUnitName(name);
+    if (nameProblem !== null) return this.#refuse(place, `${name}: ${nameProblem}`);
+    const text = this.#text(value) ?? '';
+    const desiredState = desiredStates.find((state) => state === text);
+    const { isTemplate, prefix, type } = parseUnitName(name);
+    if (!isTemplate) {
+      if (desiredState !== undefined) return { place, desiredState };
+      const isCount = /^\d+$/.test(text) || this.#yaml.isSeq(value);
+      const hint = isCount ? `: only a template such as ${prefix}@.${type} has instances` : '';
+      return this.#refuse(place, `${name} can be launched, loaded or inactive${hint}`);
+    }
+    if (desiredState !== undefined && desiredState !== 'launched') return { place, desiredState };
+    const nameOf = (instance: string | number): string => `${prefix}@${instance}.${type}`;
+    if (this.#yaml.isSeq(value)) return { place, instances: this.#instances(value.items, nameOf) };
+    if (!/^\d+$/.test(text) || Number(text) > maxProjectUnits) {
+      return this.#refuse(
+        place,
+        `the template ${name} takes a number of instances from 0 to ${maxProjectUnits}, a list such as [blue, green], loaded or inactive`,
+      );
+    }
+    return { place, instances: Array.from({ length: Number(text) }, (_, i) => nameOf(i + 1)) };
+  }
+
+  #instances(items: readonly unknown[], nameOf: (instance: string) => string): string[] {
+    const names = new Set<string>();
+    for (const item of items) {
+      const instance = this.#text(this.#resolve(item)) ?? '';
+      const name = nameOf(instance);
+      const problem = names.has(name) ? 'it is in the list twice' : checkUnitName(name);
+      if (instance === '')
+        this.#refuse(this.#placeOf(item), 'an instance needs a name, such as blue');
+      else if (problem !== null) this.#refuse(this.#placeOf(item), `${name}: ${problem}`);
+      else names.add(name);
+    }
+    return [...names];
+  }
+
+  /** Yields the entries of a mapping, each key once. */
+  *#pairs(
+    node: unknown,
+    example: string,
+    normalize = (key: string) => key,
+  ): Generator<{ key: string; value: unknown; place: Place }> {
+    if (node === null || ['', '~', 'null'].some((nothing) => nothing === this.#text(node))) return;
+    if (!this.#yaml.isMap(node)) {
+      this.#refuse(this.#placeOf(node), `lines such as "${example}" are expected here`);
+      return;
+    }
+    const seen = new Map<string, Place>();
+    for (const pair of node.items) {
+      const key = normalize(this.#text(pair.key) ?? '');
+      const place = this.#placeOf(pair.key);
+      const before = seen.get(key);
+      seen.set(key, place);
+      if (before === undefined) yield { key, value: this.#resolve(pair.value), place };
+      else this.#refuse(place, `${key} is in line ${before.line} already`);
+    }
+  }
+
+  #resolve(node: unknown): unknown {
+    return this.#yaml.isAlias(node) ? (node.resolve(this.#document) ?? node) : node;
+  }
+
+  #text(node: unknown): string | null {
+    return this.#yaml.isScalar(node) && typeof node.value === 'string' ? node.value : null;
+  }
+
+  #placeOf(node: unknown): Place {
+    return this.#placeAt(this.#yaml.isNode(node) ? (node.range?.[0] ?? 0) : 0);
+  }
+
+  #placeAt(offset: number): Place {
+    return { path: this.#path, line: this.#lines.linePos(offset).line };
+  }
+
+  #refuse(place: Place, message: string): null {
+    this.#report({ kind: 'invalid', ...place, message });
+    return null;
+  }
+}

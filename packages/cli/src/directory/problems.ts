@@ -1,0 +1,46 @@
+import { OperationError } from '../args/errors.ts';
+
+/** A position in a file. */
+export interface Place {
+  readonly path: string;
+  /** From 1; null for the whole file. */
+  readonly line: number | null;
+}
+
+/** A reason why directories cannot be applied. */
+export interface DirectoryProblem extends Place {
+  /**
+   * - `empty`: a directory has nothing to read.
+   * - `unreadable`: a file or directory cannot be read, or a file is not text.
+   * - `invalid`: the content of a file is wrong.
+   * - `unused`: a file seems to be meant for a unit, but has no effect.
+   * - `outside`: a link leads out of the repository.
+   */
+  readonly kind: 'empty' | 'unreadable' | 'invalid' | 'unused' | 'outside';
+  /** One sentence without a full stop. */
+  readonly message: string;
+}
+
+export type Report = (problem: DirectoryProblem) => void;
+
+/** Its message has a line `path:line: sentence` for each problem. */
+export class DirectoryError extends OperationError {
+  readonly problems: readonly DirectoryProblem[];
+
+  constructor(problems: readonly DirectoryProblem[]) {
+    const count = problems.length === 1 ? 'a problem' : `${problems.length} problems`;
+    super([`the unit files have ${count}:`, ...problems.map(problemLine)].join('\n'));
+    this.problems = problems;
+  }
+}
+
+/**
+ * Formats a problem like a compiler, so that editors can jump to `units/web.service:12`. Control
+ * characters, which a file name may have, are escaped.
+ */
+export function problemLine({ path, line, message }: Place & { readonly message: string }): string {
+  return `${path}${line === null ? '' : `:${line}`}: ${message}`.replace(
+    /\p{Cc}/gu,
+    (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`,
+  );
+}

@@ -1,0 +1,73 @@
+import { realpathSync } from 'node:fs';
+import { hasType, settingsFileName } from './file-names.ts';
+
+export interface Commit {
+  /** At least 7 hex digits, and `-dirty` if the directories differ from the commit. */
+  readonly id: string;
+  /** The first line of the message, shortened and without control characters. */
+  readonly subject: string;
+}
+
+const gitLimitMs = 5_000;
+const maxSubjectLength = 200;
+
+/**
+ * Returns the commit that is checked out in the repository of the first directory. null if there is
+ * no git, no repository or no commit.
+ */
+export async function readCommit(paths: readonly string[]): Promise<Commit | null> {
+  const directories = realPaths(paths);
+  const [first] = directories;
+  if (first === undefined) return null;
+  const [head, status] = await Promise.all([
+    git(first, ['log', '-1', '--no-show-signature', '--abbrev=7', '--format=%h %s']),
+    git(first, ['status', '--porcelain', '-z', '-uall', '--ignored', '--', ...directories]),
+  ]);
+  const [, id, subject = ''] = /^([0-9a-f]{7,}) ([^\n]*)/.exec(head ?? '') ?? [];
+  if (id === undefined) return null;
+  // git status fails if one of the directories is outside of the repository.
+  const isDirty = status === null || status.split('\0').some(isChange);
+  return {
+    id: isDirty ? `${id}-dirty` : id,
+    subject: subject
+      .slice(0, maxSubjectLength)
+      .replace(/[\p{Cc}\p{Surrogate}]/gu, ' ')
+      .trim(),
+  };
+}
+
+/** A file that git ignores counts only if muster reads it. */
+function isChange(entry: string): boolean {
+  if (!entry.startsWith('!! ')) return entry !== '';
+  return hasType(entry) || entry.endsWith('.conf') || entry.endsWith(settingsFileName);
+}
+
+/** Returns none if a directory is missing, which the reader of directories reports. */
+function realPaths(paths: readonly string[]): string[] {
+  try {
+    return paths.map((path) => realpathSync.native(path));
+  } catch {
+    return [];
+  }
+}
+
+/** Returns the output, or null if git is missing or fails. */
+async function git(cwd: string, args: readonly string[]): Promise<string | null> {
+  const { execFile } = await import('node:child_process');
+  // In a hook, git sets these to paths that are only right for the hook's working directory.
+  const env = {
+    ...process.env,
+    GIT_DIR: undefined,
+    GIT_WORK_TREE: undefined,
+    GIT_INDEX_FILE: undefined,
+  };
+  const words = ['-C', cwd, '--no-optional-locks', '--literal-pathspecs', ...args];
+  return new Promise((resolve) => {
+    execFile(
+      'git',
+      words,
+      { env, timeout: gitLimitMs, maxBuffer: 64 * 1024 * 1024 },
+      (error, out) => resolve(error === null ? out : null),
+    );
+  });
+}

@@ -1,0 +1,144 @@
+import {
+  checkUnitName,
+  locateOptions,
+  parseUnitName,
+  serializeUnitFile,
+  templateOf,
+  UnitFileSyntaxError,
+} from '@muster/core';
+import type { DesiredState } from '@muster/core';
+import { canLoadTemplate, defaultStates } from './default-states.ts';
+import { diskTree } from './disk-tree.ts';
+import { compareNames } from './file-names.ts';
+import type { FileTree } from './file-tree.ts';
+import { listLayer } from './list-layer.ts';
+import type { Reading } from './list-layer.ts';
+import { mergeOptions } from './merge-options.ts';
+import type { PlacedOption } from './merge-options.ts';
+import { parseSettings } from './parse-settings.ts';
+import type { Settings } from './parse-settings.ts';
+import { DirectoryError } from './problems.ts';
+import type { DirectoryProblem, Report } from './problems.ts';
+import { readText } from './read-text.ts';
+import { stackLayers } from './stack-layers.ts';
+import type { StackedUnit } from './stack-layers.ts';
+
+/** What one or more directories of unit files ask for. */
+export interface UnitDirectory {
+  readonly project: string | null;
+  /** Sorted by name. Includes templates, and the instances that are asked for. */
+  readonly units: readonly DirectoryUnit[];
+}
+
+export interface DirectoryUnit {
+  readonly name: string;
+  /** Merged and normalised. null: an instance that has just the text of its template. */
+  readonly text: string | null;
+  readonly desiredState: DesiredState;
+  /** A template for which muster.yaml gives a number or a list of instances, even an empty one. */
+  readonly isCounted: boolean;
+  /** The unit file. For an instance without one, that of its template. */
+  readonly path: string;
+  /** In the order of the text, also if that is the template's. `placeOfLine` needs them. */
+  readonly options: readonly PlacedOption[];
+}
+
+/**
+ * Reads directories as layers: a file in a later one hides that of the same name. Only the syntax
+ * of unit files is checked, not what their options mean.
+ * @throws {DirectoryError} with all problems
+ */
+export async function readDirectories(
+  paths: readonly string[],
+  tree: FileTree = diskTree(paths),
+): Promise<UnitDirectory> {
+  const { problems, ...directory } = await inspectDirectories(paths, { tree });
+  if (problems.length > 0) throw new DirectoryError(problems);
+  return directory;
+}
+
+/** Like `readDirectories`, but returns the problems together with the units that could be read. */
+export async function inspectDirectories(
+  paths: readonly string[],
+  { tree = diskTree(paths), followsAllLinks = false }: Partial<Omit<Reading, 'report'>>,
+): Promise<UnitDirectory & { readonly problems: readonly DirectoryProblem[] }> {
+  const problems: DirectoryProblem[] = [];
+  const report: Report = (problem) => void problems.push(problem);
+  const reading = { tree, report, followsAllLinks };
+  const layers = paths.map((path) => listLayer(path, reading));
+  const settings: Settings[] = [];
+  for (const { settings: path } of layers) {
+    if (path === null) continue;
+    settings.push(await parseSettings(path, readText(tree, path, report) ?? '', report));
+  }
+  const units = describeUnits(readUnits(stackLayers(layers, settings, report), reading), report);
+  if (units.length === 0 && problems.length === 0) {
+    const message = 'there is no unit file, or all are taken away by links to /dev/null';
+    report({ kind: 'empty', path: paths.join(', '), line: null, message });
+  }
+  problems.sort((a, b) => compareNames(a.path, b.path) || (a.line ?? 0) - (b.line ?? 0));
+  const project = settings.findLast((each) => each.project !== null)?.project ?? null;
+  return { project, units, problems };
+}
+
+type MergedUnit = StackedUnit & Pick<DirectoryUnit, 'options'>;
+
+/** Reads each file once, and leaves out the units for which one of them has a problem. */
+function readUnits(units: readonly StackedUnit[], reading: Reading): MergedUnit[] {
+  const paths = new Set(units.flatMap(({ path, dropIns }) => [path, ...dropIns]));
+  const parsed = new Map([...paths].map((path) => [path, readOptions(path, reading)]));
+  for (const path of new Set(units.map((unit) => unit.path))) {
+    if (parsed.get(path)?.length !== 0) continue;
+    // systemd takes an empty file as masked. Here a truncated file would then destroy its unit.
+    const message = 'it has no options: to take a unit away, make its file a link to /dev/null';
+    reading.report({ kind: 'invalid', path, line: null, message });
+    parsed.delete(path);
+  }
+  return units.flatMap((unit) => {
+    const message = checkUnitName(unit.name);
+    if (message !== null) {
+      reading.report({ kind: 'invalid', path: unit.path, line: null, message });
+      return [];
+    }
+    const files = [unit.path, ...unit.dropIns].map((path) => parsed.get(path) ?? null);
+    return files.every((file) => file !== null) ? { ...unit, options: mergeOptions(files) } : [];
+  });
+}
+
+function readOptions(path: string, { tree, report }: Reading): PlacedOption[] | null {
+  const text = readText(tree, path, report);
+  if (text === null) return null;
+  try {
+    return Array.from(locateOptions(text), ({ section, name, value, line }) => {
+      return { section, name, value, path, line };
+    });
+  } catch (error) {
+    if (!(error instanceof UnitFileSyntaxError)) throw error;
+    report({ kind: 'invalid', path, line: error.line, message: error.reason });
+    return null;
+  }
+}
+
+function describeUnits(units: readonly MergedUnit[], report: Report): DirectoryUnit[] {
+  const byName = new Map(units.map((unit) => [unit.name, unit]));
+  const defaultState = defaultStates(units);
+  return units.map((unit) => {
+    const { name, path, options, setting } = unit;
+    const isLoadedTemplate = setting?.desiredState === 'loaded' && parseUnitName(name).isTemplate;
+    if (isLoadedTemplate && !canLoadTemplate(unit)) {
+      const message = `the template ${name} can be loaded only with Global=true in [X-Fleet]`;
+      report({ kind: 'invalid', ...setting.place, message });
+    }
+    const ofTemplate = byName.get(templateOf(name) ?? '')?.options;
+    const isLikeTemplate =
+      ofTemplate?.length === options.length && options.every((each, i) => each === ofTemplate[i]);
+    return {
+      name,
+      text: isLikeTemplate ? null : serializeUnitFile(unit),
+      desiredState: setting?.desiredState ?? defaultState(unit),
+      isCounted: setting?.instances !== undefined,
+      path,
+      options,
+    };
+  });
+}

@@ -1,0 +1,26 @@
+import { decodeText, TextEncodingError } from '@muster/core';
+import { fileProblem } from '../args/file-problem.ts';
+import type { FileTree } from './file-tree.ts';
+import type { DirectoryProblem, Report } from './problems.ts';
+
+/** The cluster has a lower limit for a unit, but that does not count comments. */
+const maxFileBytes = 16 * 1024 * 1024;
+
+/** Returns null after it has reported why the file has no text. */
+export function readText(tree: FileTree, path: string, report: Report): string | null {
+  try {
+    const text = decodeText(tree.read(path, maxFileBytes));
+    if (!text.startsWith('version https://git-lfs.')) return text;
+    const message = 'it is a pointer of Git LFS: keep the file in git itself';
+    report({ kind: 'invalid', path, line: 1, message });
+  } catch (cause) {
+    report(unreadable(path, cause));
+  }
+  return null;
+}
+
+export function unreadable(path: string, cause: unknown): DirectoryProblem {
+  return cause instanceof TextEncodingError
+    ? { kind: 'unreadable', path, line: cause.line, message: cause.reason }
+    : { kind: 'unreadable', path, line: null, message: fileProblem(cause).text };
+}

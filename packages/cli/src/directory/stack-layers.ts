@@ -1,0 +1,102 @@
+import { closestWithin, isUnitType, parseUnitName, templateOf } from '@muster/core';
+import { compareNames, hasType, intendedUnitName } from './file-names.ts';
+import type { Layer, LayerFile } from './list-layer.ts';
+import type { Settings, UnitSetting } from './parse-settings.ts';
+import type { Report } from './problems.ts';
+
+/** A unit, and the files that make it up. */
+export interface StackedUnit {
+  readonly name: string;
+  /** Its own unit file, or that of its template. */
+  readonly path: string;
+  /** In the order in which they count. */
+  readonly dropIns: readonly string[];
+  readonly setting: UnitSetting | undefined;
+}
+
+/**
+ * Decides which units there are, and which files count for each. Later layers have precedence.
+ * @returns the units, sorted by name
+ */
+export function stackLayers(
+  layers: readonly Layer[],
+  allSettings: readonly Settings[],
+  report: Report,
+): StackedUnit[] {
+  const files = new Map(layers.flatMap(({ units }) => [...units]));
+  const everySetting = allSettings.flatMap(({ units }) => [...units]);
+  const settings = new Map(everySetting);
+  for (const [name, { place }] of settings) {
+    if (fileFor(name, files) !== undefined) continue;
+    const message = `there is no unit file for ${name}${suggestion(name, files)}`;
+    report({ kind: 'invalid', ...place, message });
+  }
+  // A layer with fewer instances does not make the drop-ins of the other instances wrong.
+  const known = new Set([...files.keys(), ...namesIn(everySetting)]);
+  for (const [name, { path }] of layers.flatMap(({ dropIns }) => [...dropIns])) {
+    const message = known.has(name) ? null : whyUnused(name, files);
+    if (message !== null) report({ kind: 'unused', path, line: null, message });
+  }
+  const names = new Set([...files.keys(), ...namesIn([...settings])]);
+  return [...names].sort(compareNames).flatMap((name) => {
+    const file = fileFor(name, files);
+    if (file === undefined || file.type === 'masked' || file.type === 'refused') return [];
+    return {
+      name,
+      path: file.path,
+      dropIns: dropInsFor(name, layers),
+      setting: settings.get(name),
+    };
+  });
+}
+
+type Files = ReadonlyMap<string, LayerFile>;
+
+function namesIn(settings: readonly (readonly [string, UnitSetting])[]): string[] {
+  return settings.flatMap(([name, { instances = [] }]) => [name, ...instances]);
+}
+
+/** A link to a template means the template that counts, which may be that of a later layer. */
+function fileFor(name: string, files: Files): LayerFile | undefined {
+  const own = files.get(name);
+  if (own !== undefined && own.type !== 'instance') return own;
+  return files.get(templateOf(name) ?? name) ?? own;
+}
+
+/**
+ * Of drop-ins with the same name, systemd takes that of the last layer, and within a layer that of
+ * the instance. Their order depends on the names alone.
+ */
+function dropInsFor(name: string, layers: readonly Layer[]): string[] {
+  const owners = [templateOf(name), name].filter((owner) => owner !== null);
+  const byName = new Map(
+    layers.flatMap(({ dropIns }) =>
+      owners.flatMap((owner) => [...(dropIns.get(owner)?.files ?? [])]),
+    ),
+  );
+  return [...byName]
+    .filter(([, { type }]) => type === 'file')
+    .sort(([a], [b]) => compareNames(a, b))
+    .map(([, { path }]) => path);
+}
+
+/** Explains a directory `NAME.d` of no unit. null if it is not meant for one, like `conf.d`. */
+function whyUnused(name: string, files: Files): string | null {
+  if (isUnitType(name) || (hasType(name) && parseUnitName(name).prefix.endsWith('-'))) {
+    return 'drop-ins for several units are not supported: link the file into the directory NAME.d of each unit';
+  }
+  if (!hasType(name)) {
+    const intended = intendedUnitName(name) ?? `${name}.service`;
+    return fileFor(intended, files) === undefined
+      ? null
+      : `it is not read: rename it to ${intended}.d`;
+  }
+  return fileFor(name, files) === undefined
+    ? `there is no unit ${name} for these drop-ins${suggestion(name, files)}`
+    : `there is no instance ${name} for these drop-ins: ask for it in muster.yaml`;
+}
+
+function suggestion(name: string, files: Files): string {
+  const near = closestWithin(templateOf(name) ?? name, files.keys(), 2);
+  return near === null ? '' : `; did you mean ${near}?`;
+}
