@@ -106,6 +106,16 @@ export interface UnitDeparture {
   readonly reason: string | null;
 }
 
+/** A unit that waits for its turn in a rolling change. */
+interface WaitingUnit {
+  /** One phrase. Units that wait for the same thing have the same one. */
+  readonly reason: string;
+  /** It does not get its turn unless a person does something. */
+  readonly isStuck: boolean;
+  /** It waits only for machines that are absent, or whose musterd was stopped. */
+  readonly isAway?: true;
+}
+
 /**
  * Explains what the leader decides, and why. It works on every machine, from the given snapshot
  * alone. Only the leader knows how long a machine has been absent, so reasons mention that as a
@@ -131,6 +141,8 @@ export interface Explainer {
   ): Preview;
   /** Says why units wait for their turn in a rolling change. Others are left out. */
   turns(snapshot: ClusterSnapshot, units: readonly string[]): ReadonlyMap<string, string>;
+  /** Like `turns`, and says whether the waiting will end by itself. */
+  waiting(snapshot: ClusterSnapshot, units: readonly string[]): ReadonlyMap<string, WaitingUnit>;
   /** Returns the moves that a rebalance would make now. */
   rebalance(snapshot: ClusterSnapshot): RebalancePlan;
   /** Returns what becomes of each unit of a machine that is drained, or would be. Sorted. */

@@ -7,6 +7,7 @@ import type { UnitSpecCache } from '../model/model.ts';
 import { pendingUnits, unitsWithoutPlace } from './pending.ts';
 import { previewUnits } from './preview.ts';
 import { explainDrain, explainMove, explainTurns } from './explain-moves.ts';
+import { explainWaiting } from './explain-turns.ts';
 import { planRebalance } from '../moves/rebalance.ts';
 
 /** The results for one snapshot. They are dropped together with it. */
@@ -59,6 +60,8 @@ export function createExplainer(): Explainer {
     },
     rebalance: (snapshot) => planRebalance(buildModel(snapshot, of(snapshot).specs)),
     turns: (snapshot, units) => explainTurns(buildModel(snapshot, of(snapshot).specs), units),
+    waiting: (snapshot, units) =>
+      explainWaiting(buildModel(snapshot, of(snapshot).specs), units, () => outcomeOf(snapshot)),
     drain: (snapshot, machine, isForced) =>
       explainDrain(buildModel(snapshot, of(snapshot).specs), machine, isForced),
     move: (snapshot, unit, machine) =>

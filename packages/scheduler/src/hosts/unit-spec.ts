@@ -22,6 +22,8 @@ export interface UnitSpec {
    * stay up.
    */
   readonly endsWhenDone: boolean;
+  /** It has `Type=oneshot`, and does its work while it is `activating`. */
+  readonly isOneshot?: true;
 }
 
 type Aged = Pick<UnitSpec, 'name' | 'createRevision'>;

@@ -47,6 +47,7 @@ export function readUnitSpec(
           ? null
           : `${machineKey} ${JSON.stringify(requirements.resources)}`,
       endsWhenDone: endsWhenDone(file) || isTransientTimer(file),
+      ...(lastOption(file, 'Service', 'Type') === 'oneshot' ? { isOneshot: true } : {}),
     };
     cache.set(unit.name, { hash: unit.hash, spec });
     return spec;

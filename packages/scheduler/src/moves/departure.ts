@@ -1,6 +1,7 @@
 import { summarizeRefusals } from '@muster/core';
 import type { MoveOrder } from '@muster/core';
-import { rejectionReason } from '../constraints/filter.ts';
+import { evictionReason, rejectionReason } from '../constraints/filter.ts';
+import { missingResources } from '../constraints/resources.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
 import { hasEndedWell, isHolder, isRunning, presentState } from '../hosts/unit-status.ts';
@@ -52,7 +53,8 @@ export function depart(model: Model, group: MoveGroup, from: Host, leaving: Leav
   });
   const obstacle = obstacleOf(standings, leaving.isForced);
   if (obstacle !== null) return { group, ...obstacle };
-  if (standings.every(({ type }) => type === 'finished')) {
+  const isFinished = standings.every(({ type }) => type === 'finished');
+  if (isFinished && !group.some((unit) => isMisplaced(model, unit, from))) {
     return { group, type: 'stays', reason: 'it has finished its work' };
   }
   const isDown = standings.every(({ type }) => type === 'down' || type === 'finished');
@@ -105,6 +107,19 @@ export function groupOf({ affinity }: Model, unit: UnitSpec, host: Host): MoveGr
   return [first, ...others];
 }
 
+/** Like `groupOf`, with the new content of those units that wait for their turn. */
+export function renewedGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup {
+  const next = (each: UnitSpec): UnitSpec => model.pending.get(each.name) ?? each;
+  const [first, ...others] = groupOf(model, host.placed.get(unit.name) ?? unit, host);
+  return [next(first), ...others.map(next)];
+}
+
+/** Whether this is new content of a unit that cannot have it on its present machine. */
+function isMisplaced(model: Model, unit: UnitSpec, host: Host): boolean {
+  if (model.pending.get(unit.name) !== unit) return false;
+  return (evictionReason(model, unit, host) ?? missingResources(unit, host)) !== null;
+}
+
 /**
  * - `up`: it runs.
  * - `down`: it should run but does not, or is only loaded.
@@ -117,7 +132,7 @@ type Standing =
 
 function standingOf(
   model: Model,
-  { name, requirements }: UnitSpec,
+  unit: UnitSpec,
   {
     host,
     busy,
@@ -129,10 +144,11 @@ function standingOf(
     readonly isForSocket: boolean;
   },
 ): Standing {
+  const { name, requirements } = unit;
   const { snapshot, unreadableUnits, specs } = model;
   if (unreadableUnits.has(name)) return { type: 'stays', reason: `${name} cannot be read` };
   if (requirements.isGlobal) return { type: 'stays', reason: 'it is global' };
-  if (requirements.machineId !== null) {
+  if (requirements.machineId !== null && !isMisplaced(model, unit, host)) {
     return { type: 'stays', reason: `${name} has MachineID=${requirements.machineId}` };
   }
   const assignments = presentAssignments(model, name);

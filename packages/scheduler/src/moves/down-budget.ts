@@ -43,6 +43,11 @@ export class DownBudget {
     return { reason: `${first}${more} down or about to be restarted`, isFinal: false };
   }
 
+  /** The units of this unit's group that count as down. */
+  downWith(name: string): ReadonlySet<string> {
+    return this.#groupOf(name).down;
+  }
+
   /** Counts the unit as down from now on. */
   spend({ name }: Pick<UnitSpec, 'name'>): void {
     this.#groupOf(name).down.add(name);

@@ -1,5 +1,5 @@
 import { movesUnderWay } from '@muster/core';
-import type { Assignment, RequestedMove, StartedMove } from '@muster/core';
+import type { Assignment, ClusterSnapshot, RequestedMove, StartedMove } from '@muster/core';
 import { DownBudget } from './down-budget.ts';
 import type { BudgetRefusal } from './down-budget.ts';
 import { isProven } from '../placement/arrivals.ts';
@@ -57,6 +57,8 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   };
   for (const unit of at('leaves', 'arrives')) plan.activeMoves.set(unit, move);
   if (isRolling(move)) {
+    const hasBegun = at('waits').length < move.units.length;
+    if (!hasBegun && !isForPresentChange(model.snapshot, move)) return { type: 'void' };
     for (const unit of at('waits', 'leaves')) {
       const next = model.pending.get(unit);
       if (next !== undefined) plan.renewing.set(unit, next);
@@ -171,8 +173,17 @@ function begin(plan: PlanState, move: StartedMove, names: readonly string[]): bo
 }
 
 /** Whether the units get their new content by the move. */
-function isRolling(move: StartedMove): boolean {
+function isRolling(move: StartedMove): move is RequestedMove {
   return 'asker' in move && (move as RequestedMove).asker.type === 'rolling';
+}
+
+/** Whether the move belongs to a rolling change that no other change has followed. */
+export function isForPresentChange(
+  snapshot: ClusterSnapshot,
+  { asker, units }: RequestedMove,
+): boolean {
+  if (asker.type !== 'rolling') return false;
+  return units.some((unit) => snapshot.units.get(unit)?.modRevision === asker.unitRevision);
 }
 
 function isOnlyThere({ model }: PlanState, name: string): boolean {

@@ -5,11 +5,11 @@ import { isHolder } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import type { MoveState, Plan } from '../placement/plan.ts';
-import { depart, groupOf, groupsOn } from './departure.ts';
+import { depart, groupOf, groupsOn, renewedGroupOf } from './departure.ts';
 import type { Departure } from './departure.ts';
 import { DownBudget } from './down-budget.ts';
 import type { MoveGroup } from './move-group.ts';
-import { presentAssignments } from './move-progress.ts';
+import { isForPresentChange, presentAssignments } from './move-progress.ts';
 
 /** Records that have to be written before the plan. */
 export interface MoverStep {
@@ -99,10 +99,8 @@ class Mover {
   }
 
   /** A failed rolling change is remembered until the unit changes again. */
-  #isKept({ isOver, asker, units }: RequestedMove): boolean {
-    if (isOver !== true || asker.type !== 'rolling') return false;
-    const all = this.#model.snapshot.units;
-    return units.some((unit) => all.get(unit)?.modRevision === asker.unitRevision);
+  #isKept(move: RequestedMove): boolean {
+    return move.isOver === true && isForPresentChange(this.#model.snapshot, move);
   }
 
   /** Keeps a move that is under way, and tries another machine after one that has failed. */
@@ -113,7 +111,12 @@ class Mover {
     const failure = progress.type === 'fails' ? progress.reason : isBack;
     if (isUnderWay({ move, progress })) {
       this.#moves.push(failure === undefined ? rest : { ...rest, failure });
-    } else if (failure !== undefined) this.#tryAgain({ ...rest, failure });
+      return;
+    }
+    // What has failed says nothing about a later change, which may need no move at all.
+    const isOutdated =
+      move.asker.type === 'rolling' && !isForPresentChange(this.#model.snapshot, move);
+    if (failure !== undefined && !isOutdated) this.#tryAgain({ ...rest, failure });
   }
 
   #tryAgain(ended: RequestedMove & { readonly failure: string }): void {
@@ -171,11 +174,7 @@ class Mover {
 
   /** @param isRolling - whether the units get their new content by the move */
   #groupOf(unit: UnitSpec, host: Host, isRolling: boolean): MoveGroup {
-    const group = groupOf(this.#model, unit, host);
-    if (!isRolling) return group;
-    const next = (each: UnitSpec): UnitSpec => this.#model.pending.get(each.name) ?? each;
-    const [first, ...others] = group;
-    return [next(first), ...others.map(next)];
+    return (isRolling ? renewedGroupOf : groupOf)(this.#model, unit, host);
   }
 
   /** A user chose the machine. If the unit does not run there, it goes back to where it ran. */

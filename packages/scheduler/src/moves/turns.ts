@@ -1,51 +1,64 @@
-import { movesUnderWay, templateOf, unitsThatMayBeDown, waitsForTurn } from '@muster/core';
-import type { Assignment } from '@muster/core';
+import { movesUnderWay, templateOf } from '@muster/core';
 import { addUnit } from '../hosts/host.ts';
-import { answeringState, arrivalFailure, isHolder } from '../hosts/unit-status.ts';
+import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
+import type { Model } from '../model/model.ts';
 import { isProven } from '../placement/arrivals.ts';
-import { unfitReason } from '../placement/evict.ts';
 import type { RollingChanges } from '../placement/plan.ts';
 import type { PlanState } from '../placement/plan-state.ts';
+import {
+  changesResources,
+  mayCauseEviction,
+  needsOtherMachine,
+  restartsCopy,
+} from './content-change.ts';
+import { groupOf } from './departure.ts';
 import { DownBudget, isDownOn, isUpOn } from './down-budget.ts';
+import { decideCopies } from './global-turns.ts';
+import { isForPresentChange } from './move-progress.ts';
+import { awayObstacle, hasFailedOn, holdersOf, isStartingOn } from './turn-context.ts';
+import type { Obstacle, TurnContext } from './turn-context.ts';
 
 /** Units of one template that were changed with one request. */
 interface Group {
   readonly id: string;
-  readonly template: string | null;
-  /** Whether a unit that has had its turn is not proven yet, or is still moving. */
-  isBusy: boolean;
-  /** Those that wait for their turn; sorted. */
-  readonly waiting: string[];
+  /** Those that wait for their turn on a machine whose agent runs. */
+  readonly waiting: Waiting[];
+  /** Those that have had their turn and are not proven yet, and those that are moving. */
+  readonly busy: Set<string>;
+  /** Instances that the request has created, until they are proven. */
+  readonly added: Set<string>;
+  /** null: none has failed with the new content. */
+  failure: Obstacle | null;
+}
+
+interface Waiting {
+  /** The unit with its new content. */
+  readonly next: UnitSpec;
+  readonly host: Host;
+  readonly group: Group;
 }
 
 /**
  * Decides which copies get their new content now, in rolling changes. A group goes on when those
- * before have proven themselves, and stops when one has failed.
+ * before have proven themselves, and stops when one has failed. A change that interrupts nothing
+ * does not wait.
  */
 export function decideTurns(plan: PlanState): RollingChanges {
-  const { pending, specs, snapshot } = plan.model;
-  const settling = new Set<string>();
-  if (pending.size === 0) return { settling, toMove: [] };
-  const groups = new Map<string, Group>();
-  for (const name of [...pending.keys()].sort()) {
-    if (specs.get(name)?.requirements.isGlobal === true) {
-      decideCopies(plan, name);
-      continue;
-    }
-    const template = templateOf(name);
-    const id = snapshot.units.get(name)?.rolling?.id ?? '';
-    const key = `${template ?? name} ${id}`;
-    const group = groups.get(key) ?? { id, template, isBusy: false, waiting: [] };
-    group.waiting.push(name);
-    groups.set(key, group);
-  }
-  const open = [...groups.values()].filter((group) => mayGoOn(plan, group, settling));
-  const moves = [...(snapshot.rebalance?.moves ?? []), ...movesUnderWay(snapshot.moves)];
-  const stopping = moves.flatMap(({ order, units }) => (order === 'stop-first' ? units : []));
-  const budget = new DownBudget(plan.model, new Set([...stopping, ...settling]));
-  const toMove = open.flatMap((group) => decideGroup(plan, group, budget) ?? []);
+  const { model, activeMoves, turns } = plan;
+  if (model.pending.size === 0) return { settling: new Set(), toMove: [] };
+  const { settling, toMove } = new Turns({
+    model,
+    activeMoves,
+    turns,
+    isProven: (name, machine) => isProven(plan, name, machine),
+  }).decide();
   return { settling, toMove };
+}
+
+/** Decides as `decideTurns` does. @returns unit → why it does not get its turn now */
+export function findObstacles(context: TurnContext): ReadonlyMap<string, Obstacle> {
+  return new Turns(context).decide().obstacles;
 }
 
 /**
@@ -63,97 +76,214 @@ export function applyTurns({ model, turns }: PlanState): void {
   }
 }
 
-/**
- * Looks at the units that have had their turn. Those that are not proven yet are added to
- * `settling`. @returns false: one has failed
- */
-function mayGoOn(plan: PlanState, change: Group, settling: Set<string>): boolean {
-  const { id, template, waiting } = change;
-  const { snapshot, pending, instances } = plan.model;
-  const all = template === null ? waiting : [...(instances.get(template) ?? [])].sort();
-  const group = all.filter((name) => snapshot.units.get(name)?.rolling?.id === id);
-  const failed = (snapshot.moves?.moves ?? []).filter(({ isOver }) => isOver === true);
-  if (failed.some(({ units }) => units.some((name) => group.includes(name)))) return false;
-  for (const name of group) {
-    const [holder] = holdersOf(plan, name);
-    const isLaunched = snapshot.units.get(name)?.desiredState === 'launched';
-    if (plan.activeMoves.has(name)) change.isBusy = true;
-    if (holder === undefined || !isLaunched || pending.has(name)) continue;
-    if (hasFailedOn(plan, name, holder.machine)) return false;
-    if (isProven(plan, name, holder.machine)) continue;
-    settling.add(name);
-    change.isBusy = true;
-  }
-  return true;
-}
+/** The turns of one plan. */
+class Turns {
+  readonly #context: TurnContext;
+  readonly #model: Model;
+  readonly #groups = new Map<string, Group>();
+  /** By name. A unit is removed when it gets its turn. */
+  readonly #waiting = new Map<string, Waiting>();
+  readonly #obstacles = new Map<string, Obstacle>();
+  readonly #settling = new Set<string>();
+  readonly #toMove: string[] = [];
+  /** Machines on which a turn changes what is reserved. Only the next plan knows what is left. */
+  readonly #resized = new Set<Host>();
 
-/** Gives units their turn. @returns the next one that has to move for that; null: there is none */
-function decideGroup(
-  plan: PlanState,
-  { waiting, isBusy }: Group,
-  budget: DownBudget,
-): string | null {
-  const { pending, hosts } = plan.model;
-  const isUp = (name: string): boolean => {
-    return holdersOf(plan, name).some(({ machine }) => isUpOn(plan.model, name, machine));
-  };
-  // Units that are down come first, as this makes nothing worse.
-  for (const name of [...waiting.filter((each) => !isUp(each)), ...waiting.filter(isUp)]) {
-    const [holder] = holdersOf(plan, name);
-    const host = holder && hosts.get(holder.machine);
-    const spec = pending.get(name);
-    if (holder === undefined) plan.turns.add(name);
-    if (host === undefined || host.rank < 0 || spec === undefined) continue;
-    if (plan.activeMoves.has(name)) return null;
-    const refusal = budget.refusal(spec);
-    // The new content may not suit this machine any more.
-    const hasToMove = refusal?.isFinal === true || unfitReason(plan.model, spec, host) !== null;
-    if (hasToMove) return isBusy ? null : name;
-    if (refusal !== null) return null;
-    budget.spend(spec);
-    plan.turns.add(`${name} on ${host.id}`);
+  constructor(context: TurnContext) {
+    this.#context = context;
+    this.#model = context.model;
   }
-  return null;
-}
 
-/** The copies of a global unit count as its group. */
-function decideCopies(plan: PlanState, name: string): void {
-  const { model } = plan;
-  const { pending, snapshot, hosts } = model;
-  const unit = snapshot.units.get(name);
-  const spec = pending.get(name);
-  if (unit === undefined || spec === undefined) return;
-  const copies = holdersOf(plan, name).filter(({ machine }) => {
-    return (hosts.get(machine)?.rank ?? -1) >= 0;
-  });
-  const updated = copies.filter((copy) => !waitsForTurn(unit, copy));
-  if (updated.some(({ machine }) => hasFailedOn(plan, name, machine))) return;
-  const settling = updated.filter(({ machine }) => !isProven(plan, name, machine));
-  const waiting = copies.filter((copy) => !updated.includes(copy));
-  const isUp = ({ machine }: Assignment): boolean => isUpOn(model, name, machine);
-  let down = settling.length + waiting.filter((copy) => !isUp(copy)).length;
-  const most = mostDown(spec, copies.length);
-  for (const copy of waiting) {
-    const { machine } = copy;
-    if (!isDownOn(model, name, machine)) {
-      if (!isUp(copy) || down >= most) continue;
-      down += 1;
+  decide(): RollingChanges & { readonly obstacles: ReadonlyMap<string, Obstacle> } {
+    const { pending, specs, snapshot } = this.#model;
+    const moves = [...(snapshot.rebalance?.moves ?? []), ...movesUnderWay(snapshot.moves)];
+    const moved = new Set(moves.flatMap(({ units }) => units));
+    for (const next of [...pending.values()].sort((a, b) => (a.name < b.name ? -1 : 1))) {
+      const obstacle =
+        specs.get(next.name)?.requirements.isGlobal === true
+          ? decideCopies(this.#context, next)
+          : this.#admit(next, moved);
+      if (obstacle !== null) this.#obstacles.set(next.name, obstacle);
     }
-    plan.turns.add(`${name} on ${machine}`);
+    const stopping = moves.flatMap(({ order, units }) => (order === 'stop-first' ? units : []));
+    const budget = new DownBudget(this.#model, new Set([...stopping, ...this.#settling]));
+    for (const group of this.#groups.values()) this.#decideGroup(group, budget);
+    return { settling: this.#settling, toMove: this.#toMove, obstacles: this.#obstacles };
+  }
+
+  /**
+   * Gives the unit its turn if that interrupts nothing, or else lets it queue in its group.
+   * @returns why neither is possible now
+   */
+  #admit(next: UnitSpec, moved: ReadonlySet<string>): Obstacle | null {
+    const { name } = next;
+    const model = this.#model;
+    const group = this.#groupOf(name);
+    const [holder] = holdersOf(model, name);
+    if (holder === undefined) {
+      if (moved.has(name)) return movingObstacle(name);
+      if (group.failure === null) this.#context.turns.add(name);
+      return group.failure;
+    }
+    const host = model.hosts.get(holder.machine);
+    if (host === undefined || host.rank < 0) return awayObstacle(model, holder.machine);
+    const unit = { next, host, group };
+    const interrupts =
+      restartsCopy(model, next, holder) ||
+      mayCauseEviction(next, host) ||
+      needsOtherMachine(model, next, host);
+    if (interrupts) {
+      group.waiting.push(unit);
+      this.#waiting.set(name, unit);
+      return null;
+    }
+    // A stored move ends when the assignment changes.
+    const obstacle = moved.has(name) ? movingObstacle(name) : this.#resizeObstacle(unit);
+    if (obstacle === null) this.#giveTurn(unit);
+    return obstacle;
+  }
+
+  #groupOf(name: string): Group {
+    const { snapshot, instances } = this.#model;
+    const template = templateOf(name);
+    const id = snapshot.units.get(name)?.rolling?.id ?? '';
+    const key = `${template ?? name} ${id}`;
+    const known = this.#groups.get(key);
+    if (known !== undefined) return known;
+    const all = template === null ? [name] : [...(instances.get(template) ?? [])].sort();
+    const members = all.filter((each) => snapshot.units.get(each)?.rolling?.id === id);
+    const failure = failedMoveOf(this.#model, members);
+    const group: Group = { id, waiting: [], busy: new Set(), added: new Set(), failure };
+    for (const member of members) if (group.failure === null) this.#review(group, member);
+    this.#groups.set(key, group);
+    return group;
+  }
+
+  /** Notes in the group how a unit fares that has had its turn. */
+  #review(group: Group, name: string): void {
+    const { model, activeMoves } = this.#context;
+    const unit = model.snapshot.units.get(name);
+    if (activeMoves.has(name)) group.busy.add(name);
+    if (unit?.desiredState !== 'launched' || model.pending.has(name)) return;
+    const [holder] = holdersOf(model, name);
+    if (holder !== undefined) {
+      if (hasFailedOn(model, name, holder.machine)) {
+        group.failure = { type: 'failed', unit: name, reason: `${name} has failed` };
+        return;
+      }
+      if (this.#context.isProven(name, holder.machine)) return;
+      this.#settling.add(name);
+      group.busy.add(name);
+    }
+    if (unit.createRevision === unit.modRevision) group.added.add(name);
+  }
+
+  /** Gives units their turn until one cannot have it. The rest wait behind that one. */
+  #decideGroup(group: Group, budget: DownBudget): void {
+    const ranked = group.waiting.map((unit) => ({ unit, rank: rankOf(this.#model, unit) }));
+    let obstacle = group.failure;
+    for (const { unit } of ranked.sort((a, b) => a.rank - b.rank)) {
+      if (!this.#waiting.has(unit.next.name)) continue;
+      obstacle ??= this.#replace(unit, budget);
+      if (obstacle !== null) this.#obstacles.set(unit.next.name, obstacle);
+    }
+  }
+
+  /** Gives a unit and its companions their turn, or asks for their move. @returns why it waits */
+  #replace(unit: Waiting, budget: DownBudget): Obstacle | null {
+    const own = this.#obstacleOf(unit, budget);
+    if (own !== null && own.type !== 'move') return own;
+    const companions = this.#companionsOf(unit);
+    if (own !== null) {
+      // The move would give them their new content, too.
+      const failure = companions.find(({ group }) => group.failure !== null)?.group.failure ?? null;
+      if (failure === null) this.#toMove.push(unit.next.name);
+      return failure ?? own;
+    }
+    const [theirs] = companions.flatMap((each) => this.#obstacleOf(each, budget) ?? []);
+    // A unit that is down does not wait for them: they may be waiting for it to come up.
+    if (theirs !== undefined && isUpOn(this.#model, unit.next.name, unit.host.id)) return theirs;
+    for (const each of theirs === undefined ? [unit, ...companions] : [unit]) {
+      budget.spend(each.next);
+      this.#giveTurn(each);
+    }
+    return null;
+  }
+
+  /** Why the unit cannot be restarted on its machine now; null: it can. */
+  #obstacleOf(unit: Waiting, budget: DownBudget): Obstacle | null {
+    const { model, activeMoves } = this.#context;
+    const { next, host, group } = unit;
+    const { name } = next;
+    if (group.failure !== null) return group.failure;
+    if (activeMoves.has(name)) return movingObstacle(name);
+    // New instances try the content at no cost.
+    if (group.added.size > 0 && isUpOn(model, name, host.id)) return unprovenObstacle(group.added);
+    // A unit that hangs in its start must not hold up the change that corrects it.
+    const isStarting = group.busy.size === 0 && isStartingOn(model, name, host.id);
+    const refusal = isStarting ? null : budget.refusal(next);
+    if (refusal?.isFinal === true || needsOtherMachine(model, next, host)) {
+      if (group.busy.size > 0) return unprovenObstacle(group.busy);
+      const why = refusal?.isFinal === true ? 'MaxUnavailable=0' : 'its new content';
+      return { type: 'move', unit: name, reason: `${name} has to move because of ${why}` };
+    }
+    if (refusal === null) return this.#resizeObstacle(unit);
+    return { type: 'down', units: budget.downWith(name), reason: refusal.reason };
+  }
+
+  /**
+   * Units of the same request that `MachineOf=` ties to this one, and that are restarted together
+   * with it. Several instances of one template are not: they have to take turns.
+   */
+  #companionsOf(unit: Waiting): Waiting[] {
+    const tied = groupOf(this.#model, unit.next, unit.host)
+      .flatMap(({ name }) => this.#waiting.get(name) ?? [])
+      .filter(({ group }) => group.id === unit.group.id);
+    const counts = new Map<Group, number>();
+    for (const { group } of tied) counts.set(group, (counts.get(group) ?? 0) + 1);
+    if (counts.get(unit.group) !== 1) return [];
+    return tied.filter((each) => each !== unit && counts.get(each.group) === 1);
+  }
+
+  #resizeObstacle({ next, host }: Waiting): Obstacle | null {
+    if (!this.#resized.has(host) || !changesResources(next, host)) return null;
+    return { type: 'busy', reason: `another unit on ${host.id} is being changed` };
+  }
+
+  #giveTurn({ next, host, group }: Waiting): void {
+    this.#context.turns.add(`${next.name} on ${host.id}`);
+    this.#waiting.delete(next.name);
+    this.#obstacles.delete(next.name);
+    group.busy.add(next.name);
+    if (changesResources(next, host)) this.#resized.add(host);
   }
 }
 
-function mostDown({ requirements }: UnitSpec, copies: number): number {
-  return unitsThatMayBeDown(requirements.availability.maxUnavailable, copies);
+/**
+ * Units that are down come first, as this makes nothing worse. Those that would evict a neighbour
+ * come last: it may have moved away in its own turn by then.
+ */
+function rankOf(model: Model, { next, host }: Waiting): number {
+  const { name } = next;
+  if (isDownOn(model, name, host.id) || hasFailedOn(model, name, host.id)) return 0;
+  if (!isUpOn(model, name, host.id)) return 1;
+  return mayCauseEviction(next, host) && !needsOtherMachine(model, next, host) ? 3 : 2;
 }
 
-/** Sorted by machine. */
-function holdersOf({ model }: PlanState, name: string): Assignment[] {
-  const stored = [...(model.snapshot.assignments.get(name)?.values() ?? [])];
-  return stored.filter(isHolder).sort((a, b) => (a.machine < b.machine ? -1 : 1));
+/** Looks for a unit that was tried on other machines with the present change, and ran on none. */
+function failedMoveOf({ snapshot }: Model, names: readonly string[]): Obstacle | null {
+  const move = snapshot.moves?.moves.find((each) => {
+    const isOurs = each.isOver === true && each.units.some((name) => names.includes(name));
+    return isOurs && isForPresentChange(snapshot, each);
+  });
+  return move === undefined ? null : { type: 'held', reason: move.failure ?? move.reason };
 }
 
-function hasFailedOn({ model }: PlanState, name: string, machine: string): boolean {
-  const isFlapping = answeringState(model, name, machine)?.flapping !== undefined;
-  return isFlapping || arrivalFailure(model, name, machine) !== null;
+function movingObstacle(name: string): Obstacle {
+  return { type: 'busy', reason: `${name} is moving` };
+}
+
+function unprovenObstacle(units: ReadonlySet<string>): Obstacle {
+  const [first = ''] = units;
+  return { type: 'down', units, reason: `${first} has to be up first` };
 }

@@ -81,6 +81,21 @@ function growthShortage(
   plan: PlanState,
   { unit, host, before }: { unit: UnitSpec; host: Host; before: Resources | null },
 ): string | null {
+  const younger = [...host.placed.values()]
+    .filter((other) => isOlder(unit, other) && isChangedOn(plan, other.name, host))
+    .map(({ name }) => name);
+  return shortageAfterGrowth({ unit, host, before }, new Set(younger));
+}
+
+/**
+ * Why the machine cannot provide those resources of which the unit needs more than before; null: it
+ * can.
+ * @param without - units whose reservations do not count
+ */
+export function shortageAfterGrowth(
+  { unit, host, before }: { unit: UnitSpec; host: Host; before: Resources | null },
+  without: ReadonlySet<string>,
+): string | null {
   const { resources } = unit.requirements;
   if (resources === null) return null;
   const previousAmount = (kind: string): number => {
@@ -92,14 +107,11 @@ function growthShortage(
   );
   const isSameCpus = resources.allowedCpus?.option === before?.allowedCpus?.option;
   const allowedCpus = isSameCpus ? null : resources.allowedCpus;
-  const younger = [...host.placed.values()]
-    .filter((other) => isOlder(unit, other) && isChangedOn(plan, other.name, host))
-    .map(({ name }) => name);
   const needed = {
     name: unit.name,
     requirements: { resources: { ...resources, needs, allowedCpus } },
   };
-  return resourceShortage(host.hostResources, needed, new Set(younger));
+  return resourceShortage(host.hostResources, needed, without);
 }
 
 function isChangedOn(plan: PlanState, name: string, host: Host): boolean {

@@ -1,0 +1,133 @@
+import { movesUnderWay } from '@muster/core';
+import type { Explainer } from '@muster/core';
+import { hasArrived } from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+import { depart, renewedGroupOf } from '../moves/departure.ts';
+import { DownBudget } from '../moves/down-budget.ts';
+import { hasFailedOn, holdersOf } from '../moves/turn-context.ts';
+import type { Obstacle } from '../moves/turn-context.ts';
+import { findObstacles } from '../moves/turns.ts';
+import type { DryRun } from './dry-run.ts';
+
+type Answers = ReturnType<Explainer['waiting']>;
+type Answer = NonNullable<ReturnType<Answers['get']>>;
+
+interface Situation {
+  readonly model: Model;
+  readonly outcome: () => DryRun;
+  readonly budget: DownBudget;
+  /** Units whose move has begun. */
+  readonly moving: ReadonlySet<string>;
+  /** The turns that the leader is about to give. */
+  readonly turns: ReadonlySet<string>;
+}
+
+/**
+ * See `Explainer.waiting`.
+ * @param outcome - returns the dry run of the same snapshot; it is called only if units are down
+ */
+export function explainWaiting(
+  model: Model,
+  names: readonly string[],
+  outcome: () => DryRun,
+): Answers {
+  const waiting = names.filter((name) => model.pending.has(name));
+  if (waiting.length === 0) return new Map();
+  const moving = unitsBetweenMachines(model);
+  const turns = new Set<string>();
+  // Only the leader knows for how long a unit has been up. That time passes by itself.
+  const isProven = (name: string, machine: string): boolean => hasArrived(model, name, machine);
+  const obstacles = findObstacles({ model, activeMoves: moving, turns, isProven });
+  const situation = { model, outcome, moving, turns, budget: new DownBudget(model, new Set()) };
+  // The units of a group share one obstacle, which is judged only once.
+  const judged = new Map<Obstacle, Answer>();
+  return new Map(
+    waiting.map((name) => {
+      const obstacle = obstacles.get(name);
+      if (obstacle === undefined) return [name, { reason: 'it is next', isStuck: false }];
+      const answer = judged.get(obstacle) ?? judge(situation, obstacle);
+      judged.set(obstacle, answer);
+      return [name, answer];
+    }),
+  );
+}
+
+function unitsBetweenMachines({ snapshot }: Model): ReadonlySet<string> {
+  const moves = [...(snapshot.rebalance?.moves ?? []), ...movesUnderWay(snapshot.moves)];
+  return new Set(
+    moves.flatMap(({ units, from, revisions }) =>
+      units.filter(
+        (unit, i) => snapshot.assignments.get(unit)?.get(from)?.modRevision !== revisions[i],
+      ),
+    ),
+  );
+}
+
+function judge(situation: Situation, obstacle: Obstacle): Answer {
+  const { type, reason } = obstacle;
+  if (type === 'failed') return { reason, isStuck: staysDown(situation, obstacle.unit) !== null };
+  if (type === 'down') return judgeDown(situation, obstacle.units) ?? { reason, isStuck: false };
+  if (type === 'move') return judgeMove(situation, obstacle.unit, reason);
+  if (type === 'away') return { reason, isStuck: false, isAway: true };
+  return { reason, isStuck: type === 'held' };
+}
+
+/** null: one of the units may still come up, or there are none. */
+function judgeDown(situation: Situation, units: ReadonlySet<string>): Answer | null {
+  const reasons = [...units].sort().map((name) => staysDown(situation, name));
+  const [reason = null] = reasons;
+  return reason === null || reasons.includes(null) ? null : { reason, isStuck: true };
+}
+
+/** Why the unit will not come up by itself; null: it may. */
+function staysDown({ model, outcome, moving, turns }: Situation, name: string): string | null {
+  if (moving.has(name) || turns.has(name)) return null;
+  const [holder] = holdersOf(model, name);
+  if (holder !== undefined && model.hosts.has(holder.machine)) {
+    const { machine } = holder;
+    if (turns.has(`${name} on ${machine}`) || !hasFailedOn(model, name, machine)) return null;
+    const { changes, plan } = outcome();
+    const isRescheduled =
+      model.failing.has(name) && !plan.exhausted.some(({ unit }) => unit === name);
+    return changes.has(name) || isRescheduled ? null : `${name} has failed`;
+  }
+  const { held, unplaced, changes } = outcome();
+  if (holder !== undefined && held.has(holder.machine)) {
+    return `${name} is on the absent machine ${holder.machine}, and failover is stopped`;
+  }
+  const reason = unplaced.get(name)?.reason;
+  if (reason === undefined || changes.has(name)) return null;
+  // Units that end, move or change may make room for it.
+  const isEnding = outcome().model.schedulable.some(({ terminating }) => terminating.size > 0);
+  return isEnding || moving.size > 0 || turns.size > 0 ? null : `${name} is down: ${reason}`;
+}
+
+function judgeMove(situation: Situation, name: string, why: string): Answer {
+  const { model, budget, moving, turns } = situation;
+  const underWay = { reason: why, isStuck: false };
+  const [holder] = holdersOf(model, name);
+  const from = holder && model.hosts.get(holder.machine);
+  const unit = from?.placed.get(name);
+  if (from === undefined || unit === undefined) return underWay;
+  const group = renewedGroupOf(model, unit, from);
+  const refused = new Set<string>();
+  const refusal: DownBudget['refusal'] = (member) => {
+    const found = budget.refusal(member);
+    if (found !== null) for (const down of budget.downWith(member.name)) refused.add(down);
+    return found;
+  };
+  model.index.beginTrial();
+  const departure = depart(model, group, from, {
+    isForced: false,
+    budget: { refusal, spend: () => undefined },
+    busy: moving,
+    isTarget: () => true,
+  });
+  model.index.rollBack();
+  if (departure.type === 'goes') return underWay;
+  const reason = `${why}, but ${departure.reason}`;
+  if (departure.type === 'waits')
+    return judgeDown(situation, refused) ?? { reason, isStuck: false };
+  // Units that move or change may make room for it.
+  return { reason, isStuck: departure.type === 'held' || (moving.size === 0 && turns.size === 0) };
+}
