@@ -1,5 +1,6 @@
 import { Command, Option } from 'commander';
 import { parseSeconds } from './args/number-values.ts';
+import { addApply } from './commands/apply.ts';
 import { addBrake } from './commands/brake.ts';
 import { addCat } from './commands/cat.ts';
 import { addCluster } from './commands/cluster.ts';
@@ -18,8 +19,10 @@ import { addLoad } from './commands/load.ts';
 import { addMachine } from './commands/machine.ts';
 import { addMetadata } from './commands/metadata.ts';
 import { addMove } from './commands/move.ts';
+import { addPlan } from './commands/plan.ts';
 import { addRebalance } from './commands/rebalance.ts';
 import { addRestart } from './commands/restart.ts';
+import { addRollout } from './commands/rollout.ts';
 import { addScale } from './commands/scale.ts';
 import { addSsh } from './commands/ssh.ts';
 import { addStart } from './commands/start.ts';
@@ -109,6 +112,9 @@ export const verbs: Readonly<Record<string, (program: Command, context: Context)
   restart: addRestart,
   scale: addScale,
   destroy: addDestroy,
+  plan: addPlan,
+  apply: addApply,
+  rollout: addRollout,
   cat: addCat,
   status: addStatus,
   explain: addExplain,

@@ -48,4 +48,11 @@ export class InterruptedError extends Error {
   override readonly name = 'InterruptedError';
 }
 
-export const exitStatus = { ok: 0, failed: 1, usage: 2, unreachable: 3, interrupted: 130 } as const;
+export const exitStatus = {
+  ok: 0,
+  failed: 1,
+  usage: 2,
+  unreachable: 3,
+  hasChanges: 4,
+  interrupted: 130,
+} as const;

@@ -54,6 +54,11 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
       if (takesNext && at + 1 < argv.length) others.push(argv[(at += 1)] ?? '');
       continue;
     }
+    const implied: Command | null = command === null ? null : impliedVerb(command, word);
+    if (implied !== null) {
+      verbs.push(implied.name());
+      command = implied;
+    }
     if (command !== null && hasVerbs(command)) {
       // Hidden verbs are called by programs, which already use the right form.
       if (word.startsWith('_')) return [...verbs, ...others, ...argv.slice(at)];
@@ -158,6 +163,16 @@ function unknownVerb(command: Command, word: string): UsageError {
   return new UsageError(`unknown command '${word}'${hint}`);
 }
 
+/**
+ * Returns the subcommand `show` if a word is its operand: `rollout shop` is `rollout show shop`.
+ * The subcommands beside it cannot be shortened, because `u` may be the name of a project.
+ */
+export function impliedVerb(command: Command, word: string): Command | null {
+  const show = subcommand(command, 'show');
+  if (show === null || show.registeredArguments.length === 0) return null;
+  return word === 'help' || subcommand(command, word) !== null ? null : show;
+}
+
 function hasVerbs(command: Command): boolean {
   return command.commands.length > 0;
 }
@@ -174,7 +189,15 @@ function namesOf(command: Command): string[] {
  * Verbs that are younger than the first release. Shortened verbs keep the meaning that they had
  * there: `u` is `unload`, although `uncordon` begins like that too.
  */
-const laterVerbs: ReadonlySet<string> = new Set(['cordon', 'uncordon', 'drain', 'move']);
+const laterVerbs: ReadonlySet<string> = new Set([
+  'cordon',
+  'uncordon',
+  'drain',
+  'move',
+  'plan',
+  'apply',
+  'rollout',
+]);
 
 /**
  * Returns the verb that begins with a word, or the word itself if there is no such verb.

@@ -14,6 +14,7 @@ import { planScale } from '../units/plan-scale.ts';
 import type { ScalePlan } from '../units/plan-scale.ts';
 import { planUnits } from '../units/plan-units.ts';
 import { openReporter } from '../progress/report-option.ts';
+import { printProjectNotice } from '../units/project-notice.ts';
 import { submitUnits } from '../units/submit-units.ts';
 import type { LaunchOptions } from '../units/submit-units.ts';
 import { typedName } from '../units/template-hint.ts';
@@ -97,6 +98,7 @@ async function carryOut(
       ? { revision: 0, units: [] }
       : await client.destroyUnits(plan.destroy);
   const named = started.results.filter(({ isStoredOnly }) => !isStoredOnly);
+  printProjectNotice(context, [...named, ...destroyed.units]);
   const up = sortUnits(named, programDefaults[context.programName], () => options.block);
   for (const unit of up.triggered) output.reporter.triggered(unit, 'start');
   const gone = destroyed.units.map((unit) => ({ ...unit, isGlobal: false }));

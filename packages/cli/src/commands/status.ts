@@ -1,5 +1,5 @@
 import { ApiError } from '@muster/api/client';
-import type { ApiClient, FailuresBody, UnitBody } from '@muster/api/client';
+import type { ApiClient, FailuresBody, ProjectsBody, UnitBody } from '@muster/api/client';
 import { parseRequirements, parseUnitFile, parseUnitName, UnitFileSyntaxError } from '@muster/core';
 import type { Command } from 'commander';
 import { clusterLines } from '../output/cluster-lines.ts';
@@ -12,6 +12,7 @@ import { isUnavailable } from '../connection/is-unavailable.ts';
 import { knownUnits } from '../units/known-units.ts';
 import { dataOption, printData } from '../output/print-data.ts';
 import type { DataOptions } from '../output/print-data.ts';
+import { unfinishedLine } from '../projects/rollout-lines.ts';
 import { selectUnits } from '../units/select-units.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { templateLine } from '../lists/unit-groups.ts';
@@ -52,9 +53,20 @@ async function showCluster(
     if (error instanceof ApiError && isUnavailable(error)) await showDaemonStatus(terminal, client);
     throw error;
   });
-  if (output !== 'text') await printData(terminal, output, cluster);
-  else for (const line of clusterLines(cluster)) terminal.print(line);
+  const rollouts = await unfinishedRollouts(client);
+  if (output !== 'text') await printData(terminal, output, { ...cluster, rollouts });
+  else terminal.print([...clusterLines(cluster), ...rollouts.map(unfinishedLine)].join('\n'));
   assertCurrent(context, client);
+}
+
+async function unfinishedRollouts(client: ApiClient): Promise<ProjectsBody['projects']> {
+  try {
+    return (await client.projects()).projects.filter(({ state }) => state !== 'done');
+  } catch (error) {
+    // An older musterd knows no projects.
+    if (error instanceof ApiError && error.code === 'no-such-path') return [];
+    throw error;
+  }
 }
 
 /** Prints how the contacted musterd is, if it cannot tell anything about the cluster. */

@@ -58,6 +58,8 @@ function clusterOf(connect: () => ApiClient): Cluster {
     states: once(() => client().states()),
     machines: once(async () => (await all()).machines),
     absent: once(async () => (await all()).absent),
+    projects: once(() => client().projects()),
+    revisions: (project) => client().revisions(project),
   };
 }
 

@@ -1,5 +1,5 @@
 import type { Command, Option } from 'commander';
-import { collectOptions, findVerb, subcommand } from '../args/read-arguments.ts';
+import { collectOptions, findVerb, impliedVerb, subcommand } from '../args/read-arguments.ts';
 
 /** The position of the cursor in a command line, and what can be completed there. */
 export interface CursorContext {
@@ -126,7 +126,9 @@ class LineParser {
 
   #readVerb(word: string): void {
     if (word === 'help' && this.#command === this.#program) return;
-    const verb = verbOf(this.#command, word);
+    const implied = impliedVerb(this.#command, word);
+    if (implied !== null) this.#operands.push(word);
+    const verb = implied ?? verbOf(this.#command, word);
     if (verb === null) this.#isVerbUnknown = true;
     else this.#command = verb;
   }

@@ -1,4 +1,5 @@
 import type { Command, Option } from 'commander';
+import { impliedVerb } from '../args/read-arguments.ts';
 import { verbPath } from '../help/help.ts';
 import { FieldsOption } from '../lists/list.ts';
 import type { CursorContext } from './cursor-context.ts';
@@ -30,7 +31,7 @@ function candidatesAt(cursor: CursorContext, cluster: Cluster): Candidates | Pro
     case 'nothing':
       return fixedCandidates([]);
     case 'verb':
-      return { list: verbsOf(command), files: null };
+      return verbsAt(cursor, cluster);
     case 'flag':
       return { list: flagsOf(command), files: null };
     case 'value':
@@ -38,6 +39,13 @@ function candidatesAt(cursor: CursorContext, cluster: Cluster): Candidates | Pro
     case 'operand':
       return operandsAt(wanted.index, cursor, cluster);
   }
+}
+
+/** Also offers the operands of a subcommand that may be left out. */
+async function verbsAt(cursor: CursorContext, cluster: Cluster): Promise<Candidates> {
+  const command = impliedVerb(cursor.command, '');
+  const operands = command === null ? null : await operandsAt(0, { ...cursor, command }, cluster);
+  return { list: [...verbsOf(cursor.command), ...(operands?.list ?? [])], files: null };
 }
 
 function verbsOf(command: Command): Candidate[] {

@@ -1,8 +1,16 @@
 import { eventTypes } from '@muster/api/client';
-import type { AbsentMachineBody, MachineBody, UnitBody, UnitStateBody } from '@muster/api/client';
+import type {
+  AbsentMachineBody,
+  MachineBody,
+  ProjectsBody,
+  RevisionsBody,
+  UnitBody,
+  UnitStateBody,
+} from '@muster/api/client';
 import { desiredStates, parseUnitName } from '@muster/core';
 import type { Option } from 'commander';
 import { matchesMachine } from '../connection/find-machine.ts';
+import { printable } from '../output/plain-text.ts';
 import type { CursorContext } from './cursor-context.ts';
 
 /** The output formats of journalctl. @see journalctl(1), --output */
@@ -29,6 +37,8 @@ export interface Cluster {
   readonly states: () => Promise<readonly UnitStateBody[]>;
   readonly machines: () => Promise<readonly MachineBody[]>;
   readonly absent: () => Promise<readonly AbsentMachineBody[]>;
+  readonly projects: () => Promise<ProjectsBody>;
+  readonly revisions: (project: string) => Promise<RevisionsBody>;
 }
 
 /** A source of candidates. A string stands for files, which the shell finds itself. */
@@ -46,6 +56,7 @@ export type Source =
  */
 const valueSources: Readonly<Record<string, Source>> = {
   '--machine': machines,
+  '--project': projects,
   '--unit': units(isPlaced),
   '--metadata': metadataPairs,
   '--type': words(eventTypes),
@@ -80,6 +91,11 @@ export const operandSources: Readonly<Record<string, readonly (readonly Source[]
   restart: [[units(({ desiredState }) => desiredState === 'launched')]],
   scale: [['unit file', templates], []],
   destroy: [[units(() => true)]],
+  plan: [['file']],
+  apply: [['file']],
+  'rollout show': [[projects]],
+  'rollout history': [[projects]],
+  'rollout undo': [[projects], [revisions]],
   cat: [[units(() => true)]],
   status: [[units(isPlaced)]],
   explain: [[units(() => true)]],
@@ -147,6 +163,23 @@ async function instances(cluster: Cluster): Promise<readonly Candidate[]> {
 function unitCandidate({ name, desiredState, isGlobal }: UnitBody): Candidate {
   if (parseUnitName(name).isTemplate) return { value: name, about: 'template' };
   return { value: name, about: isGlobal ? `${desiredState}, global` : desiredState };
+}
+
+async function projects(cluster: Cluster): Promise<readonly Candidate[]> {
+  return (await cluster.projects()).projects.map(({ project, number, state }) => ({
+    value: project,
+    about: `revision ${number}, ${state}`,
+  }));
+}
+
+async function revisions(
+  cluster: Cluster,
+  { operands: [project = ''] }: Pick<CursorContext, 'operands'>,
+): Promise<readonly Candidate[]> {
+  return (await cluster.revisions(project)).revisions.map(({ number, state, subject }) => ({
+    value: String(number),
+    about: subject === null ? state : `${state}, ${printable(subject)}`,
+  }));
 }
 
 function machinesThat(isWanted: (machine: MachineBody) => boolean): Source {

@@ -49,6 +49,7 @@ export function allowNoUnits(program: Command): void {
   for (const verb of program.commands.filter((each) => fleetVerbs.includes(each.name()))) {
     for (const argument of verb.registeredArguments) argument.required = false;
     verb.hook('preAction', (_, { args }) => {
+      if (verb.getOptionValue('project') !== undefined) return;
       if (args.length === 0) throw new NothingToDoError('No units given');
     });
   }

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { Context } from '../connection/context.ts';
+import { projectHelp } from './project-help.ts';
 
 interface VerbHelp {
   /** The heading of this verb in the list of verbs. */
@@ -91,8 +92,10 @@ export const verbHelp: Readonly<Record<string, VerbHelp>> = {
     examples: [
       ["destroy 'web@*'", 'removes all instances, and the template'],
       ['destroy --block-attempts 5 web@1', 'waits for 10 seconds at most'],
+      ['destroy --project shop', 'shows the units of a project, asks, and removes all of it'],
     ],
   },
+  ...projectHelp,
   cat: {
     group: looking,
     details: 'Comments and blank lines are not kept in the cluster.',

@@ -17,6 +17,7 @@ import type { ProgramDefaults } from '../args/program-defaults.ts';
 import { knownUnits } from './known-units.ts';
 import { ownUnits } from './own-units.ts';
 import { openReporter } from '../progress/report-option.ts';
+import { printProjectNotice } from './project-notice.ts';
 import { selectUnits } from './select-units.ts';
 import { templateHint } from './template-hint.ts';
 import type { UnitReporter } from '../progress/unit-reporter.ts';
@@ -66,6 +67,7 @@ export async function changeUnits(
     const hasRequestedState = each.result === 'updated' && chosen.inRequestedState.has(each.name);
     return hasRequestedState ? { ...each, result: 'unchanged' as const } : each;
   });
+  if (verb !== 'restart') printProjectNotice(context, results);
   const mayWait = ({ name }: UnitResultBody): boolean =>
     options.block && !chosen.unplaced.has(name);
   const { waited, triggered } = sortUnits(results, programDefaults[programName], mayWait);

@@ -1,0 +1,51 @@
+const group = 'Directories of unit files:';
+
+/** The part of `verbHelp` about projects. */
+export const projectHelp = {
+  plan: {
+    group,
+    details:
+      'It says what is new and where it goes, what restarts and why, what goes, and what was changed by hand. Nothing is stored. Exit status 1 if an apply would be refused.',
+    examples: [
+      ['plan units production', 'compares a directory and a layer over it with the cluster'],
+      ['plan --exit-code --reset units', 'also ends with 4 if something was changed by hand'],
+    ],
+  },
+  apply: {
+    group,
+    details:
+      'It shows the plan and asks; without a terminal it needs --yes or --plan. Instances are replaced one after the other, and when one fails, the others stay as they are. It waits until the rollout is done, or stuck (exit status 1). Ctrl-C and --timeout end the waiting, not the rollout.',
+    examples: [
+      ['apply units', 'shows the plan, asks, and carries it out'],
+      ['apply --yes --prune units', 'does not ask, and destroys units whose files are gone'],
+      ['apply --plan 8d1f03a units', 'carries out the plan that was reviewed, or nothing'],
+    ],
+  },
+  rollout: {
+    group,
+    examples: [
+      ['rollout', 'lists the projects, and how far each one is'],
+      ['rollout shop', 'shows the units that the last apply of a project changes'],
+      ['rollout undo shop', 'takes that apply back'],
+    ],
+  },
+  'rollout show': {
+    group,
+    details: 'A rollout is stuck when something is left to do, and nothing is under way.',
+    examples: [['rollout show shop -o json', 'prints a rollout with its units as JSON']],
+  },
+  'rollout history': {
+    group,
+    details: 'The cluster keeps the last 10 revisions, and the last completed one.',
+    examples: [['rollout history shop', 'shows who applied which commit']],
+  },
+  'rollout undo': {
+    group,
+    details:
+      'This is a new revision with the unit files of an earlier one. It brings back no data. It shows the plan, asks and waits as apply does; without a terminal it needs --yes only if it destroys units.',
+    examples: [
+      ['rollout undo shop', 'goes back to the last completed revision before the present one'],
+      ['rollout undo --prune shop 11', 'goes back to revision 11, and destroys what came later'],
+    ],
+  },
+} as const;

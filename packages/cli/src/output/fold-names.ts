@@ -1,0 +1,73 @@
+import { templateOf } from '@muster/core';
+
+/**
+ * Joins the instances of a template as a shell would expand them: `web@{1..5}.service` and
+ * `web@{7,blue}.service`. Other names stay as they are.
+ */
+export function foldNames(names: readonly string[]): string[] {
+  return foldsOf(names).map(({ text }) => text);
+}
+
+/** Returns folded names as one phrase. Those beyond the first `most` are only counted. */
+export function nameList(names: readonly string[], most = 3): string {
+  const folds = foldsOf(names);
+  const shown = folds.slice(0, most).map(({ text }) => text);
+  const more = folds.slice(most).reduce((sum, { count }) => sum + count, 0);
+  return `${shown.join(', ')}${more === 0 ? '' : ` and ${more} more`}`;
+}
+
+/** Groups items by a key, in the order in which the keys first appear. */
+export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): [T, ...T[]][] {
+  const groups = new Map<string, [T, ...T[]]>();
+  for (const item of items) {
+    const key = keyOf(item);
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, [item]);
+    else group.push(item);
+  }
+  return [...groups.values()];
+}
+
+interface Fold {
+  readonly text: string;
+  /** How many names it stands for. */
+  readonly count: number;
+}
+
+/** The most words between one pair of braces. */
+const mostWords = 6;
+
+function foldsOf(names: readonly string[]): Fold[] {
+  return groupBy(names, (name) => templateOf(name) ?? `/${name}`).flatMap((group) => {
+    const [first] = group;
+    if (group.length === 1) return [{ text: first, count: 1 }];
+    const prefix = first.slice(0, first.indexOf('@') + 1);
+    const suffix = first.slice(first.lastIndexOf('.'));
+    const folds = foldInstances(group.map((name) => name.slice(prefix.length, -suffix.length)));
+    return folds.map(({ text, count }) => ({ text: `${prefix}${text}${suffix}`, count }));
+  });
+}
+
+function foldInstances(instances: readonly string[]): Fold[] {
+  const isNumber = (word: string): boolean => /^(?:0|[1-9]\d{0,8})$/.test(word);
+  const numbers = instances.filter(isNumber).map(Number);
+  const runs: number[][] = [];
+  for (const number of numbers.sort((a, b) => a - b)) {
+    const run = runs.at(-1);
+    if (run?.at(-1) === number - 1) run.push(number);
+    else runs.push([number]);
+  }
+  const folds = runs
+    .filter((run) => run.length > 2)
+    .map((run) => ({ text: `{${run[0]}..${run.at(-1)}}`, count: run.length }));
+  const others = [
+    ...runs.filter((run) => run.length <= 2).flat(),
+    ...instances.filter((word) => !isNumber(word)),
+  ];
+  for (let at = 0; at < others.length; at += mostWords) {
+    const words = others.slice(at, at + mostWords);
+    const list = words.join(',');
+    folds.push({ text: words.length === 1 ? list : `{${list}}`, count: words.length });
+  }
+  return folds;
+}

@@ -1,0 +1,158 @@
+import { UnreachableError } from '@muster/api/client';
+import type { ApiClient, AppliedBody, RolloutBody } from '@muster/api/client';
+import { InterruptedError, OperationError } from '../args/errors.ts';
+import type { Context } from '../connection/context.ts';
+import { isUnavailable } from '../connection/is-unavailable.ts';
+import { confirm } from '../output/confirm.ts';
+import { nameList } from '../output/fold-names.ts';
+import { withMachineLabels } from '../output/machine-label.ts';
+import { counted, printable } from '../output/plain-text.ts';
+import { printData } from '../output/print-data.ts';
+import type { LocatedPlan } from './located-plan.ts';
+import { explainRefusal, fetchPlan, printPlan, printRefusals } from './plan-project.ts';
+import type { Planned, ProjectChange } from './plan-project.ts';
+import type { ApplyOptions } from './project-options.ts';
+import { sourceText } from './rollout-lines.ts';
+import { RolloutProgress } from './rollout-progress.ts';
+import { waitForRollout } from './wait-for-rollout.ts';
+import type { RolloutEnd } from './wait-for-rollout.ts';
+
+/** Everything that the steps of one apply share. */
+interface Apply extends Context, ProjectChange, Planned {
+  readonly client: ApiClient;
+  readonly options: ApplyOptions;
+}
+
+const outageMs = 60_000;
+
+/** Shows the plan, asks, stores the revision and waits: for an apply, an undo or a destroy. */
+export async function applyProject(
+  context: Context,
+  client: ApiClient,
+  change: ProjectChange,
+  options: ApplyOptions,
+): Promise<void> {
+  const planned = await fetchPlan(context.terminal, client, change);
+  const apply = { ...context, ...change, ...planned, client, options };
+  const { plan, project, terminal, programName } = apply;
+  if (options.output === 'text') printPlan(terminal, planned, options);
+  await assertAccepted(apply);
+  if (!plan.hasChanges) return followUnfinished(apply);
+  await ask(apply);
+  const applied = await store(apply);
+  if (options.block) return follow(apply, applied);
+  if (options.output !== 'text') return printResult(apply, 'begun');
+  terminal.print(
+    `Revision ${applied.number} is stored. \`${programName} rollout ${project}\` shows how far it is.`,
+  );
+}
+
+/** @throws {OperationError} if musterd would refuse the plan, or it is not the approved one */
+async function assertAccepted(apply: Apply): Promise<void> {
+  const { plan, options, terminal } = apply;
+  const isOther = options.plan !== undefined && options.plan !== plan.id;
+  if (!isOther && plan.refusals.length === 0) return;
+  await printResult(apply, 'refused');
+  printRefusals(terminal, apply);
+  const why = isOther ? `the plan is now ${plan.id}, not "${options.plan}": ` : '';
+  throw new OperationError(printable(`${why}nothing was changed`));
+}
+
+async function ask(apply: Apply): Promise<void> {
+  const { terminal, options, request, plan, project } = apply;
+  if (options.yes === true || options.plan !== undefined) return;
+  // An undo is what people run in an emergency, also through ssh or from a script.
+  if (!terminal.canPrompt && request.undo !== undefined && destroyedBy(plan) === 0) return;
+  if (terminal.canPrompt && options.output !== 'text') printPlan(terminal, apply, options);
+  const units = counted(destroyedBy(plan), 'unit');
+  const question =
+    request.destroy === true
+      ? `Destroy ${project} with ${units} and its history?`
+      : `Apply this plan${destroyedBy(plan) === 0 ? '' : `, and destroy ${units}`}?`;
+  await confirm(terminal, options, question);
+}
+
+function destroyedBy({ changes }: LocatedPlan): number {
+  return changes.filter(({ action }) => action === 'destroy').length;
+}
+
+async function store(apply: Apply): Promise<AppliedBody> {
+  const { client, terminal, project, request, plan, programName } = apply;
+  terminal.progress(`Storing revision ${plan.number} of ${project}`);
+  try {
+    return await client.applyProject(project, { ...request, base: plan.base, plan: plan.id });
+  } catch (error) {
+    if (isUnavailable(error)) {
+      throw new UnreachableError(
+        `${error.message}; \`${programName} rollout\` shows whether revision ${plan.number} was stored`,
+      );
+    }
+    await printResult(apply, 'refused');
+    return explainRefusal(terminal, apply.locator, error);
+  } finally {
+    terminal.progress(null);
+  }
+}
+
+/** An apply that is repeated must not succeed while the rollout of the first one has not. */
+async function followUnfinished(apply: Apply): Promise<void> {
+  const { plan, options, client, project, request } = apply;
+  if (!options.block || plan.base === 0) return printResult(apply, 'unchanged');
+  if (request.destroy !== true) {
+    const rollout = await client.rollout(project, plan.revision);
+    if (rollout.completed.includes(plan.base)) return printResult(apply, 'unchanged', rollout);
+  }
+  apply.terminal.printError(`The rollout of revision ${plan.base} is not done yet.`);
+  await follow(apply, { number: plan.base, revision: plan.revision });
+}
+
+async function follow(
+  apply: Apply,
+  { number, revision }: Pick<AppliedBody, 'number' | 'revision'>,
+): Promise<void> {
+  const { client, terminal, project, plan, machineOf, options } = apply;
+  const isText = options.output === 'text';
+  const isDestroying = apply.request.destroy === true;
+  const limitMs = options.timeout === undefined ? null : options.timeout * 1000;
+  const progress = isText ? new RolloutProgress(terminal, plan, machineOf) : null;
+  const wait = { project, number, revision, isDestroying, limitMs, outageMs, progress };
+  const end = await waitForRollout(client, wait).finally(() => progress?.close());
+  await printResult(apply, end.result, end.rollout);
+  if (end.result === 'interrupted') throw new InterruptedError('interrupted; the rollout goes on');
+  if (end.result !== 'done') {
+    const text = failureText(apply, number, end);
+    throw new OperationError(printable(withMachineLabels(text, machineOf)));
+  }
+  progress?.showDestroyed();
+  if (!isText) return;
+  terminal.print(`Project ${project} is ${isDestroying ? 'destroyed' : `at revision ${number}`}.`);
+}
+
+function failureText(apply: Apply, number: number, { result, rollout }: RolloutEnd): string {
+  const { project, programName, options } = apply;
+  const why = rollout?.why == null ? '' : `: ${rollout.why}`;
+  if (result === 'timed-out') {
+    return `the rollout of ${project} is not done after ${options.timeout} s, and goes on${why}`;
+  }
+  if (rollout === null) return `${project} was destroyed before revision ${number} was done`;
+  if (result === 'superseded') {
+    return `revision ${number} of ${project} was superseded by revision ${rollout.number}${sourceText(rollout)}, which ${rollout.origin.by} applied`;
+  }
+  const waiting = rollout.units.filter(({ state }) => state === 'waiting').map(({ unit }) => unit);
+  const stay = waiting.length === 1 ? 'stays as it was' : 'stay as they were';
+  const rest = waiting.length === 0 ? '' : `; ${nameList(waiting)} ${stay}`;
+  const remedy =
+    rollout.completed.length === 0
+      ? 'Correct it, and apply again'
+      : `Correct it, or: ${programName} rollout undo ${project}`;
+  return `${project} is stuck at revision ${number}${why}${rest}. ${remedy}`;
+}
+
+/** Prints the one document of -o json or yaml. */
+async function printResult(
+  { terminal, options: { output }, plan }: Apply,
+  result: RolloutEnd['result'] | 'refused' | 'unchanged' | 'begun',
+  rollout: RolloutBody | null = null,
+): Promise<void> {
+  if (output !== 'text') await printData(terminal, output, { result, plan, rollout });
+}

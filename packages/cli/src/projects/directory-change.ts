@@ -1,0 +1,61 @@
+import { maxProjectUnits, templateOf } from '@muster/core';
+import { OperationError, UsageError } from '../args/errors.ts';
+import { placeOfLine } from '../directory/merge-options.ts';
+import { readCommit } from '../directory/read-commit.ts';
+import { readDirectories } from '../directory/read-directory.ts';
+import type { DirectoryUnit } from '../directory/read-directory.ts';
+import { nowhere } from './located-plan.ts';
+import type { Locator } from './located-plan.ts';
+import { changedValues } from './option-lines.ts';
+import type { ProjectChange } from './plan-project.ts';
+import { requestFlags } from './project-options.ts';
+import type { PlanOptions } from './project-options.ts';
+
+/** Reads directories, and makes the request that asks for their units. */
+export async function directoryChange(
+  paths: readonly string[],
+  options: PlanOptions,
+): Promise<ProjectChange> {
+  const flags = requestFlags(options);
+  const [commit, directory] = await Promise.all([readCommit(paths), readDirectories(paths)]);
+  const project = options.project ?? directory.project;
+  if (project === null) {
+    throw new UsageError(
+      'the project has no name: write "project: NAME" into muster.yaml, or say --project NAME',
+    );
+  }
+  if (directory.units.length > maxProjectUnits) {
+    throw new OperationError(
+      `${project} has ${directory.units.length} units, and a project can have ${maxProjectUnits}: divide it`,
+    );
+  }
+  const units = directory.units.map(({ name, text, desiredState, isCounted }) => ({
+    name,
+    desiredState,
+    ...(text === null ? {} : { file: text }),
+    ...(isCounted ? { isCounted } : {}),
+  }));
+  const request = { units, ...flags, ...(commit === null ? {} : { commit }) };
+  return { project, request, locator: directoryLocator(directory.units) };
+}
+
+function directoryLocator(units: readonly DirectoryUnit[]): Locator {
+  const byName = new Map(units.map((unit) => [unit.name, unit]));
+  // Instances that were added by hand follow their template.
+  const find = (name: string): DirectoryUnit | undefined =>
+    byName.get(name) ?? byName.get(templateOf(name) ?? '');
+  return {
+    ofLine: (name, line) => {
+      const unit = find(name);
+      return unit === undefined ? nowhere : placeOfLine(unit, line);
+    },
+    ofOption: (unit, { section, name, before, after }) => {
+      const { start, come } = changedValues(before, after);
+      const all = find(unit)?.options.filter(
+        (each) => each.section === section && each.name === name,
+      );
+      const first = come.length === 0 ? undefined : all?.[start];
+      return first === undefined ? nowhere : { path: first.path, line: first.line };
+    },
+  };
+}

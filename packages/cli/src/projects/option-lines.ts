@@ -1,0 +1,70 @@
+import { printable, shorten } from '../output/plain-text.ts';
+import { placeText } from './located-plan.ts';
+import type { LocatedOption } from './located-plan.ts';
+
+/** A change up to this length stands in one line with its place. */
+const shortChange = 50;
+const valueWidth = 70;
+/** How many equal characters are shown before the first difference of two long values. */
+const contextWidth = 20;
+const mostValues = 5;
+
+/**
+ * Shows how an option changes: `[Service] MemoryMax=1G -> 2G`, or with long or several values a
+ * line for each that goes (`-`) or comes (`+`).
+ */
+export function optionLines(
+  option: LocatedOption,
+  { isFull, isRestarted }: { readonly isFull: boolean; readonly isRestarted: boolean },
+): string[] {
+  const name = shorten(`[${option.section}] ${option.name}=`, isFull ? Infinity : valueWidth);
+  const notes = [placeText(option), isRestarted && !option.needsRestart ? 'needs no restart' : null]
+    .filter((note) => note !== null)
+    .join(', ');
+  const end = notes === '' ? '' : `  (${notes})`;
+  const { gone, come } = changedValues(option.before.map(printable), option.after.map(printable));
+  if (gone.length + come.length === 0) return [`${name} has moved within the file${end}`];
+  if (gone.length <= 1 && come.length <= 1) {
+    const line = `${name}${changeText(gone[0], come[0])}`;
+    if (line.length <= shortChange) return [`${line}${end}`];
+  }
+  const valueLines = (sign: string, values: string[], others: string[]): string[] => {
+    if (isFull) return values.map((value) => `  ${sign} ${value}`);
+    const shown = values.slice(0, mostValues).map((value, i) => excerpt(value, others[i] ?? ''));
+    if (values.length > mostValues) shown.push(`… and ${values.length - mostValues} more`);
+    return shown.map((value) => `  ${sign} ${value}`);
+  };
+  return [`${name}${end}`, ...valueLines('-', gone, come), ...valueLines('+', come, gone)];
+}
+
+function changeText(gone: string | undefined, come: string | undefined): string {
+  if (gone === undefined) return `${come} is added`;
+  return come === undefined ? `${gone} is removed` : `${gone} -> ${come}`;
+}
+
+/** Leaves out the equal values at both ends. Those in between stay, because their order counts. */
+export function changedValues(
+  before: readonly string[],
+  after: readonly string[],
+): { start: number; gone: string[]; come: string[] } {
+  const start = commonLength(before, after);
+  const end = commonLength(before.slice(start).reverse(), after.slice(start).reverse());
+  const middle = (values: readonly string[]): string[] =>
+    values.slice(start, values.length - end).map((value) => (value === '' ? '(empty)' : value));
+  return { start, gone: middle(before), come: middle(after) };
+}
+
+/** Shortens a value so that its first difference from the other one stays visible. */
+function excerpt(value: string, other: string): string {
+  const common = commonLength(value, other);
+  const fits = Math.max(value.length, other.length) <= valueWidth;
+  if (fits || common <= valueWidth - contextWidth) return shorten(value, valueWidth);
+  return shorten(`…${value.slice(common - contextWidth)}`, valueWidth);
+}
+
+/** Returns how many items at the beginning of two lists are equal. */
+function commonLength(a: ArrayLike<string>, b: ArrayLike<string>): number {
+  let length = 0;
+  while (length < a.length && a[length] === b[length]) length += 1;
+  return length;
+}

@@ -1,0 +1,191 @@
+import { templateOf } from '@muster/core';
+import { foldNames, groupBy, nameList } from '../output/fold-names.ts';
+import { withMachineLabels } from '../output/machine-label.ts';
+import { counted, printable } from '../output/plain-text.ts';
+import { paintCell } from '../output/table.ts';
+import { nowhere, placeText } from './located-plan.ts';
+import type { LocatedChange, LocatedOption, LocatedPlan } from './located-plan.ts';
+import { optionLines } from './option-lines.ts';
+import { planSections } from './plan-sections.ts';
+import type { PlanSection } from './plan-sections.ts';
+import { revisionHeading } from './rollout-lines.ts';
+
+export interface PlanStyle {
+  readonly machineOf: (id: string) => string;
+  readonly hasColour: boolean;
+  /** Each unit has an entry of its own, and nothing is shortened. */
+  readonly isFull: boolean;
+}
+
+/** Units with the same change, which are shown as one. */
+type Entry = readonly [LocatedChange, ...LocatedChange[]];
+
+const mostEntries = 15;
+const mostOptions = 10;
+const mostMachines = 3;
+const lineWidth = 78;
+
+/** Formats a plan for people. */
+export function planLines(plan: LocatedPlan, style: PlanStyle): string[] {
+  const sections = planSections(plan.changes);
+  const parts = sections.map((section) => sectionLines(section, style));
+  if (plan.others.length > 0) parts.push(otherLines(plan.others, style));
+  const isShortened = parts.flat().some((line) => /…| and \d+ more/.test(line));
+  return [
+    plan.hasChanges ? revisionHeading(plan) : `Project ${plan.project}, revision ${plan.base}`,
+    ...parts.flatMap((lines) => ['', ...lines]),
+    ...(parts.length === 0 ? [] : ['']),
+    ...(isShortened && !style.isFull ? ['This is shortened: --full shows everything.'] : []),
+    summaryLine(plan, sections),
+  ];
+}
+
+/** Returns each warning once, with the units that it is about. */
+export function warningLines({ changes }: LocatedPlan): string[] {
+  const all = changes.flatMap(({ unit, warnings }) => warnings.map((text) => ({ unit, text })));
+  return groupBy(all, ({ text }) => text).map((group) =>
+    printable(`warning: ${nameList(group.map(({ unit }) => unit))}: ${group[0].text}`),
+  );
+}
+
+function summaryLine(plan: LocatedPlan, sections: readonly PlanSection[]): string {
+  if (!plan.hasChanges) return 'Nothing to do.';
+  const counts = sections
+    .filter(({ kind }) => kind !== 'kept' && kind !== 'left')
+    .map(({ kind, changes }) => `${changes.length} ${kind}`);
+  return `Plan ${plan.id}: ${counts.join(', ') || 'a new revision that changes no unit'}`;
+}
+
+function sectionLines({ kind, heading, colour, changes }: PlanSection, style: PlanStyle): string[] {
+  // Nobody should agree to the end of a unit that the plan has not named.
+  const namesAll = style.isFull || kind === 'destroyed' || kind === 'stopped';
+  const entries = entriesOf(changes, style);
+  const shown = namesAll ? entries : entries.slice(0, mostEntries);
+  const lines = shown.flatMap((entry) => entryLines(entry, style, namesAll));
+  const more = changes.length - shown.flat().length;
+  if (more > 0) lines.push(`… and ${counted(more, 'more unit')}`);
+  const text = `${heading}:`;
+  return [
+    paintCell(colour === undefined ? text : { text, colour }, 0, style.hasColour),
+    ...lines.map((line) => `  ${printable(line)}`),
+  ];
+}
+
+/** Joins instances with the same change. In a long section it also joins unrelated units. */
+function entriesOf(changes: readonly LocatedChange[], { isFull }: PlanStyle): Entry[] {
+  if (isFull) return changes.map((change) => [change]);
+  const byTemplate = groupBy(
+    changes,
+    (change) => `${templateOf(change.unit) ?? change.unit} ${signatureOf(change)}`,
+  );
+  if (byTemplate.length <= mostEntries) return byTemplate;
+  const urgency = ([first]: Entry): number => Number(first.byHand !== null || isUnplaced(first));
+  return groupBy(changes, signatureOf).sort((a, b) => urgency(b) - urgency(a));
+}
+
+/** Is equal for changes that differ only in their units, files and machines. */
+function signatureOf(change: LocatedChange): string {
+  return JSON.stringify([
+    phrasesOf(change),
+    change.byHand,
+    change.options.map((option) => ({ ...option, ...nowhere })),
+    isUnplaced(change) ? change.placement?.reason : change.placement === null,
+  ]);
+}
+
+function isUnplaced({ placement }: LocatedChange): boolean {
+  return placement?.machines.length === 0;
+}
+
+function entryLines(entry: Entry, style: PlanStyle, namesAll: boolean): string[] {
+  const [first] = entry;
+  const { action, path, byHand, isRestarted } = first;
+  const units = entry.map(({ unit }) => unit);
+  const names = namesAll ? wrapList(foldNames(units)) : [nameList(units)];
+  const phrases = phrasesOf(first).join(', ');
+  const hasFile = action === 'create' && path !== null && entry.every((c) => c.path === path);
+  const options = sharedOptions(entry);
+  const shown = style.isFull ? options : options.slice(0, mostOptions);
+  const more = options.length - shown.length;
+  const details = [
+    ...shown.flatMap((option) => optionLines(option, { isFull: style.isFull, isRestarted })),
+    ...(more === 0 ? [] : [`… and ${counted(more, 'more option')}`]),
+    ...placementLines(entry, style),
+    ...(byHand === null || isUntouched(first) ? [] : [`a change by hand is lost: ${byHand}`]),
+  ];
+  return [
+    ...names.slice(0, -1),
+    `${names.at(-1)}${phrases === '' ? '' : `: ${phrases}`}${hasFile ? `  (${path})` : ''}`,
+    ...details.map((line) => `    ${line}`),
+  ];
+}
+
+/** Returns the reasons for a restart first. An option keeps its place if all units share it. */
+function sharedOptions(entry: Entry): LocatedOption[] {
+  const isShared = (option: LocatedOption, i: number): boolean =>
+    entry.every(({ options }) => placeText(options[i] ?? nowhere) === placeText(option));
+  return entry[0].options
+    .map((option, i) => (isShared(option, i) ? option : { ...option, ...nowhere }))
+    .sort((a, b) => Number(b.needsRestart) - Number(a.needsRestart));
+}
+
+function isUntouched({ action }: LocatedChange): boolean {
+  return action === 'keep' || action === 'leave';
+}
+
+function phrasesOf(change: LocatedChange): string[] {
+  const { action, from, to, byHand } = change;
+  if (isUntouched(change)) return byHand === null ? [] : [byHand];
+  return [
+    change.isAdopted ? 'taken over' : null,
+    action === 'create' && to === 'inactive' ? 'only stored' : null,
+    action === 'create' && to === 'loaded' ? 'loaded, not started' : null,
+    action === 'update' && from !== to ? `${from} -> ${to}` : null,
+    change.isRestarted ? paceText(change) : null,
+    change.isFirst ? 'first of all, because a new unit needs the place' : null,
+  ].filter((phrase) => phrase !== null);
+}
+
+function paceText({ unit, atOnce, isGlobal }: LocatedChange): string | null {
+  if (atOnce === null) return null;
+  if (atOnce === 0) return 'the old copy runs until the new one is up elsewhere';
+  if (isGlobal) return `${counted(atOnce, 'machine')} at a time`;
+  return templateOf(unit) === null ? null : `${atOnce} at a time`;
+}
+
+function placementLines(entry: Entry, { machineOf, isFull }: PlanStyle): string[] {
+  const [{ placement }] = entry;
+  if (placement === null) return [];
+  const reason = withMachineLabels(placement.reason, machineOf);
+  const go = entry.length === 1 ? 'goes' : 'go';
+  const ids = [...new Set(entry.flatMap((change) => change.placement?.machines ?? []))].sort();
+  if (ids.length === 0) return [`${go} nowhere: ${reason}`];
+  const where =
+    isFull || ids.length <= mostMachines ? ids.map(machineOf).join(', ') : `${ids.length} machines`;
+  return [`${go} to ${where}${entry.length === 1 && ids.length === 1 ? `: ${reason}` : ''}`];
+}
+
+function otherLines(others: LocatedPlan['others'], { machineOf, isFull }: PlanStyle): string[] {
+  const shown = isFull ? others : others.slice(0, mostEntries);
+  const lines = shown.map(({ unit, leaves, takes, reason }) => {
+    const moves = [
+      ...(leaves.length === 0 ? [] : [`leaves ${leaves.join(', ')}`]),
+      ...(takes.length === 0 ? [] : [`goes to ${takes.join(', ')}`]),
+    ];
+    return printable(withMachineLabels(`  ${unit} ${moves.join(' and ')}: ${reason}`, machineOf));
+  });
+  const more = others.length - shown.length;
+  if (more > 0) lines.push(`  … and ${counted(more, 'more unit')}`);
+  return ['Other units that move because of this:', ...lines];
+}
+
+function wrapList(words: readonly string[]): string[] {
+  const lines: string[] = [];
+  for (const word of words) {
+    const last = lines.pop();
+    if (last === undefined) lines.push(word);
+    else if (`${last}, ${word},`.length > lineWidth) lines.push(`${last},`, word);
+    else lines.push(`${last}, ${word}`);
+  }
+  return lines;
+}

@@ -1,0 +1,71 @@
+import { ApiError } from '@muster/api/client';
+import type { ApiClient, ProjectRequest } from '@muster/api/client';
+import { OperationError } from '../args/errors.ts';
+import { explainOldVersion } from '../connection/assert-current.ts';
+import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
+import { printable } from '../output/plain-text.ts';
+import type { Terminal } from '../output/terminal.ts';
+import { locatePlan, placeText } from './located-plan.ts';
+import type { LocatedPlan, Locator } from './located-plan.ts';
+import { planLines, warningLines } from './plan-lines.ts';
+import type { PlanOptions } from './project-options.ts';
+
+/** What a user wants a project to become. */
+export interface ProjectChange {
+  readonly project: string;
+  readonly request: ProjectRequest;
+  readonly locator: Locator;
+}
+
+export interface Planned {
+  readonly plan: LocatedPlan;
+  readonly machineOf: (id: string) => string;
+}
+
+/** Asks musterd for the plan. @throws {OperationError} after it has printed what is wrong */
+export async function fetchPlan(
+  terminal: Terminal,
+  client: ApiClient,
+  { project, request, locator }: ProjectChange,
+): Promise<Planned> {
+  terminal.progress(`Planning the changes of ${project}`);
+  try {
+    const plan = locatePlan(await client.planProject(project, request), locator);
+    return { plan, machineOf: machineLabels(await client.machines(), false) };
+  } catch (error) {
+    return explainRefusal(terminal, locator, error);
+  } finally {
+    terminal.progress(null);
+  }
+}
+
+/** Prints the plan as text. With -o json or yaml it goes to standard error. */
+export function printPlan(
+  terminal: Terminal,
+  { plan, machineOf }: Planned,
+  { output, full = false }: PlanOptions,
+): void {
+  const text = planLines(plan, { machineOf, hasColour: terminal.hasColour, isFull: full });
+  if (output === 'text') terminal.print(text.join('\n'));
+  else terminal.printError(text.join('\n'));
+  for (const line of warningLines(plan)) terminal.printError(line);
+}
+
+export function printRefusals(terminal: Terminal, { plan, machineOf }: Planned): void {
+  for (const text of plan.refusals) {
+    terminal.printError(printable(withMachineLabels(text, machineOf)));
+  }
+}
+
+/** Prints an error of the API about units with their files and lines. @throws always */
+export function explainRefusal(terminal: Terminal, locator: Locator, error: unknown): never {
+  if (!(error instanceof ApiError) || error.units.length === 0) return explainOldVersion(error);
+  const lines = error.units.map(({ name, code, line, reason, message }) => {
+    const place = placeText(locator.ofLine(name, line));
+    if (place === null) return message;
+    return `${place}: ${code === 'unit-file' || code === 'unit-file-syntax' ? reason : message}`;
+  });
+  // All instances of a template have the mistakes of its file.
+  for (const line of new Set(lines)) terminal.printError(printable(line));
+  throw new OperationError('nothing was changed', { cause: error });
+}

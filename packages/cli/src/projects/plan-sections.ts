@@ -1,0 +1,55 @@
+import { parseUnitName, templateOf } from '@muster/core';
+import type { LocatedChange } from './located-plan.ts';
+
+/** The parts of a plan, in order. What is destroyed comes last, right above the question. */
+const kinds = [
+  { kind: 'new', heading: 'New', colour: 'green' },
+  { kind: 'started', heading: 'Started', colour: 'green' },
+  { kind: 'restarted', heading: 'Restarted', colour: 'yellow' },
+  { kind: 'changed without a restart', heading: 'Changed without a restart' },
+  { kind: 'kept', heading: 'Changed by hand, and kept so without --reset' },
+  { kind: 'left', heading: 'No longer wanted, but left without --prune' },
+  { kind: 'stopped', heading: 'Stopped', colour: 'red' },
+  { kind: 'destroyed', heading: 'Destroyed', colour: 'red' },
+] as const;
+
+export interface PlanSection {
+  /** Also the words for it in the last line of a plan. */
+  readonly kind: (typeof kinds)[number]['kind'];
+  readonly heading: string;
+  readonly colour?: 'green' | 'yellow' | 'red';
+  readonly changes: readonly LocatedChange[];
+}
+
+/** Sorts changes into sections. A template is left out if its instances show the same change. */
+export function planSections(changes: readonly LocatedChange[]): PlanSection[] {
+  const keyOf = (template: string | null, change: LocatedChange): string =>
+    JSON.stringify([template, change.action, change.options, change.isAdopted]);
+  const ofInstances = new Set(changes.map((change) => keyOf(templateOf(change.unit), change)));
+  const isImplied = (change: LocatedChange): boolean =>
+    (change.action === 'create' || change.action === 'update') &&
+    parseUnitName(change.unit).isTemplate &&
+    change.byHand === null &&
+    ofInstances.has(keyOf(change.unit, change));
+  const shown = changes.filter((change) => !isImplied(change));
+  return kinds
+    .map((each) => ({ ...each, changes: shown.filter((change) => kindOf(change) === each.kind) }))
+    .filter((section) => section.changes.length > 0);
+}
+
+export function kindOf({ action, from, to, isRestarted }: LocatedChange): PlanSection['kind'] {
+  switch (action) {
+    case 'create':
+      return 'new';
+    case 'destroy':
+      return 'destroyed';
+    case 'leave':
+      return 'left';
+    case 'keep':
+      return 'kept';
+    case 'update':
+      if (from !== to && to === 'launched') return 'started';
+      if (from !== to && (from === 'launched' || to === 'inactive')) return 'stopped';
+      return isRestarted ? 'restarted' : 'changed without a restart';
+  }
+}

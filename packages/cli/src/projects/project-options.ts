@@ -1,0 +1,64 @@
+import type { ProjectRequest } from '@muster/api/client';
+import { projectNamePattern } from '@muster/core';
+import { InvalidArgumentError } from 'commander';
+import type { Command } from 'commander';
+import { UsageError } from '../args/errors.ts';
+import { parseCount } from '../args/number-values.ts';
+import { yesOption } from '../output/confirm.ts';
+import type { ConfirmOptions } from '../output/confirm.ts';
+import { dataOption } from '../output/print-data.ts';
+import type { DataOptions } from '../output/print-data.ts';
+
+export interface PlanOptions extends DataOptions {
+  readonly project?: string;
+  readonly prune?: boolean;
+  readonly most?: number;
+  readonly adopt?: boolean;
+  readonly reset?: boolean;
+  readonly full?: boolean;
+}
+
+export interface ApplyOptions extends PlanOptions, ConfirmOptions {
+  /** The id of the plan that the user has agreed to. */
+  readonly plan?: string;
+  /** false: the program does not wait. */
+  readonly block: boolean;
+  /** The global option --timeout, in seconds. */
+  readonly timeout?: number;
+}
+
+export function withDirectories(command: Command): Command {
+  return command
+    .argument('<directory...>', 'directories of unit files; later ones are layers over the first')
+    .option('--project <name>', 'whose units these are (default: from muster.yaml)', parseProject);
+}
+
+export function withPlanOptions(command: Command): Command {
+  return command
+    .option('--prune', 'destroy units of the project that are no longer wanted')
+    .option('--most <n>', 'let --prune destroy so many (default: half of all, or 2)', parseCount)
+    .option('--adopt', 'take over units that belong to no project, or to another one')
+    .option('--reset', 'also undo what was changed by hand')
+    .option('-l, --full', 'show each unit of the plan, and whole values')
+    .addOption(dataOption());
+}
+
+export function withApplyOptions(command: Command): Command {
+  return withPlanOptions(command)
+    .addOption(yesOption())
+    .option('--plan <id>', 'do not ask, but refuse unless the plan has this id')
+    .option('--no-block', 'do not wait for the rollout');
+}
+
+/** @throws {InvalidArgumentError} */
+export function parseProject(text: string): string {
+  if (projectNamePattern.test(text)) return text;
+  throw new InvalidArgumentError('It must be 1 to 63 of the characters a-z, 0-9 and -.');
+}
+
+/** Returns the part of a request that the options stand for. @throws {UsageError} */
+export function requestFlags(options: PlanOptions): ProjectRequest {
+  const { prune = false, adopt = false, reset = false, most } = options;
+  if (most !== undefined && !prune) throw new UsageError('--most has an effect with --prune only');
+  return { prune, adopt, reset, ...(most === undefined ? {} : { most }) };
+}

@@ -1,0 +1,124 @@
+import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/api/client';
+import { groupBy, nameList } from '../output/fold-names.ts';
+import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
+import { printable, shorten } from '../output/plain-text.ts';
+import { formatTable } from '../output/table.ts';
+import type { Cell } from '../output/table.ts';
+
+type Summary = ProjectsBody['projects'][number];
+type Source = Pick<Summary, 'origin' | 'subject' | 'restores'>;
+
+export interface RolloutStyle {
+  readonly hasColour: boolean;
+  /** In ms since the epoch. */
+  readonly now: number;
+}
+
+const subjectWidth = 60;
+/** A rollout with more units is shown in groups. */
+const mostRows = 30;
+
+/** Formats a line such as `Project shop, revision 13, from 3f9a2c1 "web: more memory"`. */
+export function revisionHeading(body: Source & Pick<Summary, 'project' | 'number'>): string {
+  return `Project ${body.project}, revision ${body.number}${sourceText(body)}`;
+}
+
+/** Says where a revision comes from. The text is empty or begins with a comma. */
+export function sourceText(source: Source): string {
+  const { origin, subject, restores } = source;
+  const undo = restores === null ? '' : `, back to revision ${restores}`;
+  if (origin.commit === undefined) return undo;
+  const quoted = subject === null ? '' : ` "${shorten(printable(subject), subjectWidth)}"`;
+  return `${undo}, from ${commitText(source)}${quoted}`;
+}
+
+export function projectLines(projects: readonly Summary[], style: RolloutStyle): string[] {
+  const rows = projects.map((each) => [
+    each.project,
+    String(each.number),
+    commitText(each),
+    stateCell(each.state, stateText(each)),
+    ageText(each.since, style.now),
+  ]);
+  return formatTable(['PROJECT', 'REVISION', 'COMMIT', 'STATE', 'SINCE'], rows, style.hasColour);
+}
+
+export function historyLines({ revisions }: RevisionsBody, style: RolloutStyle): string[] {
+  const rows = revisions.map((each) => [
+    String(each.number),
+    commitText(each),
+    stateCell(each.state),
+    String(each.changed),
+    printable(each.origin.by),
+    ageText(each.origin.at ?? null, style.now),
+    each.restores === null
+      ? shorten(printable(each.subject ?? '-'), subjectWidth)
+      : `(back to revision ${each.restores})`,
+  ]);
+  const header = ['REVISION', 'COMMIT', 'STATE', 'CHANGED', 'BY', 'AGE', 'SUBJECT'];
+  return formatTable(header, rows, style.hasColour);
+}
+
+/** Shows one rollout with its units. */
+export function rolloutLines(
+  rollout: RolloutBody,
+  style: RolloutStyle & { readonly machineOf: (id: string) => string; readonly isFull: boolean },
+): string[] {
+  const { machineOf } = style;
+  const { units, origin } = rollout;
+  const isGrouped = !style.isFull && units.length > mostRows;
+  const groups = groupBy(units, ({ unit, to, state, reason }) =>
+    isGrouped ? `${to} ${state} ${reason}` : unit,
+  );
+  const rows = groups.map((group) => [
+    nameList(group.map(({ unit }) => unit)),
+    group[0].to ?? 'destroyed',
+    stateCell(group[0].state),
+    machinesText([...new Set(group.flatMap(({ machines }) => machines))], machineOf) ?? '-',
+    printable(withMachineLabels(group[0].reason ?? '-', machineOf)),
+  ]);
+  const header = ['UNIT', 'TO BE', 'STATE', 'MACHINE', 'REASON'];
+  const when = origin.at === undefined ? '' : `, ${ageText(origin.at, style.now)} ago`;
+  return [
+    revisionHeading(rollout),
+    `  Applied: by ${printable(origin.by)}${when}`,
+    `  State: ${stateText(rollout)}`,
+    ...(rows.length === 0 ? [] : ['', ...formatTable(header, rows, style.hasColour)]),
+  ];
+}
+
+/** The line of `musterctl status` for a rollout that is not done. */
+export function unfinishedLine(summary: Summary): string {
+  return `  Rollout of ${summary.project}, revision ${summary.number}: ${stateText(summary)}`;
+}
+
+/** Names one machine, and counts several. Returns null for none. */
+export function machinesText(
+  ids: readonly string[],
+  machineOf: (id: string) => string,
+): string | null {
+  if (ids[0] === undefined) return null;
+  return ids.length === 1 ? machineOf(ids[0]) : `${ids.length} machines`;
+}
+
+function stateText({ state, why }: Summary): string {
+  if (why === null) return state;
+  return `${state}: ${printable(withMachineLabels(why, machineLabels([], false)))}`;
+}
+
+function stateCell(state: string, text = state): Cell {
+  if (['stuck', 'failed', 'blocked'].includes(state)) return { text, colour: 'red' };
+  return ['rolling', 'changing'].includes(state) ? { text, colour: 'yellow' } : text;
+}
+
+function commitText({ origin }: Source): string {
+  return printable(origin.commit?.replace(/^([0-9a-f]{7})[0-9a-f]*/, '$1') ?? '-');
+}
+
+function ageText(at: number | null, now: number): string {
+  if (at === null) return '-';
+  const seconds = Math.max(0, Math.floor((now - at) / 1000));
+  if (seconds < 60) return `${seconds}s`;
+  if (seconds < 3600) return `${Math.floor(seconds / 60)}m`;
+  return seconds < 86_400 ? `${Math.floor(seconds / 3600)}h` : `${Math.floor(seconds / 86_400)}d`;
+}

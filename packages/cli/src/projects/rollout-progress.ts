@@ -1,0 +1,85 @@
+import type { RolloutBody } from '@muster/api/client';
+import { parseUnitName } from '@muster/core';
+import { withMachineLabels } from '../output/machine-label.ts';
+import { printable } from '../output/plain-text.ts';
+import type { Terminal } from '../output/terminal.ts';
+import type { LocatedChange, LocatedPlan } from './located-plan.ts';
+import { kindOf } from './plan-sections.ts';
+import { machinesText } from './rollout-lines.ts';
+
+type UnitProgress = RolloutBody['units'][number];
+
+/** Without a terminal, a message about waiting appears after this time without other lines. */
+const messageIntervalMs = 10_000;
+
+/** Prints a line for each unit that is done or has failed, and says what a rollout waits for. */
+export class RolloutProgress {
+  readonly #terminal: Terminal;
+  readonly #machineOf: (id: string) => string;
+  readonly #changes: ReadonlyMap<string, LocatedChange>;
+  /** The state that was last printed for each unit. */
+  readonly #printed = new Map<string, UnitProgress['state']>();
+  readonly #reminder = setInterval(() => this.#remind(), messageIntervalMs).unref();
+  #status: string | null = null;
+
+  constructor(terminal: Terminal, plan: LocatedPlan, machineOf: (id: string) => string) {
+    this.#terminal = terminal;
+    this.#machineOf = machineOf;
+    this.#changes = new Map(plan.changes.map((change) => [change.unit, change]));
+  }
+
+  show({ project, units, why, state }: RolloutBody): void {
+    const shown = units.filter(
+      (each) => each.state !== 'done' || each.to === null || !parseUnitName(each.unit).isTemplate,
+    );
+    // While other units change, a blocked one may still get its place.
+    for (const unit of shown) if (unit.state !== 'blocked' || state === 'stuck') this.#print(unit);
+    const done = shown.filter((unit) => unit.state === 'done').length;
+    const waits = why === null ? '' : `; ${why}`;
+    this.setStatus(`${project}: ${done} of ${shown.length} units are done${waits}`);
+  }
+
+  /** For a completed rollout, whose answer need not list the units that are gone. */
+  showDestroyed(): void {
+    for (const { unit, action } of this.#changes.values()) {
+      if (action !== 'destroy') continue;
+      this.#print({ unit, to: null, state: 'done', machines: [], reason: null });
+    }
+  }
+
+  setStatus(text: string): void {
+    this.#status = printable(withMachineLabels(text, this.#machineOf));
+    this.#terminal.progress(this.#status);
+  }
+
+  close(): void {
+    clearInterval(this.#reminder);
+    this.#terminal.progress(null);
+  }
+
+  #remind(): void {
+    if (!this.#terminal.isLive && this.#status !== null) this.#terminal.printError(this.#status);
+  }
+
+  #print({ unit, to, state, machines, reason }: UnitProgress): void {
+    if (state === 'changing' || state === 'waiting' || this.#printed.get(unit) === state) return;
+    this.#printed.set(unit, state);
+    this.#reminder.refresh();
+    const place = machinesText(machines, this.#machineOf);
+    const where = place === null ? '' : ` on ${place}`;
+    if (state === 'done') {
+      const verb = this.#doneWord(unit) ?? to;
+      this.#terminal.print(to === null ? `Destroyed ${unit}` : `Unit ${unit} ${verb}${where}`);
+      return;
+    }
+    const why = reason === null ? '' : `: ${withMachineLabels(reason, this.#machineOf)}`;
+    this.#terminal.printError(printable(`Unit ${unit} ${state}${where}${why}`));
+  }
+
+  /** Returns null if the unit's desired state says best what has happened. */
+  #doneWord(unit: string): string | null {
+    const change = this.#changes.get(unit);
+    if (change?.action !== 'update' || change.from !== change.to) return null;
+    return kindOf(change) === 'restarted' ? 'restarted' : 'updated';
+  }
+}
