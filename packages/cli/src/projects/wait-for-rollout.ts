@@ -26,6 +26,9 @@ export interface RolloutEnd {
   readonly rollout: RolloutBody | null;
 }
 
+/** A unit that its machine is about to start again makes a rollout look stuck for a moment. */
+const stuckMs = 2000;
+
 type Client = Pick<ApiClient, 'rollout' | 'rolloutAfter'>;
 
 /**
@@ -34,6 +37,7 @@ type Client = Pick<ApiClient, 'rollout' | 'rolloutAfter'>;
  */
 export async function waitForRollout(client: Client, wait: RolloutWait): Promise<RolloutEnd> {
   let end: RolloutEnd = { result: 'timed-out', rollout: null };
+  let stuckSince: number | null = null;
   const stop = new AbortController();
   const timer = wait.limitMs === null ? undefined : setTimeout(() => stop.abort(), wait.limitMs);
   const isInterrupted = await untilInterrupted(async (interrupt) => {
@@ -42,8 +46,11 @@ export async function waitForRollout(client: Client, wait: RolloutWait): Promise
       for await (const rollout of answers(client, wait, stop.signal)) {
         if (rollout?.number === wait.number) wait.progress?.show(rollout);
         const result = resultOf(rollout, wait);
-        end = { result: result ?? 'timed-out', rollout };
-        if (result !== null) return;
+        stuckSince = result === 'stuck' ? (stuckSince ?? performance.now()) : null;
+        const isOver =
+          result !== null && (stuckSince === null || performance.now() - stuckSince >= stuckMs);
+        end = { result: isOver ? result : 'timed-out', rollout };
+        if (isOver) return;
       }
     } catch (error) {
       if (!stop.signal.aborted) throw error;
@@ -77,7 +84,9 @@ async function* answers(
   for (;;) {
     const begin = performance.now();
     try {
-      const answer: RolloutBody = await (last === null || failingSince !== null
+      const answer: RolloutBody = await (last === null ||
+      last.state === 'stuck' ||
+      failingSince !== null
         ? client.rollout(project, last?.revision ?? revision)
         : client.rolloutAfter(project, last.revision, signal));
       if (answer.silentSince !== undefined) throw new UnreachableError('etcd does not answer');

@@ -1,0 +1,129 @@
+import { expandRanges } from '../args/expand-ranges.ts';
+import type { LocatedChange, LocatedOption } from './located-plan.ts';
+import { optionLines } from './option-lines.ts';
+import { planLines } from './plan-lines.ts';
+
+function changes(names: string, more: Partial<LocatedChange>): LocatedChange[] {
+  return expandRanges(`${names}.service`).map((unit) => ({
+    unit,
+    action: 'update',
+    from: 'launched',
+    to: 'launched',
+    isAdopted: false,
+    isRestarted: false,
+    isGlobal: false,
+    atOnce: null,
+    isFirst: false,
+    options: [],
+    byHand: null,
+    placement: null,
+    warnings: [],
+    path: `units/${unit}`,
+    ...more,
+  }));
+}
+
+function option(before: string[], after: string[]): LocatedOption {
+  return { section: 'Service', name: 'X', before, after, needsRestart: true, path: 'a', line: 2 };
+}
+
+function text(all: LocatedChange[][], isFull = false): string {
+  const plan = {
+    revision: 1,
+    project: 'shop',
+    id: '8d1f03a',
+    base: 1,
+    number: 2,
+    hasChanges: true,
+    origin: { by: 'root@node-1', commit: '3f9a2c1ffff-dirty' },
+    subject: 'more\x1b[2J',
+    restores: null,
+    changes: all.flat(),
+    others: [],
+    refusals: [],
+  };
+  return planLines(plan, { machineOf: (id) => id, hasColour: false, isFull }).join('\n');
+}
+
+test('a plan has a section for each kind of change', () => {
+  const options = [option(['1G'], ['2G'])];
+  expect(
+    text([
+      changes('web@', { options, from: 'inactive', to: 'inactive' }),
+      changes('web@{1..5}', { options, isRestarted: true, atOnce: 1 }),
+      changes('mail', {
+        action: 'create',
+        placement: { machines: ['m1'], reason: 'least loaded' },
+      }),
+      changes('api', { isAdopted: true }),
+      changes('job', { from: 'loaded', byHand: 'stopped by root' }),
+      changes('report', { action: 'keep', byHand: 'stopped by root' }),
+      changes('old', { action: 'leave' }),
+      changes('idle', { to: 'inactive' }),
+      changes('gone@{,1}', { action: 'destroy' }),
+    ]),
+  ).toBe(`Project shop, revision 2, from 3f9a2c1-dirty "more\\x1b[2J"
+
+New:
+  mail.service  (units/mail.service)
+      goes to m1: least loaded
+
+Started:
+  job.service: loaded -> launched
+      a change by hand is lost: stopped by root
+
+Restarted:
+  web@{1..5}.service: 1 at a time
+      [Service] X=1G -> 2G  (a:2)
+
+Changed without a restart:
+  api.service: taken over
+
+Changed by hand, and kept so without --reset:
+  report.service: stopped by root
+
+No longer wanted, but left without --prune:
+  old.service
+
+Stopped:
+  idle.service: launched -> inactive
+
+Destroyed:
+  gone@.service, gone@1.service
+
+Plan 8d1f03a: 1 new, 1 started, 5 restarted, 1 changed without a restart, 1 stopped, 2 destroyed`);
+});
+
+test('a long plan is grouped, but names what is destroyed or has no machine', () => {
+  const all = [
+    changes('new{1..1000}', { action: 'create' }),
+    changes('vast', { action: 'create', placement: { machines: [], reason: 'no room' } }),
+    changes('old{1..40}', { action: 'destroy' }),
+    ...expandRanges('{1..50}').map((n) => changes(`u${n}`, { options: [option([], [n])] })),
+  ];
+  const short = text(all);
+  expect(short).toContain(
+    'New:\n  vast.service  (units/vast.service)\n      goes nowhere: no room',
+  );
+  expect(short).toContain('new3.service and 997 more\n');
+  expect(short).toContain('… and 35 more units');
+  expect(short).toContain('--full shows everything');
+  expect(short.match(/old\d+/g)).toHaveLength(40);
+  expect(short.split('\n').filter((line) => line.length > 80)).toEqual([]);
+  expect(text(all, true).match(/^ {2}\w+\.service/gm)).toHaveLength(1091);
+});
+
+const long = 'x'.repeat(500);
+const tail = `…${'x'.repeat(20)}`;
+
+test.each([
+  ['an added value', ['a', 'c'], ['a', 'b', 'c'], 'b is added  (a:2)'],
+  ['a removed value', ['a', 'a'], ['a'], 'a is removed  (a:2)'],
+  ['a reset', ['a'], ['a', '', 'b'], '  (a:2)\n  + (empty)\n  + b'],
+  ['another order', ['a', 'b'], ['b', 'a'], '  (a:2)\n  - a\n  - b\n  + b\n  + a'],
+  ['control characters', ['a'], ['\r\u202e'], 'a -> \\x0d\\u{202e}  (a:2)'],
+  ['the end of a long value', [`${long}1`], [`${long}2`], `  (a:2)\n  - ${tail}1\n  + ${tail}2`],
+])('an option shows %s', (_, before, after, shown) => {
+  const lines = optionLines(option(before, after), { isFull: false, isRestarted: true });
+  expect(lines.join('\n')).toBe(`[Service] X=${shown}`);
+});
