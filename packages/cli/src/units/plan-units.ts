@@ -42,7 +42,7 @@ export async function planUnits(
   { args, desiredState, destroy = [], options }: PlanRequest,
 ): Promise<void> {
   const client = context.connect(command);
-  const { answer, storedOnly } = await sendUnits(context, client, {
+  const { answer, storedOnly, loadedOnly } = await sendUnits(context, client, {
     args,
     replace: options.replace === true,
     desiredState,
@@ -50,7 +50,8 @@ export async function planUnits(
   });
   const named = answer.units.filter(({ name }) => !storedOnly.has(name));
   const { others } = answer;
-  await print(context, client, { named, others, destroy, desiredState, options });
+  const stateOf = (name: string) => (loadedOnly.has(name) ? 'loaded' : desiredState);
+  await print(context, client, { named, others, destroy, stateOf, options });
   const unplaced = named.filter(isPending).length;
   if (unplaced > 0) {
     throw new OperationError(`${unplaced} of ${named.length} units would be on no machine`);
@@ -68,13 +69,13 @@ async function print(
     named,
     others,
     destroy,
-    desiredState,
+    stateOf,
     options: { output },
   }: {
     readonly named: readonly Planned[];
     readonly others: readonly Other[];
     readonly destroy: readonly string[];
-    readonly desiredState: 'loaded' | 'launched';
+    readonly stateOf: (name: string) => 'loaded' | 'launched';
     readonly options: LaunchOptions;
   },
 ): Promise<void> {
@@ -82,7 +83,7 @@ async function print(
     const toYaml = output === 'yaml' ? await loadYaml() : null;
     const reports = [
       ...destroy.map(removalOf),
-      ...named.map((each) => reportOf(each, desiredState)),
+      ...named.map((each) => reportOf(each, stateOf(each.name))),
       ...others.map(moveOf),
     ];
     for (const report of reports) {

@@ -1,8 +1,11 @@
 import type { ApiError } from '@muster/api/client';
+import { locateOptions, serializeUnitFile } from '@muster/core';
 import { programDefaults } from '../args/program-defaults.ts';
 import type { ProgramName } from '../args/program-name.ts';
+import { placeOfLine } from '../directory/merge-options.ts';
 import { templateHint } from './template-hint.ts';
 import type { UnitSource } from './unit-sources.ts';
+import { lineOf } from './verify-unit.ts';
 
 type Problem = ApiError['units'][number];
 
@@ -42,7 +45,8 @@ export function describeRefusal(
       ? `${hint}; the template itself can be loaded when it has Global=true in [X-Fleet]`
       : hint;
   });
-  return { lines, kept: null };
+  // A mistake in a template is also one of each instance.
+  return { lines: [...new Set(lines)], kept: null };
 }
 
 function problemText(problem: Problem, source: UnitSource | undefined): string {
@@ -52,9 +56,13 @@ function problemText(problem: Problem, source: UnitSource | undefined): string {
 }
 
 /** Formats a position such as `units/web.service:12`. */
-function placeOf({ name, line }: Problem, source: UnitSource | undefined): string {
-  const file = source?.path ?? name;
-  return line === null ? file : `${file}:${line}`;
+function placeOf({ name, line, reason }: Problem, source: UnitSource | undefined): string {
+  const merged = source?.merged;
+  const place =
+    merged === undefined
+      ? { path: source?.path ?? name, line }
+      : placeOfLine(merged, line ?? lineOf(reason, [...locateOptions(serializeUnitFile(merged))]));
+  return place.line === null ? place.path : `${place.path}:${place.line}`;
 }
 
 function isAboutFile({ code }: Problem): boolean {

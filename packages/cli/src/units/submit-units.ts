@@ -1,6 +1,6 @@
 import { ApiError } from '@muster/api/client';
 import type { ApiClient, UnitRequest, UnitResultBody } from '@muster/api/client';
-import { parseUnitName } from '@muster/core';
+import { parseUnitName, serializeUnitFile } from '@muster/core';
 import type { Command } from 'commander';
 import { waitLimitMs } from '../progress/block-options.ts';
 import type { BlockOptions } from '../progress/block-options.ts';
@@ -8,11 +8,18 @@ import { reportConflicts, sortUnits } from './change-units.ts';
 import type { Context } from '../connection/context.ts';
 import { failureAfterReasons, OperationError, UsageError } from '../args/errors.ts';
 import { programDefaults } from '../args/program-defaults.ts';
+import { problemLine } from '../directory/problems.ts';
 import { knownUnits } from './known-units.ts';
 import { openReporter } from '../progress/report-option.ts';
 import { matchUnits } from './select-units.ts';
 import { describeRefusal } from './submit-refusal.ts';
-import { addTemplates, findSources, isPattern, readUnitFile } from './unit-sources.ts';
+import {
+  addTemplates,
+  findSources,
+  isPattern,
+  readUnitFile,
+  unreadDropIns,
+} from './unit-sources.ts';
 import type { UnitSource } from './unit-sources.ts';
 import { waitForUnits } from './wait-for-units.ts';
 
@@ -41,13 +48,21 @@ export async function submitUnits(
   context: Context,
   client: ApiClient,
   submission: Submission,
-): Promise<{ revision: number; results: (UnitResultBody & { isStoredOnly: boolean })[] }> {
+): Promise<{
+  revision: number;
+  results: (UnitResultBody & { isStoredOnly: boolean })[];
+  loadedOnly: ReadonlySet<string>;
+}> {
   const send = (requests: readonly UnitRequest[]): ReturnType<ApiClient['writeUnits']> =>
     client.writeUnits(requests);
-  const { answer, storedOnly } = await sendUnits(context, client, { ...submission, send });
+  const { answer, storedOnly, loadedOnly } = await sendUnits(context, client, {
+    ...submission,
+    send,
+  });
   const { revision, units } = answer;
   return {
     revision,
+    loadedOnly,
     results: units.map((unit) => ({ ...unit, isStoredOnly: storedOnly.has(unit.name) })),
   };
 }
@@ -57,6 +72,8 @@ export interface Sent<T> {
   readonly answer: T;
   /** The names of units that are not started, such as the template of an instance. */
   readonly storedOnly: ReadonlySet<string>;
+  /** The names of units that `start` only loads, such as the service of a timer in a directory. */
+  readonly loadedOnly: ReadonlySet<string>;
 }
 
 /**
@@ -76,7 +93,7 @@ export async function sendUnits<
     send,
   }: Submission & { readonly send: (requests: readonly UnitRequest[]) => Promise<T> },
 ): Promise<Sent<T>> {
-  const found = findSources(await replacePatterns(client, args));
+  const found = await readSources(context, await replacePatterns(client, args));
   if (rolling && !replace) throw new UsageError('--rolling has an effect with --replace only');
   if (replace) refuseWithoutContent(found);
   if (replace && desiredState === 'loaded') await refuseLaunched(context, client, found);
@@ -84,7 +101,14 @@ export async function sendUnits<
   const sources = submitsTemplates
     ? addTemplates(found)
     : await copyTemplates(client, found, replace);
-  const requests = sources.map((source) => requestFor(source, { replace, rolling, desiredState }));
+  const loadedOnly = await findLoadedOnly(client, desiredState === 'launched' ? sources : []);
+  const requests = sources.map((source) =>
+    requestFor(source, {
+      replace,
+      rolling,
+      desiredState: loadedOnly.has(source.name) ? 'loaded' : desiredState,
+    }),
+  );
   const answer = await sendOrExplain(context, send, { requests, sources });
   for (const { name, warnings } of answer.units) {
     for (const warning of warnings) context.terminal.printError(`warning: ${name}: ${warning}`);
@@ -92,7 +116,45 @@ export async function sendUnits<
   const storedOnly = new Set(
     sources.filter(({ isStoredOnly }) => isStoredOnly).map(({ name }) => name),
   );
-  return { answer, storedOnly };
+  return { answer, storedOnly, loadedOnly };
+}
+
+/**
+ * Finds the units of the arguments. Unlike `apply`, these verbs remove nothing, so a file without
+ * effect is only worth a warning, and links may lead anywhere.
+ */
+async function readSources(
+  { terminal, programName }: Context,
+  args: readonly string[],
+): Promise<readonly UnitSource[]> {
+  const { sources, problems } = await findSources(args);
+  for (const problem of problems) {
+    const text = problemLine(problem);
+    if (problem.kind === 'unreadable')
+      throw new UsageError(problem.line === null ? `cannot read ${text}` : text);
+    if (problem.kind === 'unused') terminal.printError(`warning: ${text}`);
+    if (problem.kind === 'invalid') terminal.printError(text);
+  }
+  if (problems.some(({ kind }) => kind === 'invalid'))
+    throw failureAfterReasons(programName, 'nothing was stored');
+  if (problems.length > 0 && sources.length === 0)
+    throw new UsageError(`there is no unit file in ${args.join(', ')}`);
+  for (const warning of unreadDropIns(sources)) terminal.printError(warning);
+  return sources;
+}
+
+/** A unit that is launched already stays so, because `start` must not stop anything. */
+async function findLoadedOnly(
+  client: ApiClient,
+  sources: readonly UnitSource[],
+): Promise<Set<string>> {
+  const names = new Set(
+    sources.filter(({ merged }) => merged?.desiredState === 'loaded').map(({ name }) => name),
+  );
+  for (const { name, desiredState } of await knownUnits(client, [...names])) {
+    if (desiredState === 'launched') names.delete(name);
+  }
+  return names;
 }
 
 /** Implements load and start: stores the units, then waits until each has the desired state. */
@@ -112,33 +174,48 @@ export async function launchUnits(
   const reporter = await openReporter(context, options);
   const { replace = false, rolling = false } = options;
   const submission = { args, replace, rolling, desiredState };
-  const { revision, results } = await submitUnits(context, client, submission);
+  const { revision, results, loadedOnly } = await submitUnits(context, client, submission);
   const named = results.filter(({ isStoredOnly }) => !isStoredOnly);
   for (const unit of named) reporter.stored(unit, { isOnly: false });
   const unchanged = named.filter(({ result }) => result === 'unchanged');
   const { waited, triggered } = sortUnits(named, programDefaults[programName], () => options.block);
-  for (const unit of triggered) reporter.triggered(unit, verb);
-  await waitForUnits(
-    client,
-    { terminal, reporter },
-    {
-      units: waited,
-      until: desiredState,
-      unchanged: new Set(unchanged.map(({ name }) => name)),
-      afterRevision: revision,
-      limitMs: waitLimitMs(options),
-    },
+  for (const unit of triggered) reporter.triggered(unit, loadedOnly.has(unit.name) ? 'load' : verb);
+  const limitMs = waitLimitMs(options);
+  const wait = (units: readonly string[], until: 'loaded' | 'launched', spentMs: number) =>
+    waitForUnits(
+      client,
+      { terminal, reporter },
+      {
+        units,
+        until,
+        unchanged: new Set(unchanged.map(({ name }) => name)),
+        afterRevision: revision,
+        limitMs: limitMs === null ? null : Math.max(Math.min(1, limitMs), limitMs - spentMs),
+      },
+    );
+  const began = Date.now();
+  await wait(
+    waited.filter((name) => !loadedOnly.has(name)),
+    desiredState,
+    0,
+  );
+  await wait(
+    waited.filter((name) => loadedOnly.has(name)),
+    'loaded',
+    Date.now() - began,
   );
   reportConflicts(results);
 }
 
 function requestFor(
-  { name, path, isStoredOnly }: UnitSource,
+  { name, path, isStoredOnly, merged }: UnitSource,
   { replace, rolling, desiredState }: Pick<Submission, 'replace' | 'rolling' | 'desiredState'>,
 ): UnitRequest {
   return {
     name,
-    ...(path === null ? {} : { file: readUnitFile(path) }),
+    ...(path === null
+      ? {}
+      : { file: merged === undefined ? readUnitFile(path) : serializeUnitFile(merged) }),
     ...(desiredState === null || isStoredOnly ? {} : { desiredState }),
     ...(desiredState === 'launched' && !isStoredOnly ? { startFailed: true } : {}),
     ...(replace ? { replace } : {}),
@@ -217,7 +294,8 @@ async function sendOrExplain<T>(
     return await send(batch.requests);
   } catch (error) {
     if (!(error instanceof ApiError) || error.units.length === 0) throw error;
-    const isLoad = batch.requests.some(({ desiredState }) => desiredState === 'loaded');
+    const states = new Set(batch.requests.map(({ desiredState }) => desiredState));
+    const isLoad = states.has('loaded') && !states.has('launched');
     const verb = isLoad ? 'load' : 'start';
     const { lines, kept } = describeRefusal(error.units, batch.sources, { programName, verb });
     for (const line of lines) terminal.printError(line);

@@ -1,17 +1,16 @@
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import type { Stats } from 'node:fs';
 import path from 'node:path';
-import {
-  decodeText,
-  isUnitType,
-  parseUnitName,
-  templateOf,
-  TextEncodingError,
-  withDefaultSuffix,
-} from '@muster/core';
+import { decodeText, parseUnitName, templateOf, TextEncodingError } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
 import { expandRanges } from '../args/expand-ranges.ts';
 import { fileProblem } from '../args/file-problem.ts';
+import { hasType, unitNameOf } from '../directory/file-names.ts';
+import type { DirectoryProblem } from '../directory/problems.ts';
+import { inspectDirectories } from '../directory/read-directory.ts';
+import type { DirectoryUnit } from '../directory/read-directory.ts';
+
+export { unitNameOf };
 
 /** A unit that the command line names, and where its content comes from. */
 export interface UnitSource {
@@ -25,21 +24,20 @@ export interface UnitSource {
   readonly template: { readonly name: string; readonly path: string | null } | null;
   /**
    * true: the unit is stored, but not started. This is so for a template that an instance needs,
-   * and for a template in a directory.
+   * and for a unit that is inactive in its directory.
    */
   readonly isStoredOnly: boolean;
+  /** For a unit of a directory: its content with drop-ins, and its state there. */
+  readonly merged?: DirectoryUnit;
 }
 
-/**
- * Returns the unit name for an argument, which may be a path. `.service` is added if there is no
- * type. A type in capitals is accepted, because some programs and file systems write names like
- * that.
- */
-export function unitNameOf(argument: string): string {
-  const base = path.basename(argument);
-  const dot = base.lastIndexOf('.') + 1;
-  const type = base.slice(dot).toLowerCase();
-  return withDefaultSuffix(dot > 0 && isUnitType(type) ? `${base.slice(0, dot)}${type}` : base);
+export interface FoundSources {
+  /** Each unit once. */
+  readonly sources: readonly UnitSource[];
+  /** What is wrong in the directories. Units that could not be read are not in `sources`. */
+  readonly problems: readonly DirectoryProblem[];
+  /** The project that the directories name. */
+  readonly project: string | null;
 }
 
 /** Tells whether the argument is a pattern for unit names. */
@@ -50,11 +48,43 @@ export function isPattern(argument: string): boolean {
 /**
  * Finds the units that the arguments of submit, load and start name. An argument is a file, a
  * directory of unit files, an instance of a template, or the name of a unit in the cluster.
- * @returns each unit once
+ * The directories are layers.
  * @throws {UsageError} if a path does not exist, or if two files are for the same unit
  */
-export function findSources(args: readonly string[]): UnitSource[] {
-  return eachOnce(args.flatMap(expandRanges).flatMap(sourcesOf));
+export async function findSources(args: readonly string[]): Promise<FoundSources> {
+  const given = args.flatMap(expandRanges).map(sourceOrDirectory);
+  const directories = given.filter((each) => typeof each === 'string');
+  const { units, problems, project } =
+    directories.length === 0
+      ? { units: [], problems: [], project: null }
+      : await inspectDirectories(directories, { followsAllLinks: true });
+  for (const { kind, path: directory, message } of problems) {
+    if (kind === 'empty') throw new UsageError(`there is no unit file in ${directory}`);
+    if (directories.includes(directory))
+      throw new UsageError(`cannot read ${directory}: ${message}`);
+  }
+  const sources = given.flatMap((each) => {
+    if (typeof each !== 'string') return [each];
+    return each === directories[0] ? sourcesOfDirectory(units) : [];
+  });
+  return { sources: eachOnce(sources), problems, project };
+}
+
+/** Returns a warning for each directory of drop-ins beside a file that is read on its own. */
+export function unreadDropIns(sources: readonly UnitSource[]): string[] {
+  const merged = new Set(sources.map((source) => source.merged?.path));
+  const files = sources.flatMap(({ name, path: file, template }) => {
+    if (file !== null) return merged.has(file) ? [] : [file];
+    if (template?.path == null) return [];
+    const ofInstance = path.join(path.dirname(template.path), name);
+    return merged.has(template.path) ? [ofInstance] : [template.path, ofInstance];
+  });
+  return [...new Set(files)]
+    .filter((file) => existsSync(`${file}.d`))
+    .map(
+      (file) =>
+        `warning: ${file}.d is not read: drop-ins count only if you name the directory ${path.dirname(file)}/`,
+    );
 }
 
 /** Adds the template files of instances. Each template comes before its instances. */
@@ -75,12 +105,20 @@ function eachOnce(sources: readonly UnitSource[]): UnitSource[] {
   const found = new Map<string, UnitSource>();
   for (const source of sources) {
     const known = found.get(source.name);
-    if (known !== undefined) refuseTwoFiles(known, source);
-    // A unit that the command line names has precedence over the same unit as a mere dependency.
-    if (known === undefined || (known.isStoredOnly && !source.isStoredOnly))
-      found.set(source.name, source);
+    found.set(source.name, known === undefined ? source : combine(known, source));
   }
   return [...found.values()];
+}
+
+/** Makes one source of two for the same unit. */
+function combine(first: UnitSource, second: UnitSource): UnitSource {
+  refuseTwoFiles(first, second);
+  const [one, other] = second.merged === undefined ? [first, second] : [second, first];
+  // A unit that the command line names has precedence over the same unit as a mere dependency.
+  if (one.merged === undefined) return one.isStoredOnly && !other.isStoredOnly ? other : one;
+  if (other.merged !== undefined || other.isStoredOnly) return one;
+  // It keeps the drop-ins of its directory, but is started whatever that says.
+  return { ...one, isStoredOnly: false, merged: { ...one.merged, desiredState: 'launched' } };
 }
 
 function refuseTwoFiles(known: UnitSource, { name, path: file }: UnitSource): void {
@@ -102,30 +140,30 @@ export function readUnitFile(file: string): string {
   }
 }
 
-function sourcesOf(argument: string): UnitSource[] {
+/** Returns the argument itself if it is a directory. */
+function sourceOrDirectory(argument: string): UnitSource | string {
   const directory = path.dirname(argument);
   const name = unitNameOf(argument);
   const file = path.join(directory, name);
   if (hasType(argument) && isFile(argument)) {
-    return [{ name, path: path.normalize(argument), template: null, isStoredOnly: false }];
+    return { name, path: path.normalize(argument), template: null, isStoredOnly: false };
   }
-  if (isFile(file)) return [{ name, path: file, template: null, isStoredOnly: false }];
-  if (isDirectory(argument)) return sourcesIn(argument);
+  if (isFile(file)) return { name, path: file, template: null, isStoredOnly: false };
+  if (isDirectory(argument)) return argument;
   refuseMisnamed(argument);
   const template = templateOf(name);
   if (template === null) {
     if (argument.includes('/')) throw new UsageError(`there is no file ${file}`);
-    return [{ name, path: null, template: null, isStoredOnly: false }];
+    return { name, path: null, template: null, isStoredOnly: false };
   }
   const templateFile = path.join(directory, template);
   const templatePath = isFile(templateFile) ? templateFile : null;
-  return [
-    { name, path: null, template: { name: template, path: templatePath }, isStoredOnly: false },
-  ];
-}
-
-function hasType(fileName: string): boolean {
-  return isUnitType(parseUnitName(fileName).type.toLowerCase());
+  return {
+    name,
+    path: null,
+    template: { name: template, path: templatePath },
+    isStoredOnly: false,
+  };
 }
 
 /**
@@ -140,26 +178,18 @@ function refuseMisnamed(argument: string): void {
   );
 }
 
-function sourcesIn(directory: string): UnitSource[] {
-  const names = namesIn(directory)
-    .filter((name) => !name.startsWith('.') && hasType(name))
-    .filter((name) => isFile(path.join(directory, name)))
-    .sort();
-  if (names.length === 0) throw new UsageError(`there is no unit file in ${directory}`);
-  const sources = names.map((fileName) => {
-    const name = unitNameOf(fileName);
-    const { isTemplate } = parseUnitName(name);
-    return { name, path: path.join(directory, fileName), template: null, isStoredOnly: isTemplate };
-  });
-  return sources.sort((a, b) => Number(b.isStoredOnly) - Number(a.isStoredOnly));
-}
-
-function namesIn(directory: string): string[] {
-  try {
-    return readdirSync(directory);
-  } catch (cause) {
-    throw new UsageError(`cannot read ${directory}: ${fileProblem(cause).text}`, { cause });
-  }
+/** Templates come first. */
+function sourcesOfDirectory(units: readonly DirectoryUnit[]): UnitSource[] {
+  const isTemplate = ({ name }: DirectoryUnit): boolean => parseUnitName(name).isTemplate;
+  return [...units.filter(isTemplate), ...units.filter((unit) => !isTemplate(unit))].map(
+    (unit) => ({
+      name: unit.name,
+      path: unit.path,
+      template: null,
+      isStoredOnly: unit.desiredState === 'inactive',
+      merged: unit,
+    }),
+  );
 }
 
 function isFile(file: string): boolean {
