@@ -38,7 +38,7 @@ export function addVerify(program: Command, { terminal, environment }: Context):
     .argument('<file...>', 'unit files, directories of them, or instances of a template file')
     .addOption(dataOption())
     .action(async (args: string[], { output }: DataOptions) => {
-      const found = await findSources(args);
+      const found = findSources(args);
       const sources = found.sources.map(withFile);
       const findings = [
         ...found.problems.map((problem) => findingOf(problem, found.project)),

@@ -25,9 +25,9 @@ export interface UnitSetting {
 }
 
 /** Parses a muster.yaml. What is wrong is reported and left out. */
-export async function parseSettings(path: string, text: string, report: Report): Promise<Settings> {
+export function parseSettings(path: string, text: string, report: Report): Settings {
   // The library is loaded on demand, because it takes a third of the start-up time.
-  return new SettingsParser(await import('yaml'), { path, text }, report).parse();
+  return new SettingsParser(require('yaml') as typeof Yaml, { path, text }, report).parse();
 }
 
 class SettingsParser {

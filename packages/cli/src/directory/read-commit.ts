@@ -1,3 +1,4 @@
+import { execFile } from 'node:child_process';
 import { realpathSync } from 'node:fs';
 import { hasType, settingsFileName } from './file-names.ts';
 
@@ -52,8 +53,7 @@ function realPaths(paths: readonly string[]): string[] {
 }
 
 /** Returns the output, or null if git is missing or fails. */
-async function git(cwd: string, args: readonly string[]): Promise<string | null> {
-  const { execFile } = await import('node:child_process');
+function git(cwd: string, args: readonly string[]): Promise<string | null> {
   // In a hook, git sets these to paths that are only right for the hook's working directory.
   const env = {
     ...process.env,

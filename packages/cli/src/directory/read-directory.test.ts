@@ -214,7 +214,7 @@ test.each([
 test('all problems are named, and neither a pipe nor a huge file is read', async () => {
   writeFiles(root, web);
   truncateSync(path.join(root, 'a/web.service'), 2 ** 30);
-  execFileSync('mkfifo', [path.join(root, 'a/pipe.service')]);
+  execFileSync('/usr/bin/mkfifo', [path.join(root, 'a/pipe.service')]);
   expect(await problems({})).toEqual([
     'a/pipe.service: it is not a regular file',
     'a/web.service: larger than 16M',

@@ -52,16 +52,16 @@ export async function readDirectories(
   paths: readonly string[],
   tree: FileTree = diskTree(paths),
 ): Promise<UnitDirectory> {
-  const { problems, ...directory } = await inspectDirectories(paths, { tree });
+  const { problems, ...directory } = inspectDirectories(paths, { tree });
   if (problems.length > 0) throw new DirectoryError(problems);
   return directory;
 }
 
 /** Like `readDirectories`, but returns the problems together with the units that could be read. */
-export async function inspectDirectories(
+export function inspectDirectories(
   paths: readonly string[],
   { tree = diskTree(paths), followsAllLinks = false }: Partial<Omit<Reading, 'report'>>,
-): Promise<UnitDirectory & { readonly problems: readonly DirectoryProblem[] }> {
+): UnitDirectory & { readonly problems: readonly DirectoryProblem[] } {
   const problems: DirectoryProblem[] = [];
   const report: Report = (problem) => void problems.push(problem);
   const reading = { tree, report, followsAllLinks };
@@ -69,7 +69,7 @@ export async function inspectDirectories(
   const settings: Settings[] = [];
   for (const { settings: path } of layers) {
     if (path === null) continue;
-    settings.push(await parseSettings(path, readText(tree, path, report) ?? '', report));
+    settings.push(parseSettings(path, readText(tree, path, report) ?? '', report));
   }
   const units = describeUnits(readUnits(stackLayers(layers, settings, report), reading), report);
   if (units.length === 0 && problems.length === 0) {

@@ -11,6 +11,7 @@ import { programDefaults } from '../args/program-defaults.ts';
 import { problemLine } from '../directory/problems.ts';
 import { knownUnits } from './known-units.ts';
 import { openReporter } from '../progress/report-option.ts';
+import { printProjectNotice } from './project-notice.ts';
 import { matchUnits } from './select-units.ts';
 import { describeRefusal } from './submit-refusal.ts';
 import {
@@ -60,6 +61,11 @@ export async function submitUnits(
     send,
   });
   const { revision, units } = answer;
+  if (submission.replace)
+    printProjectNotice(
+      context,
+      units.filter(({ isNewContent }) => isNewContent),
+    );
   return {
     revision,
     loadedOnly,
@@ -93,7 +99,7 @@ export async function sendUnits<
     send,
   }: Submission & { readonly send: (requests: readonly UnitRequest[]) => Promise<T> },
 ): Promise<Sent<T>> {
-  const found = await readSources(context, await replacePatterns(client, args));
+  const found = readSources(context, await replacePatterns(client, args));
   if (rolling && !replace) throw new UsageError('--rolling has an effect with --replace only');
   if (replace) refuseWithoutContent(found);
   if (replace && desiredState === 'loaded') await refuseLaunched(context, client, found);
@@ -123,11 +129,11 @@ export async function sendUnits<
  * Finds the units of the arguments. Unlike `apply`, these verbs remove nothing, so a file without
  * effect is only worth a warning, and links may lead anywhere.
  */
-async function readSources(
+function readSources(
   { terminal, programName }: Context,
   args: readonly string[],
-): Promise<readonly UnitSource[]> {
-  const { sources, problems } = await findSources(args);
+): readonly UnitSource[] {
+  const { sources, problems } = findSources(args);
   for (const problem of problems) {
     const text = problemLine(problem);
     if (problem.kind === 'unreadable')

@@ -51,13 +51,13 @@ export function isPattern(argument: string): boolean {
  * The directories are layers.
  * @throws {UsageError} if a path does not exist, or if two files are for the same unit
  */
-export async function findSources(args: readonly string[]): Promise<FoundSources> {
+export function findSources(args: readonly string[]): FoundSources {
   const given = args.flatMap(expandRanges).map(sourceOrDirectory);
   const directories = given.filter((each) => typeof each === 'string');
   const { units, problems, project } =
     directories.length === 0
       ? { units: [], problems: [], project: null }
-      : await inspectDirectories(directories, { followsAllLinks: true });
+      : inspectDirectories(directories, { followsAllLinks: true });
   for (const { kind, path: directory, message } of problems) {
     if (kind === 'empty') throw new UsageError(`there is no unit file in ${directory}`);
     if (directories.includes(directory))
