@@ -1,4 +1,3 @@
-import { execFile } from 'node:child_process';
 import { realpathSync } from 'node:fs';
 import { hasType, settingsFileName } from './file-names.ts';
 
@@ -54,6 +53,7 @@ function realPaths(paths: readonly string[]): string[] {
 
 /** Returns the output, or null if git is missing or fails. */
 function git(cwd: string, args: readonly string[]): Promise<string | null> {
+  const { execFile } = process.getBuiltinModule('node:child_process');
   // In a hook, git sets these to paths that are only right for the hook's working directory.
   const env = {
     ...process.env,
