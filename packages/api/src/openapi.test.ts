@@ -56,7 +56,7 @@ describe('docs/api.md', () => {
 
   test('has each route, and no other', () => {
     const routes = Object.entries(operations).flatMap(([path, methods]) => {
-      const shown = path.replace('{name}', 'NAME').replace('{id}', 'ID');
+      const shown = path.replace(/\{(\w+)\}/g, (_, name: string) => name.toUpperCase());
       return Object.keys(methods).map((method) => `${method} ${shown}`);
     });
     const listed = [...page.matchAll(/^\| `([A-Z]+ \/v1\/\S+)`/gm)].map(([, route]) => route);

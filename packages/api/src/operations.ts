@@ -1,5 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { eventAnswer, eventsHeaders, eventsQuery } from './events/event-schemas.ts';
+import { projectOperations } from './projects/operations.ts';
 import * as cluster from './v1/cluster-answers.ts';
 import * as moves from './v1/move-answers.ts';
 import * as machines from './v1/machine-answers.ts';
@@ -197,6 +198,7 @@ export const operations = {
       errors: unitErrors,
     },
   },
+  ...projectOperations,
   '/v1/wait': {
     POST: {
       summary: 'Waits until units have reached a state. Answers with lines of JSON.',

@@ -35,12 +35,13 @@ import {
   renderStates,
   renderUnits,
 } from './render/render.ts';
-import type { Route } from './http/router.ts';
+import type { HandlersOf, Route } from './http/router.ts';
 import { ResourceCache } from './render/allocated-resources.ts';
 import { StreamLimit } from './http/stream-limit.ts';
 import { GlobalUnits } from './render/global-units.ts';
 import { waitForUnits } from './units/wait.ts';
 import { operations } from './operations.ts';
+import { projectHandlers } from './projects/handlers.ts';
 import { buildOpenApi } from './v1/openapi.ts';
 import type { RebalancePlanBody, RebalanceStandingBody } from './v1/rebalance-types.ts';
 import type {
@@ -136,17 +137,8 @@ function metricsRoute({ contentType, render }: MetricsPage): Route {
   return { path: '/metrics', methods: { GET: answer } };
 }
 
-type Handler = (exchange: Exchange) => Promise<void>;
-
-/** The compiler compares the routes with `operations`, which describes them. */
-type Handlers = {
-  readonly [Path in keyof typeof operations]: {
-    readonly [Method in keyof (typeof operations)[Path]]: Handler;
-  };
-};
-
 /** To add a route, describe it in `operations.ts` and handle it here. The first match counts. */
-function createHandlers(context: Context): Handlers {
+function createHandlers(context: Context): HandlersOf<typeof operations> {
   const { self, globals, needs, events, explainer, inspect } = context;
   const { list, longList } = answersFrom(context);
   return {
@@ -201,6 +193,7 @@ function createHandlers(context: Context): Handlers {
       }),
     },
     '/v1/plan': { POST: (exchange) => postPlan(exchange, context) },
+    ...projectHandlers(context),
     '/v1/wait': { POST: (exchange) => postWait(exchange, context) },
     '/v1/events': { GET: (exchange) => events.serve(exchange) },
     '/v1/brake': {

@@ -72,6 +72,7 @@ export type {
   CommitResult,
   Leadership,
   PlacementChange,
+  RolloutStep,
   StoreConnectivity,
 } from './interfaces/leadership.ts';
 export type { Clock, Unsubscribe } from './runtime/clock.ts';
@@ -196,3 +197,15 @@ export type {
   RevisionContent,
   WantedUnit,
 } from './model/project.ts';
+export type { ProjectRegistry, RevisionSwitch } from './interfaces/projects.ts';
+export {
+  dueUnits,
+  isDropped,
+  isRolledOut,
+  ownerPhrase,
+  wantedRevision,
+} from './projects/due-units.ts';
+export type { DueUnit, DueUnits } from './projects/due-units.ts';
+export { goesEarly, rolloutScope } from './projects/rollout-scope.ts';
+export { removalProgress, unitProgress } from './projects/unit-progress.ts';
+export { traitsOf } from './projects/unit-traits.ts';

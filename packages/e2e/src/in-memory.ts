@@ -134,7 +134,15 @@ export class MemoryMachine {
 /** A whole cluster in this process, on a virtual clock. */
 export class MemoryCluster {
   readonly clock = new VirtualClock();
-  readonly store = new MemoryStore();
+  /** Called after each transaction, with its keys and the id of the machine that made it. */
+  onCommit: (keys: readonly string[], by: string | null) => void = () => undefined;
+  readonly store = new MemoryStore({
+    onCommit: (events, _, by) =>
+      this.onCommit(
+        events.map((event) => (event.type === 'put' ? event.stored.key : event.key)),
+        by,
+      ),
+  });
   readonly machines: readonly MemoryMachine[];
 
   constructor(count: number) {

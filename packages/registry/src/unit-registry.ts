@@ -7,6 +7,7 @@ import type {
   MachineSettings,
   Maintenance,
   Policy,
+  ProjectRegistry,
   Rebalance,
   RequestedMove,
   Unit,
@@ -23,7 +24,6 @@ import {
   encodeLoss,
   encodePolicy,
   encodeSettings,
-  encodeUnit,
   parseAssignment,
   parsePlacement,
   parsePresence,
@@ -32,6 +32,8 @@ import {
 import { parseState } from './records/state-codec.ts';
 import { encodeMaintenance } from './records/maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from './records/move-codec.ts';
+import { fileChanges, switchChange } from './records/project-writes.ts';
+import { unitChange } from './records/unit-writes.ts';
 import type { Parsed } from './records/fields.ts';
 import type { StoreIdentityCheck } from './view/store-identity.ts';
 import type { Keys } from './records/keys.ts';
@@ -56,6 +58,21 @@ const maxDetailAttempts = 3;
 export class StoreUnitRegistry implements UnitRegistry {
   readonly history: History;
   readonly #options: UnitRegistryOptions;
+  readonly projects: ProjectRegistry = {
+    modRevision: async (name) => {
+      await this.#options.identity.ensure();
+      const key = this.#options.keys.project(name);
+      return (await this.#read([key])).get(key)?.modRevision ?? 0;
+    },
+    storeFiles: async (files) => {
+      const outcomes = await this.#write(fileChanges(this.#options.keys, files));
+      if (outcomes.some(({ type }) => type !== 'written')) throw storeReplaced();
+    },
+    switchTo: async (change) => {
+      const result = await this.#one(switchChange(this.#options.keys, change));
+      return result.type === 'written' ? result.revision : null;
+    },
+  };
 
   constructor(options: UnitRegistryOptions) {
     this.#options = options;
@@ -96,7 +113,7 @@ export class StoreUnitRegistry implements UnitRegistry {
 
   async write(writes: readonly UnitWrite[]): Promise<readonly UnitWriteResult[]> {
     const { keys } = this.#options;
-    const outcomes = await this.#write(writes.map((write) => toChange(keys, write)));
+    const outcomes = await this.#write(writes.map((write) => unitChange(keys, write)));
     return outcomes.map(toResult);
   }
 
@@ -259,26 +276,6 @@ export class StoreUnitRegistry implements UnitRegistry {
     this.#options.log.warn({ key, problem }, 'a record in etcd does not parse; it is left alone');
     return null;
   }
-}
-
-function toChange(keys: Keys, { name, expect, set, destroyedBy }: UnitWrite): ConditionalWrite {
-  const key = keys.unit(name);
-  const expected = new Map([[key, expect]]);
-  if (set === null) {
-    const destroy: ConditionalWrite = {
-      expect: expected,
-      ops: [{ type: 'delete', key }],
-      nonce: null,
-    };
-    if (destroyedBy === undefined) return destroy;
-    return { ...destroy, audit: [{ type: 'destroyed', unit: name, origin: destroyedBy }] };
-  }
-  const nonce = newNonce();
-  const ops: (Put | Delete)[] = [
-    { type: 'put', key: keys.file(set.hash), value: set.file, lease: null },
-    { type: 'put', key, value: encodeUnit(set, nonce), lease: null },
-  ];
-  return { expect: expected, ops, nonce };
 }
 
 /** The write fails if the machine is present: only an absent machine can be marked as lost. */

@@ -4,6 +4,7 @@ import { brakeEvent, lossEvent } from './brake-events.ts';
 import { leaderEvent, machineEvent, settingsEvent } from './machine-events.ts';
 import { maintenanceEvent } from './maintenance-events.ts';
 import { policyEvent } from './policy-events.ts';
+import { projectEvent, revisionEvent } from './project-events.ts';
 import { rebalanceEvent } from './rebalance-events.ts';
 import { assignmentEvent, stateEvent, unitEvent } from './unit-events.ts';
 import type { Transaction } from './unit-events.ts';
@@ -53,6 +54,10 @@ function contentOf(change: RecordChange, transaction: Transaction): EventContent
       return lossEvent(change);
     case 'maintenance':
       return maintenanceEvent(change);
+    case 'project':
+      return projectEvent(change);
+    case 'revision':
+      return revisionEvent(change);
     case 'corrupt': {
       const { key, problem } = change;
       return {

@@ -41,6 +41,9 @@ export const eventTypes = [
   'rebalance-stopped',
   'rebalance-failed',
   'rebalance-over',
+  'rollout-begun',
+  'rollout-done',
+  'project-destroyed',
   'leader-elected',
   'leader-lost',
   'record-corrupt',
@@ -114,6 +117,14 @@ type EventDetails =
       readonly type:
         'rebalance-begun' | 'rebalance-stopped' | 'rebalance-failed' | 'rebalance-over';
       readonly details: Transition<RebalanceFacts>;
+    }
+  | {
+      readonly type: 'rollout-begun' | 'rollout-done' | 'project-destroyed';
+      readonly details: {
+        readonly project: string;
+        readonly number: number;
+        readonly commit?: string;
+      };
     }
   | { readonly type: 'brake-on' | 'brake-off'; readonly details: Transition<BrakeFacts> }
   | {

@@ -7,7 +7,7 @@ import {
   reservedNameProblem,
   serializeUnitFile,
 } from '@muster/core';
-import type { Origin, UnitFile, UnitWrite } from '@muster/core';
+import type { Origin, Unit, UnitFile, UnitWrite } from '@muster/core';
 import { decideUnitWrite } from '../units/decide-unit-write.ts';
 import type { StoredUnit, UnitContent, CheckedRequest } from '../units/decide-unit-write.ts';
 import { quoted } from '../http/quoted.ts';
@@ -71,10 +71,12 @@ export function decidePut(
   put: Put,
   {
     current,
+    templateProject,
     placements = nowhere,
     origin,
   }: {
     readonly current: StoredUnit | null;
+    readonly templateProject?: Unit['project'];
     /** Where the unit runs now. Only needed when a launched unit is to be launched again. */
     readonly placements?: UnitPlacements;
     readonly origin: Origin;
@@ -95,6 +97,7 @@ export function decidePut(
   const decision = decideUnitWrite(request, {
     current,
     template: null,
+    templateProject,
     placements,
     origin,
     requestId: '',

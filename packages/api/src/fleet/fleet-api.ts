@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { checkUnitName, InvalidInputError } from '@muster/core';
+import { checkUnitName, InvalidInputError, templateOf } from '@muster/core';
 import type { Clock, ClusterSnapshot, DesiredState, Revision, UnitDetail } from '@muster/core';
 import { deriveCurrentState } from '../render/current-state.ts';
 import { sendJson } from '../http/exchange.ts';
@@ -222,7 +222,9 @@ export class FleetApi {
     const { units, self, clock } = this.#options;
     const origin = originOf(req, self.hostname, clock.now());
     for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
-      const current = (await units.units([name])).get(name) ?? null;
+      const template = templateOf(name) ?? name;
+      const stored = await units.units([...new Set([name, template])]);
+      const current = stored.get(name) ?? null;
       if (current !== null) this.#recordRevision(current.unit.modRevision);
       const isStart = put.desiredState === 'launched' && current?.unit.desiredState === 'launched';
       const placements = isStart
@@ -230,6 +232,7 @@ export class FleetApi {
         : null;
       const decision = decidePut(put, {
         current,
+        templateProject: stored.get(template)?.unit.project,
         placements: placements?.get(name) ?? nowhere,
         origin,
       });

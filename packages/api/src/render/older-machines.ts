@@ -1,13 +1,20 @@
-import { recordVersion } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 
+/** The first `recordVersion` with each feature. `moves`: cordons, drains and rolling changes. */
+const firstVersions = { moves: 1, projects: 2 } as const;
+
+export type Feature = keyof typeof firstVersions;
+
 /**
- * Returns the ids of machines whose musterd does not know cordons, drains and rolling changes, and
- * would ignore them as the leader. The leader has no presence record if its agent is disabled.
+ * Returns the ids of machines whose musterd does not know the records of a feature, and would
+ * ignore them as the leader. The leader has no presence record if its agent is disabled.
  */
-export function olderMachines({ machines, leader }: ClusterSnapshot): readonly string[] {
+export function olderMachines(
+  { machines, leader }: ClusterSnapshot,
+  feature: Feature,
+): readonly string[] {
   const isOld = (each: { readonly recordVersion?: number }): boolean =>
-    (each.recordVersion ?? 0) < recordVersion;
+    (each.recordVersion ?? 0) < firstVersions[feature];
   const old = [...machines.values()].filter(isOld).map(({ id }) => id);
   if (leader !== null && isOld(leader)) old.push(leader.machine);
   return [...new Set(old)].sort();

@@ -72,9 +72,18 @@ function renderUnit(
     restarts,
     perMachine: perMachine ?? {},
     failures,
+    ...renderOwner(records.unit),
     origin,
     revision: modRevision,
   };
+}
+
+export function renderOwner({
+  project,
+}: {
+  readonly project?: Unit['project'];
+}): Pick<UnitBody, 'project'> {
+  return project === undefined ? {} : { project: project.name };
 }
 
 /**
@@ -243,8 +252,9 @@ export function renderCluster(snapshot: ClusterSnapshot): ClusterBody {
 }
 
 function renderOlder(snapshot: ClusterSnapshot): Pick<ClusterBody, 'olderMachines'> {
-  const isNeeded = snapshot.maintenance.size > 0 || snapshot.moves !== null;
-  const older = isNeeded ? olderMachines(snapshot) : [];
+  const hasProjects = snapshot.projects.size > 0;
+  const isNeeded = hasProjects || snapshot.maintenance.size > 0 || snapshot.moves !== null;
+  const older = isNeeded ? olderMachines(snapshot, hasProjects ? 'projects' : 'moves') : [];
   return older.length === 0 ? {} : { olderMachines: older };
 }
 

@@ -54,6 +54,8 @@ export interface UnitContext {
   readonly current: StoredUnit | null;
   /** The template's content, from the same request or from etcd; null: there is none. */
   readonly template: UnitContent | null;
+  /** The project of the stored template. A new instance belongs to it, too. */
+  readonly templateProject?: Unit['project'];
   /**
    * Where the unit runs now; `nowhere` if the request does not depend on it (`needsPlacements`).
    */
@@ -104,6 +106,7 @@ export function decideUnitWrite(request: CheckedRequest, context: UnitContext): 
   ) {
     return { type: 'nothing', stored: current };
   }
+  const project = current === null ? context.templateProject : current.unit.project;
   return {
     type: 'write',
     isNewContent: content.hash !== current?.unit.hash,
@@ -115,6 +118,7 @@ export function decideUnitWrite(request: CheckedRequest, context: UnitContext): 
         file: content.text,
         ...wanted,
         ...rollingPart(request, context, { hash: content.hash, ...wanted }),
+        ...(project === undefined ? {} : { project }),
         origin: context.origin,
       },
     },

@@ -81,6 +81,8 @@ class View {
       losses: new Map(),
       maintenance: new Map(),
       lastCordon: 0,
+      projects: new Map(),
+      projectRevisions: new Map(),
       corrupt: [],
     };
     const names = (part: ChangedPart): Set<string> =>

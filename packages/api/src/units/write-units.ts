@@ -11,6 +11,7 @@ import type {
 } from './decide-unit-write.ts';
 import { UnitsRefusedError } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
+import { renderOwner } from '../render/render.ts';
 import type { LiveStateOptions } from './live-states.ts';
 import { nowhere, readPlacements } from './unit-placements.ts';
 import type { UnitPlacements } from './unit-placements.ts';
@@ -45,7 +46,7 @@ export async function writeUnits(
   const requestId = randomUUID();
   let remaining = checked;
   for (let attempt = 1; remaining.length > 0; attempt += 1) {
-    const stored = await registry.units(namesToRead(remaining, checked));
+    const stored = await registry.units(namesToRead(remaining));
     const live = remaining.some(({ startFailed }) => startFailed) ? options : null;
     const placements = await readPlacements(registry, unitsToLocate(remaining, stored), live);
     const decided = decideAll(remaining, templatesOf(checked, stored), {
@@ -87,7 +88,7 @@ export async function dryRunUnits(
   const reader = new UnitFileReader();
   const { checked, problems } = checkRequests(requests, reader);
   refuseIfAny(problems);
-  const stored = await registry.units(namesToRead(checked, checked));
+  const stored = await registry.units(namesToRead(checked));
   const placements = await readPlacements(registry, unitsToLocate(checked, stored), null);
   const decided = decideAll(checked, templatesOf(checked, stored), {
     stored,
@@ -147,7 +148,12 @@ export async function destroyUnits(
       results.set(
         name,
         result?.type === 'written'
-          ? { name, result: 'destroyed', revision: result.revision }
+          ? {
+              name,
+              result: 'destroyed',
+              revision: result.revision,
+              ...renderOwner(stored.get(name)?.unit ?? {}),
+            }
           : { name, result: 'conflict', revision: 0 },
       );
     });
@@ -157,17 +163,8 @@ export async function destroyUnits(
   return names.flatMap((name) => results.get(name) ?? []);
 }
 
-function namesToRead(
-  remaining: readonly CheckedRequest[],
-  all: readonly CheckedRequest[],
-): string[] {
-  const given = new Set(all.filter(({ content }) => content !== null).map(({ name }) => name));
-  const names = new Set<string>();
-  for (const { name, template, content } of remaining) {
-    names.add(name);
-    if (template !== null && content === null && !given.has(template)) names.add(template);
-  }
-  return [...names];
+function namesToRead(requests: readonly CheckedRequest[]): string[] {
+  return [...new Set(requests.flatMap(({ name, template }) => [name, template ?? name]))];
 }
 
 /** Returns the units for which the decision depends on where they run. */
@@ -205,6 +202,7 @@ function decideAll(
     decideUnitWrite(request, {
       current: stored.get(request.name) ?? null,
       template: (request.template === null ? undefined : templates.get(request.template)) ?? null,
+      templateProject: stored.get(request.template ?? '')?.unit.project,
       placements: placements.get(request.name) ?? nowhere,
       origin,
       requestId,
@@ -263,6 +261,7 @@ function resultOf(decision: Settled, reader: UnitFileReader, revision: number): 
     hash,
     desiredState,
     isGlobal: checked?.isGlobal ?? false,
+    ...renderOwner(isWrite ? decision.write.set : decision.stored.unit),
     isNewContent: isWrite && decision.isNewContent,
     warnings: isWrite ? (checked?.warnings ?? []) : [],
   };

@@ -1,6 +1,7 @@
 import type { TObject, TSchema } from '@sinclair/typebox';
 import { errorAnswer, errorCodes } from './error-codes.ts';
 import type { ErrorCode } from './error-codes.ts';
+import { projectName } from './project-schemas.ts';
 import { machineId, unitName } from './requests.ts';
 
 /** One method of one route. */
@@ -26,7 +27,11 @@ interface Json {
   readonly [key: string]: unknown;
 }
 
-const pathParameters: Readonly<Record<string, TSchema>> = { name: unitName, id: machineId };
+const pathParameters: Readonly<Record<string, TSchema>> = {
+  name: unitName,
+  id: machineId,
+  project: projectName,
+};
 
 const commonErrors = ['internal', 'invalid-input', 'machine-refused'] as const;
 const storeErrors = ['store-unavailable', 'store-untrusted'] as const;

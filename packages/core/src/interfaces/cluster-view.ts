@@ -3,6 +3,7 @@ import type { Assignment, Placement } from '../model/assignment.ts';
 import type { Brake, CorruptRecord, Leader, Policy } from '../model/cluster.ts';
 import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
+import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Revision, Unit } from '../model/unit.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
@@ -42,6 +43,9 @@ export interface ClusterSnapshot {
   readonly maintenance: ReadonlyMap<string, Maintenance>;
   /** Mod revision of `last-cordon`. 0: no machine has ever been cordoned. */
   readonly lastCordon: Revision;
+  readonly projects: ReadonlyMap<string, Project>;
+  /** project → number → revision */
+  readonly projectRevisions: ReadonlyMap<string, ReadonlyMap<number, ProjectRevision>>;
   /** Sorted by key. */
   readonly corrupt: readonly CorruptRecord[];
 }

@@ -3,6 +3,7 @@ import type { Assignment } from '../model/assignment.ts';
 import type { Brake, Policy } from '../model/cluster.ts';
 import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
+import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Origin, Revision, Unit } from '../model/unit.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { Leader } from '../model/cluster.ts';
@@ -58,6 +59,8 @@ export type RecordChange = { readonly index: number } & (
   | ({ readonly type: 'rebalance' } & Between<Rebalance>)
   | ({ readonly type: 'loss'; readonly machine: string } & Between<Loss>)
   | ({ readonly type: 'maintenance'; readonly machine: string } & Between<Maintenance>)
+  | ({ readonly type: 'project'; readonly project: string } & Between<Project>)
+  | ({ readonly type: 'revision' } & Between<ProjectRevision>)
   | { readonly type: 'audit'; readonly entries: readonly AuditEntry[] }
   /** The transaction wrote a record that cannot be parsed. */
   | { readonly type: 'corrupt'; readonly key: string; readonly problem: string }

@@ -3,7 +3,9 @@ import type { Assignment, Placement } from '../model/assignment.ts';
 import type { Brake } from '../model/cluster.ts';
 import type { Loss } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
+import type { Project } from '../model/project.ts';
 import type { Revision } from '../model/unit.ts';
+import type { UnitWrite } from './unit-registry.ts';
 
 /**
  * A new placement of one unit. It is written completely, or not at all if a record that it was
@@ -34,6 +36,15 @@ export interface PlacementChange {
   /** The complete new record. null: it is removed, because the unit is on no machine. */
   readonly placement: Omit<Placement, 'modRevision'> | null;
 }
+
+/** A write of a rollout. It is made only while the project has the mod revision of `project`. */
+export type RolloutStep = { readonly project: Project } & (
+  | { readonly type: 'units'; readonly writes: readonly UnitWrite[] }
+  /** Stores `project`. */
+  | { readonly type: 'progress' }
+  /** Removes the project with these revisions. */
+  | { readonly type: 'end'; readonly revisions: readonly number[] }
+);
 
 /**
  * `conflict`: a record has changed, and the leader has to decide again. `not-leader`: another
@@ -71,6 +82,8 @@ export interface Leadership {
   writeMoves(moves: readonly RequestedMove[], expect: Revision): Promise<CommitResult>;
   /** Replaces the record of a machine if it still has the mod revision of this one. */
   writeMaintenance(maintenance: Maintenance): Promise<CommitResult>;
+  /** After a `conflict`, the units that had none are written nevertheless. */
+  writeRollout(step: RolloutStep): Promise<CommitResult>;
   /**
    * Removes these records unless they have changed. For a forgotten machine that is still absent,
    * its `MachineSettings` are removed as well.

@@ -1,4 +1,5 @@
 import type { History } from './history.ts';
+import type { ProjectRegistry } from './projects.ts';
 import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { Assignment, PlacementFailures } from '../model/assignment.ts';
 import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
@@ -34,6 +35,7 @@ export interface UnitWrite {
     readonly restarts: number;
     readonly perMachine?: Unit['perMachine'];
     readonly rolling?: Unit['rolling'];
+    readonly project?: Unit['project'];
     readonly origin: Origin;
   } | null;
   /** Who destroys the unit, for the event that users see. */
@@ -93,4 +95,5 @@ export interface UnitRegistry {
    */
   cluster(): Promise<ClusterView>;
   readonly history: History;
+  readonly projects: ProjectRegistry;
 }

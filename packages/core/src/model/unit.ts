@@ -32,7 +32,10 @@ export interface MachineCounts {
   readonly starts: number;
 }
 
-/** The desired state of a unit, stored under `unit/<name>`. Only the API writes it. */
+/**
+ * The desired state of a unit, stored under `unit/<name>`. The API writes it, and the leader when it
+ * carries out a revision of a project.
+ */
 export interface Unit {
   readonly name: string;
   /** SHA-1 of the normalised unit file, in hex. The file's text is stored under `file/<hash>`. */
@@ -52,6 +55,8 @@ export interface Unit {
    * the change is for all machines at once.
    */
   readonly rolling?: { readonly id: string };
+  /** The project that owns the unit, and its last revision that was carried out on this unit. */
+  readonly project?: { readonly name: string; readonly revision: number };
   readonly origin: Origin;
   /** The unit's incarnation: it changes when the unit is destroyed and created again. */
   readonly createRevision: Revision;

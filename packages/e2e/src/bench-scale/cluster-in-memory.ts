@@ -126,6 +126,8 @@ export class ClusterInMemory {
       losses: new Map(),
       maintenance: new Map(),
       lastCordon: 0,
+      projects: new Map(),
+      projectRevisions: new Map(),
       corrupt: noRecords,
     };
   }

@@ -336,6 +336,9 @@ function describeChange(change: ChangeBatch['changes'][number]): string {
       return `loss of ${change.machine}${what(change)}`;
     case 'maintenance':
       return `maintenance of ${change.machine}${what(change)}`;
+    case 'project':
+    case 'revision':
+      return `${change.type}${what(change)}`;
     case 'audit':
       return `audit of ${change.entries.map(({ unit }) => unit).join(' and ')}`;
     case 'corrupt':

@@ -1,5 +1,4 @@
-import { recordVersion } from '@muster/core';
-import { StoreUnavailableError, StoreUntrustedError } from '@muster/core';
+import { recordVersion, StoreUnavailableError, StoreUntrustedError } from '@muster/core';
 import type { Leadership } from '@muster/core';
 import { MemoryKnownStore, MemoryLeaseStore } from '../fake-registry.ts';
 import type { Registry } from '../registry.ts';

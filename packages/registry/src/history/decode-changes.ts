@@ -13,6 +13,7 @@ import { parseState } from '../records/state-codec.ts';
 import { parseLeader } from '../records/leader-codec.ts';
 import { parseMaintenance } from '../records/maintenance-codec.ts';
 import { parseRebalance } from '../records/move-codec.ts';
+import { parseProject, parseRevision } from '../records/project-codec.ts';
 import type { Parsed } from '../records/fields.ts';
 import type { Keys } from '../records/keys.ts';
 import { CompactedError, revisionAt } from '../store/store.ts';
@@ -120,6 +121,18 @@ function decode(keys: Keys, changed: Changed): RecordChange | null {
         changed,
         (stored) => parseMaintenance(at.machine, stored),
         (both) => ({ ...at, type: 'maintenance', ...both }),
+      );
+    case 'project':
+      return decodeChange(
+        changed,
+        (stored) => parseProject(at.project, stored),
+        (both) => ({ ...at, ...both }),
+      );
+    case 'revision':
+      return decodeChange(
+        changed,
+        (stored) => parseRevision(at, stored),
+        (both) => ({ ...at, ...both }),
       );
     case 'audit':
       return decodeChange(changed, parseAudit, ({ after }) =>

@@ -11,12 +11,14 @@ import type {
   Rebalance,
   RequestedMove,
   Revision,
+  RolloutStep,
 } from '@muster/core';
 import { etcdLimits, writeChanges } from '../records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
 import { encodeAssignment, encodeBrake, encodePlacement } from '../records/codec.ts';
 import { encodeMaintenance } from '../records/maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from '../records/move-codec.ts';
+import { rolloutChanges } from '../records/project-writes.ts';
 import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
 import type { Compare, Delete, Put, Store } from '../store/store.ts';
@@ -107,6 +109,11 @@ export class StoreLeadership implements Leadership {
     const nonce = newNonce();
     const key = this.#options.keys.maintenance(machine);
     return this.#put(key, encodeMaintenance(maintenance, nonce), { expect, nonce });
+  }
+
+  async writeRollout(step: RolloutStep): Promise<CommitResult> {
+    const outcomes = await this.#enqueueWrites(rolloutChanges(this.#options.keys, step));
+    return outcomes.map(toResult).findLast((result) => result !== 'committed') ?? 'committed';
   }
 
   async #delete(key: string, expect: Revision): Promise<CommitResult> {

@@ -55,13 +55,14 @@ export function parseCluster(stored: StoredKey): Parsed<ClusterRecord> {
 
 /** @param nonce - marks the write, so that the writer finds it again if the answer was lost */
 export function encodeUnit(set: NonNullable<UnitWrite['set']>, nonce: string): string {
-  const { hash: fileHash, desiredState, restarts, perMachine, rolling, origin } = set;
+  const { hash: fileHash, desiredState, restarts, perMachine, rolling, project, origin } = set;
   return JSON.stringify({
     hash: fileHash,
     desiredState,
     restarts,
     perMachine,
     rolling,
+    project,
     origin,
     nonce,
   });
@@ -75,6 +76,7 @@ export function parseUnit(name: string, stored: StoredKey): Parsed<Unit> {
     restarts: f.count('restarts'),
     ...readPerMachine(f.optionalObjects('perMachine')),
     ...readRolling(f.optionalObject('rolling')),
+    ...readOwner(f.optionalObject('project')),
     origin: readOrigin(f.object('origin')),
     createRevision: stored.createRevision,
     modRevision: stored.modRevision,
@@ -83,6 +85,12 @@ export function parseUnit(name: string, stored: StoredKey): Parsed<Unit> {
 
 function readRolling(f: Fields | undefined): Pick<Unit, 'rolling'> {
   return f === undefined ? {} : { rolling: { id: f.text('id') } };
+}
+
+function readOwner(f: Fields | undefined): Pick<Unit, 'project'> {
+  return f === undefined
+    ? {}
+    : { project: { name: f.text('name'), revision: f.count('revision') } };
 }
 
 function readPerMachine(counts: ReadonlyMap<string, Fields> | undefined): Pick<Unit, 'perMachine'> {

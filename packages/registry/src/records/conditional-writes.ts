@@ -66,7 +66,7 @@ class TransactionSize {
   #hasAudit = false;
 
   takes(change: ConditionalWrite, { maxOps, maxBytes }: Limits): boolean {
-    if (this.#expected.size === 0) return true;
+    if (this.#expected.size === 0 && this.#written.size === 0) return true;
     if ([...change.expect.keys()].some((key) => this.#written.has(key))) return false;
     const fresh = change.ops.filter((op) => !this.#shares(op));
     if (fresh.some((op) => this.#written.has(op.key))) return false;

@@ -119,6 +119,19 @@ export class Fields {
     return value;
   }
 
+  listOfCounts(name: string): number[] {
+    const value = this.#values[name];
+    const isList = Array.isArray(value) && value.every((item) => Number.isSafeInteger(item));
+    if (!isList) throw this.#wrong(name, 'a list of whole numbers');
+    return value;
+  }
+
+  /** An object whose values are objects, each of which is given to `read`. */
+  map<T>(name: string, read: (fields: Fields) => T): ReadonlyMap<string, T> {
+    const fields = this.object(name);
+    return new Map(fields.#names().map((key) => [key, read(fields.object(key))]));
+  }
+
   objects(name: string): Fields[] {
     const value = this.#values[name];
     if (!Array.isArray(value)) throw this.#wrong(name, 'a list');
@@ -127,9 +140,7 @@ export class Fields {
 
   /** An object whose values are objects. */
   optionalObjects(name: string): ReadonlyMap<string, Fields> | undefined {
-    if (this.#values[name] === undefined) return undefined;
-    const fields = this.object(name);
-    return new Map(fields.#names().map((key) => [key, fields.object(key)]));
+    return this.#values[name] === undefined ? undefined : this.map(name, (fields) => fields);
   }
 
   texts(name: string): Readonly<Record<string, string>> {

@@ -15,6 +15,8 @@ export interface Keys {
   readonly lastCordon: string;
   loss(machine: string): string;
   maintenance(machine: string): string;
+  project(name: string): string;
+  projectRevision(project: string, number: number): string;
   file(hash: string): string;
   unit(name: string): string;
   placement(unit: string): string;
@@ -43,6 +45,8 @@ export type KeyPath =
         | 'last-cordon'
         | 'unknown';
     }
+  | { readonly type: 'project'; readonly project: string }
+  | { readonly type: 'revision'; readonly project: string; readonly number: number }
   | { readonly type: 'file'; readonly hash: string }
   | { readonly type: 'unit' | 'placement'; readonly unit: string }
   | {
@@ -71,6 +75,8 @@ export function keysOf(prefix: string): Keys {
     lastCordon: `${under}last-cordon`,
     loss: (machine) => `${under}loss/${machine}`,
     maintenance: (machine) => `${under}maintenance/${machine}`,
+    project: (name) => `${under}project/${name}`,
+    projectRevision: (project, number) => `${under}revision/${project}/${number}`,
     file: (hash) => `${under}file/${hash}`,
     unit: (name) => `${under}unit/${name}`,
     placement: (unit) => `${under}placement/${unit}`,
@@ -109,6 +115,11 @@ function parsePath(path: string): KeyPath {
       return { type: 'moves' };
     case 'last-cordon:0':
       return { type: 'last-cordon' };
+    case 'project:1':
+      return { type: 'project', project: first };
+    case 'revision:2':
+      if (!/^[1-9]\d{0,14}$/.test(second)) return { type: 'unknown' };
+      return { type: 'revision', project: first, number: Number(second) };
     case 'file:1':
       return { type: 'file', hash: first };
     case 'unit:1':

@@ -91,6 +91,7 @@ export class PlacedCluster {
         return units.cluster();
       },
       history: units.history,
+      projects: units.projects,
     };
   }
 

@@ -51,6 +51,8 @@ export class ChangedKeys {
         return addTo(this.#assignments, path);
       case 'state':
         return addTo(this.#states, path);
+      case 'project':
+      case 'revision':
       case 'loss':
       case 'leader':
       case 'brake':

@@ -10,6 +10,8 @@ import type {
   Maintenance,
   Placement,
   Policy,
+  Project,
+  ProjectRevision,
   Rebalance,
   RequestedMoves,
   Revision,
@@ -30,12 +32,13 @@ import { parseState } from '../records/state-codec.ts';
 import { parseLeader } from '../records/leader-codec.ts';
 import { parseMaintenance } from '../records/maintenance-codec.ts';
 import { parseMoves, parseRebalance } from '../records/move-codec.ts';
+import { parseProject, parseRevision } from '../records/project-codec.ts';
 import type { Parsed } from '../records/fields.ts';
 import type { KeyPath, Keys } from '../records/keys.ts';
 import type { Change } from './diff.ts';
 import type { StoredKey } from '../store/store.ts';
 
-type Nested<T> = Map<string, Map<string, T>>;
+type Nested<T, Key = string> = Map<string, Map<Key, T>>;
 
 /**
  * Holds the decoded records of the cluster. Snapshots share its maps, so they change with the next
@@ -54,6 +57,8 @@ export class ClusterModel {
   readonly #problems = new Map<string, string>();
   readonly #losses = new Map<string, Loss>();
   readonly #maintenance = new Map<string, Maintenance>();
+  readonly #projects = new Map<string, Project>();
+  readonly #projectRevisions: Nested<ProjectRevision, number> = new Map();
   #lastCordon: Revision = 0;
   #leader: Leader | null = null;
   #brake: Brake | null = null;
@@ -86,6 +91,8 @@ export class ClusterModel {
       losses: this.#losses,
       maintenance: this.#maintenance,
       lastCordon: this.#lastCordon,
+      projects: this.#projects,
+      projectRevisions: this.#projectRevisions,
       corrupt: this.#corrupt,
     };
   }
@@ -120,9 +127,17 @@ export class ClusterModel {
       case 'settings':
         return put(this.#settings, path.machine, stored && parseSettings(path.machine, stored));
       case 'assignment':
-        return putNested(this.#assignments, path, stored && parseAssignment(path, stored));
+        return putNested(
+          this.#assignments,
+          [path.unit, path.machine],
+          stored && parseAssignment(path, stored),
+        );
       case 'state':
-        return putNested(this.#states, path, stored && parseState(path, stored));
+        return putNested(
+          this.#states,
+          [path.unit, path.machine],
+          stored && parseState(path, stored),
+        );
       case 'file':
         this.#putFile(path.hash, stored);
         return null;
@@ -133,6 +148,14 @@ export class ClusterModel {
           this.#maintenance,
           path.machine,
           stored && parseMaintenance(path.machine, stored),
+        );
+      case 'project':
+        return put(this.#projects, path.project, stored && parseProject(path.project, stored));
+      case 'revision':
+        return putNested(
+          this.#projectRevisions,
+          [path.project, path.number],
+          stored && parseRevision(path, stored),
         );
       case 'last-cordon':
         this.#lastCordon = stored?.modRevision ?? 0;
@@ -202,20 +225,20 @@ function parseMachine(id: string, stored: StoredKey): Parsed<Machine> {
 }
 
 /** @returns the problem of the record; null: it is valid or was removed */
-function put<T>(map: Map<string, T>, name: string, parsed: Parsed<T> | null): string | null {
+function put<T, Key>(map: Map<Key, T>, name: Key, parsed: Parsed<T> | null): string | null {
   if (parsed?.type === 'parsed') map.set(name, parsed.record);
   else map.delete(name);
   return parsed?.type === 'malformed' ? parsed.problem : null;
 }
 
-function putNested<T>(
-  maps: Nested<T>,
-  { unit, machine }: { readonly unit: string; readonly machine: string },
+function putNested<T, Key>(
+  maps: Nested<T, Key>,
+  [name, key]: readonly [string, Key],
   parsed: Parsed<T> | null,
 ): string | null {
-  const inner = maps.get(unit) ?? new Map<string, T>();
-  const problem = put(inner, machine, parsed);
-  if (inner.size === 0) maps.delete(unit);
-  else maps.set(unit, inner);
+  const inner = maps.get(name) ?? new Map<Key, T>();
+  const problem = put(inner, key, parsed);
+  if (inner.size === 0) maps.delete(name);
+  else maps.set(name, inner);
   return problem;
 }

@@ -37,6 +37,8 @@ function snapshotOf(files: Record<string, Revision>, used: readonly string[]): C
     losses: new Map(),
     maintenance: new Map(),
     lastCordon: 0,
+    projects: new Map(),
+    projectRevisions: new Map(),
     corrupt: [],
   };
 }
@@ -85,6 +87,7 @@ test('compaction keeps revisions for the configured time, even if that changes',
       writeBrake: () => Promise.resolve('committed'),
       writeRebalance: () => Promise.resolve('committed'),
       writeMoves: () => Promise.resolve('committed' as const),
+      writeRollout: () => Promise.resolve('committed' as const),
       writeMaintenance: () => Promise.resolve('committed' as const),
       endLosses: () => Promise.resolve(),
       removeFiles: () => Promise.resolve(0),

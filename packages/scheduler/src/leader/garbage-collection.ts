@@ -43,6 +43,10 @@ export function unusedFiles(
   for (const byMachine of snapshot.assignments.values()) {
     for (const assignment of byMachine.values()) used.add(assignment.hash);
   }
+  for (const revisions of snapshot.projectRevisions.values()) {
+    for (const { units } of revisions.values())
+      for (const { hash } of units.values()) used.add(hash);
+  }
   const unused = new Map<string, Unused>();
   for (const [hash, revision] of snapshot.fileRevisions) {
     if (used.has(hash)) continue;

@@ -13,7 +13,7 @@ import type {
   Revision,
   StoreConnectivity,
 } from '@muster/core';
-import { WakeTimer } from './wake-timer.ts';
+import { earliest, WakeTimer } from './wake-timer.ts';
 import { brakeRecord, endedLosses, forgottenMachines } from '../liveness/brake.ts';
 import { GarbageCollector } from './garbage-collection.ts';
 import { absenceMarginMs, FailureDetector } from '../liveness/failure-detector.ts';
@@ -25,6 +25,7 @@ import type { Plan } from '../placement/plan.ts';
 import { SelfCheck } from '../planner/self-check.ts';
 import { PlanReport } from './plan-report.ts';
 import { Planner } from '../planner/planner.ts';
+import { Rollouts } from './rollouts.ts';
 import { writeMoves } from './write-moves.ts';
 import { writeRebalanceRecord } from './write-rebalance.ts';
 import { countMoves } from './plan-counts.ts';
@@ -151,6 +152,7 @@ export class Scheduler {
     if (isCurrent) {
       const planner = new Planner(view, this.#specCache);
       const readYourWrites = new ReadYourWrites(view, clock);
+      const rollouts = new Rollouts({ view, leadership, clock, log });
       let failedBecause = '';
       const loop = new ReconcileLoop({
         clock,
@@ -162,6 +164,7 @@ export class Scheduler {
             selfCheck,
             failureDetector,
             rebalancer,
+            rollouts,
             leadership,
             signal: s,
             planAgain: () => loop.kick(),
@@ -242,6 +245,7 @@ export class Scheduler {
     selfCheck,
     failureDetector,
     rebalancer,
+    rollouts,
     leadership,
     signal,
     planAgain,
@@ -253,6 +257,7 @@ export class Scheduler {
     selfCheck: SelfCheck;
     failureDetector: FailureDetector;
     rebalancer: Rebalancer;
+    rollouts: Rollouts;
     leadership: Leadership;
     signal: AbortSignal;
     planAgain: () => void;
@@ -261,6 +266,7 @@ export class Scheduler {
     const { observer } = this.#options;
     await readYourWrites.catchUp(signal);
     if (signal.aborted) return;
+    const rolloutsAt = await rollouts.advance(signal);
     const { plan, revision, ...rest } = await failureDetector.check(
       () => planner.read(),
       (report) =>
@@ -268,7 +274,7 @@ export class Scheduler {
           selfCheck.checked(planner, { model, options }),
         ),
     );
-    wakeTimer.set(plan.wakeAt);
+    wakeTimer.set(earliest([plan.wakeAt, rolloutsAt]));
     this.#report.log(plan);
     if (signal.aborted) return;
     await this.#writeLosses(leadership, rest);
@@ -338,9 +344,8 @@ export class Scheduler {
     });
     const rebalance = rebalancer.step(model, plan, { now, at: this.#options.clock.now() });
     const moves = nextMoves(model, plan, this.#options.clock.now());
-    const times = [plan.wakeAt, wakeAt, rebalance.wakeAt].filter((time) => time !== null);
     return {
-      plan: { ...plan, wakeAt: times.length === 0 ? null : Math.min(...times) },
+      plan: { ...plan, wakeAt: earliest([plan.wakeAt, wakeAt, rebalance.wakeAt]) },
       revision: snapshot.revision,
       record: brake === null ? null : brakeRecord(snapshot, brake.decision, brake.input),
       recordRevision: snapshot.brake?.modRevision ?? 0,

@@ -201,6 +201,8 @@ export class PlannedCluster {
       losses: this.losses,
       maintenance: this.maintenance,
       lastCordon: this.lastCordon,
+      projects: new Map(),
+      projectRevisions: new Map(),
     };
   }
 

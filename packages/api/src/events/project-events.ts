@@ -1,0 +1,34 @@
+import { isRolledOut } from '@muster/core';
+import type { RecordChange } from '@muster/core';
+import type { EventContent } from './event.ts';
+
+type Change<T extends RecordChange['type']> = Extract<RecordChange, { readonly type: T }>;
+
+const nobody = { time: null, unit: null, machine: null, by: null, reason: null };
+
+/** Returns null when an old revision is removed. */
+export function revisionEvent({ after }: Change<'revision'>): EventContent | null {
+  if (after === null) return null;
+  const { project, number, restores, subject: reason = null, units } = after;
+  const { by, commit, at: time = null } = after.origin;
+  const from = commit === undefined ? '' : ` from ${commit}`;
+  const what = restores === undefined ? from : `, which brings back revision ${restores}`;
+  const text =
+    units.size === 0
+      ? `project ${project} is being destroyed for ${by}`
+      : `${by} has applied revision ${number} of project ${project}${what}`;
+  const details = { project, number, ...(commit === undefined ? {} : { commit }) };
+  return { ...nobody, type: 'rollout-begun', time, by, reason, text, details };
+}
+
+/** Returns null unless a rollout has come to its end. */
+export function projectEvent({ project, before, after }: Change<'project'>): EventContent | null {
+  if (before === null) return null;
+  const details = { project, number: before.revision };
+  if (after === null) {
+    return { ...nobody, type: 'project-destroyed', text: `project ${project} is gone`, details };
+  }
+  if (isRolledOut(before) || !isRolledOut(after)) return null;
+  const text = `revision ${after.revision} of project ${project} is rolled out`;
+  return { ...nobody, type: 'rollout-done', time: after.doneAt ?? null, text, details };
+}

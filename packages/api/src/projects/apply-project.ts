@@ -1,0 +1,168 @@
+import type {
+  ClusterSnapshot,
+  Explainer,
+  Origin,
+  RevisionSwitch,
+  UnitRegistry,
+} from '@muster/core';
+import { HttpError } from '../http/http-error.ts';
+import { assertHeeded } from '../units/assert-heeded.ts';
+import { UnitFileReader } from '../units/check-requests.ts';
+import type { AppliedBody, ProjectPlanBody, ProjectRequest } from '../v1/project-types.ts';
+import { draftRevision } from './draft.ts';
+import type { Draft } from './draft.ts';
+import { placementOf, previewDraft, unitsInTheWay } from './placements.ts';
+import { refusalsOf } from './refusals.ts';
+import { planId, unitChanges } from './unit-changes.ts';
+
+export interface ProjectWriter {
+  readonly units: UnitRegistry;
+  readonly explainer: Explainer;
+  readonly origin: Origin;
+}
+
+const keptRevisions = 10;
+const catchUpMs = 5_000;
+/** The leader changes a project twice for each revision, which makes a switch fail. */
+const maxAttempts = 5;
+
+/** Returns what `applyProject` would do. Nothing is written. */
+export async function planProject(
+  { units, explainer, origin }: ProjectWriter,
+  name: string,
+  request: ProjectRequest,
+): Promise<ProjectPlanBody> {
+  const snapshot = await currentSnapshot(units, name);
+  const draft = draftRevision(snapshot, name, request, new UnitFileReader());
+  const { project, wanted, next } = draft;
+  const changes = unitChanges(draft);
+  const first = unitsInTheWay(explainer, draft);
+  const preview = previewDraft(explainer, draft, [...first]);
+  const placements = new Map(preview.units.map((each) => [each.unit, placementOf(each)]));
+  const { others } =
+    first.size === draft.destroyed.length
+      ? preview
+      : previewDraft(explainer, draft, draft.destroyed);
+  return {
+    revision: snapshot.revision,
+    project: name,
+    id: planId(draft, changes),
+    base: project.revision,
+    hasChanges: next.isNeeded,
+    number: next.isNeeded ? next.number : project.revision,
+    origin: withCommit(origin, draft),
+    subject: wanted.subject ?? null,
+    restores: wanted.restores ?? null,
+    changes: changes.map((change) => {
+      return {
+        ...change,
+        isFirst: first.has(change.unit),
+        placement: placements.get(change.unit) ?? null,
+      };
+    }),
+    others,
+    refusals: refusalsOf(draft),
+  };
+}
+
+/**
+ * Stores the unit files, and then switches the project to a new revision in one transaction. Before
+ * that nothing has changed, and after it the leader does the rest. A second call writes nothing.
+ * @throws {HttpError} 409 when it is refused, or when another apply has come first
+ */
+export async function applyProject(
+  writer: ProjectWriter,
+  name: string,
+  request: ProjectRequest,
+): Promise<AppliedBody> {
+  const { units } = writer;
+  const reader = new UnitFileReader();
+  let asked = request;
+  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
+    const snapshot = await currentSnapshot(units, name);
+    const draft = draftRevision(snapshot, name, asked, reader);
+    const { project, next } = draft;
+    assertAllowed(draft);
+    const change = next.isNeeded ? switchOf(writer, draft) : null;
+    await units.projects.storeFiles(filesToStore(draft));
+    if (change === null) {
+      return {
+        revision: snapshot.revision,
+        project: name,
+        number: project.revision,
+        hasChanges: false,
+      };
+    }
+    const revision = await units.projects.switchTo(change);
+    if (revision !== null)
+      return { revision, project: name, number: next.number, hasChanges: true };
+    asked = { ...request, base: project.revision };
+  }
+  throw new HttpError(409, 'conflict', `project ${name} is being changed by others, try again`);
+}
+
+/** The snapshot has the last apply of the project, also if another musterd has made it. */
+async function currentSnapshot(units: UnitRegistry, name: string): Promise<ClusterSnapshot> {
+  const [view, revision] = await Promise.all([units.cluster(), units.projects.modRevision(name)]);
+  return view.atLeast(Math.max(1, revision), catchUpMs);
+}
+
+function assertAllowed(draft: Draft): void {
+  if (draft.next.isNeeded) assertHeeded(draft.snapshot, 'projects');
+  const [first, ...more] = refusalsOf(draft);
+  if (first !== undefined) {
+    throw new HttpError(
+      409,
+      'refused',
+      more.length === 0 ? first : `${first} (the plan has more reasons)`,
+    );
+  }
+  const { plan } = draft.request;
+  if (plan === undefined) return;
+  const id = planId(draft, unitChanges(draft));
+  if (id === plan) return;
+  const message = `the plan is ${id} by now, because the directory or the cluster has changed. Plan again`;
+  throw new HttpError(409, 'stale-plan', message);
+}
+
+/** A file that the present revision does not use is written again, so that it is not swept now. */
+function filesToStore({ snapshot, last, wanted }: Draft): ReadonlyMap<string, string> {
+  const used = new Set([...(last?.units.values() ?? [])].map(({ hash }) => hash));
+  return new Map(
+    [...wanted.files].filter(([hash]) => !used.has(hash) || !snapshot.files.has(hash)),
+  );
+}
+
+function switchOf({ explainer, origin }: ProjectWriter, draft: Draft): RevisionSwitch {
+  const { snapshot, project } = draft;
+  const { number, units, adopted } = draft.next;
+  const { subject, restores } = draft.wanted;
+  const dropped = new Map(draft.next.dropped);
+  for (const name of unitsInTheWay(explainer, draft)) dropped.set(name, 'first');
+  const stored = [...(snapshot.projectRevisions.get(project.name)?.keys() ?? [])];
+  const expired = stored.filter(
+    (each) => each <= number - keptRevisions && each !== project.done.at(-1),
+  );
+  return {
+    project: {
+      ...project,
+      revision: number,
+      done: project.done.filter((each) => !expired.includes(each)),
+    },
+    revision: {
+      project: project.name,
+      number,
+      origin: withCommit(origin, draft),
+      ...(subject === undefined ? {} : { subject }),
+      ...(restores === undefined ? {} : { restores }),
+      units,
+      dropped,
+      adopted,
+    },
+    expired,
+  };
+}
+
+function withCommit(origin: Origin, { wanted: { commit } }: Draft): Origin {
+  return commit === undefined ? origin : { ...origin, commit };
+}

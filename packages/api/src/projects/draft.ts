@@ -1,0 +1,75 @@
+import { dueUnits, wantedRevision } from '@muster/core';
+import type { ClusterSnapshot, DueUnits, Project, ProjectRevision } from '@muster/core';
+import { HttpError } from '../http/http-error.ts';
+import type { UnitFileReader } from '../units/check-requests.ts';
+import type { ProjectRequest } from '../v1/project-types.ts';
+import { nextRevision } from './next-revision.ts';
+import type { NextRevision } from './next-revision.ts';
+import { wantedUnits } from './wanted-units.ts';
+import type { Wanted } from './wanted-units.ts';
+
+/** A revision that is not stored yet, with what the leader would write for it. */
+export interface Draft extends DueUnits {
+  readonly snapshot: ClusterSnapshot;
+  readonly request: ProjectRequest;
+  readonly reader: UnitFileReader;
+  /** As it is stored. A new project has revision 0. */
+  readonly project: Project;
+  /** The revision that the project points to. */
+  readonly last: ProjectRevision | null;
+  readonly wanted: Wanted;
+  readonly next: NextRevision;
+  /** The units that would be destroyed. */
+  readonly destroyed: readonly string[];
+}
+
+/** Pure. The draft is valid until the next await, as the snapshot is. */
+export function draftRevision(
+  snapshot: ClusterSnapshot,
+  name: string,
+  request: ProjectRequest,
+  reader: UnitFileReader,
+): Draft {
+  const project = readProject(snapshot, name);
+  const last = wantedRevision(snapshot, project);
+  if (request.base !== undefined && request.base !== project.revision) throw overtaken(name, last);
+  const wanted = wantedUnits(snapshot, project, request, reader);
+  const { adopt = false, reset = false } = request;
+  const prune = request.prune === true || request.destroy === true;
+  const next = nextRevision(snapshot, project, wanted.units, { prune, adopt, reset });
+  const due = dueUnits(
+    { ...snapshot, files: wanted.files },
+    { ...project, revision: next.number },
+    next,
+  );
+  // Without a new revision, the present one goes on to destroy what it was told to.
+  const removals = next.isNeeded ? next.dropped : last?.dropped;
+  const destroyed = [...next.dropped.keys()].filter((unit) => {
+    return removals?.get(unit) !== 'never' && snapshot.units.has(unit);
+  });
+  return { snapshot, request, reader, project, last, wanted, next, destroyed, ...due };
+}
+
+function readProject(snapshot: ClusterSnapshot, name: string): Project {
+  const project = snapshot.projects.get(name);
+  const keys = [`/project/${name}`, `/revision/${name}/${project?.revision}`];
+  const corrupt = snapshot.corrupt.find(({ key }) => keys.some((end) => key.endsWith(end)));
+  if (corrupt !== undefined) {
+    const message = `the record ${corrupt.key} does not parse (${corrupt.problem}): mend it with etcdctl`;
+    throw new HttpError(409, 'refused', message);
+  }
+  return project ?? { name, revision: 0, written: 0, unwritten: [], done: [], modRevision: 0 };
+}
+
+function overtaken(name: string, last: ProjectRevision | null): HttpError {
+  const from = last?.origin.commit === undefined ? '' : ` from ${last.origin.commit}`;
+  const what =
+    last === null
+      ? 'it was destroyed'
+      : `${last.origin.by} has applied revision ${last.number}${from}`;
+  return new HttpError(
+    409,
+    'stale-plan',
+    `project ${name} has changed since the plan: ${what}. Plan again`,
+  );
+}

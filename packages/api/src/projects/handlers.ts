@@ -1,0 +1,43 @@
+import { sendJson } from '../http/exchange.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { originOf } from '../http/origin.ts';
+import { readJson } from '../http/request-body.ts';
+import type { HandlersOf } from '../http/router.ts';
+import type { ExplainOptions } from '../units/explain-units.ts';
+import { answersFrom } from '../v1/answer-list.ts';
+import { checkBody } from '../v1/check-body.ts';
+import { projectName, projectRequest } from '../v1/project-schemas.ts';
+import { applyProject, planProject } from './apply-project.ts';
+import type { projectOperations } from './operations.ts';
+import { renderProjects, renderRevisions, renderRollout } from './render-projects.ts';
+
+export function projectHandlers(context: ExplainOptions): HandlersOf<typeof projectOperations> {
+  const { units, explainer, self, clock } = context;
+  const { list } = answersFrom(context);
+  const read = async (exchange: Exchange): Promise<Parameters<typeof applyProject>> => {
+    const request = checkBody(projectRequest, await readJson(exchange));
+    const origin = originOf(exchange.req, self.hostname, clock.now());
+    return [{ units, explainer, origin }, nameIn(exchange), request];
+  };
+  return {
+    '/v1/projects': { GET: list((snapshot) => renderProjects(snapshot, explainer)) },
+    '/v1/projects/{project}': {
+      GET: list((snapshot, exchange) => renderRollout(snapshot, explainer, nameIn(exchange))),
+    },
+    '/v1/projects/{project}/plan': {
+      POST: async (exchange) =>
+        sendJson(exchange.res, 200, await planProject(...(await read(exchange)))),
+    },
+    '/v1/projects/{project}/revisions': {
+      GET: list((snapshot, exchange) => renderRevisions(snapshot, explainer, nameIn(exchange))),
+      POST: async (exchange) => {
+        const body = await applyProject(...(await read(exchange)));
+        sendJson(exchange.res, body.hasChanges ? 202 : 200, body);
+      },
+    },
+  };
+}
+
+function nameIn({ params }: Exchange): string {
+  return checkBody(projectName, params['project'], 'the name of a project');
+}

@@ -1,0 +1,163 @@
+import { isDropped, templateOf, wantedRevision } from '@muster/core';
+import type {
+  ClusterSnapshot,
+  Project,
+  ProjectRevision,
+  ProjectUnit,
+  Removal,
+  Revision,
+  RevisionContent,
+  Unit,
+  WantedUnit,
+} from '@muster/core';
+import type { ProjectRequest } from '../v1/project-types.ts';
+
+export type RevisionOptions = Pick<ProjectRequest, 'prune' | 'adopt' | 'reset'>;
+
+/** What a revision is decided from. */
+interface Basis extends RevisionOptions {
+  readonly snapshot: ClusterSnapshot;
+  readonly project: Project;
+  /** null: the project is new. */
+  readonly last: ProjectRevision | null;
+  readonly wanted: ReadonlyMap<string, WantedUnit>;
+  /** The units that belong to the project. */
+  readonly own: readonly Unit[];
+}
+
+export interface NextRevision extends RevisionContent {
+  readonly number: number;
+  /** false: it says nothing that the present revision does not, and need not be stored. */
+  readonly isNeeded: boolean;
+}
+
+/**
+ * Compares a directory with the last revision of its project. Only where it differs does a unit get
+ * a new `since`, which makes the leader write it. Pure.
+ */
+export function nextRevision(
+  snapshot: ClusterSnapshot,
+  project: Project,
+  wanted: ReadonlyMap<string, WantedUnit>,
+  options: RevisionOptions,
+): NextRevision {
+  const last = wantedRevision(snapshot, project);
+  const own = [...snapshot.units.values()].filter((unit) => unit.project?.name === project.name);
+  const basis = { ...options, snapshot, project, last, wanted, own };
+  // Units may be left of an earlier project of this name.
+  const number =
+    1 + own.reduce((most, unit) => Math.max(most, unit.project?.revision ?? 0), project.revision);
+  const recounted = recountedTemplates(basis);
+  const adopted = adoptedUnits(basis);
+  const resetTemplates = templatesToReset(basis);
+  const units = new Map<string, ProjectUnit>();
+  for (const [name, unit] of wanted) {
+    const before = last?.units.get(name);
+    const current = snapshot.units.get(name);
+    const isAsWanted = current?.project?.name === project.name && isSame(current, unit);
+    const isAskedAgain =
+      (options.reset === true && !isAsWanted) ||
+      resetTemplates.has(name) ||
+      (current === undefined && recounted.has(templateOf(name) ?? ''));
+    const isKept = before !== undefined && isSame(before, unit) && !isAskedAgain;
+    units.set(name, { ...unit, since: isKept ? before.since : number });
+  }
+  const content = { units, dropped: droppedUnits(basis, recounted), adopted };
+  return { ...content, number, isNeeded: differs(basis, content) };
+}
+
+function isSame(a: WantedUnit, b: WantedUnit): boolean {
+  return a.hash === b.hash && a.desiredState === b.desiredState;
+}
+
+/** Templates whose instances have to be exactly those of the directory again. */
+function recountedTemplates({ last, wanted, reset }: Basis): ReadonlySet<string> {
+  const before = last?.units ?? new Map<string, WantedUnit>();
+  const names = [...wanted.keys(), ...before.keys()];
+  const changed = new Set(
+    names.filter((name) => wanted.has(name) !== before.has(name)).map(templateOf),
+  );
+  const counted = [...wanted.keys()].filter((name) => wanted.get(name)?.isCounted === true);
+  return new Set(
+    counted.filter(
+      (name) => reset === true || changed.has(name) || before.get(name)?.isCounted !== true,
+    ),
+  );
+}
+
+/** For a reset: templates with instances that people have added and given another file. */
+function templatesToReset({ own, wanted, reset }: Basis): ReadonlySet<string | null> {
+  if (reset !== true) return new Set();
+  const added = own.filter(({ name }) => !wanted.has(name));
+  const other = added.filter(({ name, hash }) => wanted.get(templateOf(name) ?? '')?.hash !== hash);
+  return new Set(other.map(({ name }) => templateOf(name)));
+}
+
+function adoptedUnits({ snapshot, project, last, wanted, adopt }: Basis): Map<string, Revision> {
+  const unfinished = project.written < project.revision ? last?.adopted : undefined;
+  const adopted = new Map<string, Revision>();
+  for (const unit of snapshot.units.values()) {
+    const { name, createRevision } = unit;
+    if (adopt !== true && unfinished?.get(name) !== createRevision) continue;
+    if (isClaimed(snapshot, project.name, wanted, unit)) adopted.set(name, createRevision);
+  }
+  return adopted;
+}
+
+/**
+ * Whether a unit of somebody else is in the directory, or an instance of one of its templates. An
+ * instance that another project has taken over from this one stays there.
+ */
+export function isClaimed(
+  { units }: ClusterSnapshot,
+  project: string,
+  wanted: ReadonlyMap<string, WantedUnit>,
+  unit: Unit,
+): boolean {
+  if (unit.project?.name === project) return false;
+  if (wanted.has(unit.name)) return true;
+  const template = templateOf(unit.name) ?? '';
+  if (!wanted.has(template)) return false;
+  return unit.project === undefined || units.get(template)?.project?.name !== project;
+}
+
+function droppedUnits(basis: Basis, recounted: ReadonlySet<string>): Map<string, Removal> {
+  const { snapshot, project, last, wanted, own, prune } = basis;
+  const isStillWanted = (name: string): boolean => {
+    if (wanted.has(name)) return true;
+    const template = templateOf(name) ?? '';
+    if (!wanted.has(template) || recounted.has(template)) return false;
+    // When a template loses its number, its instances are left to people and scalers.
+    const isReleased =
+      last?.units.get(template)?.isCounted === true && wanted.get(template)?.isCounted !== true;
+    const unit = snapshot.units.get(name);
+    const wasDropped = last !== null && unit !== undefined && isDropped(last, unit);
+    return isReleased || !(wasDropped || last?.units.has(name) === true);
+  };
+  // The leader may create these between this decision and the switch.
+  const owed = [...(last?.units ?? [])]
+    .filter(([name, { since }]) => since > project.written && !snapshot.units.has(name))
+    .map(([name]) => name);
+  const names = [...own.map(({ name }) => name), ...owed].filter((name) => !isStillWanted(name));
+  return new Map(names.sort().map((name) => [name, prune === true ? 'last' : 'never']));
+}
+
+function differs(
+  { snapshot, project, last }: Basis,
+  { units, dropped, adopted }: RevisionContent,
+): boolean {
+  if (last?.units.size !== units.size) return true;
+  const hasChanged = [...units].some(([name, { since, isCounted }]) => {
+    const before = last.units.get(name);
+    return before?.since !== since || before.isCounted !== isCounted;
+  });
+  const dropsMore = [...dropped].some(([name, removal]) => {
+    const unit = snapshot.units.get(name);
+    if (unit === undefined || !isDropped(last, unit)) return true;
+    return removal !== 'never' && last.dropped.get(name) === 'never';
+  });
+  const adoptsMore = [...adopted].some(([name, incarnation]) => {
+    return project.written === project.revision || last.adopted.get(name) !== incarnation;
+  });
+  return hasChanged || dropsMore || adoptsMore;
+}

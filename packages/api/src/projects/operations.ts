@@ -1,0 +1,54 @@
+import type { Operations } from '../v1/openapi.ts';
+import * as projects from '../v1/project-schemas.ts';
+import { listQuery } from '../v1/queries.ts';
+
+const planErrors = [
+  'content-missing',
+  'not-found',
+  'refused',
+  'stale-plan',
+  'template',
+  'unit-file',
+  'unit-file-syntax',
+] as const;
+
+/** The routes about projects. `handlers.ts` answers them. */
+export const projectOperations = {
+  '/v1/projects': {
+    GET: {
+      summary: 'All projects, and how far their rollouts are.',
+      query: listQuery,
+      answers: { 200: projects.projectsAnswer },
+    },
+  },
+  '/v1/projects/{project}': {
+    GET: {
+      summary: 'The rollout of the present revision, unit by unit.',
+      query: listQuery,
+      answers: { 200: projects.rolloutAnswer },
+      errors: ['not-found'],
+    },
+  },
+  '/v1/projects/{project}/plan': {
+    POST: {
+      summary: 'What an apply would do. Nothing is written.',
+      body: projects.projectRequest,
+      answers: { 200: projects.projectPlanAnswer },
+      errors: planErrors,
+    },
+  },
+  '/v1/projects/{project}/revisions': {
+    GET: {
+      summary: 'The stored revisions.',
+      query: listQuery,
+      answers: { 200: projects.revisionsAnswer },
+      errors: ['not-found'],
+    },
+    POST: {
+      summary: 'Applies: stores a revision that the leader rolls out (202), if anything differs.',
+      body: projects.projectRequest,
+      answers: { 200: projects.appliedAnswer, 202: projects.appliedAnswer },
+      errors: [...planErrors, 'conflict', 'older-version', 'store-full'],
+    },
+  },
+} as const satisfies Operations;

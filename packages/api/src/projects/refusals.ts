@@ -1,0 +1,51 @@
+import { firstFewSentences, ownerPhrase, templateOf } from '@muster/core';
+import { olderVersionProblem } from '../units/assert-heeded.ts';
+import type { Draft } from './draft.ts';
+import { isClaimed } from './next-revision.ts';
+
+/** So many units may always be pruned, even if they are most of a small project. */
+const fewUnits = 2;
+
+/** Says why a draft must not be applied, in one sentence for each reason. */
+export function refusalsOf(draft: Draft): readonly string[] {
+  const older = draft.next.isNeeded ? olderVersionProblem(draft.snapshot, 'projects') : null;
+  const reasons = [
+    older,
+    ...firstFewSentences(foreignUnits(draft), (each) => each),
+    tooMany(draft),
+  ];
+  return reasons.filter((reason) => reason !== null);
+}
+
+function foreignUnits({ snapshot, project, last, next, request, due, blocked }: Draft): string[] {
+  const sentences = [...blocked].map(([name, why]) => {
+    return `${name} ${why}: ${snapshot.units.has(name) ? '--adopt takes it over' : 'remove that with etcdctl'}`;
+  });
+  if (request.adopt === true) return sentences;
+  for (const unit of snapshot.units.values()) {
+    const template = templateOf(unit.name);
+    if (template === null || next.units.has(unit.name) || last?.units.has(template) === true)
+      continue;
+    if (!isClaimed(snapshot, project.name, next.units, unit)) continue;
+    sentences.push(`${unit.name} ${ownerPhrase(unit)}: --adopt takes it over with its template`);
+  }
+  for (const { name, current } of due) {
+    const template = templateOf(name);
+    if (current !== null || template === null || blocked.has(template)) continue;
+    const owner = snapshot.units.get(template)?.project?.name ?? project.name;
+    if (owner === project.name || next.adopted.has(template)) continue;
+    sentences.push(
+      `the instances of ${template} belong to project ${owner}: --adopt takes ${name} over`,
+    );
+  }
+  return sentences;
+}
+
+function tooMany({ snapshot, project, request, next, destroyed }: Draft): string | null {
+  if (request.destroy === true || !next.isNeeded) return null;
+  const own = [...snapshot.units.values()].filter((unit) => unit.project?.name === project.name);
+  const count = destroyed.length;
+  if (count <= (request.most ?? Math.max(fewUnits, own.length / 2))) return null;
+  const limit = request.most ?? 'half';
+  return `${count} of the ${own.length} units of ${project.name} would be destroyed, which is more than ${limit}: if that is right, say --most ${count}`;
+}

@@ -1,0 +1,102 @@
+import {
+  dueUnits,
+  goesEarly,
+  isRolledOut,
+  movesUnderWay,
+  removalProgress,
+  rolloutScope,
+  unitProgress,
+} from '@muster/core';
+import type { ClusterSnapshot, Explainer, Project, ProjectRevision, Unit } from '@muster/core';
+import type { RolloutBody } from '../v1/project-types.ts';
+import { placementOf } from './placements.ts';
+
+export type RolloutUnit = RolloutBody['units'][number] & {
+  /** It gets further without a person. */
+  readonly isUnderWay: boolean;
+};
+
+/** Says how far each unit of a rollout is. The leader decides from the same `unitProgress`. */
+export function rolloutUnits(
+  snapshot: ClusterSnapshot,
+  explainer: Explainer,
+  project: Project,
+  revision: ProjectRevision,
+): RolloutUnit[] {
+  const { changed, toDestroy, destroyed } = rolloutScope(snapshot, project, revision);
+  const rows = new Map(changedUnits(snapshot, explainer, changed).map((row) => [row.unit, row]));
+  const set = (
+    unit: string,
+    state: RolloutUnit['state'],
+    reason: string | null,
+    to: RolloutUnit['to'],
+  ): void => {
+    rows.set(unit, { unit, to, state, machines: [], reason, isUnderWay: state === 'changing' });
+  };
+  for (const unit of toDestroy) {
+    if (goesEarly(snapshot, revision, unit))
+      set(unit.name, 'changing', 'it is being destroyed', null);
+    else set(unit.name, 'waiting', 'it goes when the others are up', null);
+  }
+  for (const name of destroyed) {
+    const { state, reason } = removalProgress(snapshot, name);
+    set(name, state === 'done' ? 'done' : 'changing', reason, null);
+  }
+  if (!isRolledOut(project)) {
+    const { due, blocked } = dueUnits(snapshot, project, revision);
+    for (const { name, desiredState } of due)
+      set(name, 'changing', 'it waits for the leader', desiredState);
+    for (const [name, why] of blocked) {
+      set(name, 'blocked', `it ${why}`, revision.units.get(name)?.desiredState ?? 'launched');
+    }
+  }
+  return [...rows.values()].sort((a, b) => (a.unit < b.unit ? -1 : 1));
+}
+
+function changedUnits(
+  snapshot: ClusterSnapshot,
+  explainer: Explainer,
+  units: readonly Unit[],
+): RolloutUnit[] {
+  const moves = [...movesUnderWay(snapshot.moves), ...(snapshot.rebalance?.moves ?? [])];
+  const moving = new Set(moves.flatMap((move) => move.units));
+  const rows = units.map((unit) => {
+    const row = { unit: unit.name, to: unit.desiredState, ...unitProgress(snapshot, unit) };
+    // After a failure on its new machine, the next one is tried.
+    if (!moving.has(unit.name) || row.state === 'done') return row;
+    return { ...row, state: 'changing' as const, reason: 'it moves to another machine' };
+  });
+  const names = rows.filter(({ state }) => state === 'waiting').map(({ unit }) => unit);
+  const waiting = names.length === 0 ? null : explainer.waiting(snapshot, names);
+  // While others change, they may make room, or arrive where a unit has to follow.
+  const isBusy = rows.some(({ state }) => state === 'changing');
+  const unplaced = isBusy ? [] : units.filter((_, i) => rows[i]?.state === 'unplaced');
+  const refused = refusedEverywhere(snapshot, explainer, unplaced);
+  return rows.map(({ state, ...row }): RolloutUnit => {
+    if (state === 'waiting') {
+      const { reason, isStuck } = waiting?.get(row.unit) ?? { ...row, isStuck: false };
+      return { ...row, state, reason, isUnderWay: !isStuck };
+    }
+    if (state !== 'unplaced') return { ...row, state, isUnderWay: state === 'changing' };
+    const reason = refused.get(row.unit);
+    if (reason !== undefined) return { ...row, state: 'blocked', reason, isUnderWay: false };
+    return { ...row, state: 'changing', reason: 'it has no machine yet', isUnderWay: true };
+  });
+}
+
+/** Returns those units that will still have no machine when the leader has done all it can → why. */
+function refusedEverywhere(
+  snapshot: ClusterSnapshot,
+  explainer: Explainer,
+  units: readonly Unit[],
+): ReadonlyMap<string, string> {
+  if (units.length === 0) return new Map();
+  const preview = explainer.preview(snapshot, { units, files: new Map(), destroyed: [] });
+  const refused = preview.units.filter(({ status }) => status !== 'placed');
+  return new Map(
+    refused.map((each) => [
+      each.unit,
+      `no machine can take it: ${placementOf(each)?.reason ?? each.reason}`,
+    ]),
+  );
+}

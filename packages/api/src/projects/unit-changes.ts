@@ -1,0 +1,149 @@
+import { createHash } from 'node:crypto';
+import {
+  changedOptions,
+  needsRestart,
+  ownerPhrase,
+  parseRequirements,
+  templateOf,
+  UnitFileSyntaxError,
+  unitsThatMayBeDown,
+} from '@muster/core';
+import type { DueUnit, Unit, UnitFile } from '@muster/core';
+import type { UnitChangeBody } from '../v1/project-types.ts';
+import type { Draft } from './draft.ts';
+
+const nothing = {
+  isAdopted: false,
+  isRestarted: false,
+  isGlobal: false,
+  atOnce: null,
+  isFirst: false,
+  options: [],
+  byHand: null,
+  placement: null,
+  warnings: [],
+} as const;
+
+const handVerbs = { inactive: 'unloaded', loaded: 'stopped', launched: 'started' } as const;
+
+/** Describes what a draft would do to each unit, but not where units would go. Pure. */
+export function unitChanges(draft: Draft): UnitChangeBody[] {
+  const { snapshot, project, next, due, blocked } = draft;
+  const changes = new Map<string, UnitChangeBody>();
+  const sizes = groupSizes(draft);
+  for (const unit of due) {
+    const { name, current, hash, desiredState } = unit;
+    const isSame = current?.hash === hash && current.desiredState === desiredState;
+    if (!isSame || next.adopted.has(name)) changes.set(name, written(draft, unit, sizes));
+  }
+  const isDue = new Set(due.map(({ name }) => name));
+  const destroyed = new Set(draft.destroyed);
+  const own = [...snapshot.units.values()].filter((unit) => unit.project?.name === project.name);
+  for (const unit of new Set([...next.units.keys(), ...own.map(({ name }) => name)])) {
+    if (changes.has(unit) || blocked.has(unit)) continue;
+    const from = snapshot.units.get(unit)?.desiredState ?? null;
+    const common = { unit, ...nothing, from, to: from };
+    const byHand = isDue.has(unit) ? null : changeByHand(draft, unit);
+    if (destroyed.has(unit)) changes.set(unit, { ...common, action: 'destroy', to: null });
+    else if (next.dropped.has(unit)) changes.set(unit, { ...common, action: 'leave' });
+    else if (byHand !== null) changes.set(unit, { ...common, action: 'keep', byHand });
+  }
+  return [...changes.values()].sort((a, b) => (a.unit < b.unit ? -1 : 1));
+}
+
+/** Identifies what would be done to which unit. Where units would go is no part of it. */
+export function planId({ project, due }: Draft, changes: readonly UnitChangeBody[]): string {
+  const hashes = new Map(due.map(({ name, current, hash }) => [name, [current?.hash, hash]]));
+  const acts = changes
+    .filter(({ action }) => action !== 'keep' && action !== 'leave')
+    .map(({ unit, from, to, isAdopted, isRestarted }) => [
+      unit,
+      from,
+      to,
+      isAdopted,
+      isRestarted,
+      hashes.get(unit),
+    ]);
+  return createHash('sha1')
+    .update(JSON.stringify([project.name, acts]))
+    .digest('hex')
+    .slice(0, 7);
+}
+
+function written(draft: Draft, due: DueUnit, sizes: ReadonlyMap<string, number>): UnitChangeBody {
+  const { snapshot, reader, wanted, next } = draft;
+  const { name, current, hash, desiredState } = due;
+  const { isGlobal, warnings } = reader.check(name, wanted.files.get(hash) ?? '');
+  const isAdopted = next.adopted.has(name);
+  const isOverwritten = next.units.has(name) && !isAdopted;
+  const common = {
+    unit: name,
+    ...nothing,
+    from: current?.desiredState ?? null,
+    to: desiredState,
+    isAdopted,
+    isGlobal,
+    byHand: isOverwritten ? changeByHand(draft, name) : null,
+    warnings: current?.hash === hash ? [] : warnings,
+  };
+  if (current === null) return { ...common, action: 'create' };
+  const after = fileOf(draft, hash);
+  const older = hashesInUse(draft, current)
+    .filter((each) => each !== hash)
+    .map((each) => fileOf(draft, each));
+  const restarting = older.find((file) => needsRestart(file, after));
+  const options = changedOptions(restarting ?? older[0] ?? after, after);
+  const staysLaunched = current.desiredState === 'launched' && desiredState === 'launched';
+  if (restarting === undefined || !staysLaunched) return { ...common, action: 'update', options };
+  const { maxUnavailable } = parseRequirements(after, name).requirements.availability;
+  const size = isGlobal ? snapshot.assignments.get(name)?.size : sizes.get(templateOf(name) ?? '');
+  const atOnce = unitsThatMayBeDown(maxUnavailable, size ?? 1);
+  return { ...common, action: 'update', options, isRestarted: true, atOnce };
+}
+
+/** After a rollout that was not completed, machines have other files than the unit's record. */
+function hashesInUse({ snapshot }: Draft, { name, hash }: Unit): string[] {
+  const copies = [...(snapshot.assignments.get(name)?.values() ?? [])];
+  return copies.length === 0 ? [hash] : [...new Set(copies.map((copy) => copy.hash))].sort();
+}
+
+/** A stored file that cannot be read counts as empty, so that every option is shown as changed. */
+function fileOf({ snapshot, wanted, reader }: Draft, hash: string): UnitFile {
+  const parsed = reader.read(wanted.files.get(hash) ?? snapshot.files.get(hash) ?? '');
+  return parsed instanceof UnitFileSyntaxError ? { options: [] } : parsed.file;
+}
+
+/** Template → how many launched instances it would have. */
+function groupSizes({ snapshot, due }: Draft): ReadonlyMap<string, number> {
+  const all = new Map(
+    [...snapshot.units.values(), ...due].map((unit) => [unit.name, unit.desiredState]),
+  );
+  const sizes = new Map<string, number>();
+  for (const [name, desiredState] of all) {
+    const template = desiredState === 'launched' ? templateOf(name) : null;
+    if (template !== null) sizes.set(template, (sizes.get(template) ?? 0) + 1);
+  }
+  return sizes;
+}
+
+/** Says how a unit differs from what the last revision made of it. null: it does not. */
+function changeByHand({ snapshot, project, last, next }: Draft, name: string): string | null {
+  const unit = snapshot.units.get(name);
+  const listed = last?.units.get(name);
+  if (listed === undefined) {
+    const template = last?.units.get(templateOf(name) ?? '');
+    if (unit === undefined || template === undefined || next.units.has(name)) return null;
+    if (unit.hash !== template.hash) return `replaced by ${unit.origin.by}`;
+    return template.isCounted === true ? 'added by hand' : null;
+  }
+  if (listed.since > project.written || project.unwritten.includes(name)) return null;
+  if (unit === undefined) return 'destroyed by hand';
+  if (unit.project?.name !== project.name) return ownerPhrase(unit);
+  const isLoaded = listed.desiredState === 'inactive' && unit.desiredState === 'loaded';
+  const verb = isLoaded ? 'loaded' : handVerbs[unit.desiredState];
+  const verbs = [
+    ...(unit.hash === listed.hash ? [] : ['replaced']),
+    ...(unit.desiredState === listed.desiredState ? [] : [verb]),
+  ];
+  return verbs.length === 0 ? null : `${verbs.join(' and ')} by ${unit.origin.by}`;
+}

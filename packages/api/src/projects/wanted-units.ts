@@ -1,0 +1,145 @@
+import {
+  InvalidInputError,
+  maxProjectUnits,
+  NotFoundError,
+  parseUnitName,
+  templateOf,
+  UnitFileSyntaxError,
+} from '@muster/core';
+import type { ClusterSnapshot, Project, ProjectRevision, WantedUnit } from '@muster/core';
+import { HttpError, UnitsRefusedError } from '../http/http-error.ts';
+import type { UnitProblem } from '../http/http-error.ts';
+import type { UnitFileReader } from '../units/check-requests.ts';
+import type { ProjectRequest } from '../v1/project-types.ts';
+
+/** The units that a request wants a project to have, and where they come from. */
+export interface Wanted extends Pick<ProjectRevision, 'subject' | 'restores'> {
+  readonly units: ReadonlyMap<string, WantedUnit>;
+  /** hash → normalised text, for all units. */
+  readonly files: ReadonlyMap<string, string>;
+  readonly commit?: string;
+}
+
+type RequestedUnit = NonNullable<ProjectRequest['units']>[number];
+
+const maxSubjectLength = 200;
+
+/** @throws {MusterError} when a unit file is wrong, or there is nothing to undo or to destroy */
+export function wantedUnits(
+  snapshot: ClusterSnapshot,
+  project: Project,
+  { units, undo, destroy, commit }: ProjectRequest,
+  reader: UnitFileReader,
+): Wanted {
+  if ([units !== undefined, undo !== undefined, destroy === true].filter(Boolean).length !== 1) {
+    throw new InvalidInputError('body must have exactly one of units, undo and destroy');
+  }
+  if (units !== undefined) {
+    const read = readUnits(snapshot, units, reader);
+    if (commit === undefined) return read;
+    const subject = commit.subject.slice(0, maxSubjectLength).replace(/[\p{Cc}\p{Cs}]/gu, ' ');
+    return { ...read, commit: commit.id, subject };
+  }
+  if (project.revision === 0) throw noSuchProject(snapshot, project.name);
+  if (undo === undefined) return { units: new Map(), files: new Map() };
+  return restored(snapshot, earlierRevision(snapshot, project, undo));
+}
+
+export function noSuchProject({ projects }: ClusterSnapshot, name: string): NotFoundError {
+  const known = [...projects.keys()].sort().slice(0, 10).join(', ');
+  return new NotFoundError(
+    `there is no project ${name}${known === '' ? '' : `; known are ${known}`}`,
+  );
+}
+
+function readUnits(
+  snapshot: ClusterSnapshot,
+  requested: readonly RequestedUnit[],
+  reader: UnitFileReader,
+): Wanted {
+  if (requested.length > maxProjectUnits) {
+    throw new InvalidInputError(
+      `a project has at most ${maxProjectUnits} units, and this one has ${requested.length}: split it`,
+    );
+  }
+  const texts = new Map(requested.map(({ name, file }) => [name, file]));
+  const units = new Map<string, WantedUnit>();
+  const files = new Map<string, string>();
+  const problems: UnitProblem[] = [];
+  for (const unit of requested) {
+    const { name, desiredState, isCounted } = unit;
+    if (units.has(name)) throw new InvalidInputError(`units has "${name}" twice`);
+    const text = unit.file ?? texts.get(templateOf(name) ?? '');
+    if (text === undefined) {
+      throw new InvalidInputError(`unit "${name}" has no file, and no template among the units`);
+    }
+    const parsed = reader.read(text);
+    if (parsed instanceof UnitFileSyntaxError) {
+      problems.push(...reader.check(name, text).problems);
+      continue;
+    }
+    const { hash } = parsed.content;
+    const current = snapshot.units.get(name);
+    const isChecked = current?.hash === hash && current.desiredState === desiredState;
+    if (!isChecked) problems.push(...problemsOf(unit, parsed.content.text, reader));
+    units.set(name, { hash, desiredState, ...(isCounted === true ? { isCounted } : {}) });
+    files.set(hash, parsed.content.text);
+  }
+  const [first, ...rest] = problems;
+  if (first !== undefined) throw new UnitsRefusedError([first, ...rest]);
+  return { units, files };
+}
+
+function problemsOf(
+  { name, desiredState }: RequestedUnit,
+  text: string,
+  reader: UnitFileReader,
+): readonly UnitProblem[] {
+  const { problems, isGlobal } = reader.check(name, text);
+  const isAllowed = desiredState === 'inactive' || (desiredState === 'loaded' && isGlobal);
+  if (isAllowed || !parseUnitName(name).isTemplate) return problems;
+  const reason =
+    'a template cannot be launched, and can be loaded only with Global=true in [X-Fleet]';
+  const message = `unit "${name}": ${reason}`;
+  return [...problems, { name, status: 400, code: 'template', message, reason, line: null }];
+}
+
+/** @param number - 0: the last completed one before the present */
+function earlierRevision(
+  snapshot: ClusterSnapshot,
+  project: Project,
+  number: number,
+): ProjectRevision {
+  const stored = snapshot.projectRevisions.get(project.name);
+  const chosen = number === 0 ? project.done.findLast((each) => each < project.revision) : number;
+  const found = stored?.get(chosen ?? 0);
+  if (found !== undefined && found.units.size > 0) return found;
+  const missing =
+    number === 0 ? `completed revision before ${project.revision}` : `revision ${number}`;
+  const kept = [...(stored?.keys() ?? [])].sort((a, b) => a - b).join(', ');
+  throw new NotFoundError(
+    `project ${project.name} has no ${missing} to go back to; stored are ${kept}`,
+  );
+}
+
+function restored(
+  snapshot: ClusterSnapshot,
+  { number, units, origin, subject }: ProjectRevision,
+): Wanted {
+  const files = new Map<string, string>();
+  for (const [name, { hash }] of units) {
+    const text = snapshot.files.get(hash);
+    if (text === undefined) {
+      const message = `the file of ${name} in revision ${number} is missing in the store: apply the directory as it was then`;
+      throw new HttpError(409, 'content-missing', message);
+    }
+    files.set(hash, text);
+  }
+  return {
+    units,
+    files,
+    restores: number,
+    ...(origin.commit === undefined ? {} : { commit: origin.commit }),
+    ...(subject === undefined ? {} : { subject }),
+  };
+}

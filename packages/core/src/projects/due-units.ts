@@ -1,0 +1,89 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import type { Project, ProjectRevision, RevisionContent } from '../model/project.ts';
+import type { DesiredState, Unit } from '../model/unit.ts';
+import { templateOf } from '../unit-file/unit-name.ts';
+
+/** A unit whose record a revision still has to write. */
+export interface DueUnit {
+  readonly name: string;
+  /** null: it does not exist. */
+  readonly current: Unit | null;
+  readonly hash: string;
+  readonly desiredState: DesiredState;
+}
+
+export interface DueUnits {
+  readonly due: readonly DueUnit[];
+  /** Units that would be due but must not be written → why, as a phrase that follows the name. */
+  readonly blocked: ReadonlyMap<string, string>;
+}
+
+type Records = Pick<ClusterSnapshot, 'units' | 'files' | 'corrupt'>;
+type Progress = Omit<Project, 'done' | 'modRevision'>;
+
+/**
+ * Finds what is left to write of a revision. It compares revisions and not contents, so that each
+ * unit is written once, whoever leads, and what people change afterwards stays.
+ */
+export function dueUnits(records: Records, project: Progress, content: RevisionContent): DueUnits {
+  const unwritten = new Set(project.unwritten);
+  const isAdopted = ({ name, createRevision }: Unit): boolean =>
+    project.written < project.revision && content.adopted.get(name) === createRevision;
+  const isBehind = (unit: Unit, since: number): boolean =>
+    unit.project?.name === project.name ? unit.project.revision < since : isAdopted(unit);
+  const due: DueUnit[] = [];
+  const blocked = new Map<string, string>();
+  const add = (unit: DueUnit): void => {
+    const problem = storeProblem(records, unit);
+    if (problem === null) due.push(unit);
+    else blocked.set(unit.name, problem);
+  };
+  for (const [name, { hash, desiredState, since }] of content.units) {
+    const current = records.units.get(name) ?? null;
+    const isOwed = since > project.written || unwritten.has(name);
+    if (current === null ? isOwed : isBehind(current, since)) {
+      add({ name, current, hash, desiredState });
+    } else if (isOwed && current !== null && current.project?.name !== project.name) {
+      blocked.set(name, ownerPhrase(current));
+    }
+  }
+  // Instances that the directory does not list get the template's file, and keep their state.
+  for (const current of records.units.values()) {
+    const { name, desiredState } = current;
+    if (content.units.has(name) || (content.dropped.get(name) ?? 'never') !== 'never') continue;
+    const template = content.units.get(templateOf(name) ?? '');
+    if (template === undefined || !isBehind(current, template.since)) continue;
+    add({ name, current, hash: template.hash, desiredState });
+  }
+  return { due, blocked };
+}
+
+function storeProblem({ files, corrupt }: Records, { name, hash }: DueUnit): string | null {
+  if (!files.has(hash)) return 'has a unit file that is missing in the store';
+  const isCorrupt = corrupt.some(({ key }) => key.endsWith(`/unit/${name}`));
+  return isCorrupt ? 'has a record in the store that does not parse' : null;
+}
+
+/** Says whose a unit is, as a phrase that follows its name. */
+export function ownerPhrase({ project, origin }: Unit): string {
+  if (project !== undefined) return `belongs to project ${project.name}`;
+  return `was submitted by ${origin.by}`;
+}
+
+/** Whether the revision has dropped this very unit, and not an earlier one of the same name. */
+export function isDropped(revision: ProjectRevision, unit: Unit): boolean {
+  if (unit.project?.name !== revision.project) return false;
+  return revision.dropped.has(unit.name) && unit.createRevision < revision.createRevision;
+}
+
+/** Returns the revision that a project points to. null: its record cannot be read. */
+export function wantedRevision(
+  { projectRevisions }: Pick<ClusterSnapshot, 'projectRevisions'>,
+  { name, revision }: Project,
+): ProjectRevision | null {
+  return projectRevisions.get(name)?.get(revision) ?? null;
+}
+
+export function isRolledOut({ done, revision }: Project): boolean {
+  return done.at(-1) === revision;
+}

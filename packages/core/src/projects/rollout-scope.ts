@@ -1,0 +1,57 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import { movesUnderWay } from '../model/move.ts';
+import type { Project, ProjectRevision } from '../model/project.ts';
+import type { Unit } from '../model/unit.ts';
+import { templateOf } from '../unit-file/unit-name.ts';
+import { isDropped } from './due-units.ts';
+import { unitProgress } from './unit-progress.ts';
+
+/** The units that decide whether a rollout is complete. */
+export interface RolloutScope {
+  /** Written since the last completed revision, so also by rollouts that this one took over. */
+  readonly changed: readonly Unit[];
+  /** Still to be destroyed. */
+  readonly toDestroy: readonly Unit[];
+  /** Destroyed, but perhaps still running. */
+  readonly destroyed: readonly string[];
+}
+
+export function rolloutScope(
+  { units }: Pick<ClusterSnapshot, 'units'>,
+  project: Project,
+  revision: ProjectRevision,
+): RolloutScope {
+  const lastDone = project.done.findLast((number) => number < revision.number) ?? 0;
+  const changed: Unit[] = [];
+  const toDestroy: Unit[] = [];
+  for (const unit of units.values()) {
+    if (unit.project?.name !== project.name) continue;
+    const removal = isDropped(revision, unit) ? revision.dropped.get(unit.name) : undefined;
+    const isWanted =
+      revision.units.has(unit.name) || revision.units.has(templateOf(unit.name) ?? '');
+    if (revision.units.size === 0 || (removal ?? 'never') !== 'never') toDestroy.push(unit);
+    else if (removal === undefined && isWanted && unit.project.revision > lastDone)
+      changed.push(unit);
+  }
+  const destroyed = [...revision.dropped]
+    .filter(([name, removal]) => removal !== 'never' && !units.has(name))
+    .map(([name]) => name);
+  return { changed, toDestroy, destroyed };
+}
+
+/**
+ * Whether a unit is destroyed before the others are up: one of them needs its place, or it is an
+ * instance that is down and would use up their `MaxUnavailable=` for ever.
+ */
+export function goesEarly(
+  snapshot: ClusterSnapshot,
+  revision: ProjectRevision,
+  unit: Unit,
+): boolean {
+  const { name, desiredState } = unit;
+  if (revision.dropped.get(name) === 'first') return true;
+  if (desiredState !== 'launched' || !revision.units.has(templateOf(name) ?? '')) return false;
+  if (movesUnderWay(snapshot.moves).some(({ units }) => units.includes(name))) return false;
+  const { state } = unitProgress(snapshot, unit);
+  return state === 'failed' || state === 'unplaced';
+}

@@ -1,0 +1,76 @@
+import { desiredStates, removals } from '@muster/core';
+import type { Project, ProjectRevision, ProjectUnit } from '@muster/core';
+import type { StoredKey } from '../store/store.ts';
+import { readOrigin } from './codec.ts';
+import { parseRecord } from './fields.ts';
+import type { Fields, Parsed } from './fields.ts';
+
+/** @param nonce - as for `encodeUnit` */
+export function encodeProject(project: Project, nonce: string): string {
+  const { revision, written, unwritten, done, doneAt } = project;
+  return JSON.stringify({ revision, written, unwritten, done, doneAt, nonce });
+}
+
+export function parseProject(name: string, stored: StoredKey): Parsed<Project> {
+  return parseRecord(stored.value, (f) => {
+    const doneAt = f.optionalCount('doneAt');
+    return {
+      name,
+      revision: f.count('revision'),
+      written: f.count('written'),
+      unwritten: f.listOfTexts('unwritten'),
+      done: f.listOfCounts('done'),
+      ...(doneAt === undefined ? {} : { doneAt }),
+      modRevision: stored.modRevision,
+    };
+  });
+}
+
+/** To keep the record small, `desiredState` is left out for launched units. */
+export function encodeRevision(
+  revision: Omit<ProjectRevision, 'createRevision'>,
+  nonce: string,
+): string {
+  const { origin, subject, restores } = revision;
+  const units = objectOf(revision.units, ({ desiredState, ...rest }) =>
+    desiredState === 'launched' ? rest : { ...rest, desiredState },
+  );
+  const dropped = objectOf(revision.dropped, (removal) => ({ removal }));
+  const adopted = objectOf(revision.adopted, (incarnation) => ({ incarnation }));
+  return JSON.stringify({ origin, subject, restores, units, dropped, adopted, nonce });
+}
+
+export function parseRevision(
+  { project, number }: Pick<ProjectRevision, 'project' | 'number'>,
+  stored: StoredKey,
+): Parsed<ProjectRevision> {
+  return parseRecord(stored.value, (f) => {
+    const subject = f.optionalText('subject');
+    const restores = f.optionalCount('restores');
+    return {
+      project,
+      number,
+      origin: readOrigin(f.object('origin')),
+      ...(subject === undefined ? {} : { subject }),
+      ...(restores === undefined ? {} : { restores }),
+      units: f.map('units', readUnit),
+      dropped: f.map('dropped', (each) => each.oneOf('removal', removals)),
+      adopted: f.map('adopted', (each) => each.count('incarnation')),
+      createRevision: stored.createRevision,
+    };
+  });
+}
+
+function readUnit(f: Fields): ProjectUnit {
+  const isLaunched = f.optionalText('desiredState') === undefined;
+  return {
+    hash: f.text('hash'),
+    desiredState: isLaunched ? 'launched' : f.oneOf('desiredState', desiredStates),
+    since: f.count('since'),
+    ...(f.isMarked('isCounted') ? { isCounted: true } : {}),
+  };
+}
+
+function objectOf<T>(map: ReadonlyMap<string, T>, encode: (value: T) => object): object {
+  return Object.fromEntries([...map].map(([name, value]) => [name, encode(value)]));
+}

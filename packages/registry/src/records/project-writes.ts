@@ -1,0 +1,76 @@
+import { InvalidInputError } from '@muster/core';
+import type { Project, RevisionSwitch, RolloutStep } from '@muster/core';
+import { newNonce } from '../store/nonce.ts';
+import type { Delete, Put } from '../store/store.ts';
+import { etcdLimits } from './conditional-writes.ts';
+import type { ConditionalWrite } from './conditional-writes.ts';
+import type { Keys } from './keys.ts';
+import { encodeProject, encodeRevision } from './project-codec.ts';
+import { unitChange } from './unit-writes.ts';
+
+/** The key of a file is the hash of its text, so that there is nothing to compare. */
+export function fileChanges(keys: Keys, files: ReadonlyMap<string, string>): ConditionalWrite[] {
+  return [...files].map(([hash, text]) => {
+    return { expect: new Map(), ops: [put(keys.file(hash), text)], nonce: null };
+  });
+}
+
+export function switchChange(
+  keys: Keys,
+  { project, revision, expired }: RevisionSwitch,
+): ConditionalWrite {
+  const nonce = newNonce();
+  const value = encodeRevision(revision, nonce);
+  if (Buffer.byteLength(value) > etcdLimits.maxBytes) {
+    throw new InvalidInputError(
+      `the list of the ${revision.units.size} units of project ${project.name} is larger than the ${etcdLimits.maxBytes} bytes that etcd writes at once: split the project`,
+    );
+  }
+  const key = keys.projectRevision(project.name, revision.number);
+  return {
+    // After a lost answer, the nonce is found in the revision: the leader soon rewrites the project.
+    expect: new Map([unchanged(keys, project), [key, 0]]),
+    ops: [
+      put(key, value),
+      put(keys.project(project.name), encodeProject(project, nonce)),
+      ...expired.map((number) => remove(keys.projectRevision(project.name, number))),
+    ],
+    nonce,
+  };
+}
+
+/** Each write compares the project, so that none follows the switch to another revision. */
+export function rolloutChanges(keys: Keys, step: RolloutStep): ConditionalWrite[] {
+  const { project } = step;
+  const key = keys.project(project.name);
+  const expect = new Map([unchanged(keys, project)]);
+  switch (step.type) {
+    case 'units':
+      return step.writes.map((write) => {
+        const change = unitChange(keys, write);
+        // The revision keeps the files stored.
+        const ops = change.ops.filter((op) => op.key === keys.unit(write.name));
+        return { ...change, ops, expect: new Map([...change.expect, ...expect]) };
+      });
+    case 'progress': {
+      const nonce = newNonce();
+      return [{ expect, ops: [put(key, encodeProject(project, nonce))], nonce }];
+    }
+    case 'end': {
+      const revisions = step.revisions.map((number) => keys.projectRevision(project.name, number));
+      return [{ expect, ops: [key, ...revisions].map(remove), nonce: null }];
+    }
+  }
+}
+
+function unchanged(keys: Keys, { name, modRevision }: Project): readonly [string, number] {
+  return [keys.project(name), modRevision];
+}
+
+function put(key: string, value: string): Put {
+  return { type: 'put', key, value, lease: null };
+}
+
+function remove(key: string): Delete {
+  return { type: 'delete', key };
+}

@@ -1,0 +1,106 @@
+import { isRolledOut } from '@muster/core';
+import type {
+  Clock,
+  ClusterSnapshot,
+  ClusterView,
+  Leadership,
+  Log,
+  RolloutStep,
+} from '@muster/core';
+import { nextStep } from '../rollouts/next-step.ts';
+import type { UpSince } from '../rollouts/next-step.ts';
+import { catchUpMs, untilSeen } from './until-seen.ts';
+
+interface RolloutsOptions {
+  readonly view: Pick<ClusterView, 'snapshot' | 'refresh'>;
+  readonly leadership: Pick<Leadership, 'writeRollout'>;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** A rollout needs four writes in a row at most. More are only due to conflicts. */
+const maxSteps = 6;
+const retryMs = 2_000;
+
+/** Carries out the revisions of all projects, for one term of a leader. `nextStep` decides. */
+export class Rollouts {
+  readonly #options: RolloutsOptions;
+  /** By project. */
+  readonly #upSince = new Map<string, UpSince>();
+  /** Project → its last failure, and when it is tried again, in boot-clock ms. */
+  readonly #failures = new Map<string, { readonly why: string; readonly retryAt: number }>();
+
+  constructor(options: RolloutsOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Writes what is due. This comes before each plan, so that a plan sees all units of a revision at
+   * once. A write that fails delays only its project.
+   * @returns when to call again if nothing changes, in boot-clock ms; null: not necessary
+   */
+  async advance(signal: AbortSignal): Promise<number | null> {
+    const { view, clock, log } = this.#options;
+    const open = [...view.snapshot().projects.values()].filter((project) => !isRolledOut(project));
+    let wakeAt = Infinity;
+    // If two projects want the same unit, the earlier apply gets it.
+    for (const { name } of open.sort((a, b) => a.modRevision - b.modRevision)) {
+      const failure = this.#failures.get(name);
+      try {
+        if (failure === undefined || failure.retryAt <= clock.monotonic()) {
+          this.#failures.delete(name);
+          wakeAt = Math.min(wakeAt, await this.#advance(name, signal));
+        }
+      } catch (err) {
+        const why = String(err);
+        log[why === failure?.why ? 'debug' : 'warn'](
+          { err, project: name },
+          'a rollout failed, will try again',
+        );
+        this.#failures.set(name, { why, retryAt: clock.monotonic() + retryMs });
+      }
+      wakeAt = Math.min(wakeAt, this.#failures.get(name)?.retryAt ?? Infinity);
+    }
+    return wakeAt === Infinity ? null : wakeAt;
+  }
+
+  /** @returns when to look again; Infinity: after a change */
+  async #advance(name: string, signal: AbortSignal): Promise<number> {
+    const { view, clock } = this.#options;
+    for (let steps = 0; steps < maxSteps && !signal.aborted; steps += 1) {
+      const snapshot = view.snapshot();
+      const project = snapshot.projects.get(name);
+      if (project === undefined || isRolledOut(project)) {
+        this.#upSince.delete(name);
+        return Infinity;
+      }
+      const now = clock.monotonic();
+      const options = { now, at: clock.now(), upSince: this.#upSince.get(name) ?? new Map() };
+      const { step, upSince, readyAt } = nextStep(snapshot, project, options);
+      this.#upSince.set(name, upSince);
+      if (step === null) return readyAt !== null && readyAt > now ? readyAt : Infinity;
+      await this.#write(step, signal);
+    }
+    return clock.monotonic() + retryMs;
+  }
+
+  async #write(step: RolloutStep, signal: AbortSignal): Promise<void> {
+    const { view, leadership, clock, log } = this.#options;
+    const result = await leadership.writeRollout(step);
+    const isSeen = (): boolean => isOutdated(step, view.snapshot());
+    await untilSeen(clock, signal, isSeen);
+    if (!signal.aborted && !isSeen()) await view.refresh(catchUpMs);
+    if (result !== 'committed') return;
+    const { name: project, revision } = step.project;
+    if (step.type === 'units')
+      log.info({ project, revision, units: step.writes.length }, 'rolling out');
+    else if (isRolledOut(step.project)) log.info({ project, revision }, 'a rollout is complete');
+  }
+}
+
+/** Whether the snapshot has the writes of this step, or those that they were in conflict with. */
+function isOutdated(step: RolloutStep, { projects, units }: ClusterSnapshot): boolean {
+  if (projects.get(step.project.name)?.modRevision !== step.project.modRevision) return true;
+  if (step.type !== 'units') return false;
+  return step.writes.every(({ name, expect }) => (units.get(name)?.modRevision ?? 0) !== expect);
+}

@@ -1,0 +1,109 @@
+import {
+  dueUnits,
+  goesEarly,
+  removalProgress,
+  rolloutScope,
+  traitsOf,
+  unitProgress,
+  wantedRevision,
+} from '@muster/core';
+import type { ClusterSnapshot, Project, ProjectRevision, RolloutStep, Unit } from '@muster/core';
+import { writeOf } from './unit-writes.ts';
+
+/** A run of a unit → when this leader first saw it up, in boot-clock ms. */
+export type UpSince = ReadonlyMap<string, number>;
+
+export interface StepOptions {
+  /** Boot-clock ms. */
+  readonly now: number;
+  /** ms since the epoch. */
+  readonly at: number;
+  /** From the previous decision about this project. A new leader has none, and only waits longer. */
+  readonly upSince: UpSince;
+}
+
+interface Readiness {
+  readonly upSince: UpSince;
+  /** When all changed units will have been up for `MinReadySec=`. null: one of them is not up. */
+  readonly readyAt: number | null;
+}
+
+/** A unit that no agent has gets this long to be placed, before the rollout goes on without it. */
+const placementMs = 2_000;
+
+/**
+ * Decides the next write of a rollout that is not complete: first the units, then `written`, then,
+ * when all of them are up, the units that have to go, and at last `done`. Pure.
+ */
+export function nextStep(
+  snapshot: ClusterSnapshot,
+  project: Project,
+  options: StepOptions,
+): Readiness & { readonly step: RolloutStep | null } {
+  const revision = wantedRevision(snapshot, project);
+  const writing = revision && writingStep(snapshot, project, revision);
+  if (revision === null || writing !== null) {
+    return { step: writing, upSince: options.upSince, readyAt: null };
+  }
+  const { changed, toDestroy, destroyed } = rolloutScope(snapshot, project, revision);
+  const readiness = readinessOf(snapshot, changed, options);
+  const isUp = project.unwritten.length === 0 && (readiness.readyAt ?? Infinity) <= options.now;
+  const going = toDestroy.filter((unit) => isUp || goesEarly(snapshot, revision, unit));
+  const writes = going.map(({ name, modRevision }) => {
+    return {
+      name,
+      expect: modRevision,
+      set: null,
+      destroyedBy: { ...revision.origin, at: options.at },
+    };
+  });
+  if (writes.length > 0) return { ...readiness, step: { type: 'units', project, writes } };
+  const isOver =
+    isUp && destroyed.every((name) => removalProgress(snapshot, name).state === 'done');
+  if (!isOver) return { ...readiness, step: null };
+  if (revision.units.size === 0) {
+    const revisions = [...(snapshot.projectRevisions.get(project.name)?.keys() ?? [])];
+    return { ...readiness, step: { type: 'end', project, revisions } };
+  }
+  const done = { ...project, done: [...project.done, revision.number], doneAt: options.at };
+  return { ...readiness, step: { type: 'progress', project: done } };
+}
+
+function writingStep(
+  snapshot: ClusterSnapshot,
+  project: Project,
+  revision: ProjectRevision,
+): RolloutStep | null {
+  const { due, blocked } = dueUnits(snapshot, project, revision);
+  const writes = due.map((unit) => writeOf(revision, unit, snapshot.files.get(unit.hash) ?? ''));
+  if (writes.length > 0) return { type: 'units', project, writes };
+  const unwritten = [...blocked.keys()].sort();
+  const isNoted =
+    project.written === revision.number && unwritten.join() === project.unwritten.join();
+  if (isNoted) return null;
+  return { type: 'progress', project: { ...project, written: revision.number, unwritten } };
+}
+
+function readinessOf(
+  snapshot: ClusterSnapshot,
+  units: readonly Unit[],
+  { now, upSince: before }: StepOptions,
+): Readiness {
+  const upSince = new Map<string, number>();
+  let readyAt = now;
+  for (const unit of units) {
+    const { state, machines } = unitProgress(snapshot, unit);
+    if (state !== 'done' && state !== 'skipped') {
+      readyAt = Infinity;
+      continue;
+    }
+    if (state === 'done' && unit.desiredState !== 'launched') continue;
+    const runs = machines.map((id) => snapshot.states.get(unit.name)?.get(id)?.invocationId);
+    const run = `${unit.name} ${unit.hash} ${state} ${runs.join()}`;
+    const since = before.get(run) ?? now;
+    upSince.set(run, since);
+    const waitMs = state === 'done' ? traitsOf(snapshot, unit).minReadyMs : placementMs;
+    readyAt = Math.max(readyAt, since + waitMs);
+  }
+  return { upSince, readyAt: readyAt === Infinity ? null : readyAt };
+}
