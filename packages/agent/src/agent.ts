@@ -12,6 +12,7 @@ import type {
 import { Applier } from './applier.ts';
 import type { AgentState, AwaitedJob } from './applier.ts';
 import { Checkpoints } from './checkpoints.ts';
+import { FileComparison } from './file-comparison.ts';
 import { Healing } from './healing.ts';
 import { SelfFencing, clearFencedMarks } from './self-fencing.ts';
 import { isUp, planUnit } from './plan.ts';
@@ -97,6 +98,7 @@ export class Agent {
   #files: Map<string, string> = new Map();
   #filesReadAt = -Infinity;
   readonly #healing: Healing;
+  readonly #comparison: FileComparison;
   /** Jobs that have ended since the last complete pass. */
   readonly #ended: JobEnd[] = [];
   /** Those of them that are in the checkpoints already. A failed pass leaves them in `#ended`. */
@@ -131,6 +133,7 @@ export class Agent {
     this.#applier = new Applier(options);
     this.#publisher = new Publisher(options);
     this.#healing = new Healing(log);
+    this.#comparison = new FileComparison(log);
     this.#fence = new SelfFencing(options);
   }
 
@@ -210,6 +213,7 @@ export class Agent {
     const inputs = this.#inputs(snapshot, loaded, checkpoints);
     this.#applier.keepOnly(new Set(inputs.map((input) => input.unit)));
     await this.#healing.read(inputs, source.reader);
+    if (source.isHeld()) await this.#comparison.read(inputs, source.reader);
     const isAllPublished = await this.#publisher.publish(inputs, {
       ended: new Set(ended.map((end) => end.unit)),
       healed: this.#healed,
@@ -239,6 +243,7 @@ export class Agent {
     const isSettled =
       isAllPublished &&
       tasks.length === 0 &&
+      inputs.every((input) => this.#comparison.compare(input) !== null) &&
       this.#awaited.size === 0 &&
       checkpoints.unwritten.size === 0;
     if (isSettled && !this.#applier.hasDelays()) this.#settled = passInputs;
@@ -295,7 +300,8 @@ export class Agent {
     const tasks: UnitTask[] = [];
     for (const input of inputs) {
       if (this.#applier.isDelayed(input.unit, input.assignment?.modRevision ?? 0)) continue;
-      const task = plan(input, facts);
+      const compared = this.#comparison.compare(input);
+      const task = compared === null ? null : plan(compared, facts);
       if (task !== null) tasks.push(task);
     }
     // Units without an assignment come first, then the others in the order in which they were

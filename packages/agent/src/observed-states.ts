@@ -57,6 +57,7 @@ export class ObservedStates {
   /** Updates the states. If a call to systemd fails, all of them stay as they were. */
   async update(inputs: readonly UnitInput[], events: PassEvents): Promise<void> {
     const now = this.#clock.monotonic();
+    this.#forgetReplaced(inputs, events);
     const runs = await this.#runs(inputs, events);
     await this.#countRestarts(inputs, { runs, events, now });
     const states = new Map<string, Observed>();
@@ -85,6 +86,15 @@ export class ObservedStates {
     }
     this.#states = states;
     for (const unit of this.#flaps.keys()) if (!states.has(unit)) this.#flaps.delete(unit);
+  }
+
+  /** A unit that was restarted with new content is not blamed for the restarts of the old one. */
+  #forgetReplaced(inputs: readonly UnitInput[], { awaited, ended }: PassEvents): void {
+    for (const { unit, checkpoint } of inputs) {
+      const hasJob = awaited.has(unit) || ended.has(unit);
+      if (hasJob && this.#states.get(unit)?.report.hash !== checkpoint?.hash)
+        this.#flaps.delete(unit);
+    }
   }
 
   /** Reads the runs of changed units only, because each call costs PID 1 time. */

@@ -13,6 +13,8 @@ export interface UnitInput {
   readonly fileHash: string | null;
   /** null: systemd has not loaded the unit. */
   readonly loaded: LoadedUnit | null;
+  /** Older unit files from which the assigned one differs in nothing that needs a restart. */
+  readonly equivalentHashes?: readonly string[];
 }
 
 export interface MachineFacts {
@@ -149,7 +151,8 @@ function requestForLaunched(
   // If a job is pending, musterd ended before it could save systemd's answer. The unit's state
   // shows whether systemd had accepted the job.
   const isRunning = isUp(loaded) && loaded?.activeState !== 'deactivating';
-  if (checkpoint.pending === 'start' && isRunning) return requestForAdopted(checkpoint, assignment);
+  if (checkpoint.pending === 'start' && isRunning)
+    return requestForAdopted(input, checkpoint, assignment);
   if (checkpoint.pending === 'restart') return request('restart', 'a restart was pending');
   const isStopRequested = checkpoint.pending === 'stop' || checkpoint.desiredState === 'loaded';
   // The stop waits for another unit in systemd's queue. A start would only cancel it.
@@ -166,7 +169,7 @@ function requestForLaunched(
   }
   if (checkpoint.desiredState === 'loaded') {
     if (!isUp(loaded)) return request('start', 'desired state is launched');
-    if ((checkpoint.runsWith ?? checkpoint.hash) !== assignment.hash) {
+    if (isOutdated(input, checkpoint.runsWith ?? checkpoint.hash)) {
       return request('restart', 'desired state is launched, with new content');
     }
     // The unit was only loaded, but its timer, its socket or another unit has started it.
@@ -174,7 +177,7 @@ function requestForLaunched(
       ? request('restart', 'restart requested')
       : request('start', 'desired state is launched');
   }
-  if (checkpoint.hash !== assignment.hash) return request('restart', 'new content');
+  if (isOutdated(input, checkpoint.hash)) return request('restart', 'new content');
   if (checkpoint.restarts < assignment.restarts) return request('restart', 'restart requested');
   if (checkpoint.pending === 'stop') return request('start', 'launched again after a stop');
   const isStartRequested =
@@ -194,15 +197,21 @@ function requestForLaunched(
   return noJob;
 }
 
+/** Returns whether a unit that was started with this file needs a restart for the assigned one. */
+function isOutdated({ assignment, equivalentHashes = [] }: UnitInput, hash: string): boolean {
+  return hash !== assignment?.hash && !equivalentHashes.includes(hash);
+}
+
 /** The pending start has worked. The assignment may have changed since it was requested. */
 function requestForAdopted(
+  input: UnitInput,
   { incarnation, begins }: UnitCheckpoint,
   assignment: Assignment,
 ): RunRequest {
   if (incarnation !== assignment.incarnation) {
     return request('restart', 'destroyed and submitted again');
   }
-  if (begins !== undefined && begins.hash !== assignment.hash)
+  if (begins !== undefined && isOutdated(input, begins.hash))
     return request('restart', 'new content');
   if (begins !== undefined && begins.restarts < assignment.restarts) {
     return request('restart', 'restart requested');

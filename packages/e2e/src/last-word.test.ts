@@ -11,7 +11,7 @@ import { MemoryCluster } from './in-memory.ts';
 jest.setTimeout(120_000);
 
 const contents = ['', 'Restart=always\n'].flatMap((more) =>
-  ['one', 'two'].map((text) => `[Unit]\nDescription=${text}\n[Service]\nExecStart=/bin/x\n${more}`),
+  ['one', 'two'].map((text) => `[Service]\nEnvironment=VERSION=${text}\nExecStart=/bin/x\n${more}`),
 );
 
 const request = fc.constantFrom('start', 'replace', 'restart', 'stop', 'unload', 'destroy');

@@ -164,7 +164,7 @@ test('a oneshot runs once if the lease is lost and regained before its restart i
     await cluster.clock.sleep(12_000, new AbortController().signal);
     return files;
   };
-  await cluster.write('a.service', `[Unit]\nDescription=new\n${oneshot}`);
+  await cluster.write('a.service', `[Service]\nEnvironment=VERSION=2\n${oneshot}`);
   cluster.store.outage(true, 'm2');
   await cluster.clock.advance(6_000);
   systemd.script('a.service', { isOneshot: true });

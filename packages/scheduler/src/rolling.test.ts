@@ -30,7 +30,7 @@ function unitsWith({ cluster }: MovingCluster, word: string): string[] {
   return found.map(([name]) => name).sort();
 }
 
-const next = (fleet: string): string => textOf(`${fleet}\nPreferMetadata=new=yes`);
+const next = (fleet: string): string => `${textOf(fleet)}[Service]\nEnvironment=new=yes\n`;
 
 test.each([
   ['', 1],

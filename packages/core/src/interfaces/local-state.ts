@@ -86,7 +86,10 @@ export interface UnitCheckpoint {
    * while the agent could not see it. Absent if not known.
    */
   readonly stay?: Revision;
-  /** Hash of the unit file with which the unit was loaded or last started. */
+  /**
+   * Hash of the unit file with which the unit was loaded or last started, or of a later one that
+   * needed no restart.
+   */
   readonly hash: string;
   /**
    * Hash of an older unit file with which a loaded unit still runs: its timer or a person started

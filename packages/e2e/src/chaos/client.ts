@@ -141,7 +141,7 @@ function unitRequest(cast: readonly CastUnit[], wish: RequestContent, id: string
     case 'replace':
       return { name, file: `[Unit]\nDescription=by ${id}\n${file}`, replace: true, restart: true };
     case 'roll':
-      return { name, file: `[Unit]\nDescription=by ${id}\n${file}`, replace: true, rolling: true };
+      return { name, file: `[Unit]\nX-Request=${id}\n${file}`, replace: true, rolling: true };
     case 'destroy':
     case 'hand-stop':
       throw new Error(`${wish.action} does not write a unit`);

@@ -30,6 +30,8 @@ export interface Spec {
   readonly maxUnavailable: MaxUnavailable | null;
   /** `MinReadySec=`; null: the file does not have it. */
   readonly minReadySec: number | null;
+  /** A change between two contents restarts the unit exactly if this differs. */
+  readonly release: number;
   readonly text: string;
   readonly hash: string;
 }
@@ -49,7 +51,7 @@ interface Group {
   readonly units: readonly string[];
 }
 
-type Traits = Partial<Omit<Spec, 'unit' | 'text' | 'hash'>>;
+type Traits = Partial<Omit<Spec, 'unit' | 'release' | 'text' | 'hash'>>;
 
 const exec: Readonly<Record<Kind, string>> = {
   service: 'ExecStart=/bin/sleep infinity',
@@ -61,7 +63,7 @@ const exec: Readonly<Record<Kind, string>> = {
 
 const rescheduling = ['Reschedule=on-failure', 'RescheduleDelaySec=1s', 'RescheduleLimit=2'];
 
-/** @param version - changes only the description, so that the file differs but not its meaning */
+/** @param version - from 1; those after the first differ in nothing that needs a restart */
 function makeSpec(unit: string, traits: Traits, version: number): Spec {
   const all = {
     kind: 'service' as const,
@@ -74,6 +76,7 @@ function makeSpec(unit: string, traits: Traits, version: number): Spec {
     replaces: [],
     maxUnavailable: null,
     minReadySec: null,
+    release: Math.min(version, 2),
     ...traits,
   };
   const fleet = [
@@ -90,7 +93,7 @@ function makeSpec(unit: string, traits: Traits, version: number): Spec {
   ];
   const sections = [
     `[Unit]\nDescription=version ${version}`,
-    `[Service]\n${exec[all.kind]}`,
+    `[Service]\n${exec[all.kind]}\nEnvironment=RELEASE=${all.release}`,
     ...(fleet.length === 0 ? [] : [`[X-Fleet]\n${fleet.join('\n')}`]),
   ];
   const file = parseUnitFile(`${sections.join('\n\n')}\n`);

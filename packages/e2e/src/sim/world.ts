@@ -20,6 +20,8 @@ export interface Assignment {
   readonly roleSince: number;
   /** When any other field of the record last changed. */
   readonly changedAt: number;
+  /** Like `changedAt`, without changes of the file that need no restart. */
+  readonly interruptedAt: number;
   /** When it last requested a restart, or was made for a new unit of the same name. */
   readonly restartedAt: number;
   /** The hashes of all unit files that this machine had for the unit, oldest first. */
@@ -89,6 +91,12 @@ export class World {
 
   specOf(unit: string, hash: string): Spec | null {
     return this.#specOf.get(`${unit} ${hash}`) ?? null;
+  }
+
+  /** Whether a unit that runs with the file `before` has to be restarted for the file `after`. */
+  needsRestart(unit: string, before: string, after: string): boolean {
+    const [old, next] = [before, after].map((hash) => this.specOf(unit, hash)?.release ?? hash);
+    return old !== next;
   }
 
   /** Whether the unit has `Global=true`. */
@@ -274,9 +282,14 @@ export class World {
       isLeaving: value['isLeaving'] === true,
     };
     const role = String(value['role']);
-    const isSame =
+    const changed = (Object.keys(fields) as (keyof typeof fields)[]).filter(
+      (k) => before?.[k] !== fields[k],
+    );
+    const isSame = before !== null && changed.length === 0;
+    const runsOn =
       before !== null &&
-      (Object.keys(fields) as (keyof typeof fields)[]).every((k) => before[k] === fields[k]);
+      changed.every((k) => k === 'hash') &&
+      !this.needsRestart(name, before.hash, fields.hash);
     const last = this.#lastAssignments.get(key);
     const isRenewed =
       last === undefined ||
@@ -289,6 +302,7 @@ export class World {
       createdAt: before?.createdAt ?? now,
       roleSince: before !== null && before.role === role ? before.roleSince : now,
       changedAt: isSame ? before.changedAt : now,
+      interruptedAt: runsOn ? before.interruptedAt : now,
       restartedAt: isRenewed ? now : last.restartedAt,
       contents: [
         ...(last?.contents ?? []),

@@ -1,3 +1,4 @@
+import { parseUnitFile, runtimeHash } from '@muster/core';
 import type { Assignment, Rebalance } from '@muster/core';
 import { buildModel } from '../planner/incremental-model.ts';
 import { nextMoves } from '../moves/mover.ts';
@@ -10,6 +11,8 @@ export class MovingCluster {
   readonly cluster: PlannedCluster;
   /** machine → units that run there. */
   readonly running = new Map<string, Set<string>>();
+  /** A unit for each time that it has come up, in that order. */
+  readonly started: string[] = [];
   /** Units that fail wherever they are started from now on. */
   readonly broken = new Set<string>();
   /** Units that end with status 0 as soon as they are started from now on. */
@@ -85,7 +88,10 @@ export class MovingCluster {
           cluster.state(unit, machine, 'activating', { subState: 'start' });
           continue;
         }
-        if (!running.has(unit) && !isBroken && !ending.has(unit)) running.add(unit);
+        if (!running.has(unit) && !isBroken && !ending.has(unit)) {
+          running.add(unit);
+          this.started.push(unit);
+        }
       }
       const isUp = running.has(unit);
       const hasFailed = !isUp && isLeaving !== true && isBroken;
@@ -105,7 +111,10 @@ export class MovingCluster {
   /** Whether the unit has to be restarted, because its file or its counter has changed. */
   #hasChanged({ unit, machine, hash, restarts }: Assignment): boolean {
     const key = `${unit} ${machine}`;
-    const [before, now] = [this.#contents.get(key), `${hash} ${restarts}`];
+    const { files, machines } = this.cluster;
+    const comparesFiles = (machines.get(machine)?.recordVersion ?? 0) >= 2;
+    const content = comparesFiles ? runtimeHash(parseUnitFile(files.get(hash) ?? '')) : hash;
+    const [before, now] = [this.#contents.get(key), `${content} ${restarts}`];
     this.#contents.set(key, now);
     return before !== undefined && before !== now;
   }

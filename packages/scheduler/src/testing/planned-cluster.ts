@@ -3,6 +3,7 @@ import {
   hashUnitFile,
   parseRequirements,
   parseUnitFile,
+  recordVersion,
   serializeUnitFile,
 } from '@muster/core';
 import type {
@@ -89,6 +90,7 @@ export class PlannedCluster {
       metadata,
       capacity: { cpus: 1, memoryBytes: 1 },
       version: '0',
+      recordVersion,
       awaySince,
       modRevision: this.revision++,
     });

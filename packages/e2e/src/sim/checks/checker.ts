@@ -207,7 +207,7 @@ export class Checker {
     const wasRemoved = assignment === undefined || (world.removedAt.get(key) ?? -Infinity) >= since;
     const isChanged =
       assignment !== undefined &&
-      assignment.changedAt > since - (this.#isOnlyVersion(key) ? 0 : flightMs);
+      assignment.interruptedAt > since - (this.#isOnlyVersion(key) ? 0 : flightMs);
     // The unit was started by hand before the agent saw that it has to stop.
     const isLate = this.startedByHost.has(key) && this.#mayBeOutdated(machine, unit);
     // After a crash, the agent repeats a job that is not in its checkpoint.

@@ -127,7 +127,8 @@ export class DownUnits {
     const since = this.#checker.upSince(machine, unit);
     if (since === null || assignment.role !== 'holder') return false;
     const begunWith = assignment.contents.findLast((content) => content.since <= since)?.hash;
-    const isOld = begunWith !== undefined && begunWith !== assignment.hash;
+    const isOld =
+      begunWith !== undefined && this.#options.world.needsRestart(unit, begunWith, assignment.hash);
     return isOld || since < assignment.restartedAt;
   }
 

@@ -97,7 +97,7 @@ async function ofMachine(view: ClusterView, machine: Machine): Promise<Differenc
     const since = checker.upSince(machine.id, unit);
     if (since !== null && assignment.desiredState === 'launched') {
       const begunWith = assignment.contents.findLast((content) => content.since <= since)?.hash;
-      const isOld = begunWith !== undefined && begunWith !== assignment.hash;
+      const isOld = begunWith !== undefined && world.needsRestart(unit, begunWith, assignment.hash);
       if (since < assignment.restartedAt) add('I6', unit, 'was not restarted on request');
       if (isOld) add('I6', unit, 'still runs with an old unit file');
     }
