@@ -15,3 +15,6 @@ export { writeDrain } from './machines/write-drain.ts';
 export { destroyUnits, writeUnits } from './units/write-units.ts';
 export { applyProject, planProject } from './projects/apply-project.ts';
 export { renderRollout } from './projects/render-projects.ts';
+export { renderUpdates } from './updates/render-updates.ts';
+export { writeUpdateGroup } from './updates/write-group.ts';
+export { writeReboot } from './updates/write-reboot.ts';

@@ -1,6 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { eventAnswer, eventsHeaders, eventsQuery } from './events/event-schemas.ts';
 import { projectOperations } from './projects/operations.ts';
+import { updateOperations } from './updates/operations.ts';
 import * as cluster from './v1/cluster-answers.ts';
 import * as moves from './v1/move-answers.ts';
 import * as machines from './v1/machine-answers.ts';
@@ -108,7 +109,7 @@ export const operations = {
       summary: 'Moves its units to other machines (202). `DELETE …/cordon` ends this.',
       body: requests.drainRequest,
       answers: { 202: moves.drainBegunAnswer },
-      errors: ['conflict', 'older-version', 'store-full'],
+      errors: ['conflict', 'not-now', 'older-version', 'store-full'],
     },
   },
   '/v1/machines/{id}/use': {
@@ -199,6 +200,7 @@ export const operations = {
     },
   },
   ...projectOperations,
+  ...updateOperations,
   '/v1/wait': {
     POST: {
       summary: 'Waits until units have reached a state. Answers with lines of JSON.',

@@ -1,6 +1,14 @@
 import type { IncomingMessage } from 'node:http';
 import { NotFoundError, parseUnitFile, UnitFileSyntaxError } from '@muster/core';
-import type { Clock, Explainer, Inspector, Origin, UnitFile, UnitRegistry } from '@muster/core';
+import type {
+  Clock,
+  EtcdMembers,
+  Explainer,
+  Inspector,
+  Origin,
+  UnitFile,
+  UnitRegistry,
+} from '@muster/core';
 import type { UnitLinter } from './analyze/unit-linter.ts';
 import { renderDrain, renderMoves } from './render/drain.ts';
 import { renderAbsent, renderBrake } from './render/absent-machines.ts';
@@ -42,6 +50,7 @@ import { GlobalUnits } from './render/global-units.ts';
 import { waitForUnits } from './units/wait.ts';
 import { operations } from './operations.ts';
 import { projectHandlers } from './projects/handlers.ts';
+import { updateHandlers } from './updates/handlers.ts';
 import { buildOpenApi } from './v1/openapi.ts';
 import type { RebalancePlanBody, RebalanceStandingBody } from './v1/rebalance-types.ts';
 import type {
@@ -68,6 +77,8 @@ export interface RoutesOptions {
   readonly units: UnitRegistry;
   readonly inspector: Inspector;
   readonly explainer: Explainer;
+  /** Tells why a machine with a member of etcd is not rebooted; absent: that is not known. */
+  readonly members?: EtcdMembers;
   /** Adds systemd's warnings about unit files; absent: there are only those of muster. */
   readonly linter?: UnitLinter;
   readonly self: {
@@ -194,6 +205,7 @@ function createHandlers(context: Context): HandlersOf<typeof operations> {
     },
     '/v1/plan': { POST: (exchange) => postPlan(exchange, context) },
     ...projectHandlers(context),
+    ...updateHandlers(context),
     '/v1/wait': { POST: (exchange) => postWait(exchange, context) },
     '/v1/events': { GET: (exchange) => events.serve(exchange) },
     '/v1/brake': {

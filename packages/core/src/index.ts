@@ -55,8 +55,14 @@ export { roles } from './model/assignment.ts';
 export type { Assignment, Placement, PlacementFailures, Role } from './model/assignment.ts';
 export type { Brake, CorruptRecord, Packing, Policy } from './model/cluster.ts';
 export { recordVersion } from './model/machine.ts';
-export { drainStates } from './model/maintenance.ts';
-export type { Cordon, DrainTask, Maintenance } from './model/maintenance.ts';
+export { drainStates, rebootStates, takesNoUnits } from './model/maintenance.ts';
+export type {
+  Cordon,
+  DrainTask,
+  MachineTask,
+  Maintenance,
+  RebootTask,
+} from './model/maintenance.ts';
 export type { Capacity, Loss, Machine, MachineSettings, Metadata } from './model/machine.ts';
 export type { DesiredState, MachineCounts, Origin, Revision, Unit } from './model/unit.ts';
 export type { UnitState } from './model/unit-state.ts';
@@ -73,6 +79,7 @@ export type {
   Leadership,
   PlacementChange,
   RolloutStep,
+  TaskChange,
   StoreConnectivity,
 } from './interfaces/leadership.ts';
 export type { Clock, Unsubscribe } from './runtime/clock.ts';
@@ -209,3 +216,17 @@ export type { DueUnit, DueUnits } from './projects/due-units.ts';
 export { goesEarly, rolloutScope } from './projects/rollout-scope.ts';
 export { removalProgress, unitProgress } from './projects/unit-progress.ts';
 export { traitsOf } from './projects/unit-traits.ts';
+export {
+  anyOtherVersion,
+  defaultUpdateGroup,
+  defaultUpdateSettings,
+  rebootNeeds,
+  updateGroupKey,
+} from './model/update.ts';
+export type { EtcdMember, MachineSystem, Period, UpdateGroup } from './model/update.ts';
+export type { EtcdMembers } from './interfaces/etcd-members.ts';
+export { olderMachines } from './model/older-machines.ts';
+export type { Feature } from './model/older-machines.ts';
+export { rebootFacts, updateGroupOf } from './updates/reboot-facts.ts';
+export { parseWindow } from './updates/window.ts';
+export { windowState } from './updates/window-state.ts';

@@ -8,15 +8,15 @@ const packages = resolve(__dirname, '../..');
  * Files directly in `src` may import from all folders. A new folder needs a place here.
  */
 const order: Readonly<Record<string, string>> = {
-  core: 'runtime text model unit-file interfaces options projects',
+  core: 'runtime text model unit-file interfaces options projects updates',
   registry: 'store etcd memory records view history presence leader',
   systemd: 'dbus files lease-guard fake manager',
   agent: '',
   scheduler:
-    'collections hosts constraints model selection placement moves liveness rollouts planner explain leader',
-  api: 'analyze http v1 listen render units projects machines cluster events fleet client',
+    'collections hosts constraints model selection placement moves liveness rollouts reboots planner explain leader',
+  api: 'analyze http v1 listen render units projects machines updates cluster events fleet client',
   daemon: 'runtime config state-files telemetry service-manager membership machine reload dev-etcd',
-  cli: 'args directory output connection help progress units projects lists completion commands',
+  cli: 'args directory output connection help progress units projects updates lists completion commands',
 };
 
 /** Tests and their helpers may import from everywhere. */

@@ -15,6 +15,7 @@ import type {
   UnitRegistry,
   UnitWrite,
   UnitWriteResult,
+  UpdateGroup,
 } from '@muster/core';
 import { StoreUnavailableError } from '@muster/core';
 import { writeChanges } from './records/conditional-writes.ts';
@@ -34,6 +35,7 @@ import { encodeMaintenance } from './records/maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from './records/move-codec.ts';
 import { fileChanges, switchChange } from './records/project-writes.ts';
 import { unitChange } from './records/unit-writes.ts';
+import { encodeUpdateGroup } from './records/update-codec.ts';
 import type { Parsed } from './records/fields.ts';
 import type { StoreIdentityCheck } from './view/store-identity.ts';
 import type { Keys } from './records/keys.ts';
@@ -153,6 +155,17 @@ export class StoreUnitRegistry implements UnitRegistry {
     const { keys } = this.#options;
     const outcomes = await this.#write(losses.map((write) => toLossChange(keys, write)));
     return outcomes.map(toResult);
+  }
+
+  async writeUpdateGroup(
+    name: string,
+    group: Omit<UpdateGroup, 'name' | 'modRevision'> | null,
+    expect: number,
+  ): Promise<UnitWriteResult> {
+    const key = this.#options.keys.updates(name);
+    if (group === null) return this.#delete(key, expect);
+    const nonce = newNonce();
+    return this.#put(key, encodeUpdateGroup(group, nonce), { expect, nonce });
   }
 
   async writePolicy(policy: Omit<Policy, 'modRevision'>, expect: number): Promise<UnitWriteResult> {

@@ -6,6 +6,12 @@ import type {
   MoveBegunBody,
   MovesBody,
 } from '../v1/move-types.ts';
+import type {
+  GroupPatch,
+  GroupWrittenBody,
+  RebootBegunBody,
+  UpdatesBody,
+} from '../v1/update-schemas.ts';
 
 /** The part of `ApiClient` that takes machines out of service. */
 export interface MaintenanceClient {
@@ -17,6 +23,12 @@ export interface MaintenanceClient {
   drain(machine: string, request: DrainRequest): Promise<DrainBegunBody>;
   /** Returns how far a drain is, or what it would do. */
   drainStatus(machine: string, options?: DrainStatusOptions): Promise<DrainBody>;
+  /** Asks the leader to drain, reboot and check a machine. Does not wait for it. */
+  reboot(machine: string, request: DrainRequest): Promise<RebootBegunBody>;
+  /** @param afterRevision - the answer is at least as new as this revision */
+  updates(afterRevision?: number): Promise<UpdatesBody>;
+  /** @param patch - null turns the updates of the group off */
+  setUpdates(group: string, patch: GroupPatch | null): Promise<GroupWrittenBody>;
   /** Asks the leader to move a unit. Does not wait for it. */
   moveUnit(name: string, machine: string): Promise<MoveBegunBody>;
   /** Long poll: resolves when the cluster has changed since `revision`, or after about 20 s. */
@@ -44,6 +56,12 @@ export function maintenanceClient({ json, longPoll }: MaintenanceTransport): Mai
     drainStatus: (machine, { isForced = false, afterRevision = 0 } = {}) => {
       const query = `force=${isForced}&afterRevision=${afterRevision}`;
       return json('GET', `${machinePath(machine)}/drain?${query}`);
+    },
+    reboot: (machine, request) => json('PUT', `${machinePath(machine)}/reboot`, request),
+    updates: (afterRevision = 0) => json('GET', `/v1/updates?afterRevision=${afterRevision}`),
+    setUpdates: (group, patch) => {
+      const path = `/v1/updates/${encodeURIComponent(group)}`;
+      return patch === null ? json('DELETE', path) : json('PATCH', path, patch);
     },
     moveUnit: (name, machine) =>
       json('POST', `/v1/units/${encodeURIComponent(name)}/move`, { machine }),

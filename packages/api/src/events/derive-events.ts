@@ -7,6 +7,7 @@ import { policyEvent } from './policy-events.ts';
 import { projectEvent, revisionEvent } from './project-events.ts';
 import { rebalanceEvent } from './rebalance-events.ts';
 import { assignmentEvent, stateEvent, unitEvent } from './unit-events.ts';
+import { updatesEvent } from './update-events.ts';
 import type { Transaction } from './unit-events.ts';
 
 /**
@@ -58,6 +59,8 @@ function contentOf(change: RecordChange, transaction: Transaction): EventContent
       return projectEvent(change);
     case 'revision':
       return revisionEvent(change);
+    case 'updates':
+      return updatesEvent(change);
     case 'corrupt': {
       const { key, problem } = change;
       return {

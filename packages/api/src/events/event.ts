@@ -11,6 +11,7 @@ import type {
   Unit,
   UnitState,
 } from '@muster/core';
+import type { GroupPatch } from '../v1/update-schemas.ts';
 import type { Transition } from './transition.ts';
 
 /** Clients must ignore types that they do not know, because later versions may have more. */
@@ -32,6 +33,12 @@ export const eventTypes = [
   'machine-uncordoned',
   'machine-draining',
   'machine-drained',
+  'reboot-requested',
+  'reboot-permitted',
+  'reboot-checking',
+  'reboot-problem',
+  'reboot-ended',
+  'updates-changed',
   'loss-accepted',
   'machine-forgotten',
   'brake-on',
@@ -73,6 +80,14 @@ export type MachineFacts = Pick<
   'hostname' | 'address' | 'apiUrl' | 'metadata' | 'capacity' | 'version' | 'bootId' | 'awaySince'
 >;
 
+export type MaintenanceEventType =
+  | 'machine-cordoned'
+  | 'machine-uncordoned'
+  | 'machine-draining'
+  | 'machine-drained'
+  | Extract<EventType, `reboot-${string}`>;
+
+type GroupFacts = Required<GroupPatch> & { readonly name: string };
 type MaintenanceFacts = Pick<Maintenance, 'cordon' | 'task'>;
 type LossFacts = Pick<Loss, 'isForgotten'>;
 type RebalanceFacts = Pick<Rebalance, 'limit' | 'atOnce' | 'moved'>;
@@ -101,8 +116,7 @@ type EventDetails =
       readonly details: Transition<MachineSettings['metadata']>;
     }
   | {
-      readonly type:
-        'machine-cordoned' | 'machine-uncordoned' | 'machine-draining' | 'machine-drained';
+      readonly type: MaintenanceEventType;
       readonly details: Transition<MaintenanceFacts>;
     }
   | {
@@ -126,6 +140,7 @@ type EventDetails =
         readonly commit?: string;
       };
     }
+  | { readonly type: 'updates-changed'; readonly details: Transition<GroupFacts> }
   | { readonly type: 'brake-on' | 'brake-off'; readonly details: Transition<BrakeFacts> }
   | {
       readonly type: 'leader-elected' | 'leader-lost';

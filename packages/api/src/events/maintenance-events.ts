@@ -1,15 +1,15 @@
 import type { RecordChange } from '@muster/core';
-import type { EventContent } from './event.ts';
+import type { EventContent, MaintenanceEventType } from './event.ts';
 import { shortId, transition } from './transition.ts';
 
 type Change = Extract<RecordChange, { readonly type: 'maintenance' }>;
 type Content = Pick<EventContent, 'time' | 'by' | 'reason' | 'text'> & {
-  readonly type: 'machine-cordoned' | 'machine-uncordoned' | 'machine-draining' | 'machine-drained';
+  readonly type: MaintenanceEventType;
 };
 
 /** Returns null when nothing has changed for the machine, such as when it is cordoned again. */
 export function maintenanceEvent(change: Change): EventContent | null {
-  const content = contentOf(change);
+  const content = rebootContent(change) ?? contentOf(change);
   if (content === null) return null;
   return {
     ...content,
@@ -43,4 +43,39 @@ function contentOf({ machine, before, after }: Change): Content | null {
   const { by, at: time = null } = origin;
   const text = `${by} has cordoned ${name}${reason === null ? '' : `: ${reason}`}`;
   return { type: 'machine-cordoned', time, by, reason, text };
+}
+
+/** The steps of a reboot, except its drain. */
+function rebootContent({ machine, before, after }: Change): Content | null {
+  const name = `machine ${shortId(machine)}`;
+  const nobody = { time: null, by: null, reason: null };
+  const [last, task] = [before?.task, after?.task].map((each) =>
+    each?.type === 'reboot' ? each : undefined,
+  );
+  if (task === undefined) {
+    if (last === undefined) return null;
+    const text = `the reboot of ${name} ${last.state === 'checking' ? 'is over' : 'was called off'}`;
+    return { type: 'reboot-ended', ...nobody, text };
+  }
+  const { problem, state, since: time, origin } = task;
+  if (problem !== undefined && problem !== last?.problem) {
+    return {
+      type: 'reboot-problem',
+      ...nobody,
+      reason: problem,
+      text: `${name} has a problem: ${problem}`,
+    };
+  }
+  if (state === last?.state || state === 'draining') return null;
+  if (state === 'rebooting')
+    return { type: 'reboot-permitted', ...nobody, time, text: `${name} may reboot` };
+  if (state === 'checking')
+    return { type: 'reboot-checking', ...nobody, time, text: `${name} has booted, and is checked` };
+  return {
+    type: 'reboot-requested',
+    ...nobody,
+    time,
+    by: origin.by,
+    text: `${origin.by} has asked to reboot ${name}`,
+  };
 }

@@ -15,17 +15,18 @@ export async function writeCordon(
   request: CordonRequest | null,
 ): Promise<CordonBody> {
   const cordon = request === null ? null : { origin: writer.origin, ...request };
-  let isDrainEnded = false;
+  let ended: Pick<CordonBody, 'isDrainEnded' | 'isRebootEnded'> = {};
   const { snapshot } = await writeMaintenance(writer, machine, (stored, now) => {
     if (cordon !== null) assertHeeded(now);
     const task = stored?.task;
-    isDrainEnded = cordon === null && task !== undefined;
+    const mark = task?.type === 'reboot' ? 'isRebootEnded' : 'isDrainEnded';
+    ended = cordon === null && task !== undefined ? { [mark]: true } : {};
     return cordon && { cordon, ...(task === undefined ? {} : { task }) };
   });
   return {
     machine,
     isPresent: snapshot.machines.has(machine),
     cordon,
-    ...(isDrainEnded ? { isDrainEnded } : {}),
+    ...ended,
   };
 }

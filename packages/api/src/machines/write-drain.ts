@@ -1,4 +1,5 @@
 import type { ClusterSnapshot, DrainTask } from '@muster/core';
+import { HttpError } from '../http/http-error.ts';
 import type { DrainBegunBody, DrainRequest } from '../v1/move-types.ts';
 import { assertHeeded } from '../units/assert-heeded.ts';
 import { writeMaintenance } from './write-maintenance.ts';
@@ -18,6 +19,10 @@ export async function writeDrain(
   const { snapshot, revision } = await writeMaintenance(writer, machine, (stored, now) => {
     assertHeeded(now);
     const before = stored?.task;
+    if (before?.type === 'reboot') {
+      const message = `machine ${machine} is being rebooted: cordon it to keep it empty afterwards, or uncordon it to end that`;
+      throw new HttpError(409, 'not-now', message);
+    }
     hasJoined = before !== undefined;
     const task: DrainTask = {
       type: 'drain',

@@ -1,6 +1,5 @@
-import { isRolledOut, NotFoundError, wantedRevision } from '@muster/core';
+import { isRolledOut, NotFoundError, wantedRevision, olderMachines } from '@muster/core';
 import type { ClusterSnapshot, Explainer, Project, ProjectRevision } from '@muster/core';
-import { olderMachines } from '../render/older-machines.ts';
 import type { ProjectsBody, RevisionsBody, RolloutBody } from '../v1/project-types.ts';
 import { rolloutUnits } from './rollout-units.ts';
 import type { RolloutUnit } from './rollout-units.ts';

@@ -1,5 +1,5 @@
 import { movesUnderWay } from '@muster/core';
-import type { ClusterSnapshot, DrainTask, Explainer, UnitDeparture } from '@muster/core';
+import type { ClusterSnapshot, Explainer, MachineTask, UnitDeparture } from '@muster/core';
 import type { DrainBody, MovesBody } from '../v1/move-types.ts';
 import type { MachineBody } from '../v1/types.ts';
 
@@ -48,7 +48,7 @@ export function renderMoves({ revision, moves }: ClusterSnapshot): MovesBody {
 }
 
 /** The task of a machine as lists show it. */
-export function renderTask(task: DrainTask | undefined): MachineBody['task'] {
+export function renderTask(task: MachineTask | undefined): MachineBody['task'] {
   if (task === undefined) return null;
   const { type, state, since, origin } = task;
   return { type, state, since, origin };

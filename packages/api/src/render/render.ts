@@ -1,8 +1,9 @@
-import { exitText } from '@muster/core';
+import { exitText, olderMachines, takesNoUnits } from '@muster/core';
 import type {
   Assignment,
   ClusterSnapshot,
   DesiredState,
+  Feature,
   Leader,
   Unit,
   UnitDetail,
@@ -10,7 +11,6 @@ import type {
   UnitState,
 } from '@muster/core';
 import { renderAbsent, renderBrake } from './absent-machines.ts';
-import { olderMachines } from './older-machines.ts';
 import { renderTask } from './drain.ts';
 import { renderPolicy } from './policy.ts';
 import { renderRebalance } from './policy.ts';
@@ -234,7 +234,7 @@ export function renderCluster(snapshot: ClusterSnapshot): ClusterBody {
     counts: {
       machines: machines.length,
       away: machines.filter(({ awaySince }) => awaySince !== null).length,
-      closed: machines.filter(({ id }) => snapshot.maintenance.has(id)).length,
+      closed: machines.filter(({ id }) => takesNoUnits(snapshot.maintenance.get(id))).length,
       units,
       assignments: [...snapshot.assignments.values()].reduce((sum, { size }) => sum + size, 0),
       states,
@@ -252,10 +252,22 @@ export function renderCluster(snapshot: ClusterSnapshot): ClusterBody {
 }
 
 function renderOlder(snapshot: ClusterSnapshot): Pick<ClusterBody, 'olderMachines'> {
-  const hasProjects = snapshot.projects.size > 0;
-  const isNeeded = hasProjects || snapshot.maintenance.size > 0 || snapshot.moves !== null;
-  const older = isNeeded ? olderMachines(snapshot, hasProjects ? 'projects' : 'moves') : [];
+  const feature = newestFeature(snapshot);
+  const older = feature === null ? [] : olderMachines(snapshot, feature);
   return older.length === 0 ? {} : { olderMachines: older };
+}
+
+/** Of the features that the cluster uses, returns the one that came last. */
+function newestFeature({
+  updateGroups,
+  maintenance,
+  projects,
+  moves,
+}: ClusterSnapshot): Feature | null {
+  const hasReboots = [...maintenance.values()].some(({ task }) => task?.type === 'reboot');
+  if (hasReboots || updateGroups.size > 0) return 'reboots';
+  if (projects.size > 0) return 'projects';
+  return maintenance.size > 0 || moves !== null ? 'moves' : null;
 }
 
 /** Compares by code unit, so that the order does not depend on the locale. */

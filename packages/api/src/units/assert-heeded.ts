@@ -1,7 +1,6 @@
-import type { ClusterSnapshot } from '@muster/core';
+import { olderMachines } from '@muster/core';
+import type { ClusterSnapshot, Feature } from '@muster/core';
 import { HttpError } from '../http/http-error.ts';
-import { olderMachines } from '../render/older-machines.ts';
-import type { Feature } from '../render/older-machines.ts';
 
 /** @throws {HttpError} 409 when a musterd that may become the leader would ignore the request */
 export function assertHeeded(snapshot: ClusterSnapshot, feature: Feature = 'moves'): void {

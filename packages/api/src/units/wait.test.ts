@@ -81,6 +81,7 @@ class View {
       losses: new Map(),
       maintenance: new Map(),
       lastCordon: 0,
+      updateGroups: new Map(),
       projects: new Map(),
       projectRevisions: new Map(),
       corrupt: [],

@@ -102,6 +102,9 @@ export const cordonAnswer = Type.Object(
     machine,
     isPresent: Type.Boolean({ description: 'false: this holds as soon as the machine is there.' }),
     cordon,
+    isRebootEnded: Type.Optional(
+      Type.Boolean({ description: 'Its reboot is called off, or it is not checked any more.' }),
+    ),
     isDrainEnded: Type.Optional(
       Type.Literal(true, { description: 'The machine was drained, which has ended now.' }),
     ),

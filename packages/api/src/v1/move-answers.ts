@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { departures, drainStates, moveOrders } from '@muster/core';
+import { departures, drainStates, moveOrders, rebootStates } from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
 import { count, nullable, words } from './schema.ts';
 
@@ -40,26 +40,27 @@ export const moveBegunAnswer = Type.Object(
   { title: 'MoveBegun' },
 );
 
-const state = words(drainStates, {
-  description: '`drained`: every unit that could go has left the machine.',
+const state = words([...new Set([...drainStates, ...rebootStates])], {
+  description:
+    '`drained`: every unit that could go has left the machine. A reboot is `waiting`, `draining`, `rebooting` and then `checking`.',
 });
 
 /** The task of a machine in a list of machines. */
 export const task = nullable(
   Type.Object({
-    type: words(['drain']),
+    type: words(['drain', 'reboot']),
     state,
     since: Type.Number({ description: 'When this state began, in ms since the epoch.' }),
     origin,
   }),
-  { description: 'What is done with the machine. It takes no new units meanwhile.' },
+  { description: 'What is done with the machine. It takes no new units, unless it is `waiting`.' },
 );
 
 export const drainAnswer = Type.Object(
   {
     revision,
     machine,
-    task: nullable(words(['drain']), {
+    task: nullable(words(['drain', 'reboot']), {
       description: 'null: the machine is not drained. `units` shows what would become of them.',
     }),
     state: nullable(state),

@@ -3,6 +3,7 @@ import { errorAnswer, errorCodes } from './error-codes.ts';
 import type { ErrorCode } from './error-codes.ts';
 import { projectName } from './project-schemas.ts';
 import { machineId, unitName } from './requests.ts';
+import { groupName } from './update-schemas.ts';
 
 /** One method of one route. */
 interface Operation {
@@ -31,6 +32,7 @@ const pathParameters: Readonly<Record<string, TSchema>> = {
   name: unitName,
   id: machineId,
   project: projectName,
+  group: groupName,
 };
 
 const commonErrors = ['internal', 'invalid-input', 'machine-refused'] as const;

@@ -5,6 +5,7 @@ import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Revision, Unit } from '../model/unit.ts';
+import type { UpdateGroup } from '../model/update.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 
@@ -43,6 +44,7 @@ export interface ClusterSnapshot {
   readonly maintenance: ReadonlyMap<string, Maintenance>;
   /** Mod revision of `last-cordon`. 0: no machine has ever been cordoned. */
   readonly lastCordon: Revision;
+  readonly updateGroups: ReadonlyMap<string, UpdateGroup>;
   readonly projects: ReadonlyMap<string, Project>;
   /** project → number → revision */
   readonly projectRevisions: ReadonlyMap<string, ReadonlyMap<number, ProjectRevision>>;

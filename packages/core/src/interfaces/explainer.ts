@@ -1,5 +1,6 @@
 import type { ClusterSnapshot } from './cluster-view.ts';
 import type { Unit } from '../model/unit.ts';
+import type { EtcdMember } from '../model/update.ts';
 import type { MoveOrder, RebalancePlan, StartedMove } from '../model/move.ts';
 
 /**
@@ -143,6 +144,14 @@ export interface Explainer {
   turns(snapshot: ClusterSnapshot, units: readonly string[]): ReadonlyMap<string, string>;
   /** Like `turns`, and says whether the waiting will end by itself. */
   waiting(snapshot: ClusterSnapshot, units: readonly string[]): ReadonlyMap<string, WaitingUnit>;
+  /**
+   * Says what each machine that has to reboot waits for, by its id.
+   * @param now - the time in ms since the epoch, and etcd's members; null: they are not known
+   */
+  reboots(
+    snapshot: ClusterSnapshot,
+    now: { readonly at: number; readonly members: readonly EtcdMember[] | null },
+  ): ReadonlyMap<string, string>;
   /** Returns the moves that a rebalance would make now. */
   rebalance(snapshot: ClusterSnapshot): RebalancePlan;
   /** Returns what becomes of each unit of a machine that is drained, or would be. Sorted. */

@@ -5,6 +5,7 @@ import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Origin, Revision, Unit } from '../model/unit.ts';
+import type { UpdateGroup } from '../model/update.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { Leader } from '../model/cluster.ts';
 import type { Rebalance } from '../model/move.ts';
@@ -61,6 +62,7 @@ export type RecordChange = { readonly index: number } & (
   | ({ readonly type: 'maintenance'; readonly machine: string } & Between<Maintenance>)
   | ({ readonly type: 'project'; readonly project: string } & Between<Project>)
   | ({ readonly type: 'revision' } & Between<ProjectRevision>)
+  | ({ readonly type: 'updates'; readonly group: string } & Between<UpdateGroup>)
   | { readonly type: 'audit'; readonly entries: readonly AuditEntry[] }
   /** The transaction wrote a record that cannot be parsed. */
   | { readonly type: 'corrupt'; readonly key: string; readonly problem: string }

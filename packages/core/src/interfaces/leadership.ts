@@ -37,6 +37,17 @@ export interface PlacementChange {
   readonly placement: Omit<Placement, 'modRevision'> | null;
 }
 
+/** A step of a reboot. It is written only if none of the records behind it has changed. */
+export interface TaskChange {
+  /** With the mod revision of the stored record, or 0. Without cordon and task it is removed. */
+  readonly record: Maintenance;
+  /** Mod revision of `machine/<id>`, which changes when the machine says that it goes down. */
+  readonly machineRevision: Revision;
+  readonly group: { readonly name: string; readonly modRevision: Revision };
+  /** Each step changes `last-cordon`, so that none is decided without knowing the one before. */
+  readonly lastCordon: Revision;
+}
+
 /** A write of a rollout. It is made only while the project has the mod revision of `project`. */
 export type RolloutStep = { readonly project: Project } & (
   | { readonly type: 'units'; readonly writes: readonly UnitWrite[] }
@@ -82,6 +93,7 @@ export interface Leadership {
   writeMoves(moves: readonly RequestedMove[], expect: Revision): Promise<CommitResult>;
   /** Replaces the record of a machine if it still has the mod revision of this one. */
   writeMaintenance(maintenance: Maintenance): Promise<CommitResult>;
+  writeTask(change: TaskChange): Promise<CommitResult>;
   /** After a `conflict`, the units that had none are written nevertheless. */
   writeRollout(step: RolloutStep): Promise<CommitResult>;
   /**

@@ -6,6 +6,7 @@ import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { DesiredState, Origin, Revision, Unit } from '../model/unit.ts';
 import type { Policy } from '../model/cluster.ts';
+import type { UpdateGroup } from '../model/update.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { ClusterView } from './cluster-view.ts';
 
@@ -82,6 +83,12 @@ export interface UnitRegistry {
   ): Promise<UnitWriteResult>;
   /** Writes each record independently. `conflict` also means that the machine is present. */
   writeLosses(losses: readonly LossWrite[]): Promise<readonly UnitWriteResult[]>;
+  /** @param group - null removes the record */
+  writeUpdateGroup(
+    name: string,
+    group: Omit<UpdateGroup, 'name' | 'modRevision'> | null,
+    expect: Revision,
+  ): Promise<UnitWriteResult>;
   writePolicy(policy: Omit<Policy, 'modRevision'>, expect: Revision): Promise<UnitWriteResult>;
   /** @param rebalance - null removes the record */
   writeRebalance(

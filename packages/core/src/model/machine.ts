@@ -1,4 +1,5 @@
 import type { Origin, Revision } from './unit.ts';
+import type { MachineSystem } from './update.ts';
 
 export type Metadata = Readonly<Record<string, string>>;
 
@@ -28,8 +29,9 @@ export interface Capacity {
  * would ignore such records.
  * - 1: `maintenance/<machine>`, `moves`, and `rolling` in `unit/<name>`
  * - 2: `project/<name>`, its revisions, and `project` in `unit/<name>`
+ * - 3: `updates/<group>`, and reboots in `maintenance/<machine>`
  */
-export const recordVersion = 2;
+export const recordVersion = 3;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so
@@ -69,6 +71,8 @@ export interface Machine {
    * agent runs until the leader has moved the others away.
    */
   readonly isRetiring?: true;
+  /** Absent if its musterd cannot reboot the machine, as with a user's systemd. */
+  readonly system?: MachineSystem;
   /** When this record last changed, in ms since the epoch. Absent if it was not recorded. */
   readonly at?: number;
   readonly modRevision: Revision;

@@ -11,12 +11,14 @@ export interface Availability {
 export interface MaxUnavailable {
   readonly amount: number;
   readonly isPercent: boolean;
+  /** The unit file does not say it. A reboot may then take down all that stay on its machine. */
+  readonly isDefault?: true;
 }
 
 export const availabilityOptions = ['MaxUnavailable', 'MinReadySec'] as const;
 
 export const defaultAvailability: Availability = {
-  maxUnavailable: { amount: 1, isPercent: false },
+  maxUnavailable: { amount: 1, isPercent: false, isDefault: true },
   // Most units that fail do so at once.
   minReadyMs: 2_000,
 };

@@ -178,9 +178,19 @@ function schedulerMetrics(factory: MetricFactory): Omit<SchedulerObserver, 'pass
     'state',
     {
       name: 'muster_scheduler_maintenance_machines',
-      help: 'Machines that take no new units, by state; no value on machines that do not lead.',
+      help: 'Machines with a cordon or a task, by state; no value on machines that do not lead.',
     },
     () => counts.last?.maintenance ?? new Map(),
+  );
+  factory.computedGauge(
+    'muster_scheduler_reboots_needed',
+    'Machines that need a reboot; no value on machines that do not lead.',
+    () => counts.last?.rebootsNeeded ?? null,
+  );
+  factory.computedGauge(
+    'muster_scheduler_reboot_problems',
+    'Machines whose reboot has a problem; no value on machines that do not lead.',
+    () => counts.last?.rebootProblems ?? null,
   );
   factory.computedGauge(
     'muster_scheduler_moves',

@@ -126,6 +126,7 @@ export class ClusterInMemory {
       losses: new Map(),
       maintenance: new Map(),
       lastCordon: 0,
+      updateGroups: new Map(),
       projects: new Map(),
       projectRevisions: new Map(),
       corrupt: noRecords,

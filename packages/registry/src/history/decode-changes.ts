@@ -14,6 +14,7 @@ import { parseLeader } from '../records/leader-codec.ts';
 import { parseMaintenance } from '../records/maintenance-codec.ts';
 import { parseRebalance } from '../records/move-codec.ts';
 import { parseProject, parseRevision } from '../records/project-codec.ts';
+import { parseUpdateGroup } from '../records/update-codec.ts';
 import type { Parsed } from '../records/fields.ts';
 import type { Keys } from '../records/keys.ts';
 import { CompactedError, revisionAt } from '../store/store.ts';
@@ -121,6 +122,12 @@ function decode(keys: Keys, changed: Changed): RecordChange | null {
         changed,
         (stored) => parseMaintenance(at.machine, stored),
         (both) => ({ ...at, type: 'maintenance', ...both }),
+      );
+    case 'updates':
+      return decodeChange(
+        changed,
+        (stored) => parseUpdateGroup(at.group, stored),
+        (both) => ({ ...at, ...both }),
       );
     case 'project':
       return decodeChange(

@@ -12,6 +12,7 @@ import type {
   RequestedMove,
   Revision,
   RolloutStep,
+  TaskChange,
 } from '@muster/core';
 import { etcdLimits, writeChanges } from '../records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
@@ -22,6 +23,7 @@ import { rolloutChanges } from '../records/project-writes.ts';
 import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
 import type { Compare, Delete, Put, Store } from '../store/store.ts';
+import { endOfLoss, taskChange } from './machine-writes.ts';
 
 export interface LeadershipOptions {
   readonly store: Store;
@@ -109,6 +111,11 @@ export class StoreLeadership implements Leadership {
     const nonce = newNonce();
     const key = this.#options.keys.maintenance(machine);
     return this.#put(key, encodeMaintenance(maintenance, nonce), { expect, nonce });
+  }
+
+  async writeTask(change: TaskChange): Promise<CommitResult> {
+    const [outcome] = await this.#enqueueWrites([taskChange(this.#options.keys, change)]);
+    return outcome === undefined ? 'not-leader' : toResult(outcome);
   }
 
   async writeRollout(step: RolloutStep): Promise<CommitResult> {
@@ -364,25 +371,4 @@ function expectedWithout(
     if (path.type === 'assignment') expected.delete(keys.machine(path.machine));
   }
   return expected;
-}
-
-/**
- * Ends a loss. The settings of a forgotten machine are removed with it, but only if the machine is
- * still absent.
- */
-function endOfLoss(keys: Keys, { machine, isForgotten, modRevision }: Loss): ConditionalWrite[] {
-  const key = keys.loss(machine);
-  const expect = new Map([[key, modRevision]]);
-  const end: ConditionalWrite = { expect, ops: [{ type: 'delete', key }], nonce: null };
-  if (!isForgotten) return [end];
-  const whole: ConditionalWrite = {
-    expect: new Map([...expect, [keys.machine(machine), 0]]),
-    ops: [
-      ...end.ops,
-      { type: 'delete', key: keys.settings(machine) },
-      { type: 'delete', key: keys.maintenance(machine) },
-    ],
-    nonce: null,
-  };
-  return [whole, end];
 }

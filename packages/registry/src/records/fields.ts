@@ -55,6 +55,29 @@ export class Fields {
     return this.#values[name] === undefined ? undefined : this.text(name);
   }
 
+  /** Returns those of the fields that are there. */
+  optionalTexts<Name extends string>(...names: Name[]): { [Key in Name]?: string } {
+    return this.#optional(names, (name) => this.text(name));
+  }
+
+  optionalLists<Name extends string>(...names: Name[]): { [Key in Name]?: string[] } {
+    return this.#optional(names, (name) => this.listOfTexts(name));
+  }
+
+  /** As `isMarked`, for several fields. */
+  marks<Name extends string>(...names: Name[]): { [Key in Name]?: true } {
+    return this.#optional(
+      names.filter((name) => this.isMarked(name)),
+      () => true as const,
+    );
+  }
+
+  #optional<Name extends string, T>(names: Name[], read: (name: Name) => T): { [Key in Name]?: T } {
+    const found: { [Key in Name]?: T } = {};
+    for (const name of names) if (this.#values[name] !== undefined) found[name] = read(name);
+    return found;
+  }
+
   /** A field that is either true or absent. */
   isMarked(name: string): boolean {
     const value = this.#values[name];

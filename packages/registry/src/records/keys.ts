@@ -15,6 +15,7 @@ export interface Keys {
   readonly lastCordon: string;
   loss(machine: string): string;
   maintenance(machine: string): string;
+  updates(group: string): string;
   project(name: string): string;
   projectRevision(project: string, number: number): string;
   file(hash: string): string;
@@ -45,6 +46,7 @@ export type KeyPath =
         | 'last-cordon'
         | 'unknown';
     }
+  | { readonly type: 'updates'; readonly group: string }
   | { readonly type: 'project'; readonly project: string }
   | { readonly type: 'revision'; readonly project: string; readonly number: number }
   | { readonly type: 'file'; readonly hash: string }
@@ -75,6 +77,7 @@ export function keysOf(prefix: string): Keys {
     lastCordon: `${under}last-cordon`,
     loss: (machine) => `${under}loss/${machine}`,
     maintenance: (machine) => `${under}maintenance/${machine}`,
+    updates: (group) => `${under}updates/${group}`,
     project: (name) => `${under}project/${name}`,
     projectRevision: (project, number) => `${under}revision/${project}/${number}`,
     file: (hash) => `${under}file/${hash}`,
@@ -115,6 +118,8 @@ function parsePath(path: string): KeyPath {
       return { type: 'moves' };
     case 'last-cordon:0':
       return { type: 'last-cordon' };
+    case 'updates:1':
+      return { type: 'updates', group: first };
     case 'project:1':
       return { type: 'project', project: first };
     case 'revision:2':

@@ -1,5 +1,5 @@
-import { drainStates } from '@muster/core';
-import type { Cordon, DrainTask, Maintenance } from '@muster/core';
+import { drainStates, rebootStates } from '@muster/core';
+import type { Cordon, MachineTask, Maintenance } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import { readOrigin } from './codec.ts';
 import { parseRecord } from './fields.ts';
@@ -31,14 +31,28 @@ function readCordon(f: Fields): Cordon {
   return { origin: readOrigin(f.object('origin')), ...(reason === undefined ? {} : { reason }) };
 }
 
-function readTask(f: Fields): DrainTask {
-  return {
-    type: f.oneOf('type', ['drain']),
+function readTask(f: Fields): MachineTask {
+  const type = f.oneOf('type', ['drain', 'reboot']);
+  const common = {
     origin: readOrigin(f.object('origin')),
-    ...(f.isMarked('isForced') ? { isForced: true } : {}),
-    state: f.oneOf('state', drainStates),
+    ...f.marks('isForced'),
     since: f.count('since'),
     units: f.count('units'),
     ...(f.optionalObject('failed') === undefined ? {} : { failed: f.texts('failed') }),
+  };
+  if (type === 'drain') return { type, state: f.oneOf('state', drainStates), ...common };
+  const window = f.optionalObject('window');
+  return {
+    type,
+    state: f.oneOf('state', rebootStates),
+    ...common,
+    bootId: f.text('bootId'),
+    group: f.text('group'),
+    ...f.marks('isUpdate', 'isRepeated', 'wasNeeded'),
+    ...f.optionalTexts('hostname', 'zone', 'version', 'nextVersion', 'problem'),
+    ...f.optionalLists('etcdMembers', 'failedBefore'),
+    ...(window === undefined
+      ? {}
+      : { window: { start: window.count('start'), end: window.count('end') } }),
   };
 }

@@ -74,6 +74,7 @@ export class PlacedCluster {
         await this.beforeWrite();
         return units.writeLosses(losses);
       },
+      writeUpdateGroup: (name, group, expect) => units.writeUpdateGroup(name, group, expect),
       writePolicy: async (policy, expect) => {
         await this.beforeWrite();
         return units.writePolicy(policy, expect);

@@ -51,6 +51,7 @@ export class ChangedKeys {
         return addTo(this.#assignments, path);
       case 'state':
         return addTo(this.#states, path);
+      case 'updates':
       case 'project':
       case 'revision':
       case 'loss':

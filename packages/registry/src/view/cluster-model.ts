@@ -17,6 +17,7 @@ import type {
   Revision,
   Unit,
   UnitState,
+  UpdateGroup,
 } from '@muster/core';
 import {
   parseAssignment,
@@ -33,6 +34,7 @@ import { parseLeader } from '../records/leader-codec.ts';
 import { parseMaintenance } from '../records/maintenance-codec.ts';
 import { parseMoves, parseRebalance } from '../records/move-codec.ts';
 import { parseProject, parseRevision } from '../records/project-codec.ts';
+import { parseUpdateGroup } from '../records/update-codec.ts';
 import type { Parsed } from '../records/fields.ts';
 import type { KeyPath, Keys } from '../records/keys.ts';
 import type { Change } from './diff.ts';
@@ -57,6 +59,7 @@ export class ClusterModel {
   readonly #problems = new Map<string, string>();
   readonly #losses = new Map<string, Loss>();
   readonly #maintenance = new Map<string, Maintenance>();
+  readonly #updateGroups = new Map<string, UpdateGroup>();
   readonly #projects = new Map<string, Project>();
   readonly #projectRevisions: Nested<ProjectRevision, number> = new Map();
   #lastCordon: Revision = 0;
@@ -91,6 +94,7 @@ export class ClusterModel {
       losses: this.#losses,
       maintenance: this.#maintenance,
       lastCordon: this.#lastCordon,
+      updateGroups: this.#updateGroups,
       projects: this.#projects,
       projectRevisions: this.#projectRevisions,
       corrupt: this.#corrupt,
@@ -149,6 +153,8 @@ export class ClusterModel {
           path.machine,
           stored && parseMaintenance(path.machine, stored),
         );
+      case 'updates':
+        return put(this.#updateGroups, path.group, stored && parseUpdateGroup(path.group, stored));
       case 'project':
         return put(this.#projects, path.project, stored && parseProject(path.project, stored));
       case 'revision':

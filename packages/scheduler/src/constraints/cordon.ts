@@ -16,6 +16,7 @@ export const cordon: Constraint = {
       return `it is cordoned by ${by.origin.by}${by.reason === undefined ? '' : `: ${by.reason}`}`;
     }
     if (task === undefined) return null;
+    if (task.type === 'reboot') return `it is being rebooted for ${task.origin.by}`;
     return `it is ${task.state === 'drained' ? '' : 'being '}drained for ${task.origin.by}`;
   },
 };

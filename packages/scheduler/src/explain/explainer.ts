@@ -5,6 +5,7 @@ import type { DryRun } from './dry-run.ts';
 import { buildModel } from '../planner/incremental-model.ts';
 import type { UnitSpecCache } from '../model/model.ts';
 import { pendingUnits, unitsWithoutPlace } from './pending.ts';
+import { explainReboots } from './explain-reboots.ts';
 import { previewUnits } from './preview.ts';
 import { explainDrain, explainMove, explainTurns } from './explain-moves.ts';
 import { explainWaiting } from './explain-turns.ts';
@@ -58,6 +59,7 @@ export function createExplainer(): Explainer {
       };
       return (of(snapshot).pending ??= find());
     },
+    reboots: (snapshot, now) => explainReboots(buildModel(snapshot, of(snapshot).specs), now),
     rebalance: (snapshot) => planRebalance(buildModel(snapshot, of(snapshot).specs)),
     turns: (snapshot, units) => explainTurns(buildModel(snapshot, of(snapshot).specs), units),
     waiting: (snapshot, units) =>

@@ -30,6 +30,7 @@ async function lead(
     writeRebalance: () => Promise.resolve('committed'),
     writeMoves: () => Promise.resolve('committed' as const),
     writeRollout: () => Promise.resolve('committed' as const),
+    writeTask: () => Promise.resolve('committed' as const),
     writeMaintenance: () => Promise.resolve('committed' as const),
     endLosses: () => Promise.resolve(),
     removeFiles: () => Promise.resolve(0),

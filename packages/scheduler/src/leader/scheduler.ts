@@ -4,6 +4,7 @@ import type {
   Clock,
   ClusterView,
   CommitResult,
+  EtcdMembers,
   Leadership,
   Log,
   Loss,
@@ -25,6 +26,7 @@ import type { Plan } from '../placement/plan.ts';
 import { SelfCheck } from '../planner/self-check.ts';
 import { PlanReport } from './plan-report.ts';
 import { Planner } from '../planner/planner.ts';
+import { Reboots } from './reboots.ts';
 import { Rollouts } from './rollouts.ts';
 import { writeMoves } from './write-moves.ts';
 import { writeRebalanceRecord } from './write-rebalance.ts';
@@ -44,6 +46,8 @@ export interface SchedulerOptions {
   readonly contact: StoreConnectivity;
   /** When a machine has vanished, overdue leases show which others are about to vanish too. */
   readonly leases: MachineLeases;
+  /** Without it, no machine with a member of etcd is rebooted. */
+  readonly members?: EtcdMembers;
   readonly clock: Clock;
   readonly log: Log;
   /**
@@ -153,6 +157,7 @@ export class Scheduler {
       const planner = new Planner(view, this.#specCache);
       const readYourWrites = new ReadYourWrites(view, clock);
       const rollouts = new Rollouts({ view, leadership, clock, log });
+      const reboots = new Reboots({ ...this.#options, view, leadership });
       let failedBecause = '';
       const loop = new ReconcileLoop({
         clock,
@@ -165,6 +170,7 @@ export class Scheduler {
             failureDetector,
             rebalancer,
             rollouts,
+            reboots,
             leadership,
             signal: s,
             planAgain: () => loop.kick(),
@@ -246,6 +252,7 @@ export class Scheduler {
     failureDetector,
     rebalancer,
     rollouts,
+    reboots,
     leadership,
     signal,
     planAgain,
@@ -258,6 +265,7 @@ export class Scheduler {
     failureDetector: FailureDetector;
     rebalancer: Rebalancer;
     rollouts: Rollouts;
+    reboots: Reboots;
     leadership: Leadership;
     signal: AbortSignal;
     planAgain: () => void;
@@ -283,7 +291,13 @@ export class Scheduler {
     const access = { view, leadership, signal };
     if (!(await writeRebalanceRecord(this.#options, access, rest))) return planAgain();
     if (!(await writeMoves(this.#options, access, rest.moves))) return planAgain();
-    if (plan.changes.length === 0 || signal.aborted) return;
+    if (signal.aborted) return;
+    if (plan.changes.length === 0) {
+      // Reboots are decided only from a snapshot that has all other decisions, also the brake's.
+      if (rest.record !== null || rest.moves.moves !== null) return;
+      const rebootsAt = await reboots.step(() => planner.read(), signal);
+      return wakeTimer.set(earliest([plan.wakeAt, rolloutsAt, rebootsAt]));
+    }
     readYourWrites.begin();
     const results = await leadership.commit(plan.changes);
     observer?.committed(results);

@@ -1,4 +1,4 @@
-import { summarizeRefusals } from '@muster/core';
+import { summarizeRefusals, updateGroupOf } from '@muster/core';
 import type { MoveOrder } from '@muster/core';
 import { evictionReason, rejectionReason } from '../constraints/filter.ts';
 import { missingResources } from '../constraints/resources.ts';
@@ -221,10 +221,22 @@ function findTarget(
 ): Host | null {
   return bestOf(
     [hostsFor({ model }, group)],
-    scorerFor(model, { unit: group[0] }),
+    scorerFor(model, { unit: group[0], toReboot: machinesToReboot(model) }),
     (host) =>
       host !== from && isTarget(host.id) && groupRejectionReason({ model }, group, host) === null,
   );
+}
+
+function machinesToReboot({ snapshot }: Model): ReadonlySet<string> {
+  const { machines, maintenance, updateGroups } = snapshot;
+  const ids = new Set<string>();
+  for (const { machine, task } of maintenance.values())
+    if (task?.state === 'waiting') ids.add(machine);
+  for (const machine of updateGroups.size === 0 ? [] : machines.values()) {
+    const isNeeded = machine.system?.rebootNeed === 'yes';
+    if (isNeeded && updateGroups.has(updateGroupOf(snapshot, machine))) ids.add(machine.id);
+  }
+  return ids;
 }
 
 /** Whether another machine may soon take units: musterd was stopped there, or units still end. */

@@ -10,6 +10,13 @@ export interface BudgetRefusal {
   readonly isFinal: boolean;
 }
 
+/** A group as one machine sees it: how many of it run there, and which others are down. */
+interface Around {
+  readonly size: number;
+  readonly here: number;
+  readonly down: string[];
+}
+
 /**
  * Answers whether units may go down now, by `MaxUnavailable=`. Every unit of the group that is down
  * counts, whatever the reason. The group is all launched instances of a template, or the unit
@@ -41,6 +48,45 @@ export class DownBudget {
     const [first = '', ...others] = [...down].sort();
     const more = others.length === 0 ? ' is' : ` and ${others.length} more are`;
     return { reason: `${first}${more} down or about to be restarted`, isFinal: false };
+  }
+
+  /**
+   * Says why a unit that stays on a machine may not go down with it. Without `MaxUnavailable=`, all
+   * of its group on that machine may, unless another instance is down.
+   */
+  rebootRefusal({ name, requirements }: UnitSpec, machine: string): string | null {
+    if (!isRunning(this.#model, name, machine)) return null;
+    const { maxUnavailable } = requirements.availability;
+    const isGiven = maxUnavailable.isDefault !== true;
+    if (requirements.isGlobal && !isGiven) return null;
+    if (maxUnavailable.amount === 0) return 'MaxUnavailable=0 does not let it be down';
+    const { size, here, down } = requirements.isGlobal
+      ? this.#copiesAround(name, machine)
+      : this.#instancesAround(name, machine);
+    const most = isGiven ? unitsThatMayBeDown(maxUnavailable, size) : here;
+    if (here + down.length <= most) return null;
+    if (here > most) return `MaxUnavailable= does not let ${here} instances be down`;
+    return `${down.sort()[0]} is down`;
+  }
+
+  #instancesAround(name: string, machine: string): Around {
+    const { size, down } = this.#groupOf(name);
+    const names = this.#model.instances.get(templateOf(name) ?? '') ?? [name];
+    const here = new Set([...names].filter((each) => isRunning(this.#model, each, machine)));
+    return { size, here: here.size, down: [...down].filter((each) => !here.has(each)) };
+  }
+
+  #copiesAround(name: string, machine: string): Around {
+    const copies = [...(this.#model.snapshot.assignments.get(name)?.values() ?? [])];
+    const others = copies.filter(
+      (copy) => copy.machine !== machine && copy.desiredState === 'launched',
+    );
+    const down = others.filter((copy) => !isUpOn(this.#model, name, copy.machine));
+    return {
+      size: copies.length,
+      here: 1,
+      down: down.map((copy) => `its copy on ${copy.machine}`),
+    };
   }
 
   /** The units of this unit's group that count as down. */
@@ -105,7 +151,11 @@ function hasToRestart({ snapshot }: Model, name: string, machine: string): boole
   return stored.hash !== unit.hash || stored.restarts < countersFor(unit, machine).restarts;
 }
 
-/** Whether the unit runs on this machine, or has finished its work there. */
+/**
+ * Whether the unit runs on this machine, or has finished its work there. A machine that may reboot
+ * can be down at any moment.
+ */
 export function isUpOn(model: Model, name: string, machine: string): boolean {
+  if (model.snapshot.maintenance.get(machine)?.task?.state === 'rebooting') return false;
   return isRunning(model, name, machine) || hasEndedWell(model, name, machine);
 }

@@ -1,5 +1,5 @@
 import { maxMoves } from '@muster/core';
-import type { DrainTask, Maintenance, RequestedMove, StartedMove } from '@muster/core';
+import type { MachineTask, Maintenance, RequestedMove, StartedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import { isHolder } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -192,12 +192,14 @@ class Mover {
     const failed = { ...task.failed, ...Object.fromEntries(added ?? []) };
     const next = added === undefined ? task : { ...task, failed };
     const isDrained = task.state === 'draining' && !this.#hasMore(machine, next);
-    if (isDrained) return { ...record, task: { ...next, state: 'drained', since: this.#at } };
+    // The next step of a reboot has further conditions: see `reboots/steps.ts`.
+    if (isDrained && next.type === 'drain')
+      return { ...record, task: { ...next, state: 'drained', since: this.#at } };
     return added === undefined ? null : { ...record, task: next };
   }
 
   /** Begins moves from a machine. @returns false: nothing is left that can go */
-  #hasMore(machine: string, task: DrainTask): boolean {
+  #hasMore(machine: string, task: MachineTask): boolean {
     const host = this.#model.hosts.get(machine);
     // Its units fail over, or nobody could stop them there now.
     if (host === undefined || host.rank < 0) return true;

@@ -22,6 +22,7 @@ export function planRebalance(model: Model): RebalancePlan {
 /** Why units are not moved for a better placement now; null: they may be moved. */
 export function obstacleToMoves({ snapshot, absent }: Model): string | null {
   for (const { machine, task } of snapshot.maintenance.values()) {
+    if (task?.type === 'reboot') return `machine ${machine} is being rebooted`;
     if (task?.state === 'draining') return `machine ${machine} is being drained`;
     if (task?.state === 'drained') return `machine ${machine} is drained, and has to be uncordoned`;
   }

@@ -1,4 +1,4 @@
-import { templateOf } from '@muster/core';
+import { templateOf, takesNoUnits } from '@muster/core';
 import type { ChangedRecords, ClusterSnapshot, CorruptRecord, Packing } from '@muster/core';
 import { isSettled } from './is-settled.ts';
 import { isAnyWaiting, presentContent } from '../model/rolling-units.ts';
@@ -177,7 +177,8 @@ export class IncrementalModel {
     if (machine !== undefined && now !== undefined) {
       now.metadata = effectiveMetadata(machine, snapshot.settings.get(id));
       now.isRetiring = machine.isRetiring === true;
-      now.maintenance = snapshot.maintenance.get(id) ?? null;
+      const maintenance = snapshot.maintenance.get(id);
+      now.maintenance = takesNoUnits(maintenance) ? maintenance : null;
       now.hostResources = rebuildHostResources(machine, now);
       this.#groupCounts.metadataChanged();
     }

@@ -33,6 +33,8 @@ export interface Score {
    * does not have the key.
    */
   readonly spread: number;
+  /** 1: the unit is being moved, and would have to move again when this machine reboots. */
+  readonly reboot: number;
   /** The load by `loadOf`. It is negative if units are packed, so that the fullest machine wins. */
   readonly load: number;
 }
@@ -41,6 +43,8 @@ export interface Scored {
   readonly unit: UnitSpec;
   /** Machines on which the unit has failed, the latest last. */
   readonly failedOn?: readonly string[];
+  /** For a move: the machines that wait for a reboot. */
+  readonly toReboot?: ReadonlySet<string>;
   readonly existingCopyOn?: (host: Host) => Score['existingCopy'];
   /** The smallest number that `existingCopyOn` can return. */
   readonly minExistingCopy?: Score['existingCopy'];
@@ -76,6 +80,10 @@ export function scorerFor(
   unit: Scored,
 ): Scorer {
   const terms = termsFor(model, unit);
+  const { toReboot } = unit;
+  if (toReboot !== undefined && toReboot.size > 0) {
+    terms.push({ name: 'reboot', on: ({ id }) => (toReboot.has(id) ? 1 : 0), optimum: () => 0 });
+  }
   const load = loadScorer(model.snapshot);
   const neutral: Scorer['optimum'] = {
     failedOn: -1,
@@ -84,6 +92,7 @@ export function scorerFor(
     preference: 0,
     avoidedUnits: 0,
     spread: 0,
+    reboot: 0,
   };
   const computeTerms = (of: (term: Term) => number): Scorer['optimum'] => {
     const found: Record<Term['name'], number> = { ...neutral };
@@ -164,7 +173,7 @@ export function compareBeforeLoad(a: Scorer['optimum'], b: Scorer['optimum']): n
     a.avoidedUnits - b.avoidedUnits ||
     // Infinity minus Infinity is NaN. Such hosts are equal.
     a.spread - b.spread ||
-    0
+    a.reboot - b.reboot
   );
 }
 

@@ -203,6 +203,7 @@ export class PlannedCluster {
       losses: this.losses,
       maintenance: this.maintenance,
       lastCordon: this.lastCordon,
+      updateGroups: new Map(),
       projects: new Map(),
       projectRevisions: new Map(),
     };

@@ -1,7 +1,8 @@
-import type { ClusterSnapshot } from '@muster/core';
+import type { Leader } from './cluster.ts';
+import type { Machine } from './machine.ts';
 
 /** The first `recordVersion` with each feature. `moves`: cordons, drains and rolling changes. */
-const firstVersions = { moves: 1, projects: 2 } as const;
+const firstVersions = { moves: 1, projects: 2, reboots: 3 } as const;
 
 export type Feature = keyof typeof firstVersions;
 
@@ -10,7 +11,10 @@ export type Feature = keyof typeof firstVersions;
  * ignore them as the leader. The leader has no presence record if its agent is disabled.
  */
 export function olderMachines(
-  { machines, leader }: ClusterSnapshot,
+  {
+    machines,
+    leader,
+  }: { readonly machines: ReadonlyMap<string, Machine>; readonly leader: Leader | null },
   feature: Feature,
 ): readonly string[] {
   const isOld = (each: { readonly recordVersion?: number }): boolean =>

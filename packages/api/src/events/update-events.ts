@@ -1,0 +1,33 @@
+import { formatTimeSpan } from '@muster/core';
+import type { RecordChange } from '@muster/core';
+import type { EventContent } from './event.ts';
+import { transition } from './transition.ts';
+
+/** Returns null when the settings of the group are as before. */
+export function updatesEvent(
+  change: Extract<RecordChange, { readonly type: 'updates' }>,
+): EventContent | null {
+  const { group, before, after } = change;
+  const details = transition(
+    change,
+    ({ name, slots, zone = null, window = null, settleMs, paused }) => {
+      return { name, slots, zone, window, settleMs, isPaused: paused !== undefined };
+    },
+  );
+  const common = {
+    type: 'updates-changed',
+    unit: null,
+    machine: null,
+    reason: null,
+    details,
+  } as const;
+  const updates = `the updates of the group ${group}`;
+  if (after === null) return { ...common, time: null, by: null, text: `${updates} are off` };
+  if (before !== null && details.changed.length === 0) return null;
+  const { slots, zone = '', window = '', settleMs, paused } = after;
+  const { by, at: time = null } = after.origin;
+  const text = details.changed.includes('isPaused')
+    ? `${by} has ${paused === undefined ? 'resumed' : 'paused'} ${updates}`
+    : `${by} has set ${updates}: slots=${slots} zone=${zone} window="${window}" settle=${formatTimeSpan(settleMs)}`;
+  return { ...common, time, by, text };
+}

@@ -1,0 +1,69 @@
+import type { ClusterSnapshot, EtcdMembers } from '@muster/core';
+import { sendJson } from '../http/exchange.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { originOf } from '../http/origin.ts';
+import { readJson } from '../http/request-body.ts';
+import type { HandlersOf } from '../http/router.ts';
+import type { MaintenanceWriter } from '../machines/write-maintenance.ts';
+import type { ExplainOptions } from '../units/explain-units.ts';
+import { checkBody } from '../v1/check-body.ts';
+import { silenceOf, snapshotFor } from '../v1/list-snapshot.ts';
+import { readDrainRequest, readMachineId } from '../v1/read-request.ts';
+import { groupName, groupPatch } from '../v1/update-schemas.ts';
+import type { GroupPatch } from '../v1/update-schemas.ts';
+import type { updateOperations } from './operations.ts';
+import { renderUpdates } from './render-updates.ts';
+import { writeUpdateGroup } from './write-group.ts';
+import { writeReboot } from './write-reboot.ts';
+
+export function updateHandlers(
+  context: ExplainOptions & { readonly members?: EtcdMembers },
+): HandlersOf<typeof updateOperations> {
+  const { units, explainer, self, clock } = context;
+  const writerOf = ({ req, signal }: Exchange): MaintenanceWriter => {
+    return { units, clock, signal, origin: originOf(req, self.hostname, clock.now()) };
+  };
+  const changeGroup = async (exchange: Exchange, patch: GroupPatch | null): Promise<void> => {
+    const name = checkBody(groupName, exchange.params['group'], 'the name of a group');
+    sendJson(exchange.res, 200, await writeUpdateGroup(writerOf(exchange), name, patch));
+  };
+  return {
+    '/v1/machines/{id}/reboot': {
+      PUT: async (exchange) => {
+        const machine = readMachineId(exchange.params['id'] ?? '');
+        const request = readDrainRequest(await readJson(exchange));
+        sendJson(exchange.res, 202, await writeReboot(writerOf(exchange), machine, request));
+      },
+    },
+    '/v1/updates': {
+      GET: async (exchange) => {
+        const isNeeded = concernsEtcd(await snapshotFor(exchange, context));
+        const silence = await silenceOf(context);
+        const members =
+          isNeeded && silence.silentSince === undefined
+            ? await context.members?.probe().catch(() => null)
+            : null;
+        const snapshot = (await units.cluster()).snapshot();
+        const body = renderUpdates(snapshot, explainer, {
+          at: clock.now(),
+          members: members ?? null,
+        });
+        sendJson(exchange.res, 200, { ...body, ...silence });
+      },
+    },
+    '/v1/updates/{group}': {
+      PATCH: async (exchange) =>
+        changeGroup(exchange, checkBody(groupPatch, await readJson(exchange))),
+      DELETE: (exchange) => changeGroup(exchange, null),
+    },
+  };
+}
+
+/** Whether a machine with a member of etcd has to reboot. Otherwise the members need not be asked. */
+function concernsEtcd({ machines, maintenance }: ClusterSnapshot): boolean {
+  return [...machines.values()].some(({ id, system }) => {
+    const hasToReboot =
+      system?.rebootNeed === 'yes' || maintenance.get(id)?.task?.type === 'reboot';
+    return hasToReboot && system?.etcdMembers?.length !== 0;
+  });
+}

@@ -1,0 +1,36 @@
+import type { Operations } from '../v1/openapi.ts';
+import { listQuery } from '../v1/queries.ts';
+import { drainRequest } from '../v1/requests.ts';
+import * as updates from '../v1/update-schemas.ts';
+
+/** The routes about reboots. `handlers.ts` answers them. */
+export const updateOperations = {
+  '/v1/machines/{id}/reboot': {
+    PUT: {
+      summary: 'Drains, reboots and checks the machine (202). `DELETE …/cordon` ends this.',
+      body: drainRequest,
+      answers: { 202: updates.rebootBegunAnswer },
+      errors: ['conflict', 'not-now', 'older-version', 'store-full'],
+    },
+  },
+  '/v1/updates': {
+    GET: {
+      summary: 'Which machines need a reboot, how far they are, and what they wait for.',
+      query: listQuery,
+      answers: { 200: updates.updatesAnswer },
+    },
+  },
+  '/v1/updates/{group}': {
+    PATCH: {
+      summary: 'Turns the updates of a group on, changes their settings, or pauses them.',
+      body: updates.groupPatch,
+      answers: { 200: updates.groupAnswer },
+      errors: ['conflict', 'not-found', 'older-version', 'store-full'],
+    },
+    DELETE: {
+      summary: 'Turns them off: no machine of the group is rebooted unasked.',
+      answers: { 200: updates.groupAnswer },
+      errors: ['conflict', 'not-found'],
+    },
+  },
+} as const satisfies Operations;

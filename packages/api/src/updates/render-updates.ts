@@ -1,0 +1,101 @@
+import { anyOtherVersion, updateGroupOf, windowState } from '@muster/core';
+import type { ClusterSnapshot, Explainer, Machine, RebootTask, UpdateGroup } from '@muster/core';
+import { renderDrain } from '../render/drain.ts';
+import type { UpdatesBody } from '../v1/update-schemas.ts';
+
+type Row = UpdatesBody['machines'][number];
+
+const stateByNeed = { yes: 'waiting', no: 'updated', unknown: 'unknown' } as const;
+
+export function renderUpdates(
+  snapshot: ClusterSnapshot,
+  explainer: Explainer,
+  now: Parameters<Explainer['reboots']>[1],
+): UpdatesBody {
+  const { revision, machines, maintenance, updateGroups, leader } = snapshot;
+  const rows = new Map([...machines.values()].map((each) => [each.id, machineRow(snapshot, each)]));
+  for (const { machine, task } of maintenance.values()) {
+    if (task?.type !== 'reboot') continue;
+    const isDraining = task.state === 'draining';
+    const { moved = 0, of = 0 } = isDraining
+      ? renderDrain(snapshot, explainer, { machine, isForced: false })
+      : {};
+    rows.set(machine, { ...taskRow(machine, task, rows.get(machine)), moved, of });
+  }
+  const isAtRest = [...rows.values()].every(
+    ({ state }) => state === 'updated' || state === 'unknown',
+  );
+  for (const [id, why] of isAtRest ? [] : explainer.reboots(snapshot, now)) {
+    const row = rows.get(id);
+    if (row !== undefined)
+      rows.set(id, { ...row, why: leader === null ? 'there is no leader' : why });
+  }
+  const keyOf = ({ group, hostname, machine }: Row): string =>
+    `${group}\0${hostname ?? ''}\0${machine}`;
+  return {
+    revision,
+    groups: [...updateGroups.values()]
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
+      .map((group) => renderGroup(group, now.at)),
+    machines: [...rows.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)),
+  };
+}
+
+export function renderGroup(group: UpdateGroup, at: number): UpdatesBody['groups'][number] {
+  const { name, slots, zone = null, window = null, settleMs, paused = null, origin } = group;
+  const { isOpen, text } = windowState(group, at);
+  return { name, slots, zone, window, settleMs, isOpen, windowState: text, paused, origin };
+}
+
+function machineRow(snapshot: ClusterSnapshot, machine: Machine): Row {
+  const { id, hostname, bootId, system } = machine;
+  const { rebootNeed = 'unknown', since = null, version = null, source = null } = system ?? {};
+  const why = system === undefined ? 'its musterd does not manage reboots' : source;
+  return {
+    machine: id,
+    hostname,
+    bootId,
+    group: updateGroupOf(snapshot, machine),
+    task: snapshot.maintenance.get(id)?.task?.type ?? null,
+    state: stateByNeed[rebootNeed],
+    since,
+    version,
+    nextVersion: knownVersion(system?.nextVersion),
+    moved: 0,
+    of: 0,
+    why: rebootNeed === 'unknown' ? why : null,
+    problem: null,
+  };
+}
+
+/** @param present - undefined: the machine is absent */
+function taskRow(
+  machine: string,
+  task: RebootTask,
+  present: Row | undefined,
+): Omit<Row, 'moved' | 'of'> {
+  const { group, state, since, problem = null } = task;
+  const {
+    hostname = task.hostname ?? null,
+    bootId = null,
+    version = task.version ?? null,
+  } = present ?? {};
+  const nextVersion = task.nextVersion === version ? null : knownVersion(task.nextVersion);
+  return {
+    machine,
+    hostname,
+    bootId,
+    group,
+    task: 'reboot',
+    state,
+    since,
+    version,
+    nextVersion,
+    why: null,
+    problem,
+  };
+}
+
+function knownVersion(version = anyOtherVersion): string | null {
+  return version === anyOtherVersion ? null : version;
+}

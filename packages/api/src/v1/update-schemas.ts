@@ -1,0 +1,105 @@
+import * as Type from '@sinclair/typebox';
+import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
+import { count, nullable, request, words } from './schema.ts';
+import type { Body } from './schema.ts';
+
+/** Requests and answers about reboots, and the groups in which updates make them. */
+
+const keyRules = {
+  pattern: '^[A-Za-z0-9_.-]{1,128}$',
+  fault: () => 'must be 1 to 128 letters, digits, dots, dashes and underscores',
+};
+
+export const groupName = Type.String({
+  description: 'The value of the metadata `update-group`, or `default` for machines without it.',
+  ...keyRules,
+});
+
+const settings = {
+  slots: count({ minimum: 1, maximum: 1000, description: 'How many machines may be out at once.' }),
+  zone: nullable(Type.String(keyRules), {
+    description: 'A key of metadata. Machines that are out together have the same value.',
+  }),
+  window: nullable(
+    Type.String({ maxLength: 200, fault: () => 'must be a text of up to 200 characters' }),
+    {
+      description: 'Such as `Sat 02:00/4h Europe/Berlin`. null: at any time.',
+    },
+  ),
+  settleMs: count({ description: 'How long a machine has to be well after its reboot.' }),
+};
+
+export const groupPatch = request(
+  {
+    ...Type.Partial(Type.Object(settings)).properties,
+    isPaused: Type.Optional(Type.Boolean({ description: 'Alone, it does not create the group.' })),
+  },
+  { title: 'UpdateGroupPatch', description: 'Absent fields stay as they are.' },
+);
+
+const group = Type.Object(
+  {
+    name: groupName,
+    ...settings,
+    isOpen: Type.Boolean({ description: 'Whether the window is open now.' }),
+    windowState: Type.String({ description: 'Such as `open until Sat 06:00 (Europe/Berlin)`.' }),
+    paused: nullable(origin),
+    origin,
+  },
+  { title: 'UpdateGroup' },
+);
+
+export const groupAnswer = Type.Object(
+  { revision, group: nullable(group, { description: 'null: its updates are off.' }) },
+  { title: 'UpdateGroupWritten' },
+);
+
+export const updatesAnswer = Type.Object(
+  {
+    revision,
+    groups: Type.Array(group, { description: 'The groups whose updates are on. Sorted.' }),
+    machines: Type.Array(
+      Type.Object({
+        machine,
+        hostname: nullable(Type.String(), {
+          description: 'null: it is absent, and was not noted.',
+        }),
+        bootId: nullable(Type.String(), { description: 'null: it is absent.' }),
+        group: Type.String(),
+        task: nullable(words(['drain', 'reboot'])),
+        state: words(['updated', 'unknown', 'waiting', 'draining', 'rebooting', 'checking'], {
+          description: '`updated`: it needs no reboot. `unknown`: it does not say.',
+        }),
+        since: nullable(Type.Number({ description: 'In ms since the epoch.' })),
+        version: nullable(Type.String(), { description: 'Of its operating system.' }),
+        nextVersion: nullable(Type.String(), {
+          description: 'What a reboot brings, if it is known.',
+        }),
+        moved: count({ description: 'While it is drained: how many units have left it.' }),
+        of: count({ description: 'How many units have left it, or can still go.' }),
+        why: nullable(reason, { description: 'What it waits for.' }),
+        problem: nullable(reason, {
+          description: 'Stops the group until the machine has passed its check.',
+        }),
+      }),
+      { description: 'Present machines, and absent ones that are rebooted. By group and name.' },
+    ),
+    silentSince,
+  },
+  { title: 'Updates' },
+);
+
+export const rebootBegunAnswer = Type.Object(
+  {
+    revision,
+    machine,
+    bootId: Type.String({ description: 'The boot that is to end.' }),
+    result: words(['begun', 'joined'], { description: '`joined`: it was to be rebooted already.' }),
+  },
+  { title: 'RebootBegun' },
+);
+
+export type GroupPatch = Body<typeof groupPatch>;
+export type GroupWrittenBody = Body<typeof groupAnswer>;
+export type UpdatesBody = Body<typeof updatesAnswer>;
+export type RebootBegunBody = Body<typeof rebootBegunAnswer>;

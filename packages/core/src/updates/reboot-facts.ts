@@ -1,0 +1,42 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import type { Machine } from '../model/machine.ts';
+import type { RebootTask } from '../model/maintenance.ts';
+import { defaultUpdateGroup, updateGroupKey } from '../model/update.ts';
+
+type Records = Pick<ClusterSnapshot, 'settings' | 'updateGroups'>;
+
+/** The part of a reboot's task that is copied from the machine's record. */
+export type RebootFacts = Pick<
+  RebootTask,
+  'bootId' | 'hostname' | 'group' | 'zone' | 'etcdMembers' | 'version' | 'wasNeeded' | 'nextVersion'
+>;
+
+export function rebootFacts(records: Records, machine: Machine): RebootFacts {
+  const { etcdMembers, version, rebootNeed, nextVersion } = machine.system ?? {};
+  const group = updateGroupOf(records, machine);
+  const key = records.updateGroups.get(group)?.zone;
+  const zone = key === undefined ? undefined : valueOf(records, machine, key);
+  return {
+    bootId: machine.bootId,
+    hostname: machine.hostname,
+    group,
+    ...(zone === undefined ? {} : { zone }),
+    ...(etcdMembers === undefined ? {} : { etcdMembers }),
+    ...(version === undefined ? {} : { version }),
+    ...(rebootNeed === 'yes' ? { wasNeeded: true } : {}),
+    ...(rebootNeed === 'yes' && nextVersion !== undefined ? { nextVersion } : {}),
+  };
+}
+
+export function updateGroupOf(records: Records, machine: Machine): string {
+  return valueOf(records, machine, updateGroupKey) ?? defaultUpdateGroup;
+}
+
+function valueOf(
+  { settings }: Records,
+  { id, metadata }: Machine,
+  key: string,
+): string | undefined {
+  const sources = [settings.get(id)?.metadata ?? {}, metadata];
+  return sources.find((each) => Object.hasOwn(each, key))?.[key] ?? undefined;
+}

@@ -1,0 +1,99 @@
+import type { Period } from '../model/update.ts';
+import { parseTimeSpan } from '../text/time-span.ts';
+
+/** A time of the week or of the day in which updates may reboot machines. */
+export interface UpdateWindow {
+  /** 0 is Sunday. */
+  readonly days: ReadonlySet<number>;
+  /** The local time at which it opens, in ms after midnight. */
+  readonly opensMs: number;
+  /** Elapsed time, whatever the local clocks do meanwhile. */
+  readonly lengthMs: number;
+  readonly timeZone: string;
+  /** Returns how far the local time is ahead of UTC at a moment, in ms. */
+  readonly offsetAt: (at: number) => number;
+}
+
+const dayNames = ['sunday', 'monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday'];
+const minuteMs = 60_000;
+const dayMs = 86_400_000;
+
+/**
+ * Parses `[DAYS] HH:MM/LENGTH [TIME-ZONE]`. Without days it is daily, and without a zone in UTC.
+ * @returns the problem, as a phrase, if the text is no window
+ */
+export function parseWindow(text: string): UpdateWindow | string {
+  const [, dayList, hour, minute, length = '', timeZone = 'UTC'] =
+    /^(?:([a-z,.-]+) +)?([01]?\d|2[0-3]):([0-5]\d)\/(\S+)(?: +(\S+))?$/i.exec(text.trim()) ?? [];
+  if (hour === undefined) return 'it has to look like "Sat 02:00/4h Europe/Berlin"';
+  const days = parseDays(dayList ?? 'Sun..Sat');
+  if (days === null) return 'its days have to look like Sat, Sat,Sun or Mon..Fri';
+  const lengthMs = Math.round(parseTimeSpan(length) ?? 0);
+  if (lengthMs < minuteMs || lengthMs > 7 * dayMs)
+    return 'its length has to be between 1min and 7d';
+  const offsetAt = offsetsOf(timeZone);
+  if (offsetAt === null)
+    return 'its time zone is not known; `timedatectl list-timezones` has the names';
+  return {
+    days,
+    opensMs: (Number(hour) * 60 + Number(minute)) * minuteMs,
+    lengthMs,
+    timeZone,
+    offsetAt,
+  };
+}
+
+/** Returns the period that is open at this time, or else the next one. */
+export function periodAt(window: UpdateWindow, at: number): Period {
+  const { days, opensMs, lengthMs, offsetAt } = window;
+  const today = Math.floor((at + offsetAt(at)) / dayMs) * dayMs;
+  for (let day = today - 8 * dayMs; ; day += dayMs) {
+    if (!days.has(new Date(day).getUTCDay())) continue;
+    const start = momentOf(window, day + opensMs);
+    if (start + lengthMs > at) return { start, end: start + lengthMs };
+  }
+}
+
+/** Returns the day and the time in the window's zone: `Sat 06:00 (Europe/Berlin)`. */
+export function localTime({ offsetAt, timeZone }: UpdateWindow, at: number): string {
+  const local = new Date(at + offsetAt(at));
+  return `${local.toUTCString().slice(0, 3)} ${local.toISOString().slice(11, 16)} (${timeZone})`;
+}
+
+/**
+ * Finds the first moment at which local clocks show this time or a later one. That settles both a
+ * time that they skip and one that they show twice.
+ */
+function momentOf({ offsetAt }: UpdateWindow, local: number): number {
+  let at = local - Math.max(offsetAt(local - dayMs), offsetAt(local + dayMs));
+  while (at + offsetAt(at) < local) at += minuteMs;
+  return at;
+}
+
+function parseDays(list: string): Set<number> | null {
+  const days = new Set<number>();
+  for (const range of list.toLowerCase().split(',')) {
+    const [first = -1, last = first, ...more] = range.split(/\.\.|-/).map((word) => {
+      return dayNames.findIndex((name) => word === name || word === name.slice(0, 3));
+    });
+    if (first < 0 || last < 0 || more.length > 0) return null;
+    for (let i = 0; i <= (last - first + 7) % 7; i += 1) days.add((first + i) % 7);
+  }
+  return days;
+}
+
+/** null: there is no such time zone. */
+function offsetsOf(timeZone: string): UpdateWindow['offsetAt'] | null {
+  if (timeZone === 'UTC') return () => 0;
+  try {
+    const format = new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' });
+    return (at) => {
+      const [, sign = '+', hours = 0, minutes = 0] =
+        /GMT(.)(\d\d):(\d\d)/.exec(format.format(at)) ?? [];
+      return (sign === '+' ? 1 : -1) * (Number(hours) * 60 + Number(minutes)) * minuteMs;
+    };
+  } catch (error) {
+    if (error instanceof RangeError) return null;
+    throw error;
+  }
+}

@@ -1,0 +1,143 @@
+import { windowState } from '@muster/core';
+import type {
+  Clock,
+  ClusterSnapshot,
+  ClusterView,
+  EtcdMembers,
+  Leadership,
+  Log,
+  TaskChange,
+} from '@muster/core';
+import type { Model } from '../model/model.ts';
+import type { Reboot, RebootDecision } from '../reboots/context.ts';
+import { decideReboots } from '../reboots/decide-reboots.ts';
+import { membersUnknown } from '../reboots/etcd-rule.ts';
+import { MemberWatch, probeEveryMs } from './member-watch.ts';
+import { catchUpMs, untilSeen } from './until-seen.ts';
+import { earliest } from './wake-timer.ts';
+
+interface RebootsOptions {
+  readonly view: Pick<ClusterView, 'snapshot' | 'refresh'>;
+  readonly leadership: Pick<Leadership, 'writeTask'>;
+  readonly members?: EtcdMembers;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+type Decided = Reboot & RebootDecision;
+
+/**
+ * Carries out the steps of reboots, for one term of a leader. What it remembers only shortens waits
+ * and orders the queue, so that a new leader is safe without it.
+ */
+export class Reboots {
+  readonly #options: RebootsOptions;
+  readonly #members: MemberWatch;
+  /** Condition → since when it holds, in boot-clock ms. */
+  #since: ReadonlyMap<string, number> = new Map();
+  /** Machines whose reboot has begun and has not passed its check. The latest is last. */
+  readonly #begun = new Set<string>();
+  /** See `RebootContext.tried`. */
+  readonly #tried = new Set<string>();
+
+  constructor(options: RebootsOptions) {
+    this.#options = options;
+    this.#members = new MemberWatch(options);
+  }
+
+  /**
+   * Makes one step at most.
+   * @returns when to call again if nothing changes, in boot-clock ms; null: not necessary
+   */
+  async step(readModel: () => Model, signal: AbortSignal): Promise<number | null> {
+    const { view, leadership, clock, log } = this.#options;
+    const { maintenance, updateGroups } = view.snapshot();
+    if (maintenance.size === 0 && updateGroups.size === 0 && this.#since.size === 0) return null;
+    const model = readModel();
+    const { decided, wakeAt } = this.#decide(model);
+    const step = firstStep(decided);
+    if (step === undefined) return wakeAt;
+    const change = changeOf(model.snapshot, step);
+    if ((await leadership.writeTask(change)) !== 'committed')
+      return clock.monotonic() + probeEveryMs;
+    const { id: machine, next, why } = step;
+    const fields = { machine, state: next?.state ?? 'ended', why, problem: next?.problem };
+    log[fields.problem === undefined ? 'info' : 'warn'](fields, 'rebooting a machine');
+    this.#remember(step, decided);
+    // The next plan has to know that the units of this machine count as down.
+    const isSeen = (): boolean => view.snapshot().lastCordon !== change.lastCordon;
+    await untilSeen(clock, signal, isSeen);
+    if (!signal.aborted && !isSeen()) await view.refresh(catchUpMs);
+    return clock.monotonic();
+  }
+
+  #decide(model: Model): { readonly decided: readonly Decided[]; readonly wakeAt: number | null } {
+    const { clock } = this.#options;
+    const [now, at] = [clock.monotonic(), clock.now()];
+    const since = new Map<string, number>();
+    const deadlines = new Set<number>();
+    const decided = decideReboots({
+      model,
+      at,
+      members: () => {
+        deadlines.add(now + probeEveryMs);
+        return this.#members.latest();
+      },
+      hasLasted: (condition, ms) => {
+        const first = this.#since.get(condition) ?? now;
+        since.set(condition, first);
+        if (now < first + ms) deadlines.add(first + ms);
+        return now >= first + ms;
+      },
+      givenUp: [...this.#begun],
+      tried: this.#tried,
+    });
+    this.#since = since;
+    const ids = new Set(decided.map(({ id }) => id));
+    for (const id of this.#tried) if (!ids.has(id)) this.#tried.delete(id);
+    for (const { id, task } of decided) {
+      if (task.state === 'waiting') continue;
+      this.#begun.delete(id);
+      this.#begun.add(id);
+    }
+    for (const group of decided.length === 0 ? [] : model.snapshot.updateGroups.values()) {
+      const { isOpen, period } = windowState(group, at);
+      if (period !== null) deadlines.add(now + (isOpen ? period.end : period.start) - at);
+    }
+    return { decided, wakeAt: earliest([...deadlines]) };
+  }
+
+  #remember({ id, task, next }: Decided, all: readonly Decided[]): void {
+    if (task.state !== 'checking' || next !== null) return;
+    this.#begun.delete(id);
+    if (task.wasNeeded !== true) return;
+    for (const other of all) if (other.task.group === task.group) this.#tried.add(other.id);
+    this.#tried.delete(id);
+  }
+}
+
+/** A machine does not lose its place in the queue while the members of etcd are being asked. */
+function firstStep(decided: readonly Decided[]): Decided | undefined {
+  const first = decided.find(({ next, task, why }) => {
+    return next !== undefined || (task.state === 'waiting' && why === membersUnknown);
+  });
+  return first?.next === undefined ? undefined : first;
+}
+
+function changeOf(snapshot: ClusterSnapshot, { id, task, next }: Decided): TaskChange {
+  const { cordon, modRevision = 0 } = snapshot.maintenance.get(id) ?? {};
+  return {
+    record: {
+      machine: id,
+      ...(cordon === undefined ? {} : { cordon }),
+      ...(next == null ? {} : { task: next }),
+      modRevision,
+    },
+    machineRevision: snapshot.machines.get(id)?.modRevision ?? 0,
+    group: {
+      name: task.group,
+      modRevision: snapshot.updateGroups.get(task.group)?.modRevision ?? 0,
+    },
+    lastCordon: snapshot.lastCordon,
+  };
+}

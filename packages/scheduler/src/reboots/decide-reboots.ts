@@ -1,0 +1,69 @@
+import { rebootFacts } from '@muster/core';
+import type { RebootTask } from '@muster/core';
+import type { Reboot, RebootContext, RebootDecision } from './context.ts';
+import { decideStep } from './steps.ts';
+
+/**
+ * Decides about each machine that has to reboot: first those that are under way, then the others in
+ * the order in which they begin. Only the first step may be carried out, because the later ones
+ * were decided without it.
+ */
+export function decideReboots(context: RebootContext): (Reboot & RebootDecision)[] {
+  const all = rebootsOf(context);
+  const underWay = all.filter(({ task }) => task.state !== 'waiting');
+  const waiting = inOrder(
+    context,
+    all.filter(({ task }) => task.state === 'waiting'),
+  );
+  const decided = underWay.map((reboot) => {
+    return {
+      ...reboot,
+      ...decideStep(
+        context,
+        reboot,
+        underWay.filter((other) => other !== reboot),
+      ),
+    };
+  });
+  for (const reboot of waiting) {
+    const decision = decideStep(context, reboot, underWay);
+    decided.push({ ...reboot, ...decision });
+    if (decision.next?.state === 'draining') underWay.push({ ...reboot, task: decision.next });
+  }
+  return decided;
+}
+
+function rebootsOf({ model: { snapshot }, at }: RebootContext): Reboot[] {
+  const tasks = new Map<string, RebootTask>();
+  for (const { machine: id, task } of snapshot.maintenance.values()) {
+    if (task?.type !== 'reboot') continue;
+    const machine = snapshot.machines.get(id);
+    const isOpen = task.state === 'waiting' && machine?.bootId === task.bootId;
+    tasks.set(id, isOpen ? { ...task, ...rebootFacts(snapshot, machine) } : task);
+  }
+  const update = {
+    type: 'reboot',
+    isUpdate: true,
+    origin: { by: 'updates', at },
+    state: 'waiting',
+    since: at,
+    units: 0,
+  } as const;
+  for (const machine of snapshot.machines.values()) {
+    if (machine.system?.rebootNeed !== 'yes' || tasks.has(machine.id)) continue;
+    tasks.set(machine.id, { ...update, ...rebootFacts(snapshot, machine) });
+  }
+  return [...tasks].map(([id, task]) => ({ id, task }));
+}
+
+/** What users have asked for comes first, and what was given up last. The rest is by zone and name. */
+function inOrder({ model, givenUp }: RebootContext, reboots: readonly Reboot[]): Reboot[] {
+  const keyed = reboots.map((reboot) => {
+    const { id, task } = reboot;
+    const name = `${task.zone ?? ''}\0${model.snapshot.machines.get(id)?.hostname ?? ''}\0${id}`;
+    return { reboot, rank: task.isUpdate === true ? givenUp.indexOf(id) : -2, name };
+  });
+  return keyed
+    .sort((a, b) => a.rank - b.rank || (a.name < b.name ? -1 : 1))
+    .map(({ reboot }) => reboot);
+}

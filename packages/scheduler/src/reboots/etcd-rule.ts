@@ -1,0 +1,49 @@
+import type { ClusterSnapshot } from '@muster/core';
+import type { Reboot, RebootContext } from './context.ts';
+
+/** The obstacle while the answers of the members are awaited. */
+export const membersUnknown = 'it is not known yet which members of etcd answer';
+
+/**
+ * Says why etcd cannot do without this machine now. null: it can, or never could.
+ * @param others - the other reboots that count as under way, in any group
+ */
+export function etcdObstacle(
+  context: RebootContext,
+  { id, task }: Reboot,
+  others: readonly Reboot[],
+): string | null {
+  const { snapshot } = context.model;
+  const here = snapshot.machines.get(id)?.system?.etcdMembers;
+  if (here === undefined) return 'it has not said yet whether a member of etcd runs there';
+  if (here.length === 0) return null;
+  const voters = context.members()?.filter(({ isLearner }) => !isLearner);
+  if (voters === undefined) return membersUnknown;
+  const rest = voters.filter((member) => !here.includes(member.id));
+  if (rest.length === voters.length) return null;
+  const rival = others.find(({ task: other }) => {
+    // Two machines that are not well can be rebooted again in turn, as long as their members answer.
+    if (task.isRepeated === true && other.state === 'checking') return false;
+    return rest.some((member) => other.etcdMembers?.includes(member.id) === true);
+  });
+  if (rival !== undefined) return `${rival.id} is being rebooted, and has a member of etcd too`;
+  const silent = rest.find(({ answers }) => !answers);
+  if (silent !== undefined) return `the member ${silent.name || silent.id} of etcd does not answer`;
+  if (rest.length > voters.length / 2) return null;
+  if (voters.length > 2) return 'etcd has no majority without the members that run there';
+  const unit = leaseBoundElsewhere(snapshot, id);
+  return unit === null
+    ? null
+    : `etcd is down while it reboots, which would stop ${unit} (OnPartition=stop)`;
+}
+
+function leaseBoundElsewhere({ assignments, states }: ClusterSnapshot, id: string): string | null {
+  for (const byMachine of assignments.values()) {
+    for (const { unit, machine, onPartition, desiredState } of byMachine.values()) {
+      if (onPartition !== 'stop' || machine === id) continue;
+      const state = states.get(unit)?.get(machine)?.activeState ?? desiredState;
+      if (!['inactive', 'failed', 'loaded'].includes(state)) return unit;
+    }
+  }
+  return null;
+}

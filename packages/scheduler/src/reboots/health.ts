@@ -1,0 +1,81 @@
+import { anyOtherVersion } from '@muster/core';
+import type { MachineSystem, RebootTask } from '@muster/core';
+import { arrivalFailure, hasArrived, presentState } from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+import type { Reboot, RebootContext } from './context.ts';
+import { membersUnknown } from './etcd-rule.ts';
+
+/** Says why a machine is not well after its reboot. null: it is. */
+export function ailment(context: RebootContext, reboot: Reboot): string | null {
+  const machine = context.model.snapshot.machines.get(reboot.id);
+  if (machine === undefined) return 'it is absent';
+  if (machine.awaySince !== null) return 'musterd was stopped there';
+  return (
+    systemAilment(machine.system, reboot.task) ??
+    unitAilment(context.model, reboot) ??
+    memberAilment(context, reboot.task)
+  );
+}
+
+/** Returns what has failed on a machine, so that its reboot is not blamed. null: not reported yet. */
+export function failedUnits(model: Model, id: string): readonly string[] | null {
+  const ofHost = model.snapshot.machines.get(id)?.system?.failedUnits;
+  if (ofHost === undefined) return null;
+  return [...ofHost, ...unitsOn(model, id).filter((name) => isFailing(model, name, id))];
+}
+
+function systemAilment(system: MachineSystem | undefined, task: RebootTask): string | null {
+  if (system?.failedUnits === undefined) return 'it has not reported on its system yet';
+  const {
+    version = 'an unknown version',
+    rebootNeed,
+    nextVersion = anyOtherVersion,
+    source,
+  } = system;
+  const isOld = system.version === task.version;
+  if (task.nextVersion === anyOtherVersion) {
+    if (isOld) return `still ${version}, a new version was expected`;
+  } else if (task.nextVersion !== undefined && version !== task.nextVersion) {
+    return `${isOld ? 'still' : 'it has'} ${version}, ${task.nextVersion} was expected`;
+  }
+  const by = source === undefined ? '' : ` (${source})`;
+  const isForNewer = nextVersion !== anyOtherVersion && nextVersion !== task.nextVersion;
+  if (task.wasNeeded === true && rebootNeed === 'yes' && !isForNewer)
+    return `a reboot is still needed${by}`;
+  if (task.wasNeeded === true && rebootNeed === 'unknown')
+    return `it is not known whether a reboot is still needed${by}`;
+  const failed = system.failedUnits.find((name) => task.failedBefore?.includes(name) !== true);
+  return failed === undefined ? null : `${failed} of the host has failed, it had not before`;
+}
+
+function unitAilment(model: Model, { id, task }: Reboot): string | null {
+  const names = unitsOn(model, id).filter((name) => task.failedBefore?.includes(name) !== true);
+  const failed = names.find((name) => isFailing(model, name, id));
+  if (failed !== undefined) return `${failed} has failed there`;
+  const starting = names.find((name) => !hasArrived(model, name, id));
+  return starting === undefined ? null : `${starting} is not up yet`;
+}
+
+function memberAilment(
+  { members }: RebootContext,
+  { etcdMembers = [] }: RebootTask,
+): string | null {
+  if (etcdMembers.length === 0) return null;
+  const all = members();
+  if (all === null) return membersUnknown;
+  const silent = all.find(({ id, answers }) => etcdMembers.includes(id) && !answers);
+  return silent === undefined
+    ? null
+    : `its member ${silent.name || silent.id} of etcd does not answer`;
+}
+
+function unitsOn({ hosts }: Model, id: string): string[] {
+  return [...(hosts.get(id)?.placed.keys() ?? [])].sort();
+}
+
+function isFailing(model: Model, name: string, id: string): boolean {
+  const state = presentState(model, name, id);
+  if (state?.flapping !== undefined || state?.subState.startsWith('auto-restart') === true)
+    return true;
+  return arrivalFailure(model, name, id) !== null;
+}

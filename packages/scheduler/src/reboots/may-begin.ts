@@ -1,0 +1,97 @@
+import {
+  anyOtherVersion,
+  defaultUpdateSettings,
+  olderMachines,
+  updateGroupOf,
+  windowState,
+} from '@muster/core';
+import type { Reboot, RebootContext } from './context.ts';
+
+/** Says why an update is not wanted now. null: it is, or a user has asked for this reboot. */
+export function updateObstacle({ model, at }: RebootContext, { id, task }: Reboot): string | null {
+  if (task.isUpdate !== true) return null;
+  const group = model.snapshot.updateGroups.get(task.group);
+  if (group === undefined) return `updates are off for the group ${task.group}`;
+  if (group.paused !== undefined) return `updates were paused by ${group.paused.by}`;
+  const { isOpen, text } = windowState(group, at);
+  if (!isOpen) return `the window is ${text}`;
+  const need = model.snapshot.machines.get(id)?.system?.rebootNeed;
+  return need === 'no' ? 'it does not need a reboot any more' : null;
+}
+
+/**
+ * Says why a machine may not be taken out of service now, apart from etcd and its units.
+ * @param others - the other reboots that count as under way
+ */
+export function beginObstacle(
+  context: RebootContext,
+  reboot: Reboot,
+  others: readonly Reboot[],
+): string | null {
+  const { snapshot } = context.model;
+  const machine = snapshot.machines.get(reboot.id);
+  if (machine === undefined) return 'it is absent';
+  if (machine.awaySince !== null) return 'musterd was stopped there';
+  if (snapshot.brake?.isOn === true) return 'the brake is on, as many machines are absent';
+  return (
+    updateObstacle(context, reboot) ??
+    groupObstacle(context, reboot, others) ??
+    clusterObstacle(context, others)
+  );
+}
+
+function groupObstacle(
+  context: RebootContext,
+  reboot: Reboot,
+  all: readonly Reboot[],
+): string | null {
+  const { group, zone, isRepeated } = reboot.task;
+  const others = all.filter(({ task }) => task.group === group);
+  const [first] = others;
+  // A machine that is rebooted again has its slot. Two that are not well must not block each other.
+  if (first === undefined || isRepeated === true) return null;
+  const unwell = others.find(({ task }) => task.problem !== undefined || task.isRepeated === true);
+  if (unwell !== undefined) return `${unwell.id} is not well`;
+  const elsewhere = others.find(({ task }) => task.zone !== zone);
+  if (elsewhere !== undefined)
+    return `its zone ${zone ?? '(none)'} comes after zone ${elsewhere.task.zone ?? '(none)'}`;
+  const { slots } = context.model.snapshot.updateGroups.get(group) ?? defaultUpdateSettings;
+  if (others.length >= slots)
+    return slots === 1 ? `${first.id} has the only slot` : `all ${slots} slots are taken`;
+  if (reboot.task.state !== 'waiting') return null;
+  const isAlone = [reboot, ...others].some((each) => isFirstWithVersion(context, each));
+  return isAlone ? `${first.id} comes first: a new version goes to one machine alone` : null;
+}
+
+/** Whether no machine of the group has shown yet that the update works. */
+function isFirstWithVersion(
+  { model: { snapshot }, tried }: RebootContext,
+  { id, task }: Reboot,
+): boolean {
+  const { wasNeeded, nextVersion = anyOtherVersion, group } = task;
+  if (wasNeeded !== true) return false;
+  if (nextVersion === anyOtherVersion) return !tried.has(id);
+  for (const machine of snapshot.machines.values()) {
+    if (machine.system?.version !== nextVersion || updateGroupOf(snapshot, machine) !== group)
+      continue;
+    if (snapshot.maintenance.get(machine.id)?.task?.type !== 'reboot') return false;
+  }
+  return true;
+}
+
+function clusterObstacle(
+  { model: { snapshot } }: RebootContext,
+  others: readonly Reboot[],
+): string | null {
+  const { machines, maintenance, corrupt } = snapshot;
+  const unreadable = corrupt.find(({ key }) => /\/(?:maintenance|updates)\/[^/]+$/.test(key));
+  if (unreadable !== undefined) return `the record ${unreadable.key} does not parse`;
+  const drained = [...maintenance.values()].filter(({ task }) => task?.type === 'drain');
+  const out = [...drained.map(({ machine }) => machine), ...others.map(({ id }) => id)];
+  const total = machines.size + out.filter((id) => !machines.has(id)).length;
+  if (out.length > 0 && out.length + 1 > total / 2) {
+    return `more than half of the ${total} machines would be out of service`;
+  }
+  const [older] = olderMachines(snapshot, 'reboots');
+  return older === undefined ? null : `the musterd of ${older} is too old: upgrade it`;
+}

@@ -1,0 +1,144 @@
+import { defaultUpdateSettings, formatTimeSpan, rebootFacts, windowState } from '@muster/core';
+import type { Machine, RebootTask } from '@muster/core';
+import type { Reboot, RebootContext, RebootDecision } from './context.ts';
+import { etcdObstacle } from './etcd-rule.ts';
+import { ailment, failedUnits } from './health.ts';
+import { beginObstacle, updateObstacle } from './may-begin.ts';
+import { unitObstacle } from './staying-units.ts';
+
+/** An update that has not got its machine down by then makes way for the next machine. */
+const giveUpMs = 3_600_000;
+const rebootLimitMs = 15 * 60_000;
+const checkLimitMs = 10 * 60_000;
+
+/**
+ * Decides the next step of one reboot. The slot of a machine that may be down is never freed by
+ * time: only its check, or an operator, ends its task.
+ * @param others - all other reboots that are past `waiting`
+ */
+export function decideStep(
+  context: RebootContext,
+  reboot: Reboot,
+  others: readonly Reboot[],
+): RebootDecision {
+  const { id, task } = reboot;
+  const machine = context.model.snapshot.machines.get(id);
+  if (machine !== undefined && machine.bootId !== task.bootId) {
+    const problem =
+      task.state === 'checking' ? { problem: 'it has booted again while it was checked' } : {};
+    const next = {
+      ...task,
+      state: 'checking' as const,
+      since: context.at,
+      bootId: machine.bootId,
+      ...problem,
+    };
+    return { next, why: 'it has booted' };
+  }
+  if (task.state === 'checking') return check(context, reboot);
+  if (task.state === 'waiting') return begin(context, reboot, others);
+  const isLate = task.state === 'rebooting' && context.hasLasted(`${id} rebooting`, rebootLimitMs);
+  const limit = `${formatTimeSpan(rebootLimitMs)} after its permission`;
+  const decision =
+    machine === undefined || machine.system?.goesDown === true || machine.isShuttingDown === true
+      ? { why: machine === undefined ? 'it is not back yet' : 'it goes down' }
+      : prepare(context, reboot, machine, others);
+  if (!isLate || decision.next !== undefined) return decision;
+  return withProblem(
+    task,
+    decision.why,
+    machine === undefined ? `not back ${limit}` : `not rebooted ${limit}`,
+  );
+}
+
+function begin(context: RebootContext, reboot: Reboot, others: readonly Reboot[]): RebootDecision {
+  const { model, at } = context;
+  const { id, task } = reboot;
+  if (model.snapshot.maintenance.get(id)?.task?.type === 'drain') {
+    return { why: 'it was drained by hand: uncordon or reboot it' };
+  }
+  const why = beginObstacle(context, reboot, others) ?? etcdObstacle(context, reboot, others);
+  if (why !== null) return task.isUpdate === true ? { why } : wait(context, reboot, why);
+  const units = model.hosts.get(id)?.placed.size ?? 0;
+  return { next: { ...task, state: 'draining', since: at, units }, why: 'it is next' };
+}
+
+/** Gives a machine that is still up its permission, and withdraws that when it no longer holds. */
+function prepare(
+  context: RebootContext,
+  reboot: Reboot,
+  machine: Machine,
+  others: readonly Reboot[],
+): RebootDecision {
+  const { model, at, hasLasted } = context;
+  const { id, task } = reboot;
+  const unwanted = updateObstacle(context, reboot);
+  if (unwanted !== null) return { next: null, why: unwanted };
+  if (task.isUpdate === true && hasLasted(`${id} out`, giveUpMs)) {
+    return { next: null, why: `it could not be rebooted within ${formatTimeSpan(giveUpMs)}` };
+  }
+  // Machines that are only drained do not count, or two of them could wait for each other.
+  const down = others.filter((other) => other.task.state !== 'draining');
+  const obstacle =
+    beginObstacle(context, reboot, down) ??
+    unitObstacle(model, reboot) ??
+    etcdObstacle(context, reboot, down);
+  const group = task.isUpdate === true ? model.snapshot.updateGroups.get(task.group) : undefined;
+  const window = group === undefined ? null : windowState(group, at).period;
+  if (task.state === 'rebooting') {
+    const isOutdated = window?.end !== task.window?.end || hasNewUnits(context, id);
+    if (obstacle === null && !isOutdated)
+      return { why: machine.system?.staysUp ?? 'it may reboot' };
+    const { window: _window, problem: _problem, ...rest } = task;
+    return {
+      next: { ...rest, state: 'draining', since: at },
+      why: obstacle ?? 'its permission is out of date',
+    };
+  }
+  if (obstacle !== null || task.failedBefore === undefined) {
+    return wait(context, reboot, obstacle ?? 'it has not reported on its system yet');
+  }
+  // A newer update may have arrived meanwhile. The machine keeps the slot that it has.
+  const { group: _group, zone: _zone, ...facts } = rebootFacts(model.snapshot, machine);
+  const next = {
+    ...task,
+    ...facts,
+    state: 'rebooting' as const,
+    since: at,
+    ...(window === null ? {} : { window }),
+  };
+  return { next, why: 'it may reboot' };
+}
+
+/** Notes what has failed as early as possible, because anybody may reboot the machine meanwhile. */
+function wait({ model }: RebootContext, { id, task }: Reboot, why: string): RebootDecision {
+  const failedBefore = task.failedBefore === undefined ? failedUnits(model, id) : null;
+  return failedBefore === null ? { why } : { next: { ...task, failedBefore }, why };
+}
+
+/** A machine does not use a permission that is older than one of its assignments. */
+function hasNewUnits({ model: { snapshot, hosts } }: RebootContext, id: string): boolean {
+  const permitted = snapshot.maintenance.get(id)?.modRevision ?? 0;
+  return [...(hosts.get(id)?.placed.keys() ?? [])].some((name) => {
+    return (snapshot.assignments.get(name)?.get(id)?.createRevision ?? 0) > permitted;
+  });
+}
+
+function check(context: RebootContext, reboot: Reboot): RebootDecision {
+  const { model, hasLasted } = context;
+  const { id, task } = reboot;
+  const isLate = hasLasted(`${id} checking ${task.bootId}`, checkLimitMs);
+  const why = ailment(context, reboot);
+  if (why !== null) {
+    const late = `not well ${formatTimeSpan(checkLimitMs)} after it was back`;
+    const isNew = isLate && task.problem?.startsWith(late) !== true;
+    return isNew ? withProblem(task, why, `${late}: ${why}`) : { why };
+  }
+  const { settleMs } = model.snapshot.updateGroups.get(task.group) ?? defaultUpdateSettings;
+  if (hasLasted(`${id} well ${task.bootId}`, settleMs)) return { next: null, why: 'it is well' };
+  return { why: `it has to stay well for ${formatTimeSpan(settleMs)}` };
+}
+
+function withProblem(task: RebootTask, why: string, problem: string): RebootDecision {
+  return task.problem === problem ? { why } : { next: { ...task, problem }, why };
+}
