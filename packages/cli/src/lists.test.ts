@@ -158,7 +158,7 @@ describe('list-units', () => {
     [
       ['list-machines', '--state', 'gone'],
       2,
-      '--state "gone" is no state; there are present, cordoned, draining, drained, away, absent',
+      '--state "gone" is no state; there are present, cordoned, draining, drained, rebooting, checking, away, absent',
     ],
     [['list-machines', '--metadata', 'x'], 2, '--metadata "x" must be of the form key=value'],
     [

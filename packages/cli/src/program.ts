@@ -21,6 +21,7 @@ import { addMetadata } from './commands/metadata.ts';
 import { addMove } from './commands/move.ts';
 import { addPlan } from './commands/plan.ts';
 import { addRebalance } from './commands/rebalance.ts';
+import { addReboot } from './commands/reboot.ts';
 import { addRestart } from './commands/restart.ts';
 import { addRollout } from './commands/rollout.ts';
 import { addScale } from './commands/scale.ts';
@@ -30,6 +31,7 @@ import { addStatus } from './commands/status.ts';
 import { addStop } from './commands/stop.ts';
 import { addSubmit } from './commands/submit.ts';
 import { addUnload } from './commands/unload.ts';
+import { addUpdates } from './commands/updates.ts';
 import { addVerify } from './commands/verify.ts';
 import { addVersion } from './commands/version.ts';
 import type { Context } from './connection/context.ts';
@@ -128,6 +130,8 @@ export const verbs: Readonly<Record<string, (program: Command, context: Context)
   uncordon: addUncordon,
   drain: addDrain,
   move: addMove,
+  reboot: addReboot,
+  updates: addUpdates,
   machine: addMachine,
   brake: addBrake,
   cluster: addCluster,

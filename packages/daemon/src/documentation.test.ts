@@ -86,7 +86,13 @@ function touchAll({ registry, bus, agent, scheduler, api, ...metrics }: Metrics)
   agent.passed({ ms: 1, isFailed: false });
   scheduler.leads(true);
   const counts = { units: 1, machines: 1, unplaced: 0, absent: 0, isBraked: false };
-  scheduler.planned({ ...counts, maintenance: new Map([['drained', 1]]), moves: 0 });
+  scheduler.planned({
+    ...counts,
+    maintenance: new Map([['drained', 1]]),
+    moves: 0,
+    rebootProblems: 0,
+    rebootsNeeded: 0,
+  });
   api.request({ method: 'GET', route: '/v1/units' })(200);
 }
 

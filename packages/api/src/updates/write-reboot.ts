@@ -50,7 +50,13 @@ export async function writeReboot(
 function nextTask(before: MachineTask | undefined, fresh: RebootTask): RebootTask {
   if (before?.type !== 'reboot') return fresh;
   // A user's reboot minds no window. Units that did not run elsewhere are tried again.
-  const { isUpdate: _isUpdate, window: _window, failed: _failed, ...kept } = before;
+  const {
+    isUpdate: _isUpdate,
+    window: _window,
+    failed: _failed,
+    problem: _problem,
+    ...kept
+  } = before;
   const { origin, since, bootId } = fresh;
   if (before.state !== 'checking') return { ...kept, origin };
   // The machine keeps its slot, and is still compared with how it was before the update.

@@ -78,6 +78,11 @@ export const drainAnswer = Type.Object(
         to: nullable(machine),
         order: nullable(order),
         reason: nullable(reason),
+        rebootRefusal: Type.Optional(
+          Type.String({
+            description: 'Why a unit that stays may not go down with the machine now.',
+          }),
+        ),
       }),
       { description: 'Units that have not left the machine, by name.' },
     ),

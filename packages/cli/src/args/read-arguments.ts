@@ -197,6 +197,8 @@ const laterVerbs: ReadonlySet<string> = new Set([
   'plan',
   'apply',
   'rollout',
+  'reboot',
+  'updates',
 ]);
 
 /**

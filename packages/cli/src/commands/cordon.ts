@@ -64,8 +64,9 @@ async function change(
   if (output !== 'text') await printData(terminal, output, results);
 }
 
-function effectOf({ cordon, isDrainEnded }: CordonBody): string {
+function effectOf({ cordon, isDrainEnded, isRebootEnded }: CordonBody): string {
   if (cordon !== null) return 'takes no new units';
+  if (isRebootEnded === true) return 'takes new units again, and its reboot is ended as it is';
   return isDrainEnded === true
     ? 'takes new units again, and is not drained any more'
     : 'takes new units again';

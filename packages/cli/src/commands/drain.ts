@@ -8,7 +8,7 @@ import { findMachine, machineWords } from '../connection/find-machine.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
 import { dataOption, printData } from '../output/print-data.ts';
 import type { DataOptions } from '../output/print-data.ts';
-import { formatTable } from '../output/table.ts';
+import { drainPlanLines } from '../output/drain-lines.ts';
 import { waitForDrain } from '../units/wait-for-drain.ts';
 
 interface Options extends DataOptions {
@@ -48,7 +48,7 @@ async function drain(
   if (dryRun) {
     const plan = await client.drainStatus(machine, { isForced: force }).catch(explainOldVersion);
     if (output !== 'text') return printData(terminal, output, plan);
-    for (const line of planLines(plan, nameOf, terminal.hasColour)) terminal.print(line);
+    for (const line of drainPlanLines(plan, nameOf, terminal.hasColour)) terminal.print(line);
     return;
   }
   const begun = await client.drain(machine, force ? { force } : {}).catch(explainOldVersion);
@@ -71,20 +71,6 @@ async function drain(
 }
 
 type NameOf = (id: string) => string;
-
-function planLines({ units }: DrainBody, nameOf: NameOf, hasColour: boolean): string[] {
-  if (units.length === 0) return ['It has no units.'];
-  const order = ['moves', 'goes', 'waits', 'held', 'failed', 'stays'];
-  const rows = units
-    .toSorted((a, b) => order.indexOf(a.type) - order.indexOf(b.type))
-    .map(({ unit, type, to, order: how, reason }) => [
-      unit,
-      to === null ? '-' : nameOf(to),
-      how ?? type,
-      withMachineLabels(reason ?? '', nameOf),
-    ]);
-  return formatTable(['UNIT', 'TO', 'ORDER', 'NOTE'], rows, hasColour);
-}
 
 /** Says how many units have left, and why others have stayed. */
 function resultLines({ machine, moved, of, units }: DrainBody, nameOf: NameOf): string[] {

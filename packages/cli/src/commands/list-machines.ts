@@ -101,12 +101,21 @@ function isPresent(machine: Row): machine is MachineBody {
 
 const fields = Object.keys(columnsFor({ output: 'table', legend: true }).cells);
 
-const states = ['present', 'cordoned', 'draining', 'drained', 'away', 'absent'] as const;
+const states = [
+  'present',
+  'cordoned',
+  'draining',
+  'drained',
+  'rebooting',
+  'checking',
+  'away',
+  'absent',
+] as const;
 
 function stateOf(machine: Row): (typeof states)[number] {
   if (!isPresent(machine)) return 'absent';
   if (machine.awaySince !== null) return 'away';
-  return machine.task?.state ?? (machine.cordon === null ? 'present' : 'cordoned');
+  return taskStates(machine)[0] ?? (machine.cordon === null ? 'present' : 'cordoned');
 }
 
 /** The values of --state that match the machine. A drained machine is present as well. */
@@ -116,8 +125,13 @@ function statesOfMachine(machine: Row): readonly (typeof states)[number][] {
   return [
     state,
     ...(machine.cordon === null ? [] : (['cordoned'] as const)),
-    ...(machine.task === null ? [] : [machine.task.state]),
+    ...taskStates(machine),
   ];
+}
+
+/** A machine that waits for its reboot is in service as before. */
+function taskStates({ task }: MachineBody): readonly (typeof states)[number][] {
+  return task === null || task.state === 'waiting' ? [] : [task.state];
 }
 
 const colours = {
@@ -125,6 +139,8 @@ const colours = {
   cordoned: 'yellow',
   draining: 'yellow',
   drained: 'yellow',
+  rebooting: 'yellow',
+  checking: 'yellow',
   away: 'yellow',
   absent: 'red',
 } as const;

@@ -13,6 +13,7 @@ import { knownUnits } from '../units/known-units.ts';
 import { dataOption, printData } from '../output/print-data.ts';
 import type { DataOptions } from '../output/print-data.ts';
 import { unfinishedLine } from '../projects/rollout-lines.ts';
+import { rebootLines } from '../updates/update-lines.ts';
 import { selectUnits } from '../units/select-units.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { templateLine } from '../lists/unit-groups.ts';
@@ -55,18 +56,25 @@ async function showCluster(
   });
   const rollouts = await unfinishedRollouts(client);
   if (output !== 'text') await printData(terminal, output, { ...cluster, rollouts });
-  else terminal.print([...clusterLines(cluster), ...rollouts.map(unfinishedLine)].join('\n'));
+  else {
+    const reboots = await client.updates().then(rebootLines, noneIfOlder);
+    terminal.print(
+      [...clusterLines(cluster), ...rollouts.map(unfinishedLine), ...reboots].join('\n'),
+    );
+  }
   assertCurrent(context, client);
 }
 
-async function unfinishedRollouts(client: ApiClient): Promise<ProjectsBody['projects']> {
-  try {
-    return (await client.projects()).projects.filter(({ state }) => state !== 'done');
-  } catch (error) {
-    // An older musterd knows no projects.
-    if (error instanceof ApiError && error.code === 'no-such-path') return [];
-    throw error;
-  }
+function unfinishedRollouts(client: ApiClient): Promise<ProjectsBody['projects']> {
+  return client
+    .projects()
+    .then(({ projects }) => projects.filter(({ state }) => state !== 'done'), noneIfOlder);
+}
+
+/** An older musterd knows neither projects nor reboots. */
+function noneIfOlder(error: unknown): never[] {
+  if (error instanceof ApiError && error.code === 'no-such-path') return [];
+  throw error;
 }
 
 /** Prints how the contacted musterd is, if it cannot tell anything about the cluster. */

@@ -3,6 +3,7 @@ import type {
   AbsentMachineBody,
   MachineBody,
   ProjectsBody,
+  UpdatesBody,
   RevisionsBody,
   UnitBody,
   UnitStateBody,
@@ -38,6 +39,7 @@ export interface Cluster {
   readonly machines: () => Promise<readonly MachineBody[]>;
   readonly absent: () => Promise<readonly AbsentMachineBody[]>;
   readonly projects: () => Promise<ProjectsBody>;
+  readonly updates: () => Promise<UpdatesBody>;
   readonly revisions: (project: string) => Promise<RevisionsBody>;
 }
 
@@ -107,6 +109,11 @@ export const operandSources: Readonly<Record<string, readonly (readonly Source[]
   uncordon: [[machinesThat(({ cordon, task }) => cordon !== null || task !== null)]],
   drain: [[machinesThat(({ task }) => task === null)]],
   move: [[units(isPlaced)], [machines]],
+  reboot: [[machines]],
+  'updates set': [[words(['slots=', 'zone=', 'window=', 'settle='])]],
+  'updates pause': [[updateGroups]],
+  'updates resume': [[updateGroups]],
+  'updates off': [[updateGroups]],
   'machine forget': [[absentMachines(() => true)]],
   'brake release': [[absentMachines(({ isHeldBack }) => isHeldBack)]],
   'cluster set': [
@@ -163,6 +170,13 @@ async function instances(cluster: Cluster): Promise<readonly Candidate[]> {
 function unitCandidate({ name, desiredState, isGlobal }: UnitBody): Candidate {
   if (parseUnitName(name).isTemplate) return { value: name, about: 'template' };
   return { value: name, about: isGlobal ? `${desiredState}, global` : desiredState };
+}
+
+async function updateGroups(cluster: Cluster): Promise<readonly Candidate[]> {
+  return (await cluster.updates()).groups.map(({ name, paused }) => ({
+    value: name,
+    about: paused === null ? 'on' : 'paused',
+  }));
 }
 
 async function projects(cluster: Cluster): Promise<readonly Candidate[]> {

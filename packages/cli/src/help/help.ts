@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { Context } from '../connection/context.ts';
 import { projectHelp } from './project-help.ts';
+import { updateHelp } from './update-help.ts';
 
 interface VerbHelp {
   /** The heading of this verb in the list of verbs. */
@@ -208,6 +209,7 @@ export const verbHelp: Readonly<Record<string, VerbHelp>> = {
       'Units that have to be with it (MachineOf=) go along. If it does not run there, it stays where it is.',
     examples: [['move ledger node-1', 'moves a service to this machine']],
   },
+  ...updateHelp,
   machine: {
     group: machines,
     examples: [['machine forget 1a2b3c4d', 'removes what is stored of a machine that is gone']],

@@ -1,4 +1,5 @@
 import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/api/client';
+import { ageText } from '../output/age.ts';
 import { groupBy, nameList } from '../output/fold-names.ts';
 import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
 import { printable, shorten } from '../output/plain-text.ts';
@@ -113,12 +114,4 @@ function stateCell(state: string, text = state): Cell {
 
 function commitText({ origin }: Source): string {
   return printable(origin.commit?.replace(/^([0-9a-f]{7})[0-9a-f]*/, '$1') ?? '-');
-}
-
-function ageText(at: number | null, now: number): string {
-  if (at === null) return '-';
-  const seconds = Math.max(0, Math.floor((now - at) / 1000));
-  if (seconds < 60) return `${seconds}s`;
-  if (seconds < 3600) return `${Math.floor(seconds / 60)}m`;
-  return seconds < 86_400 ? `${Math.floor(seconds / 3600)}h` : `${Math.floor(seconds / 86_400)}d`;
 }

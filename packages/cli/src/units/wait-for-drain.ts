@@ -35,8 +35,9 @@ export async function waitForDrain(client: ApiClient, waiting: Waiting): Promise
       const now = await client.drainStatus(machine, { afterRevision: begun.revision });
       progress.show(now);
       if (now.state === 'drained') ended = now;
-      else if (now.task === null) {
-        throw new OperationError(`the drain of ${nameOf(machine)} was ended by \`uncordon\``);
+      else if (now.task !== 'drain') {
+        const verb = now.task === null ? 'uncordon' : 'reboot';
+        throw new OperationError(`the drain of ${nameOf(machine)} was ended by \`${verb}\``);
       } else if (Date.now() >= endsAt) {
         const why = now.why === null ? '' : ` (${withMachineLabels(now.why, nameOf)})`;
         const seconds = (limitMs ?? 0) / 1000;

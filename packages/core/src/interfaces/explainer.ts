@@ -105,6 +105,8 @@ export interface UnitDeparture {
   readonly order: MoveOrder | null;
   /** One phrase. null: there is nothing to explain. */
   readonly reason: string | null;
+  /** Why a unit that stays may not go down with its machine now. Absent: it may. */
+  readonly rebootRefusal?: string;
 }
 
 /** A unit that waits for its turn in a rolling change. */

@@ -28,7 +28,8 @@ export function explainDrain(
   const host = hosts.get(machine);
   if (host === undefined) return sorted(found);
   const busy = movingUnits(model);
-  const budget = unspent(new DownBudget(model, busy));
+  const whole = new DownBudget(model, busy);
+  const budget = unspent(whole);
   for (const group of groupsOn(model, host)) {
     if (group.some(({ name }) => found.has(name))) continue;
     const departure = depart(model, group, host, {
@@ -37,8 +38,11 @@ export function explainDrain(
       busy,
       isTarget: () => true,
     });
-    for (const { name } of group) {
-      found.set(name, render(name, departure, isRunning(model, name, machine)));
+    for (const unit of group) {
+      const shown = render(unit.name, departure, isRunning(model, unit.name, machine));
+      const rebootRefusal =
+        departure.type === 'stays' && !isForced ? whole.rebootRefusal(unit, machine) : null;
+      found.set(unit.name, rebootRefusal === null ? shown : { ...shown, rebootRefusal });
     }
   }
   return sorted(found);

@@ -25,6 +25,7 @@ import type {
   Unit,
   UnitCounts,
   UnitState,
+  UpdateGroup,
 } from '@muster/core';
 import { updateAbsences } from '../liveness/absence.ts';
 import type { Absences } from '../placement/plan.ts';
@@ -64,6 +65,7 @@ export class PlannedCluster {
   moves: RequestedMoves | null = null;
   readonly losses = new Map<string, Loss>();
   readonly maintenance = new Map<string, Maintenance>();
+  readonly updateGroups = new Map<string, UpdateGroup>();
   lastCordon = 0;
   /** These three come from the last plan. A new leader has none of them. */
   relocations: Plan['relocations'] = new Map();
@@ -203,7 +205,7 @@ export class PlannedCluster {
       losses: this.losses,
       maintenance: this.maintenance,
       lastCordon: this.lastCordon,
-      updateGroups: new Map(),
+      updateGroups: this.updateGroups,
       projects: new Map(),
       projectRevisions: new Map(),
     };

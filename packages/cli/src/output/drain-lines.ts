@@ -1,0 +1,22 @@
+import type { DrainBody } from '@muster/api/client';
+import { withMachineLabels } from './machine-label.ts';
+import { formatTable } from './table.ts';
+
+/** Shows what would become of the units of a machine that is drained. */
+export function drainPlanLines(
+  { units }: DrainBody,
+  nameOf: (id: string) => string,
+  hasColour: boolean,
+): string[] {
+  if (units.length === 0) return ['It has no units.'];
+  const order = ['moves', 'goes', 'waits', 'held', 'failed', 'stays'];
+  const rows = units
+    .toSorted((a, b) => order.indexOf(a.type) - order.indexOf(b.type))
+    .map(({ unit, type, to, order: how, reason }) => [
+      unit,
+      to === null ? '-' : nameOf(to),
+      how ?? type,
+      withMachineLabels(reason ?? '', nameOf),
+    ]);
+  return formatTable(['UNIT', 'TO', 'ORDER', 'NOTE'], rows, hasColour);
+}

@@ -1,0 +1,108 @@
+import type { UpdatesBody } from '@muster/api/client';
+import { formatTimeSpan } from '@muster/core';
+import { ageText } from '../output/age.ts';
+import { machineLabel, withMachineLabels } from '../output/machine-label.ts';
+import { printable } from '../output/plain-text.ts';
+import { formatTable } from '../output/table.ts';
+import type { Cell } from '../output/table.ts';
+
+export type MachineUpdate = UpdatesBody['machines'][number];
+type Group = UpdatesBody['groups'][number];
+
+/** The output of `musterctl updates`: a table of groups, and one of machines. */
+export function updateLines(body: UpdatesBody, now: number, hasColour: boolean): string[] {
+  const { groups, machines } = body;
+  const nameOf = hostnamesOf(body);
+  const names = [
+    ...new Set([...groups.map(({ name }) => name), ...machines.map(({ group }) => group)]),
+  ].sort();
+  const groupRows = names.map((name) => {
+    const group = groups.find((each) => each.name === name);
+    const own = machines.filter((each) => each.group === name);
+    return [
+      name,
+      String(group?.slots ?? '-'),
+      group?.windowState ?? '-',
+      groupState(group, own, nameOf),
+    ];
+  });
+  const ifSeveral = (cell: string): string[] => (names.length > 1 ? [cell] : []);
+  const rows = machines.map((each) => [
+    nameOf(each.machine),
+    ...ifSeveral(each.group),
+    stateCell(each),
+    ageText(each.since, now),
+    printable(
+      `${each.version ?? '-'}${each.nextVersion === null ? '' : ` -> ${each.nextVersion}`}`,
+    ),
+    whyText(each, nameOf),
+  ]);
+  return [
+    ...formatTable(['GROUP', 'SLOTS', 'WINDOW', 'STATE'], groupRows, hasColour),
+    '',
+    ...formatTable(
+      ['MACHINE', ...ifSeveral('GROUP'), 'STATE', 'SINCE', 'VERSION', 'WHY'],
+      rows,
+      hasColour,
+    ),
+  ];
+}
+
+/** The lines of `musterctl status` for machines that are being rebooted. */
+export function rebootLines(body: UpdatesBody): string[] {
+  const nameOf = hostnamesOf(body);
+  return body.machines
+    .filter(({ task, state }) => task === 'reboot' && state !== 'waiting')
+    .map((each) => `  Reboot of ${nameOf(each.machine)}: ${each.state}, ${whyText(each, nameOf)}`);
+}
+
+export function settingsLines(name: string, group: Group | null): string[] {
+  if (group === null)
+    return [`Updates of the group ${name} are off: no machine of it is rebooted unasked.`];
+  const { slots, zone, window, settleMs, paused, windowState } = group;
+  const settings = [
+    `slots=${slots}`,
+    ...(zone === null ? [] : [`zone=${zone}`]),
+    ...(window === null ? [] : [`window="${window}"`]),
+    `settle=${formatTimeSpan(settleMs).replaceAll(' ', '')}`,
+  ];
+  return [
+    `Updates of the group ${name} are ${paused === null ? 'on' : 'paused'}: ${settings.join(' ')}`,
+    ...(window === null ? [] : [`The window is ${windowState}.`]),
+  ];
+}
+
+export function hostnamesOf({ machines }: UpdatesBody): (id: string) => string {
+  const names = new Map(machines.map(({ machine, hostname }) => [machine, hostname]));
+  return (id) => printable(names.get(id) ?? machineLabel(id, null, false));
+}
+
+export function whyText(
+  { why, problem, moved, of }: MachineUpdate,
+  nameOf: (id: string) => string,
+): string {
+  const progress =
+    of === 0 ? null : `${moved} of ${of} ${of === 1 ? 'unit has' : 'units have'} moved`;
+  const parts = [problem, progress, why !== null && problem?.endsWith(why) === true ? null : why];
+  return printable(withMachineLabels(parts.filter((part) => part !== null).join('; '), nameOf));
+}
+
+function groupState(
+  group: Group | undefined,
+  machines: readonly MachineUpdate[],
+  nameOf: (id: string) => string,
+): Cell {
+  const count = `${machines.filter(({ state }) => state === 'updated').length} of ${machines.length} updated`;
+  const unwell = machines.find(({ problem }) => problem !== null);
+  if (unwell !== undefined)
+    return { text: `${count}, stopped at ${nameOf(unwell.machine)}`, colour: 'red' };
+  if (group === undefined) return `${count}, off until \`musterctl updates set\``;
+  return group.paused === null
+    ? count
+    : { text: `${count}, paused by ${group.paused.by}`, colour: 'yellow' };
+}
+
+function stateCell({ state, problem, task }: MachineUpdate): Cell {
+  if (problem !== null) return { text: state, colour: 'red' };
+  return task === 'reboot' && state !== 'waiting' ? { text: state, colour: 'yellow' } : state;
+}

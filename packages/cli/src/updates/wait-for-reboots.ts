@@ -1,0 +1,105 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ApiClient, RebootBegunBody, UpdatesBody } from '@muster/api/client';
+import { InterruptedError, OperationError } from '../args/errors.ts';
+import { isUnavailable } from '../connection/is-unavailable.ts';
+import type { Terminal } from '../output/terminal.ts';
+import { untilInterrupted } from '../progress/until-interrupted.ts';
+import { hostnamesOf, whyText } from './update-lines.ts';
+import type { MachineUpdate } from './update-lines.ts';
+
+interface Waiting {
+  readonly begun: readonly RebootBegunBody[];
+  /** null: no limit. */
+  readonly limitMs: number | null;
+  readonly terminal: Terminal;
+  /** Nothing is printed. */
+  readonly isQuiet: boolean;
+}
+
+const pauseMs = 500;
+/** The musterd that is asked, or the only etcd, may be on a machine that reboots. */
+const maxOutageMs = 15 * 60_000;
+/** A new reason for the same state is printed at most once in this time. */
+const messageIntervalMs = 10_000;
+
+/**
+ * Waits until machines have been rebooted and checked, and prints their steps.
+ * @throws {OperationError} if one has a problem, is called off, or the limit is over
+ * @throws {InterruptedError}
+ */
+export async function waitForReboots(
+  client: ApiClient,
+  waiting: Waiting,
+): Promise<readonly MachineUpdate[]> {
+  const { begun, limitMs, terminal } = waiting;
+  const endsAt = performance.now() + (limitMs ?? Infinity);
+  const revision = Math.max(...begun.map((each) => each.revision));
+  const progress = new Progress(waiting);
+  let silentSince: number | null = null;
+  const isInterrupted = await untilInterrupted(async (signal) => {
+    for (;;) {
+      try {
+        progress.show(await client.updates(revision));
+        silentSince = null;
+      } catch (error) {
+        if (!isUnavailable(error)) throw error;
+        if (silentSince === null) terminal.printError(`warning: ${error.message}; waiting on`);
+        silentSince ??= performance.now();
+        if (performance.now() - silentSince > maxOutageMs) throw error;
+      }
+      if (progress.done.size === begun.length) return;
+      if (performance.now() >= endsAt) {
+        throw new OperationError(
+          `it is not done after ${(limitMs ?? 0) / 1000} s, and goes on: see \`musterctl updates\``,
+        );
+      }
+      await sleep(pauseMs, undefined, { signal });
+    }
+  });
+  if (isInterrupted) throw new InterruptedError('interrupted; the reboot goes on');
+  return [...progress.done.values()];
+}
+
+class Progress {
+  readonly done = new Map<string, MachineUpdate>();
+  readonly #waiting: Waiting;
+  /** What was last printed about each machine. */
+  readonly #shown = new Map<
+    string,
+    { readonly state: string; readonly line: string; readonly at: number }
+  >();
+
+  constructor(waiting: Waiting) {
+    this.#waiting = waiting;
+  }
+
+  /** @throws {OperationError} if a reboot will not end well by itself */
+  show(body: UpdatesBody): void {
+    const nameOf = hostnamesOf(body);
+    for (const { machine, bootId } of this.#waiting.begun) {
+      if (this.done.has(machine)) continue;
+      const now = body.machines.find((each) => each.machine === machine);
+      const name = nameOf(machine);
+      if (now === undefined || (now.task !== 'reboot' && now.bootId === bootId)) {
+        throw new OperationError(`the reboot of ${name} was called off`);
+      }
+      if (now.problem !== null) {
+        throw new OperationError(
+          `${name}: ${whyText(now, nameOf)}. Mend it and it goes on; \`musterctl uncordon ${name}\` takes it as it is`,
+        );
+      }
+      if (now.task === 'reboot') this.#print(now, `${name}: ${now.state}, ${whyText(now, nameOf)}`);
+      else {
+        this.done.set(machine, now);
+        this.#print({ machine, state: 'updated' }, `${name} has rebooted.`);
+      }
+    }
+  }
+
+  #print({ machine, state }: Pick<MachineUpdate, 'machine' | 'state'>, line: string): void {
+    const [last, at] = [this.#shown.get(machine), performance.now()];
+    if (last?.state === state && (last.line === line || at - last.at < messageIntervalMs)) return;
+    this.#shown.set(machine, { state, line, at });
+    if (!this.#waiting.isQuiet) this.#waiting.terminal.print(line);
+  }
+}

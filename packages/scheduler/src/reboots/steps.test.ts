@@ -1,0 +1,317 @@
+import type { EtcdMember, Machine, MachineSystem, RebootTask, UpdateGroup } from '@muster/core';
+import { buildModel } from '../planner/incremental-model.ts';
+import { MovingCluster } from '../testing/moving-cluster.ts';
+import { PlannedCluster, textOf } from '../testing/planned-cluster.ts';
+import type { RebootDecision } from './context.ts';
+import { decideReboots } from './decide-reboots.ts';
+
+const origin = { by: 'operator' };
+const minuteMs = 60_000;
+
+/** Six machines. m1 needs a reboot for version 2, which the others have. It is Thursday noon. */
+class Scene {
+  readonly cluster = new PlannedCluster();
+  members: EtcdMember[] | null = null;
+  /** How long every condition has lasted. */
+  elapsedMs = 0;
+
+  constructor() {
+    for (let i = 1; i <= 6; i += 1) {
+      this.cluster.machine(`m${i}`, { az: 'a' });
+      this.system({ version: '2', rebootNeed: 'no', etcdMembers: [], failedUnits: [] }, `m${i}`);
+    }
+    this.system({ version: '1', rebootNeed: 'yes', nextVersion: '2' }).group({});
+  }
+
+  machine(more: Partial<Machine>, id = 'm1'): this {
+    const machine = this.cluster.machines.get(id);
+    if (machine !== undefined)
+      this.cluster.machines.set(id, { ...machine, ...more, modRevision: this.cluster.revision++ });
+    return this;
+  }
+
+  system(more: Partial<MachineSystem>, id = 'm1'): this {
+    return this.machine(
+      { system: { rebootNeed: 'no', ...this.cluster.machines.get(id)?.system, ...more } },
+      id,
+    );
+  }
+
+  group(more: Partial<UpdateGroup>): this {
+    this.cluster.updateGroups.set('default', {
+      name: 'default',
+      slots: 2,
+      zone: 'az',
+      settleMs: minuteMs,
+      origin,
+      modRevision: 1,
+      ...more,
+    });
+    return this;
+  }
+
+  task(state: RebootTask['state'], more: Partial<RebootTask> = {}, machine = 'm1'): this {
+    const bootId = this.cluster.machines.get(machine)?.bootId ?? '';
+    const update = {
+      group: 'default',
+      zone: 'a',
+      version: '1',
+      nextVersion: '2',
+      wasNeeded: true,
+    } as const;
+    const task = {
+      type: 'reboot' as const,
+      state,
+      origin,
+      since: 0,
+      units: 0,
+      bootId,
+      failedBefore: [],
+      ...update,
+      ...more,
+    };
+    this.cluster.maintenance.set(machine, { machine, task, modRevision: this.cluster.revision++ });
+    return this;
+  }
+
+  /** m1 has the first of these members of etcd. */
+  etcd(...answering: boolean[]): this {
+    this.members = answering.map((answers, i) => ({
+      id: `e${i + 1}`,
+      name: `e${i + 1}`,
+      isLearner: false,
+      answers,
+    }));
+    return this.system({ etcdMembers: ['e1'] });
+  }
+
+  /** Runs units. Each is given with the machine that it is bound to. */
+  run(fleet: string, units: Record<string, string | null>): this {
+    for (const [name, id] of Object.entries(units))
+      this.cluster.unit(`${name}.service`, id === null ? fleet : `${fleet}\nMachineID=${id}`);
+    new MovingCluster(this.cluster).finish();
+    return this;
+  }
+
+  decide(): RebootDecision | undefined {
+    return decideReboots({
+      model: buildModel(this.cluster.snapshot(), new Map()),
+      at: Date.parse('2026-12-24T12:00Z'),
+      members: () => this.members,
+      hasLasted: (_, ms) => this.elapsedMs >= ms,
+      givenUp: [],
+      tried: new Set(),
+    }).find(({ id }) => id === 'm1');
+  }
+
+  /** The next state of m1, `ends` or `stays`, and the reason. */
+  step(): string {
+    const { next, why } = this.decide() ?? {};
+    return `${next === null ? 'ends' : (next?.state ?? 'stays')}: ${why}`;
+  }
+}
+
+type Case = [why: string, arrange: () => unknown];
+
+let s: Scene;
+beforeEach(() => {
+  s = new Scene();
+});
+
+describe.each<Case>([
+  ['musterd was stopped there', () => s.machine({ awaySince: 1 })],
+  [
+    'the brake is on',
+    () => (s.cluster.brake = { isOn: true, machines: [], reason: '', at: 0, modRevision: 1 }),
+  ],
+  ['m2 has the only slot', () => s.group({ slots: 1 }).task('checking', {}, 'm2')],
+  [
+    'all 2 slots',
+    () => s.task('checking', {}, 'm2').task('rebooting', {}, 'm3').cluster.machines.delete('m3'),
+  ],
+  ['its zone a comes after zone b', () => s.task('checking', { zone: 'b' }, 'm2')],
+  ['m2 is not well', () => s.task('checking', { problem: 'any' }, 'm2')],
+  [
+    'more than half',
+    () => s.task('checking', { group: 'other' }, 'm2').cluster.drain('m3').drain('m4'),
+  ],
+  ['the musterd of m2 is too old', () => s.machine({ recordVersion: 2 }, 'm2')],
+  [
+    'the record /muster/maintenance/m2',
+    () => s.cluster.corrupt.push({ key: '/muster/maintenance/m2', problem: '' }),
+  ],
+  ['it has not said yet', () => s.machine({ system: { rebootNeed: 'yes' } })],
+  ['it is not known yet which members', () => s.system({ etcdMembers: ['e1'] })],
+  ['the member e3 of etcd does not answer', () => s.etcd(true, true, false)],
+  [
+    'm2 is being rebooted',
+    () => s.etcd(true, true, true).task('checking', { group: 'other', etcdMembers: ['e2'] }, 'm2'),
+  ],
+  ['etcd has no majority', () => s.etcd(true, true, true).system({ etcdMembers: ['e1', 'e2'] })],
+  ['etcd is down while it reboots', () => s.etcd(true).run('OnPartition=stop', { db: 'm2' })],
+])('while "%s"', (why, arrange) => {
+  test('nothing begins, no permission is given, and one that is not used is withdrawn', () => {
+    arrange();
+    expect(s.step()).toContain(`stays: ${why}`);
+    expect(s.task('draining', { isForced: true }).step()).toContain(`stays: ${why}`);
+    expect(s.task('rebooting').step()).toContain(`draining: ${why}`);
+    expect(s.system({ goesDown: true }).step()).toBe('stays: it goes down');
+  });
+});
+
+test.each<Case>([
+  ['nothing is in the way', () => s],
+  ['a second slot is free', () => s.task('checking', {}, 'm2')],
+  ['only its own member is down', () => s.etcd(false, true, true)],
+  ['it has the only member', () => s.etcd(true).run('OnPartition=stop', { db: 'm1' })],
+  ['two instances have to stay', () => s.run('', { 'web@1': 'm1', 'web@2': 'm1', 'web@3': 'm2' })],
+  [
+    'a global unit is down elsewhere',
+    () => s.run('Global=true', { all: null }).cluster.state('all.service', 'm2', 'failed'),
+  ],
+  ['it is the only machine', () => [2, 3, 4, 5, 6].map((i) => s.cluster.machines.delete(`m${i}`))],
+])('a machine begins and gets its permission when %s', (_, arrange) => {
+  arrange();
+  expect(s.step()).toBe('draining: it is next');
+  expect(s.task('draining').step()).toBe('rebooting: it may reboot');
+  expect(s.task('rebooting').step()).toBe('stays: it may reboot');
+});
+
+test.each<Case>([
+  ['updates are off', () => s.cluster.updateGroups.clear()],
+  ['updates were paused by operator', () => s.group({ paused: origin })],
+  ['the window is closed until Thu 14:00 (UTC)', () => s.group({ window: '14:00/1h' })],
+])('"%s" stops updates, but no reboot that was asked for', (why, arrange) => {
+  arrange();
+  expect(s.step()).toContain(`stays: ${why}`);
+  expect(s.task('waiting').step()).toBe('draining: it is next');
+  expect(s.task('rebooting', { isUpdate: true }).step()).toContain(`ends: ${why}`);
+});
+
+test.each(['3', '0.0.0'])('the new version %s goes to one machine alone', (nextVersion) => {
+  s.system({ nextVersion }).system({ version: '3' }, 'm2').task('checking', { nextVersion }, 'm2');
+  expect(s.step()).toContain('stays: m2 comes first');
+});
+
+test('the permission has the window, for the machine to compare with its own clock', () => {
+  const { next } =
+    s.group({ window: '11:00/2h' }).task('draining', { isUpdate: true }).decide() ?? {};
+  expect(next?.window).toEqual({
+    start: Date.parse('2026-12-24T11:00Z'),
+    end: Date.parse('2026-12-24T13:00Z'),
+  });
+});
+
+test.each<Case>([
+  ['a.service: MaxUnavailable=0', () => s.run('MaxUnavailable=0', { a: 'm1' })],
+  [
+    'a.service: it runs now',
+    () =>
+      s.run('', { a: 'm1' }).cluster.state('a.service', 'm1', 'activating', { subState: 'start' }),
+  ],
+  [
+    'a@1.service: MaxUnavailable= does not let 2',
+    () => s.run('MaxUnavailable=1', { 'a@1': 'm1', 'a@2': 'm1' }),
+  ],
+  [
+    'a@1.service: a@2.service is down',
+    () => s.run('', { 'a@1': 'm1', 'a@2': 'm2' }).task('rebooting', {}, 'm2'),
+  ],
+  [
+    'a.service: its copy on m2 is down',
+    () => s.run('Global=true\nMaxUnavailable=1', { a: null }).task('rebooting', {}, 'm2'),
+  ],
+])('"%s" holds up a reboot that is not forced', (why, arrange) => {
+  arrange();
+  expect(s.task('draining').step()).toContain(`stays: ${why}`);
+  expect(s.task('draining', { isForced: true }).step()).toBe('rebooting: it may reboot');
+});
+
+test('units move first, to machines that need no reboot, and one that fails there holds it up', () => {
+  s.run('', { a: null }).system({ rebootNeed: 'yes' }, 'm2');
+  expect(s.task('draining', { failed: { 'a.service': '203/EXEC' } }).step()).toContain(
+    'it does not run elsewhere',
+  );
+  expect(s.task('draining').step()).toBe('stays: a.service: it has to move');
+  expect(new MovingCluster(s.cluster).history('a.service')).toEqual(['m1', 'm1 m3', 'm3']);
+  expect(s.step()).toBe('rebooting: it may reboot');
+});
+
+test('a rolling change counts an instance on a machine that may reboot as down', () => {
+  s.run('', { 'a@1': 'm1', 'a@2': 'm2' }).task('rebooting');
+  s.cluster.roll('a@2.service', textOf('MachineID=m2').replace('true', 'other'));
+  expect(s.cluster.plan().changes).toEqual([]);
+});
+
+test('an update is given up after an hour, but never while its machine may be down', () => {
+  s.task('rebooting', { isUpdate: true }).elapsedMs = 60 * minuteMs;
+  expect(s.step()).toBe('ends: it could not be rebooted within 1h');
+  expect(s.system({ goesDown: true }).decide()?.next).toMatchObject({
+    state: 'rebooting',
+    problem: 'not rebooted 15min after its permission',
+  });
+  s.cluster.machines.delete('m1');
+  expect(s.decide()?.next).toMatchObject({
+    state: 'rebooting',
+    problem: 'not back 15min after its permission',
+  });
+  expect(s.task('draining', { isUpdate: true }).step()).toContain('stays');
+});
+
+test('an update ends when no reboot is needed any more, but not when that is unknown', () => {
+  s.task('rebooting', { isUpdate: true });
+  expect(s.system({ rebootNeed: 'unknown' }).step()).toContain('stays');
+  expect(s.system({ rebootNeed: 'no' }).step()).toContain('ends');
+});
+
+test.each(['waiting', 'draining', 'rebooting', 'checking'] as const)(
+  'another boot while %s is checked',
+  (state) => {
+    const { next } = s.task(state).machine({ bootId: 'next' }).decide() ?? {};
+    expect(next).toMatchObject({ state: 'checking', bootId: 'next' });
+    expect(next?.problem).toBe(
+      state === 'checking' ? 'it has booted again while it was checked' : undefined,
+    );
+  },
+);
+
+describe('after the reboot', () => {
+  beforeEach(() => {
+    s.run('', { a: 'm1' })
+      .etcd(true, true, true)
+      .system({ version: '2', rebootNeed: 'no', failedUnits: ['old.service'] });
+    s.task('checking', { etcdMembers: ['e1'], failedBefore: ['old.service'] });
+  });
+
+  test('a machine is through when it has been well for long enough, even with a newer update', () => {
+    expect(s.system({ rebootNeed: 'yes', nextVersion: '3' }).step()).toBe(
+      'stays: it has to stay well for 1min',
+    );
+    s.elapsedMs = minuteMs;
+    expect(s.step()).toBe('ends: it is well');
+  });
+
+  test.each<Case>([
+    ['it is absent', () => s.cluster.machines.delete('m1')],
+    ['still 1, 2 was expected', () => s.system({ version: '1' })],
+    [
+      'still 1, a new version was expected',
+      () => s.system({ version: '1' }).task('checking', { nextVersion: '0.0.0' }),
+    ],
+    ['a reboot is still needed', () => s.system({ rebootNeed: 'yes' })],
+    ['it is not known whether a reboot is still needed', () => s.system({ rebootNeed: 'unknown' })],
+    [
+      'sshd.service of the host has failed, it had not before',
+      () => s.system({ failedUnits: ['sshd.service'] }),
+    ],
+    ['a.service has failed there', () => s.cluster.state('a.service', 'm1', 'failed')],
+    ['a.service is not up yet', () => s.cluster.states.clear()],
+    ['its member e1 of etcd does not answer', () => s.etcd(false, true, true)],
+  ])('"%s" becomes a problem after 10 minutes', (why, arrange) => {
+    arrange();
+    s.elapsedMs = 9 * minuteMs;
+    expect(s.step()).toBe(`stays: ${why}`);
+    s.elapsedMs = 10 * minuteMs;
+    expect(s.decide()?.next?.problem).toBe(`not well 10min after it was back: ${why}`);
+  });
+});
