@@ -15,6 +15,7 @@ import { registerMachine } from './membership/register.ts';
 import { Retirement } from './membership/retirement.ts';
 import type { RunningConfig } from './reload/reload.ts';
 import type { OfflinePart } from './create-offline-start.ts';
+import { createSystemPart } from './create-system-part.ts';
 import type { DaemonParts } from './daemon-parts.ts';
 
 /** The parts of musterd that run the units of this machine. */
@@ -119,12 +120,17 @@ export function createAgent(
     fail,
   };
   const run = async (signal: AbortSignal): Promise<void> => {
+    const system = await createSystemPart(parts, { registry, running, systemd });
     void registerMachine(registration, signal);
     // The first unit that starts may already read this file.
     await environment.update();
     const unsubscribe = registry.agent.onChange(() => void environment.update());
     const loops = new AbortController();
-    const work = Promise.all([agent.run(loops.signal), assignmentCache.run(loops.signal)]);
+    const work = Promise.all([
+      agent.run(loops.signal),
+      assignmentCache.run(loops.signal),
+      system?.run(AbortSignal.any([signal, loops.signal])),
+    ]);
     await Promise.race([work, retirement.run(signal)]);
     const leaving = {
       agent,

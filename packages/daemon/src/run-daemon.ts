@@ -230,6 +230,7 @@ function openApi(
 ): DaemonApi {
   return new DaemonApi({
     units: registry.units,
+    members: registry.members,
     inspector: openInspector({ manager: config.agent.manager, env }),
     explainer: createExplainer(),
     linter: new QueuedLinter({
@@ -274,6 +275,7 @@ function createScheduler(
     openView: () => registry.units.cluster(),
     contact: registry.contact,
     leases: registry.leases,
+    members: registry.members,
     clock,
     log: log.child({ component: 'scheduler' }),
     machineTtlMs: config.machine.ttlSeconds * 1000,

@@ -10,12 +10,12 @@ const packages = resolve(__dirname, '../..');
 const order: Readonly<Record<string, string>> = {
   core: 'runtime text model unit-file interfaces options projects updates',
   registry: 'store etcd memory records view history presence leader',
-  systemd: 'dbus files lease-guard fake manager',
+  systemd: 'dbus files lease-guard fake manager host',
   agent: '',
   scheduler:
     'collections hosts constraints model selection placement moves liveness rollouts reboots planner explain leader',
   api: 'analyze http v1 listen render units projects machines updates cluster events fleet client',
-  daemon: 'runtime config state-files telemetry service-manager membership machine reload dev-etcd',
+  daemon: 'runtime config state-files telemetry service-manager membership machine updates reload dev-etcd',
   cli: 'args directory output connection help progress units projects updates lists completion commands',
 };
 

@@ -7,10 +7,12 @@ import type {
   LeaseTerm,
   Log,
   MachineSettings,
+  Maintenance,
   StateReport,
   Unsubscribe,
 } from '@muster/core';
 import { parseAssignment, parseSettings } from './records/codec.ts';
+import { parseMaintenance } from './records/maintenance-codec.ts';
 import type { ConnectivityTracker } from './store/connectivity.ts';
 import type { StoreIdentityCheck } from './view/store-identity.ts';
 import type { Keys } from './records/keys.ts';
@@ -38,8 +40,8 @@ export interface AgentRegistryOptions {
 const filesPerTxn = 50;
 
 /**
- * The agent's access to the store. It watches the assignments and settings of this machine, and
- * writes the states of its units.
+ * The agent's access to the store. It watches the assignments, settings and maintenance of this
+ * machine, and writes the states of its units.
  */
 export class StoreAgentRegistry implements AgentRegistry {
   readonly #options: AgentRegistryOptions;
@@ -49,6 +51,7 @@ export class StoreAgentRegistry implements AgentRegistry {
   readonly #assignments = new Map<string, Assignment>();
   readonly #unreadable = new Set<string>();
   #settings: MachineSettings | null = null;
+  #maintenance: Maintenance | null = null;
   #snapshot: AgentSnapshot | null = null;
   #term: LeaseTerm | null = null;
   /**
@@ -67,6 +70,7 @@ export class StoreAgentRegistry implements AgentRegistry {
         oneKey(keys.cluster),
         keys.assignmentsOf(machineId),
         oneKey(keys.settings(machineId)),
+        oneKey(keys.maintenance(machineId)),
       ],
       clusterKey: keys.cluster,
       apply: (changes) => this.#apply(changes),
@@ -92,11 +96,8 @@ export class StoreAgentRegistry implements AgentRegistry {
   }
 
   snapshot(): AgentSnapshot {
-    this.#options.identity.assertTrusted();
+    this.#assertRead();
     const { revision } = this.#informer;
-    if (revision === 0) {
-      throw new StoreUnavailableError('etcd: the assignments have never been read completely');
-    }
     if (this.#snapshot?.revision !== revision) {
       this.#snapshot = {
         revision,
@@ -106,6 +107,19 @@ export class StoreAgentRegistry implements AgentRegistry {
       };
     }
     return this.#snapshot;
+  }
+
+  /** See `Registry.maintenance`. */
+  maintenance(): Maintenance | null {
+    this.#assertRead();
+    return this.#maintenance;
+  }
+
+  #assertRead(): void {
+    this.#options.identity.assertTrusted();
+    if (this.#informer.revision === 0) {
+      throw new StoreUnavailableError('etcd: the assignments have never been read completely');
+    }
   }
 
   onChange(listener: () => void): Unsubscribe {
@@ -178,6 +192,7 @@ export class StoreAgentRegistry implements AgentRegistry {
       const path = this.#options.keys.path(key);
       if (path.type === 'assignment') this.#putAssignment(path, key, stored);
       if (path.type === 'settings') this.#putSettings(path.machine, key, stored);
+      if (path.type === 'maintenance') this.#putMaintenance(path.machine, key, stored);
     }
   }
 
@@ -202,6 +217,13 @@ export class StoreAgentRegistry implements AgentRegistry {
     // Settings that do not parse are ignored, and the last valid ones stay in effect.
     if (parsed?.type === 'malformed') this.#report(key, parsed.problem);
     else this.#settings = parsed?.record ?? null;
+  }
+
+  #putMaintenance(machine: string, key: string, stored: StoredKey | null): void {
+    const parsed = stored === null ? null : parseMaintenance(machine, stored);
+    // The last valid record stays. It permits no reboot, because its revision is out of date.
+    if (parsed?.type === 'malformed') this.#report(key, parsed.problem);
+    else this.#maintenance = parsed?.record ?? null;
   }
 
   #report(key: string, problem: string): void {

@@ -22,3 +22,5 @@ export type {
   WatchListener,
   WatchRange,
 } from './store/store.ts';
+export type { MemberLocation } from './store/members.ts';
+export type { SystemReporter } from './presence/system-reporter.ts';

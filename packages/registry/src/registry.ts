@@ -3,9 +3,11 @@ import type {
   AgentRegistry,
   Campaign,
   Clock,
+  EtcdMembers,
   StoreIdentityStore,
   Log,
   MachineLeases,
+  Maintenance,
   Revision,
   StoreConnectivity,
   UnitRegistry,
@@ -21,6 +23,7 @@ import { StoreIdentityCheck } from './view/store-identity.ts';
 import { StoreHistory } from './history/history.ts';
 import { keysOf } from './records/keys.ts';
 import { StoreMachineLeases } from './presence/machine-leases.ts';
+import type { StoreMembers } from './store/members.ts';
 import { newNonce } from './store/nonce.ts';
 import { withObserver } from './store/observed-store.ts';
 import type { RegistryObserver } from './store/observed-store.ts';
@@ -37,6 +40,12 @@ export interface Registry {
   readonly contact: StoreConnectivity;
   readonly leases: MachineLeases;
   readonly presence: Presence;
+  readonly members: EtcdMembers & Pick<StoreMembers, 'locate'>;
+  /**
+   * The record of this machine. null: there is none. `agent.onChange` reports its changes, and it
+   * throws when `agent.snapshot` does.
+   */
+  maintenance(): Maintenance | null;
   campaign(candidate: Candidate): Campaign;
   /** The highest revision that was seen. null: the store is not trusted, or was not read yet. */
   revision(): Revision | null;
@@ -104,6 +113,11 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     contact,
     leases: new StoreMachineLeases(store, keys),
     presence,
+    members: {
+      probe: async () => (await bare.members?.probe(keys.cluster)) ?? [],
+      locate: async () => (await bare.members?.locate()) ?? [],
+    },
+    maintenance: () => agent.maintenance(),
     campaign: (candidate) => new StoreCampaign({ ...common, candidate, closing: closing.signal }),
     revision: () => identity.revision(),
     isTrusted: () => identity.isTrusted(),

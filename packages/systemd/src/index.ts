@@ -11,3 +11,5 @@ export { MemoryCheckpointStore } from './fake/memory-checkpoint-store.ts';
 export { FileCheckpointStore } from './manager/checkpoint-store.ts';
 export type { CheckpointStoreOptions } from './manager/checkpoint-store.ts';
 export type { UnitScript } from './fake/unit-script.ts';
+export { BusHostSystem } from './host/host-system.ts';
+export type { HostSystem, Inhibitor } from './host/host-system.ts';

@@ -15,6 +15,7 @@ import {
   oneOf,
   orOff,
   seconds,
+  shellCommand,
 } from './config-values.ts';
 import type { Form } from './config-values.ts';
 
@@ -90,6 +91,8 @@ export const configKeys = {
   'api.tls.cert': one(filePath),
   'api.tls.key': one(filePath),
   'api.tokenlimit': one(numberWithin(1, 65_535), '100'),
+  'updates.needed': one(shellCommand),
+  'updates.reboot': one(shellCommand),
   'log.level': one(oneOf('debug', 'info', 'warn', 'error'), 'info'),
   state: one(directoryPath),
   runtime: one(directoryPath),

@@ -59,6 +59,8 @@ export interface Config {
     /** Items on a page of fleet's API. */
     readonly tokenLimit: number;
   };
+  /** Commands for /bin/sh that tell whether a reboot is needed, and that reboot. */
+  readonly updates: { readonly needed: string | null; readonly reboot: string | null };
   readonly log: { readonly level: 'debug' | 'info' | 'warn' | 'error' };
   /** Directory for files that survive a reboot. */
   readonly state: string;

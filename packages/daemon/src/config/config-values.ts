@@ -36,6 +36,12 @@ export const directoryPath: Form<string> = {
   parse: parsePath,
 };
 
+export const shellCommand: Form<string> = {
+  expected: 'a command for /bin/sh',
+  // An empty command would succeed, which says that a reboot is needed.
+  parse: (text) => (text.trim() === '' || text.includes('\0') ? null : text),
+};
+
 export const ipAddress: Form<string> = {
   expected: 'an IP address',
   parse: (text) => (isIP(text) === 0 ? null : text),

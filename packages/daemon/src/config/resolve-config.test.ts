@@ -45,6 +45,7 @@ const defaults = {
     tls: null,
     tokenLimit: 100,
   },
+  updates: { needed: null, reboot: null },
   log: { level: 'info' },
   state: '/var/lib/muster',
   runtime: '/run/muster',
@@ -71,6 +72,7 @@ api:
   listen: ["unix:/run/m.sock", "tcp:[::]:49153", "tcp:0.0.0.0:49154"]
   tls: { ca: /pki/ca.pem, cert: /pki/api.pem, key: /pki/api.key }
   tokenlimit: 7
+updates: { needed: 'test -e /a,b', reboot: reboot }
 log: { level: debug }
 state: /srv/muster
 runtime: /run/m
@@ -118,6 +120,7 @@ describe('what a configuration says', () => {
         tls: { ca: '/pki/ca.pem', cert: '/pki/api.pem', key: '/pki/api.key' },
         tokenLimit: 7,
       },
+      updates: { needed: 'test -e /a,b', reboot: 'reboot' },
       log: { level: 'debug' },
       state: '/srv/muster',
       runtime: '/run/m',
@@ -151,6 +154,8 @@ describe('what a configuration says', () => {
       MUSTER_API_TLS_CERT: '/pki/api.pem',
       MUSTER_API_TLS_KEY: '/pki/api.key',
       MUSTER_API_TOKENLIMIT: '7',
+      MUSTER_UPDATES_NEEDED: 'test -e /a,b',
+      MUSTER_UPDATES_REBOOT: 'reboot',
       MUSTER_LOG_LEVEL: 'debug',
       MUSTER_STATE: '/srv/muster',
       MUSTER_RUNTIME: '/run/m',

@@ -128,6 +128,7 @@ function readConfig(
     },
     scheduler: { enabled: reader.get('scheduler.enabled') },
     api: readApi(reader, runtime),
+    updates: { needed: reader.get('updates.needed'), reboot: reader.get('updates.reboot') },
     log: { level: reader.get('log.level') },
     state: reader.get('state') ?? defaults.state,
     runtime,

@@ -59,6 +59,8 @@ const valueOf: Readonly<Record<ConfigKey, (config: Config) => unknown>> = {
   'api.tls.cert': ({ api }) => api.tls?.cert,
   'api.tls.key': ({ api }) => api.tls?.key,
   'api.tokenlimit': ({ api }) => api.tokenLimit,
+  'updates.needed': ({ updates }) => updates.needed,
+  'updates.reboot': ({ updates }) => updates.reboot,
   'log.level': ({ log }) => log.level,
   state: ({ state }) => state,
   runtime: ({ runtime }) => runtime,

@@ -7,6 +7,7 @@ import { isOutdatedUser, translateEtcdError } from './etcd-errors.ts';
 import { bounds, revisionOf, toCompare, toRequest, toStoredKey } from './etcd-messages.ts';
 import { openEtcdWatch } from './etcd-watch.ts';
 import { LogReader } from './log-reader.ts';
+import { MemberProbe } from './member-probe.ts';
 import { Renewer, renewOnce } from './renewer.ts';
 import { omitIpServerNames } from './server-names.ts';
 import { within } from './within.ts';
@@ -51,6 +52,7 @@ const maxSilenceMs = 5000;
 
 /** The store on a real etcd. The constructor does not connect yet. */
 export class EtcdStore implements Store {
+  readonly members: MemberProbe;
   readonly #options: EtcdOptions;
   readonly #endpoints: string;
   #generation = 0;
@@ -70,6 +72,10 @@ export class EtcdStore implements Store {
   constructor(options: EtcdOptions) {
     this.#options = options;
     this.#endpoints = options.endpoints.join(', ');
+    this.members = new MemberProbe(options.endpoints, (url) => {
+      const secure = url.startsWith('http:') ? {} : options;
+      return connect({ ...secure, endpoints: [url] }, this.#generation);
+    });
     this.#client = connect(options, 0);
     this.#clients = this.#clientsOfMembers();
     this.#renewer = createRenewer(this.#clients);

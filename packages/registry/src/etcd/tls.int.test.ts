@@ -38,6 +38,7 @@ test('a client connects to https and an IP address without sending the address a
   const store = new EtcdStore({ endpoints: [etcd.endpoint], tls: { ca } });
   try {
     await expect(store.txn(read)).resolves.toMatchObject({ succeeded: true });
+    expect(await store.members.probe('/a')).toMatchObject([{ answers: true, isLearner: false }]);
   } finally {
     await store.close();
     process.off('warning', listen);

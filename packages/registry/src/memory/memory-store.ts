@@ -1,6 +1,7 @@
 import { InvalidInputError, StoreUnavailableError } from '@muster/core';
 import type { Clock, Revision } from '@muster/core';
 import { MemoryLeases } from './memory-leases.ts';
+import { MemoryMembers } from './memory-members.ts';
 import { CompactedError, isInRange, keyOf, LeaseGoneError } from '../store/store.ts';
 import type {
   Compare,
@@ -57,6 +58,7 @@ const maxCommitsPerMessage = 1000;
  * microtasks, in order.
  */
 export class MemoryStore {
+  readonly members = new MemoryMembers();
   readonly #options: MemoryStoreOptions;
   #revision: Revision = 1;
   #compacted: Revision = 0;
@@ -99,6 +101,7 @@ export class MemoryStore {
       compact: (revision) => this.#answer(owner, () => this.compact(revision)),
       watch: (ranges, listener) =>
         this.#watch({ owner, ranges, listener, position: 0, isPaused: false }),
+      members: this.members.connect((read) => this.#answer(owner, read)),
       close: () => Promise.resolve(),
     };
   }
@@ -132,9 +135,7 @@ export class MemoryStore {
     this.#endLeases(this.#leases.of(machine));
   }
 
-  /**
-   * Ends the leases whose time is over and removes their keys. etcd does this every half second.
-   */
+  /** Ends overdue leases and removes their keys. etcd does this every half second. */
   expireOverdue(): void {
     const ids = this.#leases.overdue();
     if (ids.length > 0) this.#endLeases(ids);

@@ -1,12 +1,15 @@
-import type { Clock, Log, Machine } from '@muster/core';
+import type { Clock, Log, Machine, MachineSystem, Revision } from '@muster/core';
 import type { StoredPresence } from './duplicate-machine.ts';
 import { encodePresence, parsePresence } from '../records/codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { get, oneKey } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
+import type { StoreIdentityCheck } from '../view/store-identity.ts';
+import type { Session } from './presence-options.ts';
 
 export interface OwnRecordOptions {
   readonly store: Store;
+  readonly identity: StoreIdentityCheck;
   readonly keys: Keys;
   readonly machineId: string;
   readonly clock: Clock;
@@ -15,10 +18,19 @@ export interface OwnRecordOptions {
 
 /** Reads and writes the presence record of this machine. */
 export class OwnRecord {
+  /** It is added to the facts in each write. null: the machine says nothing about its system. */
+  system: MachineSystem | null = null;
   readonly #options: OwnRecordOptions;
+  /** Settles when the last `goDown` has its answer. */
+  #goingDown: Promise<unknown> = Promise.resolve();
 
   constructor(options: OwnRecordOptions) {
     this.#options = options;
+  }
+
+  encode(machine: Omit<Machine, 'modRevision'>, token: string): string {
+    const { system } = this;
+    return encodePresence(system === null ? machine : { ...machine, system }, token);
   }
 
   /** null: there is no record. */
@@ -48,10 +60,12 @@ export class OwnRecord {
     const { store, keys, machineId, clock } = this.#options;
     const key = keys.machine(machineId);
     const present = seen ?? (await this.read());
+    // Otherwise this write could remove a `goesDown` whose answer is still on its way.
+    await this.#goingDown;
     const at = present?.record?.machine.at;
-    const unchanged = encodePresence({ ...machine, ...(at === undefined ? {} : { at }) }, token);
+    const unchanged = this.encode({ ...machine, ...(at === undefined ? {} : { at }) }, token);
     if (present?.stored.value === unchanged) return true;
-    const value = encodePresence({ ...machine, at: clock.now() }, token);
+    const value = this.encode({ ...machine, at: clock.now() }, token);
     const { succeeded, gets } = await store.txn({
       compare: [
         { target: 'lease', key, equals: lease },
@@ -63,6 +77,53 @@ export class OwnRecord {
     });
     // An attempt whose answer was lost may have been applied.
     return succeeded || (gets[0]?.keys[0]?.value === value && gets[0].keys[0].lease === lease);
+  }
+
+  /** See `SystemReporter.goDown`. */
+  goDown(
+    session: () => Session | null,
+    system: MachineSystem,
+    permission: Revision,
+  ): Promise<boolean> {
+    const written = this.#writeIfPermitted(session, { ...system, goesDown: true }, permission);
+    this.#goingDown = written.catch(() => undefined);
+    return written;
+  }
+
+  async #writeIfPermitted(
+    session: () => Session | null,
+    system: MachineSystem,
+    permission: Revision,
+  ): Promise<boolean> {
+    const { store, identity, keys, machineId, clock } = this.#options;
+    const present = await this.read();
+    const own = session();
+    if (own === null || present?.record?.token !== own.token) return false;
+    const key = keys.machine(machineId);
+    const value = encodePresence({ ...present.record.machine, system, at: clock.now() }, own.token);
+    const { succeeded, gets } = await store.txn({
+      compare: [
+        identity.fence(),
+        { target: 'mod', key: keys.maintenance(machineId), equals: permission },
+        { target: 'lease', key, equals: own.lease },
+        { target: 'mod', key, equals: present.stored.modRevision },
+      ],
+      // The watch of the assignments may lag behind.
+      success: [{ type: 'put', key, value, lease: own.lease }, get(keys.assignmentsOf(machineId))],
+    });
+    const hasNewUnit = gets[0]?.keys.some(({ createRevision }) => createRevision > permission);
+    if (!succeeded || hasNewUnit === true || session() !== own) return false;
+    this.system = system;
+    return true;
+  }
+
+  /** Ends the lease of a record from an earlier boot, whose states are out of date. */
+  async endFormerBoot(present: StoredPresence | null, bootId: string): Promise<void> {
+    const former = present?.stored.lease ?? null;
+    if (former === null || present?.record?.machine.bootId === bootId) return;
+    await this.#options.store.revokeLease(former).catch((err: unknown) => {
+      this.#options.log.debug({ err }, 'could not end the lease of the previous boot');
+    });
   }
 }
 

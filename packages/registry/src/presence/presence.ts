@@ -6,8 +6,6 @@ import {
 } from '@muster/core';
 import type { LeaseTerm, Revision, Unsubscribe } from '@muster/core';
 import { detectDuplicateMachine } from './duplicate-machine.ts';
-import type { StoredPresence } from './duplicate-machine.ts';
-import { encodePresence } from '../records/codec.ts';
 import { LeaseListeners } from './lease-listeners.ts';
 import { Listeners } from '../store/listeners.ts';
 import { newNonce } from '../store/nonce.ts';
@@ -20,6 +18,8 @@ import { sleepUntilAborted } from '../store/sleep.ts';
 import { get, oneKey } from '../store/store.ts';
 import type { MachineFacts, OwnFacts } from './presence-record.ts';
 import { handOver } from './hand-over.ts';
+import { systemReporter } from './system-reporter.ts';
+import type { SystemReporter } from './system-reporter.ts';
 
 const retryMs = 500;
 const maxRetryMs = 5000;
@@ -32,6 +32,7 @@ const checkIntervalMs = 30_000;
  * Without changes it writes nothing but renewals. If the lease ends, the machine registers again.
  */
 export class Presence {
+  readonly system: SystemReporter;
   readonly #options: PresenceOptions;
   readonly #record: OwnRecord;
   readonly #changed = new Listeners();
@@ -52,6 +53,11 @@ export class Presence {
   constructor(options: PresenceOptions) {
     this.#options = options;
     this.#record = new OwnRecord(options);
+    this.system = systemReporter(
+      this.#record,
+      () => this.#session,
+      () => this.doubt(),
+    );
   }
 
   /** The id of the lease for this machine's records. null: the machine is not registered. */
@@ -128,7 +134,7 @@ export class Presence {
     const sentAt = clock.monotonic();
     const { lease: to, ttlSeconds } = await this.#retry(() => store.grantLease(awaySeconds));
     const at = clock.now();
-    const value = encodePresence({ ...facts, awaySince: at, at }, session.token);
+    const value = this.#record.encode({ ...facts, awaySince: at, at }, session.token);
     const options = { store, keys, machine: facts.id, value, from: session.lease, to };
     await this.#retry(() => moveRecordsToLease(options));
     this.#setTerm({ ttlMs: ttlSeconds * 1000 }, sentAt);
@@ -254,7 +260,7 @@ export class Presence {
     const { succeeded, gets, revision } = await store.txn({
       compare: [identity.fence(), { target: 'mod', key, equals: present?.stored.modRevision ?? 0 }],
       success: [
-        { type: 'put', key, value: encodePresence(record, token), lease },
+        { type: 'put', key, value: this.#record.encode(record, token), lease },
         // The machine is back, so a record of its loss is wrong, whoever wrote it.
         { type: 'delete', key: keys.loss(machineId) },
       ],
@@ -266,17 +272,8 @@ export class Presence {
       return null;
     }
     log.info({ lease, ttlSeconds: granted.ttlSeconds }, 'registered this machine');
-    await this.#endFormerBoot(present);
+    await this.#record.endFormerBoot(present, bootId);
     return { lease, token, ttlMs, sentAt, registeredAt: revision };
-  }
-
-  /** Ends the lease of an earlier boot, whose states are out of date. */
-  async #endFormerBoot(present: StoredPresence | null): Promise<void> {
-    const former = present?.stored.lease ?? null;
-    if (former === null || present?.record?.machine.bootId === this.#currentFacts().bootId) return;
-    await this.#options.store.revokeLease(former).catch((err: unknown) => {
-      this.#options.log.debug({ err }, 'could not end the lease of the previous boot');
-    });
   }
 
   /** Renews the lease until `close`. No other work runs here that could delay a renewal. */

@@ -1,4 +1,4 @@
-import { desiredStates, packings, recordVersion, roles } from '@muster/core';
+import { desiredStates, packings, rebootNeeds, recordVersion, roles } from '@muster/core';
 import type {
   Assignment,
   AuditEntry,
@@ -235,6 +235,7 @@ export function encodePresence(m: Omit<Machine, 'modRevision'>, token: string): 
     awaySince,
     isShuttingDown,
     isRetiring,
+    system: m.system,
     at,
     token,
   });
@@ -255,11 +256,27 @@ export function parsePresence(id: string, stored: StoredKey): Parsed<PresenceRec
       awaySince: f.countOrNull('awaySince'),
       ...(f.isMarked('isShuttingDown') ? { isShuttingDown: true as const } : {}),
       ...(f.isMarked('isRetiring') ? { isRetiring: true as const } : {}),
+      ...readSystem(f.optionalObject('system')),
       ...timeOf(f),
       modRevision: stored.modRevision,
     };
     return { machine, token: f.text('token') };
   });
+}
+
+function readSystem(f: Fields | undefined): Pick<Machine, 'system'> {
+  if (f === undefined) return {};
+  const since = f.optionalCount('since');
+  return {
+    system: {
+      // A later version may write other words.
+      rebootNeed: rebootNeeds.find((word) => word === f.text('rebootNeed')) ?? 'unknown',
+      ...(since === undefined ? {} : { since }),
+      ...f.optionalTexts('version', 'source', 'nextVersion', 'staysUp'),
+      ...f.optionalLists('etcdMembers', 'failedUnits'),
+      ...f.marks('goesDown'),
+    },
+  };
 }
 
 function parseCapacity(f: Fields): Capacity {

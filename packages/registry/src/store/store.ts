@@ -1,5 +1,6 @@
 import { StoreUnavailableError } from '@muster/core';
 import type { Revision } from '@muster/core';
+import type { StoreMembers } from './members.ts';
 
 /**
  * The store as the rest of this package sees it: keys, revisions, leases and watches as in etcd.
@@ -43,6 +44,8 @@ export interface Store {
    * Opens a stream of changes. The stream ends with its first failure and never resumes by itself.
    */
   watch(ranges: readonly WatchRange[], listener: WatchListener): Watch;
+  /** Absent: the store has no members that a reboot could take away. */
+  readonly members?: StoreMembers;
   close(): Promise<void>;
 }
 

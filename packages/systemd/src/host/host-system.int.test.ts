@@ -1,0 +1,78 @@
+import { SystemdRefusedError } from '@muster/core';
+import { Message, sessionBus } from 'dbus-next';
+import type { MessageBus } from 'dbus-next';
+import { realClock } from '../testing/real-clock.ts';
+import { noUserManagerReason, startUserManager } from '../testing/user-manager.ts';
+import type { UserManager } from '../testing/user-manager.ts';
+import { BusHostSystem } from './host-system.ts';
+
+const ignore = (): void => undefined;
+const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
+const describeHere = noUserManagerReason() === null ? describe : describe.skip;
+
+describeHere('fakes of update_engine and logind on a real message bus', () => {
+  let manager: UserManager;
+  let bus: MessageBus;
+  let host: BusHostSystem;
+
+  beforeAll(async () => {
+    manager = await startUserManager();
+    bus = sessionBus({ busAddress: manager.busAddress });
+    bus.on('error', ignore);
+    host = new BusHostSystem({
+      env: { DBUS_SYSTEM_BUS_ADDRESS: manager.busAddress },
+      clock: realClock,
+      log,
+    });
+  }, 30_000);
+
+  afterAll(async () => {
+    bus.disconnect();
+    await host.close();
+    await manager.stop();
+  });
+
+  function serve(method: string, signature: string, body: () => unknown[]): void {
+    bus.addMethodHandler((call: Message) => {
+      if (`${call.path} ${call.interface}.${call.member}` !== method) return false;
+      bus.send(Message.newMethodReturn(call, signature, body()));
+      return true;
+    });
+  }
+
+  test('update_engine has a version for the reboot only in its last state', async () => {
+    expect(await host.stagedVersion()).toBeNull();
+    await bus.requestName('com.coreos.update1', 0);
+    await expect(host.stagedVersion()).rejects.toThrow(SystemdRefusedError);
+    let state = '';
+    serve('/com/coreos/update1 com.coreos.update1.Manager.GetStatus', 'xdssx', () => [
+      1,
+      0.5,
+      `UPDATE_STATUS_${state}`,
+      '4230.2.1',
+      9,
+    ]);
+    for (state of ['IDLE', 'DOWNLOADING', 'FINALIZING', 'REPORTING_ERROR_EVENT']) {
+      expect(await host.stagedVersion()).toBeNull();
+    }
+    state = 'UPDATED_NEED_REBOOT';
+    expect(await host.stagedVersion()).toBe('4230.2.1');
+  });
+
+  test('only locks that block a shutdown count', async () => {
+    expect(await host.blockers()).toEqual([]);
+    await bus.requestName('org.freedesktop.login1', 0);
+    serve(
+      '/org/freedesktop/login1 org.freedesktop.login1.Manager.ListInhibitors',
+      'a(ssssuu)',
+      () => [
+        [
+          ['shutdown', 'upgrades', 'packages', 'delay', 0, 7],
+          ['sleep', 'player', 'a film', 'block', 0, 8],
+          ['sleep:shutdown', 'backup', 'it copies', 'block', 0, 9],
+        ],
+      ],
+    );
+    expect(await host.blockers()).toEqual([{ who: 'backup', why: 'it copies' }]);
+  });
+});

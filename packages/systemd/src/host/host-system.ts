@@ -1,0 +1,140 @@
+import { SystemdRefusedError } from '@muster/core';
+import type { Clock, Log } from '@muster/core';
+import { MessageBusLink } from '../dbus/bus.ts';
+import { asArray, asString } from '../dbus/dbus-values.ts';
+import { defaultBusAddress } from '../files/locations.ts';
+import type { Environment } from '../files/locations.ts';
+
+/** A lock of logind, as `systemd-inhibit` takes it. */
+export interface Inhibitor {
+  readonly who: string;
+  readonly why: string;
+}
+
+/**
+ * The services of the operating system that take part in a reboot. All methods throw
+ * {SystemdUnavailableError} if there is no answer, and {SystemdRefusedError} for a refusal.
+ */
+export interface HostSystem {
+  /** In ms since the epoch. */
+  bootedAt(): Promise<number>;
+  /** The version that update_engine has installed. null: there is none, or it does not run. */
+  stagedVersion(): Promise<string | null>;
+  failedUnits(): Promise<readonly string[]>;
+  /** The locks that block a shutdown. Before systemd 257, logind lets root pass them. */
+  blockers(): Promise<readonly Inhibitor[]>;
+  /** Whether a shutdown has begun, or only waits for `delay` locks. */
+  isGoingDown(): Promise<boolean>;
+  /** Resolves when logind has accepted the request, or systemd where there is no logind. */
+  reboot(): Promise<void>;
+  close(): Promise<void>;
+}
+
+interface Service {
+  readonly destination: string;
+  readonly path: string;
+  readonly interface: string;
+}
+
+function service(name: string, suffix = '.Manager'): Service {
+  return {
+    destination: name,
+    path: `/${name.replaceAll('.', '/')}`,
+    interface: `${name}${suffix}`,
+  };
+}
+
+const messageBus = service('org.freedesktop.DBus', '');
+const systemd = service('org.freedesktop.systemd1');
+const logind = service('org.freedesktop.login1');
+const updateEngine = service('com.coreos.update1');
+
+/** It has its own connection: a service that hangs ends that, which must not disturb the agent. */
+export class BusHostSystem implements HostSystem {
+  readonly #bus: MessageBusLink;
+
+  constructor({ env, clock, log }: { env: Environment; clock: Clock; log: Log }) {
+    const ignore = (): void => undefined;
+    const address = defaultBusAddress('system', env);
+    this.#bus = new MessageBusLink({
+      address,
+      matches: [],
+      clock,
+      log,
+      onSignal: ignore,
+      onConnected: ignore,
+      onLost: ignore,
+    });
+  }
+
+  async bootedAt(): Promise<number> {
+    return Math.floor(Number(await this.#property(systemd, 'UserspaceTimestamp')) / 1000);
+  }
+
+  async stagedVersion(): Promise<string | null> {
+    if (!(await this.#runs(updateEngine))) return null;
+    const [, , operation, version] = await this.#bus.call({ ...updateEngine, member: 'GetStatus' });
+    return asString(operation) === 'UPDATE_STATUS_UPDATED_NEED_REBOOT' ? asString(version) : null;
+  }
+
+  async failedUnits(): Promise<readonly string[]> {
+    const units = await this.#call(systemd, 'ListUnitsFiltered', 'as', [['failed']]);
+    return asArray(units).map((unit) => asString(asArray(unit)[0]));
+  }
+
+  async blockers(): Promise<readonly Inhibitor[]> {
+    if (!(await this.#hasLogind())) return [];
+    return asArray(await this.#call(logind, 'ListInhibitors')).flatMap((lock) => {
+      const [what = '', who = '', why = '', mode = ''] = asArray(lock).slice(0, 4).map(asString);
+      return what.split(':').includes('shutdown') && mode.startsWith('block') ? [{ who, why }] : [];
+    });
+  }
+
+  async isGoingDown(): Promise<boolean> {
+    const isPreparing =
+      (await this.#runs(logind)) && (await this.#property(logind, 'PreparingForShutdown')) === true;
+    return isPreparing || (await this.#property(systemd, 'SystemState')) === 'stopping';
+  }
+
+  async reboot(): Promise<void> {
+    if (await this.#hasLogind()) await this.#call(logind, 'Reboot', 'b', [false]);
+    else await this.#call(systemd, 'StartUnit', 'ss', ['reboot.target', 'replace-irreversibly']);
+  }
+
+  close(): Promise<void> {
+    return this.#bus.close();
+  }
+
+  /** Starts logind if it is installed, because locks outlast its restart. */
+  async #hasLogind(): Promise<boolean> {
+    if (await this.#runs(logind)) return true;
+    const installed = asArray(await this.#call(messageBus, 'ListActivatableNames'));
+    if (!installed.includes(logind.destination)) return false;
+    try {
+      await this.#call(messageBus, 'StartServiceByName', 'su', [logind.destination, 0]);
+      return true;
+    } catch (error) {
+      // Its unit is masked.
+      if (error instanceof SystemdRefusedError) return false;
+      throw error;
+    }
+  }
+
+  async #runs({ destination }: Service): Promise<boolean> {
+    return (await this.#call(messageBus, 'NameHasOwner', 's', [destination])) === true;
+  }
+
+  #property(of: Service, name: string): Promise<unknown> {
+    const properties = { ...of, interface: 'org.freedesktop.DBus.Properties' };
+    return this.#call(properties, 'Get', 'ss', [of.interface, name]);
+  }
+
+  async #call(
+    to: Service,
+    member: string,
+    signature = '',
+    body: readonly unknown[] = [],
+  ): Promise<unknown> {
+    return (await this.#bus.call({ ...to, member, signature, body }))[0];
+  }
+}
