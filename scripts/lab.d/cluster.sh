@@ -51,63 +51,14 @@ machines_listed() {
   (($(grep -c . <<<"$rows") == MACHINES))
 }
 
-# Sorts the files of units/ into three arrays. SUBMIT has the templates. LOAD has services that
-# their timer, socket or path starts. START has all others, and an instance of every template for
-# each machine.
-sort_units() {
-  local file name stem i
-  SUBMIT=() LOAD=() START=()
-  for file in units/*.*; do
-    name=${file##*/} stem=${name%.*}
-    case $name in
-      *@.*)
-        SUBMIT+=("$file")
-        for ((i = 1; i <= MACHINES; i++)); do START+=("$stem$i.${name##*.}"); done
-        ;;
-      *.service)
-        if [[ -e units/$stem.timer || -e units/$stem.socket || -e units/$stem.path ]]; then
-          LOAD+=("$file")
-        else
-          START+=("$file")
-        fi
-        ;;
-      *.timer | *.socket | *.path | *.mount) START+=("$file") ;;
-    esac
-  done
-  ((${#START[@]})) || die 'units/ has nothing to start'
+# Applies the examples, and waits until they run. --adopt takes over those that were started by hand.
+apply_units() {
+  local -a layers=(units)
+  if ((MACHINES == 1)); then layers+=(units-single-machine); fi
+  say "applying ${layers[*]}"
+  ctl apply --yes --adopt --timeout 90 "${layers[@]}" ||
+    die "the cluster runs, but the examples could not be applied; see ${SAME_LAB}scripts/musterctl status"
 }
-
-submit_units() {
-  sort_units
-  say "submitting and starting ${#START[@]} units of units/"
-  if ((${#SUBMIT[@]})); then ctl submit "${SUBMIT[@]}" >/dev/null; fi
-  if ((${#LOAD[@]})); then ctl load --no-block "${LOAD[@]}" >/dev/null; fi
-  ctl start --no-block "${START[@]}" >/dev/null
-}
-
-units_active() {
-  local rows unit active name
-  local -A state=()
-  local -a waiting=()
-  rows=$(ctl list-units --no-legend --fields=unit,active) || { printf '%s' "$rows" && return 1; }
-  while read -r unit active; do
-    if [[ -z $unit ]]; then continue; fi
-    # A global unit has a row for each machine. It counts as active only if all rows are active.
-    if [[ -z ${state[$unit]:-} || ${state[$unit]} == active ]]; then state[$unit]=$active; fi
-  done <<<"$rows"
-  for name in "${START[@]##*/}"; do
-    if [[ ${state[$name]:-} != active ]]; then waiting+=("$name (${state[$name]:-not placed yet})"); fi
-  done
-  printf '%d of %d units active' $((${#START[@]} - ${#waiting[@]})) ${#START[@]}
-  ((${#waiting[@]})) || return 0
-  printf '; waiting for %s' "${waiting[0]}"
-  if ((${#waiting[@]} > 1)); then printf ', %s' "${waiting[@]:1:3}"; fi
-  if ((${#waiting[@]} > 4)); then printf ' and %d more' $((${#waiting[@]} - 4)); fi
-  return 1
-}
-
-# Whether an earlier run of this script has submitted units.
-units_are_there() { [[ -n $(ctl list-unit-files --no-legend) ]]; }
 
 show() {
   printf '\n'
