@@ -123,6 +123,8 @@ user_cluster_start() {
 user_cluster_stop() {
   local units
   if user_manager && user_cluster_is_there; then
+    # This fails if the project is gone already. The next lines destroy whatever is left.
+    ctl destroy --yes --timeout 30 --project examples >/dev/null 2>&1 || true
     mapfile -t units < <(ctl list-unit-files --no-legend --fields=unit)
     if ((${#units[@]})); then ctl destroy "${units[@]}" >/dev/null; fi
     systemctl --user stop "$USER_UNIT.service"
