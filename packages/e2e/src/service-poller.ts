@@ -7,14 +7,14 @@ import type { Lab } from './lab.ts';
 /** The result of polling one service. */
 export interface Polled {
   readonly polls: number;
-  /** Polls that no machine answered, in ms since the poller began. */
+  /** Polls that no machine answered, in ms since the poller began. All of a round have one time. */
   readonly misses: readonly number[];
 }
 
 /**
  * A program for `node -e`. Every 100 ms it connects to each port on all machines at once. A poll is
- * answered when one of them sends anything within a second. It prints the result when its input
- * ends.
+ * answered when one of them sends anything within a second. It prints an empty line when it has
+ * begun, and the result when its input ends.
  */
 const program = `
   const { connect } = require('node:net');
@@ -27,20 +27,36 @@ const program = `
     socket.on('data', end(resolve));
     for (const event of ['error', 'timeout', 'end']) socket.on(event, end(reject));
   });
-  const poll = async (port) => {
-    const at = Math.round(performance.now() - began);
+  const poll = async (port, at) => {
     found[port].polls += 1;
     await Promise.any(hosts.map((host) => answers(port, host))).catch(() => found[port].misses.push(at));
   };
-  const timer = setInterval(() => ports.forEach(poll), 100);
+  const timer = setInterval(() => {
+    const at = Math.round(performance.now() - began);
+    for (const port of ports) poll(port, at);
+  }, 100);
+  console.log();
   process.stdin.resume().on('end', () => {
     clearInterval(timer);
     setTimeout(() => { console.log(JSON.stringify(found)); process.exit(0); }, 1500);
   });
 `;
 
+/** Returns the rounds of polls that more than `most` services missed, one line for each. */
+export function roundsMissedByMore(polled: ReadonlyMap<number, Polled>, most: number): string[] {
+  const rounds = new Map<number, number[]>();
+  for (const [port, { misses }] of polled) {
+    for (const at of misses) rounds.set(at, [...(rounds.get(at) ?? []), port]);
+  }
+  return [...rounds]
+    .filter(([, ports]) => ports.length > most)
+    .map(([at, ports]) => `at ${at} ms: ${ports.join(', ')}`);
+}
+
 /** Asks services over the network all the time, on whichever machine they answer. */
 export class ServicePoller {
+  /** Resolves when the polls have begun. */
+  readonly begun: Promise<unknown>;
   readonly #child: ChildProcessWithoutNullStreams;
   #output = '';
 
@@ -49,6 +65,7 @@ export class ServicePoller {
     this.#child = spawn('scripts/lab', ['--name', lab.name, 'net', ...command], {
       cwd: resolve(__dirname, '../../..'),
     });
+    this.begun = once(this.#child.stdout, 'data');
     this.#child.stdout.setEncoding('utf8').on('data', (text: string) => (this.#output += text));
     this.#child.stderr.setEncoding('utf8').on('data', (text: string) => (this.#output += text));
   }

@@ -3,7 +3,9 @@ import { cpus } from 'node:os';
 import { Cluster } from '../cluster.ts';
 import { readCommandLine } from '../command-line.ts';
 import { Lab } from '../lab.ts';
+import { measureApply } from './apply.ts';
 import { readArguments, usage } from './arguments.ts';
+import type { Arguments } from './arguments.ts';
 import { drainRow } from './drain.ts';
 import { failoverRow, shutdownRow } from './failover.ts';
 import { latencyRows } from './latency.ts';
@@ -25,43 +27,53 @@ function say(text: string): void {
 async function main(args: readonly string[]): Promise<void> {
   const options = readCommandLine({ name: 'bench', usage, read: readArguments }, args);
   if (options === null) return;
-  const { isQuick } = options;
+  const { isQuick, isOnlyApply } = options;
   const rows: Row[] = [];
   const add = (...more: Row[]): void => {
     for (const row of more) say(`${row.what}: ${row.measured}${row.isMet ? '' : '  NOT MET'}`);
     rows.push(...more);
   };
-  const totals = isQuick ? [500] : [500, 2000];
   const cluster = await Cluster.up(machines, {}, new Lab('bench'));
   try {
-    const endpoint = `unix:${await cluster.lab.socket(1)}`;
-    add(await idleMemoryRow(cluster));
-    add(...(await latencyRows(cluster, { samples: isQuick ? 20 : 100, present: 0 })));
-    await launch(cluster, few);
-    add(listRow(endpoint, { present: few, targetMs: 60 }));
-    await destroyAll(cluster, few);
-    for (const total of totals) add(...(await launchRows(cluster, total, rounds)));
-    say(`${present} units`);
-    await launch(cluster, present);
-    add(listRow(endpoint, { present, targetMs: 150 }));
-    add(...(await latencyRows(cluster, { samples: isQuick ? 20 : 100, present })));
-    add(...(await restRows(cluster, { forSeconds: isQuick ? 15 : 60, present })));
-    await destroyAll(cluster, present);
-    add(await drainRow(cluster, 500));
-    add(await failoverRow(cluster, 20));
-    add(await shutdownRow(cluster, 20));
+    if (isOnlyApply) await measureApply(cluster, isQuick, add);
+    else await measureAll(cluster, isQuick, add);
   } finally {
     await cluster.lab.down();
   }
-  report(rows, isQuick);
+  report(rows, options);
 }
 
-function report(rows: readonly Row[], isQuick: boolean): void {
+async function measureAll(
+  cluster: Cluster,
+  isQuick: boolean,
+  add: (...rows: Row[]) => void,
+): Promise<void> {
+  const totals = isQuick ? [500] : [500, 2000];
+  const endpoint = `unix:${await cluster.lab.socket(1)}`;
+  add(await idleMemoryRow(cluster));
+  add(...(await latencyRows(cluster, { samples: isQuick ? 20 : 100, present: 0 })));
+  await launch(cluster, few);
+  add(listRow(endpoint, { present: few, targetMs: 60 }));
+  await destroyAll(cluster, few);
+  for (const total of totals) add(...(await launchRows(cluster, total, rounds)));
+  say(`${present} units`);
+  await launch(cluster, present);
+  add(listRow(endpoint, { present, targetMs: 150 }));
+  add(...(await latencyRows(cluster, { samples: isQuick ? 20 : 100, present })));
+  add(...(await restRows(cluster, { forSeconds: isQuick ? 15 : 60, present })));
+  await destroyAll(cluster, present);
+  await measureApply(cluster, isQuick, add);
+  add(await drainRow(cluster, 500));
+  add(await failoverRow(cluster, 20));
+  add(await shutdownRow(cluster, 20));
+}
+
+function report(rows: readonly Row[], { isQuick, isOnlyApply }: Arguments): void {
   const table = renderTable(rows);
   const [cpu] = cpus();
   const about = `${new Date().toISOString()}, Node ${process.version}, ${cpus().length} x ${cpu?.model ?? 'unknown CPU'}${isQuick ? ', quick' : ''}`;
   process.stdout.write(`\n${about}\n\n${table}\n`);
-  if (isQuick) return;
+  if (isQuick || isOnlyApply) return;
   mkdirSync('bench/results', { recursive: true });
   writeFileSync('bench/results/latest.md', `# npm run bench\n\n${about}\n\n${table}\n`);
   writeFileSync('bench/results/latest.json', `${JSON.stringify({ about, rows }, null, 2)}\n`);

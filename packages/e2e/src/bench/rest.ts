@@ -30,7 +30,7 @@ interface EtcdCounters {
   readonly leaseRenewals: number;
 }
 
-async function etcdCounters(cluster: Cluster): Promise<EtcdCounters> {
+export async function etcdCounters(cluster: Cluster): Promise<EtcdCounters> {
   const { endpoints } = await cluster.lab.status();
   const endpoint = endpoints[0] ?? '';
   const metrics = await cluster.lab.net(
