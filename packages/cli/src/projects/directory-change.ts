@@ -4,6 +4,7 @@ import { placeOfLine } from '../directory/merge-options.ts';
 import { readCommit } from '../directory/read-commit.ts';
 import { readDirectories } from '../directory/read-directory.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
+import { lineOf } from '../units/verify-unit.ts';
 import { nowhere } from './located-plan.ts';
 import type { Locator } from './located-plan.ts';
 import { changedValues } from './option-lines.ts';
@@ -48,6 +49,15 @@ function directoryLocator(units: readonly DirectoryUnit[]): Locator {
     ofLine: (name, line) => {
       const unit = find(name);
       return unit === undefined ? nowhere : placeOfLine(unit, line);
+    },
+    ofMessage: (name, message) => {
+      const { options = [], path = null } = find(name) ?? {};
+      // The options come from several files, so only their index tells them apart.
+      const index = lineOf(
+        message,
+        options.map((option, line) => ({ ...option, line })),
+      );
+      return options[index ?? -1] ?? { path, line: null };
     },
     ofOption: (unit, { section, name, before, after }) => {
       const { start, come } = changedValues(before, after);

@@ -14,6 +14,8 @@ type OptionChange = UnitChangeBody['options'][number];
 export interface Locator {
   /** @param line - of the text that was sent; null for the unit file as a whole */
   ofLine(unit: string, line: number | null): Place;
+  /** Finds the option that a message names, or else the unit file. */
+  ofMessage(unit: string, message: string): Place;
   ofOption(unit: string, option: OptionChange): Place;
 }
 
@@ -32,7 +34,11 @@ export interface LocatedPlan extends Omit<ProjectPlanBody, 'changes'> {
 export const nowhere: Place = { path: null, line: null };
 
 /** For changes that do not come from a directory. */
-export const withoutFiles: Locator = { ofLine: () => nowhere, ofOption: () => nowhere };
+export const withoutFiles: Locator = {
+  ofLine: () => nowhere,
+  ofMessage: () => nowhere,
+  ofOption: () => nowhere,
+};
 
 export function locatePlan(plan: ProjectPlanBody, locator: Locator): LocatedPlan {
   const changes = plan.changes.map((change) => ({

@@ -136,7 +136,7 @@ function isUntouched({ action }: LocatedChange): boolean {
 function phrasesOf(change: LocatedChange): string[] {
   const { action, from, to, byHand } = change;
   if (isUntouched(change)) return byHand === null ? [] : [byHand];
-  return [
+  const phrases = [
     change.isAdopted ? 'taken over' : null,
     action === 'create' && to === 'inactive' ? 'only stored' : null,
     action === 'create' && to === 'loaded' ? 'loaded, not started' : null,
@@ -144,6 +144,9 @@ function phrasesOf(change: LocatedChange): string[] {
     change.isRestarted ? paceText(change) : null,
     change.isFirst ? 'first of all, because a new unit needs the place' : null,
   ].filter((phrase) => phrase !== null);
+  // This is so after an undo, for units that the undone revision had not reached.
+  const isSame = action === 'update' && phrases.length === 0 && change.options.length === 0;
+  return isSame && !change.isRestarted ? ['the file in use stays the same'] : phrases;
 }
 
 function paceText({ unit, atOnce, isGlobal }: LocatedChange): string | null {

@@ -61,7 +61,9 @@ export function printRefusals(terminal: Terminal, { plan, machineOf }: Planned):
 export function explainRefusal(terminal: Terminal, locator: Locator, error: unknown): never {
   if (!(error instanceof ApiError) || error.units.length === 0) return explainOldVersion(error);
   const lines = error.units.map(({ name, code, line, reason, message }) => {
-    const place = placeText(locator.ofLine(name, line));
+    const place = placeText(
+      line === null ? locator.ofMessage(name, reason) : locator.ofLine(name, line),
+    );
     if (place === null) return message;
     return `${place}: ${code === 'unit-file' || code === 'unit-file-syntax' ? reason : message}`;
   });

@@ -15,6 +15,7 @@ export interface RolloutStyle {
   readonly now: number;
 }
 
+const stateWidth = 50;
 const subjectWidth = 60;
 /** A rollout with more units is shown in groups. */
 const mostRows = 30;
@@ -38,7 +39,7 @@ export function projectLines(projects: readonly Summary[], style: RolloutStyle):
     each.project,
     String(each.number),
     commitText(each),
-    stateCell(each.state, stateText(each)),
+    stateCell(each.state, shorten(stateText(each), stateWidth)),
     ageText(each.since, style.now),
   ]);
   return formatTable(['PROJECT', 'REVISION', 'COMMIT', 'STATE', 'SINCE'], rows, style.hasColour);

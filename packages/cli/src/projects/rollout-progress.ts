@@ -32,8 +32,11 @@ export class RolloutProgress {
     const shown = units.filter(
       (each) => each.state !== 'done' || each.to === null || !parseUnitName(each.unit).isTemplate,
     );
-    // While other units change, a blocked one may still get its place.
-    for (const unit of shown) if (unit.state !== 'blocked' || state === 'stuck') this.#print(unit);
+    for (const unit of shown) {
+      // While others change, a blocked or skipped unit may still get a machine.
+      if (unit.state === 'done' || unit.state === 'failed' || state !== 'rolling')
+        this.#print(unit);
+    }
     const done = shown.filter((unit) => unit.state === 'done').length;
     const waits = why === null ? '' : `; ${why}`;
     this.setStatus(`${project}: ${done} of ${shown.length} units are done${waits}`);

@@ -1,0 +1,94 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { simple, useCliCluster } from './testing/cli-cluster.ts';
+import type { Ended } from './testing/cli-cluster.ts';
+
+// This cluster has no leader, so no rollout ends. git-page.lab.test.ts has those that do.
+
+const current = useCliCluster();
+const run = (line: string): Promise<Ended> => current().musterctl(...line.split(' '));
+const data = async (line: string): Promise<unknown> =>
+  JSON.parse((await run(`${line} -o json`)).out);
+const ending = (status: number, text: string): object => ({
+  status,
+  err: expect.stringContaining(text),
+});
+
+beforeEach(() => {
+  current().unitFile('units/muster.yaml', 'project: shop\n');
+  current().unitFile('units/web.service', simple);
+});
+
+test('nothing is stored without consent', async () => {
+  expect(await run('plan --exit-code units')).toMatchObject({ status: 4, err: '' });
+  expect(await run('apply units')).toMatchObject(ending(2, 'say --yes'));
+  expect(await current().onTerminal('musterctl', ['apply', 'units'], {}, 'n\n')).toMatch(
+    /web\.service.*Apply this plan\?.*nothing was changed/s,
+  );
+  expect(await data('rollout')).toEqual([]);
+});
+
+test('--plan applies only what was reviewed', async () => {
+  const id = /^Plan (\w+):/m.exec((await run('plan units')).out)?.[1];
+  current().unitFile('layer/web.service.d/a.conf', '[Service]\nNice=1\n');
+  expect(await run(`apply --plan ${id} units layer`)).toMatchObject(ending(1, 'the plan is now'));
+  expect(await data(`apply --no-block --plan ${id} units`)).toMatchObject({ result: 'begun' });
+  expect(await data('rollout history shop')).toMatchObject([{ number: 1 }]);
+  expect((await run('status')).out).toContain('Rollout of shop, revision 1: ');
+  expect((await run('__complete zsh -- rollout sh')).out).toMatch(/^show\t.*\nshop\t/m);
+});
+
+test('an apply without changes waits for the rollout of the one before', async () => {
+  await run('apply --yes --no-block units');
+  const again = await run('apply --timeout 2 units');
+  expect(again.out).toContain('Nothing to do.');
+  expect(again).toMatchObject(ending(1, 'not done after 2 s, and goes on'));
+});
+
+test('an apply that is superseded names the other revision', async () => {
+  const first = run('apply --yes units');
+  while ((await run('rollout shop')).status !== 0);
+  current().unitFile('units/web.service', `${simple}Nice=1\n`);
+  await run('apply --yes --no-block units');
+  expect(await first).toMatchObject(
+    ending(1, 'superseded by revision 2, which tester@box applied'),
+  );
+});
+
+test('units of others need --adopt, and options have their file and line', async () => {
+  await run('start units/web.service');
+  const path = current().unitFile('layer/web.service.d/a.conf', '# Why\n[Service]\nExecStart=/b\n');
+  expect(await run('plan units')).toMatchObject(ending(1, 'adopt'));
+  expect(await data('apply --yes units')).toMatchObject({ result: 'refused' });
+  expect(await data('plan --adopt units layer')).toMatchObject({
+    changes: [{ path: 'units/web.service', options: [{ name: 'ExecStart', path, line: 3 }] }],
+  });
+});
+
+test('what musterd refuses in a drop-in is shown with its line', async () => {
+  current().unitFile('units/web.service.d/a.conf', '[X-Fleet]\nMaxUnavailable=some\n');
+  expect(await run('apply --yes units')).toMatchObject(ending(1, 'units/web.service.d/a.conf:2: '));
+});
+
+test.each([
+  ['plan --most 3 units', 2, 'with --prune only'],
+  ['plan --project Shop units', 2, 'a-z, 0-9 and -'],
+  ['rollout undo shop 0', 2, 'number of a revision'],
+  ['rollout und', 1, 'project und'],
+  ['destroy', 2, 'missing required argument'],
+  ['destroy --project shop web', 2, 'not both'],
+])('%s is refused', async (line, status, text) => {
+  expect(await run(line)).toMatchObject(ending(status, text));
+});
+
+test('an older musterd is named as the reason', async () => {
+  const socket = `${current().dir}/old.sock`;
+  const server = createServer((_, response) => {
+    response.writeHead(404).end('{"error":{"code":"no-such-path","message":"no such path"}}');
+  }).listen(socket);
+  await once(server, 'listening');
+  const lines = ['apply units', 'rollout'];
+  const ends = await Promise.all(lines.map((line) => run(`${line} --endpoint unix:${socket}`)));
+  server.close();
+  expect(ends).toMatchObject(lines.map(() => ending(1, 'too old')));
+});
