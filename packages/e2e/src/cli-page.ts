@@ -70,7 +70,7 @@ function headingBefore(page: string, at: number): string {
 }
 
 /** Lines that are printed in any order, as the units reach their state. They are sorted. */
-const unordered = /^(?:Unit \S+ (?:launched|loaded|inactive)\b|Destroyed )/;
+const unordered = /^(?:Unit \S+ (?:launched|loaded|inactive|restarted|updated)\b|Destroyed )/;
 
 /** Values that differ in each run, such as times and process ids, and what a page shows instead. */
 const varying: readonly (readonly [pattern: RegExp, shown: string])[] = [
