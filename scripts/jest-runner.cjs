@@ -1,8 +1,11 @@
 const { default: TestRunner } = require('jest-runner');
 
+/** These compare the whole system before and after, or do not tolerate a second lab's load. */
+const onlyLab = /\/(?:lab|chaos|apply|drain|partition|rolling)\.lab\.test\.ts$/;
+
 /**
- * Runs two test files at a time: one lab test, which mostly waits for machines, and one other test.
- * Two of the same kind would slow each other down too much.
+ * Runs two test files at a time, because more would slow each other down too much. One lane runs lab
+ * tests, which mostly wait for machines. The other runs the remaining tests, and then helps out.
  */
 module.exports = class LanesRunner extends TestRunner {
   constructor(globalConfig, context) {
@@ -14,6 +17,11 @@ module.exports = class LanesRunner extends TestRunner {
     const others = tests.filter((test) => !inLab.includes(test));
     if (inLab.length === 0 || others.length === 0) return super.runTests(tests, watcher, options);
     const run = (lane) => super.runTests(lane, watcher, { ...options, serial: false });
-    await Promise.all([run(inLab), run(others)]);
+    const queue = inLab.filter(({ path }) => !onlyLab.test(path));
+    const share = async () => {
+      while (queue.length > 0) await run([queue.shift()]);
+    };
+    const first = run(inLab.filter((test) => !queue.includes(test)));
+    await Promise.all([first.then(share), Promise.all([first, run(others)]).then(share)]);
   }
 };

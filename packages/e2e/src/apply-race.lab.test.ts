@@ -1,3 +1,4 @@
+// needs: git
 import type { ProjectRequest } from '@muster/api/client';
 import { Cluster } from './cluster.ts';
 import { holdApply } from './held-apply.ts';

@@ -1,3 +1,4 @@
+// needs: git
 // needs: etcdctl
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

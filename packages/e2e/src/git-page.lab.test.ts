@@ -1,3 +1,4 @@
+// needs: git
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { normalise, readRecordings, writeRecordings } from './cli-page.ts';

@@ -91,8 +91,11 @@ export type Probed<T> =
 const repository = resolve(__dirname, '../../..');
 const probeEveryMs = 50;
 
-/** Returns a name for a lab that no other run uses. `suffix` distinguishes the labs of one run. */
-export function testLabName(suffix = 'a'): string {
+/**
+ * Returns a name for a lab that no other run uses. `suffix` distinguishes the labs of one run, in
+ * which two test files may have one at the same time.
+ */
+export function testLabName(suffix = `p${process.pid.toString(36)}`): string {
   return `${process.env['TEST_LAB_NAME'] ?? `test-${process.pid}`}-${suffix}`;
 }
 
