@@ -8,9 +8,15 @@ test.each([
   [String.raw`printf 'a\033\nb' >&2; exit 3`, 3, /status 3: a b$/],
   ['kill $$', null, /SIGTERM/],
 ])('%s', async (command, status, text) => {
-  expect(await runShellCommand(command, 4000, env)).toEqual({ status, text: expect.stringMatching(text) });
+  expect(await runShellCommand(command, 4000, env)).toEqual({
+    status,
+    text: expect.stringMatching(text),
+  });
 });
 
 test('a command that hangs has no status', async () => {
-  expect(await runShellCommand('sleep 60', 50, env)).toEqual({ status: null, text: expect.stringContaining('did not end') });
+  expect(await runShellCommand('sleep 60', 50, env)).toEqual({
+    status: null,
+    text: expect.stringContaining('did not end'),
+  });
 });

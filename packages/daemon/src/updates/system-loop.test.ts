@@ -10,7 +10,15 @@ import { SystemState } from './system-state.ts';
 
 const ignore = (): void => undefined;
 const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
-const facts = { id: 'a', hostname: 'a', address: null, apiUrl: null, metadata: {}, capacity: { cpus: 1, memoryBytes: 1 }, version: '1' };
+const facts = {
+  id: 'a',
+  hostname: 'a',
+  address: null,
+  apiUrl: null,
+  metadata: {},
+  capacity: { cpus: 1, memoryBytes: 1 },
+  version: '1',
+};
 
 /** A machine with the real registry, whose operating system is a fake. */
 class TestMachine {
@@ -20,7 +28,8 @@ class TestMachine {
   readonly store = new MemoryStore({
     onCommit: (events) => {
       for (const event of events) {
-        if (event.type === 'put' && event.stored.key === '/muster/machine/a') this.written.push(JSON.parse(event.stored.value).system);
+        if (event.type === 'put' && event.stored.key === '/muster/machine/a')
+          this.written.push(JSON.parse(event.stored.value).system);
       }
     },
   });
@@ -48,15 +57,23 @@ class TestMachine {
     const registry = openFakeRegistry(this.store, { machineId: 'a', clock });
     const state = new SystemState({
       bootId: 'boot',
-      file: { load: () => Promise.resolve(this.#notes), save: (notes) => Promise.resolve(void (this.#notes = notes)) },
+      file: {
+        load: () => Promise.resolve(this.#notes),
+        save: (notes) => Promise.resolve(void (this.#notes = notes)),
+      },
       readVersion: () => Promise.resolve(this.version),
       reporter: registry.presence.system,
       log,
     });
     await state.restore();
-    await registry.presence.register({ ...facts, bootId: 'boot' }, { ttlSeconds: 8, leaseStore: new MemoryLeaseStore() });
+    await registry.presence.register(
+      { ...facts, bootId: 'boot' },
+      { ttlSeconds: 8, leaseStore: new MemoryLeaseStore() },
+    );
     const loop = new SystemLoop({
-      state, clock, log,
+      state,
+      clock,
+      log,
       agent: registry.agent,
       maintenance: () => registry.maintenance(),
       systemd: { files: () => Promise.resolve(new Map([['own.service', '']])) },
@@ -94,7 +111,16 @@ class TestMachine {
   }
 
   async permit(change: Partial<RebootTask> = {}): Promise<void> {
-    const task = { type: 'reboot', state: 'rebooting', origin: { by: 'root' }, since: 1, units: 0, bootId: 'boot', group: 'default', ...change };
+    const task = {
+      type: 'reboot',
+      state: 'rebooting',
+      origin: { by: 'root' },
+      since: 1,
+      units: 0,
+      bootId: 'boot',
+      group: 'default',
+      ...change,
+    };
     this.store.put('/muster/maintenance/a', JSON.stringify({ task }));
     await this.pass(2);
   }
@@ -124,16 +150,28 @@ describe('the need of a reboot', () => {
       expect(machine.system).toEqual(atRest);
     }
     await machine.pass(10);
-    expect(machine.system).toMatchObject({ rebootNeed: 'yes', source: '/run/reboot-required', etcdMembers: ['e1'] });
+    expect(machine.system).toMatchObject({
+      rebootNeed: 'yes',
+      source: '/run/reboot-required',
+      etcdMembers: ['e1'],
+    });
   });
 
-  test.each([['2.1+build', '2.1'], ['0.0.0.0', '0.0.0']])('%s of update_engine is %s', async (staged, nextVersion) => {
+  test.each([
+    ['2.1+build', '2.1'],
+    ['0.0.0.0', '0.0.0'],
+  ])('%s of update_engine is %s', async (staged, nextVersion) => {
     machine.staged = staged;
     await machine.pass(70);
     expect(machine.system).toMatchObject({ rebootNeed: 'yes', nextVersion });
   });
 
-  test.each([[0, 'yes'], [1, 'no'], [127, 'unknown'], [null, 'unknown']])('the exit status %s means %s', async (status, need) => {
+  test.each([
+    [0, 'yes'],
+    [1, 'no'],
+    [127, 'unknown'],
+    [null, 'unknown'],
+  ])('the exit status %s means %s', async (status, need) => {
     machine.needed = { status, text: 'ended: now' };
     await machine.pass(70);
     expect(machine.system?.rebootNeed).toBe(need);
@@ -174,7 +212,12 @@ describe('the permission', () => {
   ])('with %j the machine only reports', async (change, staysUp) => {
     await machine.permit(change);
     expect(machine.reboots).toEqual([]);
-    expect(machine.system).toEqual({ ...atRest, staysUp, etcdMembers: ['e1'], failedUnits: ['ssh.service'] });
+    expect(machine.system).toEqual({
+      ...atRest,
+      staysUp,
+      etcdMembers: ['e1'],
+      failedUnits: ['ssh.service'],
+    });
   });
 
   test('waits for an inhibitor, even if forced, and for etcd', async () => {
@@ -193,7 +236,14 @@ describe('the permission', () => {
   test('is not used after a unit was assigned', async () => {
     machine.blockers = [backup];
     await machine.permit();
-    const assignment = { hash: 'a'.repeat(40), desiredState: 'launched', restarts: 0, incarnation: 1, role: 'holder', reason: '' };
+    const assignment = {
+      hash: 'a'.repeat(40),
+      desiredState: 'launched',
+      restarts: 0,
+      incarnation: 1,
+      role: 'holder',
+      reason: '',
+    };
     machine.store.put('/muster/assignment/a/x.service', JSON.stringify(assignment));
     machine.blockers = [];
     await machine.pass(5);
@@ -207,12 +257,18 @@ describe('the permission', () => {
   ])('after %s goesDown is %s, and the request is repeated', async (failure, goesDown) => {
     machine.failure = failure;
     await machine.permit();
-    expect([machine.system?.goesDown, machine.system?.staysUp]).toEqual([goesDown, failure.message]);
+    expect([machine.system?.goesDown, machine.system?.staysUp]).toEqual([
+      goesDown,
+      failure.message,
+    ]);
     await machine.pass(60);
     expect(machine.reboots).toEqual([true, true]);
   });
 
-  test.each([[false, 2], [true, 1]])('goesDown outlasts a restart (shutdown under way: %s)', async (isGoingDown, requests) => {
+  test.each([
+    [false, 2],
+    [true, 1],
+  ])('goesDown outlasts a restart (shutdown under way: %s)', async (isGoingDown, requests) => {
     await machine.permit();
     machine.written.length = 0;
     machine.isGoingDown = isGoingDown;
