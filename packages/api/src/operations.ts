@@ -1,4 +1,5 @@
 import * as Type from '@sinclair/typebox';
+import { accessOperations } from './access/operations.ts';
 import { eventAnswer, eventsHeaders, eventsQuery } from './events/event-schemas.ts';
 import { projectOperations } from './projects/operations.ts';
 import { updateOperations } from './updates/operations.ts';
@@ -39,6 +40,7 @@ const unitErrors = [
 export const operations = {
   '/v1/version': {
     GET: {
+      roles: ['reader', 'worker', 'server'],
       summary: 'Version and state of this musterd. Works without a store.',
       answers: { 200: cluster.versionAnswer },
       isLocal: true,
@@ -46,13 +48,16 @@ export const operations = {
   },
   '/v1/openapi.json': {
     GET: {
+      roles: ['reader', 'worker', 'server'],
       summary: 'This document.',
       answers: { 200: Type.Object({}, { additionalProperties: true }) },
       isLocal: true,
     },
   },
+  ...accessOperations,
   '/v1/cluster': {
     GET: {
+      roles: ['reader'],
       summary: 'Leader, counts, settings and problems.',
       query: listQuery,
       answers: { 200: cluster.clusterAnswer },
@@ -66,6 +71,7 @@ export const operations = {
   },
   '/v1/machines': {
     GET: {
+      roles: ['reader'],
       summary: 'Present machines, and absent ones that have units.',
       query: listQuery,
       answers: { 200: machines.machinesAnswer },
@@ -101,6 +107,7 @@ export const operations = {
   },
   '/v1/machines/{id}/drain': {
     GET: {
+      roles: ['reader'],
       summary: 'How far the drain of the machine is, or what it would do.',
       query: Type.Object({ ...listQuery.properties, ...drainQuery.properties }),
       answers: { 200: moves.drainAnswer },
@@ -114,13 +121,19 @@ export const operations = {
   },
   '/v1/machines/{id}/use': {
     GET: {
+      roles: ['reader'],
       summary: 'What the units of a machine use now.',
       answers: { 200: machines.machineUseAnswer },
       errors: remote,
     },
   },
   '/v1/units': {
-    GET: { summary: 'All units.', query: listQuery, answers: { 200: units.unitsAnswer } },
+    GET: {
+      roles: ['reader'],
+      summary: 'All units.',
+      query: listQuery,
+      answers: { 200: units.unitsAnswer },
+    },
     POST: {
       summary: 'Creates or changes units: all of them, or none if one is refused.',
       body: requests.unitsRequest,
@@ -163,6 +176,7 @@ export const operations = {
   },
   '/v1/units/{name}/explanation': {
     GET: {
+      roles: ['reader'],
       summary: 'Why the unit is on its machines, or why it is on none.',
       query: listQuery,
       answers: { 200: units.explanationAnswer },
@@ -186,6 +200,7 @@ export const operations = {
   },
   '/v1/states': {
     GET: {
+      roles: ['reader'],
       summary: 'What systemd says of all units, and which units wait for a machine.',
       query: listQuery,
       answers: { 200: units.statesAnswer },
@@ -193,6 +208,7 @@ export const operations = {
   },
   '/v1/plan': {
     POST: {
+      isReadOnly: true,
       summary: 'What `POST /v1/units` would do. Nothing is written.',
       body: requests.planRequest,
       answers: { 200: units.unitsPlannedAnswer },
@@ -203,6 +219,8 @@ export const operations = {
   ...updateOperations,
   '/v1/wait': {
     POST: {
+      roles: ['reader'],
+      isReadOnly: true,
       summary: 'Waits until units have reached a state. Answers with lines of JSON.',
       body: requests.waitRequest,
       answers: { 200: waitLine },
@@ -211,6 +229,7 @@ export const operations = {
   },
   '/v1/events': {
     GET: {
+      roles: ['reader'],
       summary: 'What happened and what happens, as server-sent events.',
       query: eventsQuery,
       headers: eventsHeaders,
@@ -221,6 +240,7 @@ export const operations = {
   },
   '/v1/brake': {
     GET: {
+      roles: ['reader'],
       summary: 'Whether units of absent machines stay where they are.',
       query: listQuery,
       answers: { 200: machines.brakeStatusAnswer },
@@ -236,6 +256,7 @@ export const operations = {
   },
   '/v1/moves': {
     GET: {
+      roles: ['reader'],
       summary: 'Moves that drains and users have asked for.',
       query: listQuery,
       answers: { 200: moves.movesAnswer },
@@ -243,6 +264,7 @@ export const operations = {
   },
   '/v1/rebalance': {
     GET: {
+      roles: ['reader'],
       summary: 'The rebalance that is under way, or has failed.',
       query: listQuery,
       answers: { 200: cluster.rebalanceStatusAnswer },
@@ -261,6 +283,7 @@ export const operations = {
   },
   '/v1/rebalance/plan': {
     GET: {
+      roles: ['reader'],
       summary: 'The moves that a rebalance would make now.',
       query: listQuery,
       answers: { 200: cluster.rebalancePlanAnswer },
@@ -268,6 +291,7 @@ export const operations = {
   },
   '/v1/local/units/{name}/status': {
     GET: {
+      roles: ['server'],
       ...inspection,
       summary: 'Status of a unit on this machine. For other daemons.',
       isLocal: true,
@@ -275,6 +299,7 @@ export const operations = {
   },
   '/v1/local/units/{name}/journal': {
     GET: {
+      roles: ['server'],
       ...inspection,
       summary: 'Journal of a unit on this machine. For other daemons.',
       query: journalQuery,
@@ -284,6 +309,7 @@ export const operations = {
   },
   '/v1/local/use': {
     GET: {
+      roles: ['server'],
       summary: 'What the units of this machine use now. For other daemons.',
       answers: { 200: machines.machineUseAnswer },
       isLocal: true,

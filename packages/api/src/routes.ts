@@ -9,6 +9,9 @@ import type {
   UnitFile,
   UnitRegistry,
 } from '@muster/core';
+import type { ClusterAccess } from './access/cluster-access.ts';
+import { accessHandlers } from './access/handlers.ts';
+import { revokeCertificates } from './access/revoke.ts';
 import type { UnitLinter } from './analyze/unit-linter.ts';
 import { renderDrain, renderMoves } from './render/drain.ts';
 import { renderAbsent, renderBrake } from './render/absent-machines.ts';
@@ -75,6 +78,8 @@ import { deleteUnit, postDestroy, postUnits, putUnit } from './units/unit-handle
 
 export interface RoutesOptions {
   readonly units: UnitRegistry;
+  /** Absent: the cluster was set up by hand. */
+  readonly access?: ClusterAccess;
   readonly inspector: Inspector;
   readonly explainer: Explainer;
   /** Tells why a machine with a member of etcd is not rebooted; absent: that is not known. */
@@ -153,10 +158,11 @@ function createHandlers(context: Context): HandlersOf<typeof operations> {
   const { self, globals, needs, events, explainer, inspect } = context;
   const { list, longList } = answersFrom(context);
   return {
-    '/v1/version': { GET: async ({ res }) => sendJson(res, 200, versionOf(context)) },
+    '/v1/version': { GET: async (exchange) => getVersion(exchange, context) },
     '/v1/openapi.json': {
       GET: async ({ res }) => sendJson(res, 200, buildOpenApi(operations, self.version)),
     },
+    ...accessHandlers(context),
     '/v1/cluster': {
       GET: list(renderCluster),
       PATCH: (exchange) => patchCluster(exchange, context),
@@ -235,14 +241,16 @@ function createHandlers(context: Context): HandlersOf<typeof operations> {
   };
 }
 
-function versionOf({ self, standing }: Context): VersionBody {
+function getVersion({ res, caller: { role } }: Exchange, { self, standing }: Context): void {
   const { version, machineId: machine, hostname } = self;
-  return {
+  const body: VersionBody = {
     version,
     machine,
     hostname,
+    ...(role === null ? {} : { role }),
     ...(standing === undefined ? {} : { standing: standing() }),
   };
+  sendJson(res, 200, body);
 }
 
 async function getUnit({ res, params }: Exchange, { units, globals }: Context): Promise<void> {
@@ -367,9 +375,11 @@ async function deleteMachine(exchange: Exchange, context: Context): Promise<void
   const { units, clock } = context;
   const { req, res, params, signal } = exchange;
   const machine = readMachineId(params['id'] ?? '');
-  const body = await forgetMachine(
-    { units, clock, signal, origin: requestOrigin(req, context) },
-    machine,
-  );
+  const origin = requestOrigin(req, context);
+  let body = await forgetMachine({ units, clock, signal, origin }, machine);
+  if (context.access !== undefined && machine !== context.self.machineId) {
+    const holder = await revokeCertificates(context.access, machine, { origin, why: 'forgotten' });
+    if (holder !== null && body.result === 'unknown') body = { ...body, result: 'forgotten' };
+  }
   sendJson(res, body.result === 'pending' ? 202 : 200, body);
 }

@@ -1,6 +1,12 @@
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Log } from '@muster/core';
+import { Gate } from './access/gate.ts';
+import { fleetPermission } from './fleet/permissions.ts';
+import { AuditLog } from './http/audit.ts';
+import { callerOf } from './http/caller.ts';
+import { isChange } from './http/permission.ts';
+import type { Permission } from './http/permission.ts';
 import { sendError, statusOf } from './http/exchange.ts';
 import type { Exchange } from './http/exchange.ts';
 import { sendFleetError } from './fleet/errors.ts';
@@ -15,6 +21,9 @@ import { BodyMemoryLimit } from './http/request-body.ts';
 import { splitTarget } from './http/request-target.ts';
 import { matchRoute, patternOf } from './http/router.ts';
 import type { Route } from './http/router.ts';
+import { operations } from './operations.ts';
+import { fingerprintOf } from './trust/keys.ts';
+import type { Operations } from './v1/openapi.ts';
 import { createRoutes } from './routes.ts';
 import type { RoutesOptions } from './routes.ts';
 
@@ -22,6 +31,8 @@ export interface ApiServerOptions extends RoutesOptions {
   readonly log: Log;
   /** Number of rows on a page of a list in fleet's API, 1 to 65,535. Default: 100. */
   readonly fleetTokenLimit?: number;
+  /** Writes one line for each change and each refusal. */
+  readonly audit?: (fields: object) => void;
   readonly observer?: ApiObserver;
   /**
    * Returns why the cluster refuses this machine; null: it does not. While it does, the server only
@@ -69,23 +80,34 @@ const localPaths: ReadonlySet<string> = new Set(['/v1/version', '/metrics']);
 
 /** @throws {InvalidInputError} when `fleetTokenLimit` is out of range */
 export function createApiServer(options: ApiServerOptions): ApiServer {
-  const { log, self, fleetTokenLimit: tokenLimit = 100 } = options;
+  const { log, self, clock, access = null, fleetTokenLimit: tokenLimit = 100 } = options;
   const routes = createRoutes(options);
   const bodies = new BodyMemoryLimit();
   const closing = new AbortController();
   // Each request adds a listener, and Node would warn about more than 10 of them.
   setMaxListeners(0, closing.signal);
   const fleet = new FleetApi({ ...options, tokenLimit, signal: closing.signal });
+  const gate = new Gate(access, clock);
+  const audit = new AuditLog(options.audit ?? (() => undefined), clock);
+  let fingerprint: string | null = null;
   const answer = async (req: IncomingMessage, res: ServerResponse): Promise<void> => {
+    const { method = '' } = req;
+    const caller = callerOf(req, access?.role ?? null);
+    const from = req.socket.remoteAddress ?? 'socket';
     res.setHeader('Server', `musterd/${self.version}`);
+    // With this a client that is refused on a socket finds its login for the same cluster.
+    if (fingerprint !== null) res.setHeader('Muster-Cluster', fingerprint);
     const { path, search } = splitTarget(req.url ?? '');
     const target = resolveFleetPath(path);
     const route = target === null ? patternOf(routes, path) : fleetRoute(target);
     observe(options.observer, { req, res, route: route ?? 'none' });
+    const permission =
+      target === null ? permissionOf(method, route) : fleetPermission(method, target);
     try {
       const signal = signalOf(res, closing.signal);
       const query = new URLSearchParams(search);
-      const exchange = { req, res, params: {}, query, bodies, signal };
+      const exchange = { req, res, caller, params: {}, query, bodies, signal };
+      await gate.admit(exchange, permission);
       const refusal = localPaths.has(path) ? null : (options.refusal?.() ?? null);
       if (refusal !== null) throw new HttpError(503, 'machine-refused', refusal);
       if (target === null) await answerFrom(routes, path, exchange);
@@ -94,27 +116,45 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
       const { status } = statusOf(error);
       const shouldLog = !(error instanceof HttpError && error.code === 'machine-refused');
       if (status >= 500 && shouldLog && !res.destroyed && !closing.signal.aborted) {
-        log.warn({ method: req.method, path, status, err: error }, 'request failed');
+        log.warn({ method, path, status, err: error }, 'request failed');
       }
       if (target === null) sendError(res, error);
       else sendFleetError(res, error);
     } finally {
+      const { statusCode: status } = res;
+      if (status === 403 || isChange(method, permission)) {
+        audit.record({ req, path, caller, from, status });
+      }
       // When the server closes, handlers that wait return early, without a complete response.
       if (closing.signal.aborted && !res.writableEnded) res.destroy();
     }
   };
   const handle = (req: IncomingMessage, res: ServerResponse): void => void answer(req, res);
-  const listeners = new ListenerSet({ handle, log });
+  const listeners = new ListenerSet({ handle, log, admitsStrangers: access !== null });
   const close = async (): Promise<void> => {
     closing.abort();
+    gate.close();
     await listeners.close();
   };
   return {
     handle,
-    listen: async (addresses, more) => listeners.set(addresses, { ...defaults, ...more }),
+    listen: async (addresses, more) => {
+      const bound = await listeners.set(addresses, { ...defaults, ...more });
+      if (access !== null && more?.tls) fingerprint = fingerprintOf(more.tls.ca);
+      return bound;
+    },
     setFleetTokenLimit: (limit) => fleet.setTokenLimit(limit),
     close,
   };
+}
+
+function permissionOf(method: string, route: string | null): Permission {
+  const effective = method === 'HEAD' ? 'GET' : method;
+  // A path without a route gets 404, by which clients recognise an older musterd.
+  const isOpen = route === null || route === '/metrics';
+  if (isOpen) return effective === 'GET' ? { roles: ['reader'] } : {};
+  const declared: Operations = operations;
+  return declared[route]?.[effective] ?? {};
 }
 
 async function answerFrom(

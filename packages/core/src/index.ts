@@ -195,6 +195,16 @@ export {
   withDefaultSuffix,
 } from './unit-file/unit-name.ts';
 export type { UnitName, UnitType } from './unit-file/unit-name.ts';
+export { accessRoles, generationOf, isMachineRole, isRevoked, serialOf } from './model/access.ts';
+export type {
+  AccessRole,
+  Authorities,
+  Authority,
+  Holder,
+  MachineRole,
+  Token,
+} from './model/access.ts';
+export type { AccessRegistry, HolderView } from './interfaces/access.ts';
 export { maxProjectUnits, projectNamePattern, removals } from './model/project.ts';
 export type {
   Project,

@@ -1,4 +1,4 @@
-import { createApiServer, createForwarder } from '@muster/api';
+import { clusterForwarder, createApiServer, createForwarder } from '@muster/api';
 import type { ApiServer, ApiServerOptions, InheritedSocket, TlsMaterial } from '@muster/api';
 import type { Config } from './config/config-model.ts';
 import type { ListenAddress } from './config/config-values.ts';
@@ -7,6 +7,8 @@ import { readApiTls } from './config/tls-files.ts';
 
 export interface DaemonApiOptions extends Omit<ApiServerOptions, 'forward'> {
   readonly inherited: readonly InheritedSocket[];
+  /** The path of the socket for the group `muster-read`. */
+  readonly readSocket: string;
 }
 
 /**
@@ -15,15 +17,21 @@ export interface DaemonApiOptions extends Omit<ApiServerOptions, 'forward'> {
  */
 export class DaemonApi {
   readonly #inherited: readonly InheritedSocket[];
+  readonly #readSocket: string;
   readonly #server: ApiServer;
   #tls: TlsMaterial | null = null;
   #bound: readonly string[] = [];
 
-  constructor({ inherited, ...options }: DaemonApiOptions) {
+  constructor({ inherited, readSocket, ...options }: DaemonApiOptions) {
     this.#inherited = inherited;
+    this.#readSocket = readSocket;
+    const { access } = options;
     this.#server = createApiServer({
       ...options,
-      forward: (url, path, signal) => createForwarder(this.#tls)(url, path, signal),
+      forward: (url, path, signal, machine) =>
+        access === undefined || this.#tls === null
+          ? createForwarder(this.#tls)(url, path, signal)
+          : clusterForwarder(this.#tls, access)(url, path, signal, machine),
     });
   }
 
@@ -44,6 +52,7 @@ export class DaemonApi {
       tls,
       insecure: config.insecure,
       inherited: this.#inherited,
+      readSocket: { path: this.#readSocket, group: 'muster-read' },
     });
     this.#tls = tls;
     return this.urlAt(address);

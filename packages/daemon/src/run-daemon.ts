@@ -256,6 +256,8 @@ function openApi(
     ownUnits: () => registry.agent.snapshot().assignments.map(({ unit }) => unit),
     metrics: metrics.page,
     observer: metrics.api,
+    audit: log.audit,
+    readSocket: `${config.runtime}/read.sock`,
   });
 }
 

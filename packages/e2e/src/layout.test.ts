@@ -14,7 +14,7 @@ const order: Readonly<Record<string, string>> = {
   agent: '',
   scheduler:
     'collections hosts constraints model selection placement moves liveness rollouts reboots planner explain leader',
-  api: 'analyze http v1 listen render units projects machines updates cluster events fleet client',
+  api: 'analyze http v1 trust access listen render units projects machines updates cluster events fleet client',
   daemon:
     'runtime config state-files telemetry service-manager membership machine updates reload dev-etcd',
   cli: 'args directory output connection help progress units projects updates lists completion commands',

@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type {
+  AccessRegistry,
   AgentRegistry,
   Campaign,
   Clock,
@@ -12,6 +13,7 @@ import type {
   StoreConnectivity,
   UnitRegistry,
 } from '@muster/core';
+import { StoreAccessRegistry } from './access-registry.ts';
 import { StoreAgentRegistry } from './agent-registry.ts';
 import { StoreCampaign } from './leader/campaign.ts';
 import type { Candidate } from './leader/campaign.ts';
@@ -37,6 +39,7 @@ export interface Registry {
   /** Watches the assignments and settings of this machine as soon as the registry is open. */
   readonly agent: AgentRegistry;
   readonly units: UnitRegistry;
+  readonly access: AccessRegistry;
   readonly contact: StoreConnectivity;
   readonly leases: MachineLeases;
   readonly presence: Presence;
@@ -106,8 +109,10 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   // The history uses the store without the connectivity tracker. Its readers must not affect
   // whether this machine counts as connected.
   const history = new StoreHistory({ ...common, store: seen, closing: closing.signal });
+  const access = new StoreAccessRegistry(common);
   agent.start();
   return {
+    access,
     agent,
     units: new StoreUnitRegistry({ store, identity, keys, view, history, log }),
     contact,
@@ -123,7 +128,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     isTrusted: () => identity.isTrusted(),
     close: async () => {
       closing.abort();
-      await Promise.all([presence.close(), agent.close(), view.close()]);
+      await Promise.all([presence.close(), agent.close(), view.close(), access.close()]);
       await identity.close();
       await bare.close();
     },

@@ -1,4 +1,6 @@
 import type { IncomingMessage } from 'node:http';
+import { accessClient } from './access-client.ts';
+import type { AccessClient } from './access-client.ts';
 import { ApiError } from './api-error.ts';
 import { eventsSearch, readEvents } from './read-events.ts';
 import type { EventsLine, EventsQuery } from './read-events.ts';
@@ -6,12 +8,10 @@ import { maintenanceClient } from './maintenance-client.ts';
 import type { MaintenanceClient } from './maintenance-client.ts';
 import { projectClient } from './project-client.ts';
 import type { ProjectClient } from './project-client.ts';
-import { parseEndpoint, UnreachableError } from './endpoint.ts';
-import type { Endpoint } from './endpoint.ts';
+import { UnreachableError } from './endpoint.ts';
 import { sendToAnyVersion } from './older-daemon.ts';
 import { readError, readJson, readSilentSince } from './read-answer.ts';
-import type { Dialer } from './stream-agent.ts';
-import { createAgent, receive, send } from './transport.ts';
+import { createTransport, receive, send } from './transport.ts';
 import { changeHoldMs } from '../v1/types.ts';
 import type {
   RebalanceBegunBody,
@@ -20,7 +20,7 @@ import type {
   RebalanceStandingBody,
   RebalanceStoppedBody,
 } from '../v1/rebalance-types.ts';
-import type { Call, ClientTls, TransportOptions } from './transport.ts';
+import type { ApiClientOptions, Call, TransportOptions } from './transport.ts';
 import type {
   BrakeBody,
   ClusterBody,
@@ -55,7 +55,8 @@ export type { ResumeOptions } from './resume-events.ts';
 export { BadEndpointError, unreachable, UnreachableError } from './endpoint.ts';
 export type { Endpoint } from './endpoint.ts';
 export type { Dialer } from './stream-agent.ts';
-export type { ClientTls } from './transport.ts';
+export type { ApiClientOptions } from './transport.ts';
+export type { ClientTls, Target } from './target.ts';
 export type {
   AbsentMachineBody,
   BrakeBody,
@@ -104,22 +105,6 @@ export type {
   RebalancePlanBody,
 } from '../v1/rebalance-types.ts';
 
-export interface ApiClientOptions {
-  /** `unix:/path`, `unix:///path`, `http://host:port` or `https://host:port` */
-  readonly endpoint: string;
-  /**
-   * Who makes the changes, for their records. The name in a client certificate takes precedence.
-   */
-  readonly user?: string;
-  readonly tls?: ClientTls;
-  /** A request fails when the server sends nothing for this long. */
-  readonly timeoutMs?: number;
-  /** Called for each response with one line: method, path, status and duration. */
-  readonly trace?: (text: string) => void;
-  /** Opens the connections, for example through ssh. Absent: this process connects directly. */
-  readonly dialer?: Dialer;
-}
-
 export interface JournalOptions {
   /** The last n lines; null: all. */
   readonly lines?: number | null;
@@ -138,7 +123,7 @@ export interface JournalOptions {
  * A typed client for the API of one musterd. Every method throws {UnreachableError} when there is
  * no response, and {ApiError} when the response is an error.
  */
-export interface ApiClient extends MaintenanceClient, ProjectClient {
+export interface ApiClient extends AccessClient, MaintenanceClient, ProjectClient {
   /**
    * Returns since when musterd has had no contact with etcd, in ms since the epoch, and forgets it.
    * Responses since the last call then show the cluster as it was at that time. null: none of these
@@ -218,11 +203,8 @@ const eventsSilenceMs = 45_000;
 
 /** @throws {BadEndpointError} */
 export function createApiClient(options: ApiClientOptions): ApiClient {
-  const { user = null, tls = null, timeoutMs = 30_000, trace = null, dialer } = options;
-  const direct = parseEndpoint(options.endpoint);
-  const endpoint = dialer === undefined ? direct : withDialerName(direct, dialer);
-  const agent = dialer === undefined ? null : createAgent(dialer, endpoint, tls);
-  const transport: TransportOptions = { endpoint, user, tls, trace, agent };
+  const { timeoutMs = 30_000 } = options;
+  const transport = createTransport(options);
   let silentSince: number | null = null;
   const readAnswer = <T>(text: string): T => {
     const value = readJson<T>(transport, text);
@@ -253,6 +235,7 @@ export function createApiClient(options: ApiClientOptions): ApiClient {
   };
   const unitPath = (name: string): string => `/v1/units/${encodeURIComponent(name)}`;
   return {
+    ...accessClient({ json }),
     ...maintenanceClient({ json, longPoll }),
     ...projectClient({ json, longPoll }),
     takeSilence: () => {
@@ -310,17 +293,12 @@ export function createApiClient(options: ApiClientOptions): ApiClient {
       const path = `/v1/events?${eventsSearch(query)}`;
       const silenceMs = eventsSilenceMs;
       const call = { method: 'GET', path, silenceMs, answerMs: timeoutMs, signal };
-      return readEvents(streamOf(transport, call), endpoint.shown);
+      return readEvents(streamOf(transport, call), transport.endpoint.shown);
     },
     setPolicy: (policy) => json<PolicyBody>('PATCH', '/v1/cluster', policy),
     patchMetadata: (machine, patch) =>
       json<MetadataBody>('PATCH', `/v1/machines/${encodeURIComponent(machine)}/metadata`, patch),
   };
-}
-
-/** Adds the way to the endpoint to its name in messages. */
-function withDialerName(endpoint: Endpoint, { via }: Dialer): Endpoint {
-  return { ...endpoint, shown: `${endpoint.shown} ${via}` };
 }
 
 async function nullWhenMissing<T>(get: () => Promise<T>): Promise<T | null> {

@@ -53,9 +53,13 @@ export function unreachable(endpoint: Endpoint, cause: unknown): UnreachableErro
   return new UnreachableError(message, { cause });
 }
 
+/** Returns the code of an error of Node; '' if it has none. */
+export function codeOf(cause: unknown): unknown {
+  return typeof cause === 'object' && cause !== null && 'code' in cause ? cause.code : '';
+}
+
 function explain(endpoint: Endpoint, cause: unknown): string {
-  const code = typeof cause === 'object' && cause !== null && 'code' in cause ? cause.code : '';
-  switch (code) {
+  switch (codeOf(cause)) {
     case 'ENOENT':
       return 'there is no such socket (is musterd running?)';
     case 'ECONNREFUSED':

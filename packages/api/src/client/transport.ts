@@ -1,24 +1,46 @@
 import { request as httpRequest } from 'node:http';
-import type { IncomingMessage, RequestOptions } from 'node:http';
+import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
 import { unreachable, UnreachableError } from './endpoint.ts';
 import type { Endpoint } from './endpoint.ts';
 import { StreamAgent } from './stream-agent.ts';
 import type { Dialer } from './stream-agent.ts';
+import { parseEndpoints } from './target.ts';
+import type { ClientTls, Target } from './target.ts';
 
-/** The PEM texts themselves, not file names. */
-export interface ClientTls {
-  /** Absent: Node's default CAs. */
-  readonly ca?: string;
-  readonly cert?: string;
-  readonly key?: string;
+export interface ApiClientOptions extends Target {
+  /**
+   * Who makes the changes, for their records. The name in a client certificate takes precedence.
+   */
+  readonly user?: string;
+  readonly fallback?: Fallback;
+  /** A request fails when the server sends nothing for this long. */
+  readonly timeoutMs?: number;
+  /** Called for each response with one line: method, path, status and duration. */
+  readonly trace?: (text: string) => void;
+  /** Opens the connections, for example through ssh. Absent: this process connects directly. */
+  readonly dialer?: Dialer;
 }
 
-export interface TransportOptions {
+/** Where requests go at present. `send` changes it, so that a client stays with what answers. */
+interface Destination {
   readonly endpoint: Endpoint;
-  /** Sent in the header `Muster-User`; null: the header is omitted. */
-  readonly user: string | null;
+  /** These are tried in turn if no connection is made to `endpoint`. */
+  readonly others: readonly Endpoint[];
   /** For https; null: Node's default CAs and no client certificate. */
   readonly tls: ClientTls | null;
+  readonly onServers: Target['onServers'];
+}
+
+/**
+ * Returns where to send what a unix socket has forbidden; null: nowhere.
+ * @param cluster - the fingerprint of the CA of the socket's cluster
+ */
+type Fallback = (cluster: string) => Target | null;
+
+export interface TransportOptions extends Destination {
+  readonly fallback: Fallback | undefined;
+  /** Sent in the header `Muster-User`; null: the header is omitted. */
+  readonly user: string | null;
   /** Called for each response with one line; null: not needed. */
   readonly trace: ((text: string) => void) | null;
   /** Opens the connections and keeps them; null: each request opens a socket of its own. */
@@ -38,12 +60,19 @@ export interface Call {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** @throws {BadEndpointError} */
+export function createTransport(options: ApiClientOptions): TransportOptions {
+  const { user = null, trace = null, fallback, dialer } = options;
+  const direct = { ...destinationOf(options), user, trace, fallback, agent: null };
+  if (dialer === undefined) return direct;
+  const endpoint = { ...direct.endpoint, shown: `${direct.endpoint.shown} ${dialer.via}` };
+  const agent = createAgent(dialer, endpoint, direct.tls);
+  // A dialer does not tell whether a request was sent, so only the first endpoint is used.
+  return { ...direct, endpoint, others: [], fallback: undefined, agent };
+}
+
 /** Creates an agent that opens its connections to the endpoint with the dialer. */
-export function createAgent(
-  { dial }: Dialer,
-  endpoint: Endpoint,
-  tls: ClientTls | null,
-): StreamAgent {
+function createAgent({ dial }: Dialer, endpoint: Endpoint, tls: ClientTls | null): StreamAgent {
   return new StreamAgent(
     () => dial(endpoint),
     (socket) => {
@@ -57,18 +86,87 @@ export function createAgent(
   );
 }
 
+/** @throws {BadEndpointError} */
+function destinationOf({ endpoint: list, tls, onServers }: Target): Destination {
+  const [endpoint, ...others] = parseEndpoints(list);
+  return { endpoint, others, tls: tls ?? null, onServers };
+}
+
+/** The time for a connection to one endpoint, while there are others to try. */
+const connectMs = 2000;
+
+/** No connection was made, so nothing of the request was sent. */
+class NotSentError extends UnreachableError {}
+
+/** Sends a request, and resolves when the response begins. It is never carried out twice. */
+export async function send(options: TransportOptions, call: Call): Promise<IncomingMessage> {
+  const { endpoint, fallback, onServers } = options;
+  const response = await sendToFirst(options, call);
+  const { 'muster-servers': servers, 'muster-cluster': cluster } = response.headers;
+  if (typeof servers === 'string' && servers !== '') {
+    const rank = (url: string): number => (url === options.endpoint.shown ? 0 : 1);
+    onServers?.(servers.split(',').sort((a, b) => rank(a) - rank(b)));
+  }
+  const isForbidden = response.statusCode === 403 && endpoint.type === 'unix';
+  const target = isForbidden && typeof cluster === 'string' ? (fallback?.(cluster) ?? null) : null;
+  if (target === null) return response;
+  response.destroy();
+  return send(Object.assign(options, destinationOf(target), { fallback: undefined }), call);
+}
+
+async function sendToFirst(options: TransportOptions, call: Call): Promise<IncomingMessage> {
+  if (options.others.length === 0) return sendOnce(options, call, null);
+  const all = [options.endpoint, ...options.others];
+  const failures: string[] = [];
+  for (const endpoint of all) {
+    const limitMs = endpoint === all.at(-1) ? 5 * connectMs : connectMs;
+    try {
+      const response = await sendOnce({ ...options, endpoint }, call, limitMs);
+      Object.assign(options, { endpoint, others: all.filter((each) => each !== endpoint) });
+      return response;
+    } catch (error) {
+      if (!(error instanceof NotSentError) || call.signal?.aborted === true) throw error;
+      options.trace?.(error.message);
+      failures.push(error.message);
+    }
+  }
+  throw new UnreachableError(failures.join('; '));
+}
+
+/** Calls `then` when the request has its connection, or fails the request after `limitMs`. */
+function whenConnected(request: ClientRequest, limitMs: number, then: () => void): void {
+  const timer = setTimeout(() => {
+    request.destroy(new Error(`no connection within ${limitMs / 1000} s`));
+  }, limitMs);
+  request.once('close', () => clearTimeout(timer));
+  request.once('socket', (socket) => {
+    socket.once(request.protocol === 'https:' ? 'secureConnect' : 'connect', () => {
+      clearTimeout(timer);
+      then();
+    });
+  });
+}
+
 /**
  * Sends one request; resolves when the response begins. Without an agent every connection is used
  * only once, because an idle connection would keep a finished command from exiting.
+ * @param limitMs - the time for the connection; null: there is no other endpoint to try
  */
-export function send(options: TransportOptions, call: Call): Promise<IncomingMessage> {
+function sendOnce(
+  options: TransportOptions,
+  call: Call,
+  limitMs: number | null,
+): Promise<IncomingMessage> {
   const { endpoint, trace } = options;
   const now = (): number => (trace === null ? 0 : performance.now());
   const begun = now();
   const body = call.body === undefined ? null : Buffer.from(JSON.stringify(call.body));
   return new Promise((resolve, reject) => {
     const request = open(options, requestOptions(options, call, body));
-    const fail = (cause: unknown): void => reject(connectionError(options, cause));
+    const fail = (cause: unknown): void => {
+      const error = connectionError(options, cause);
+      reject(request.writableEnded ? error : new NotSentError(error.message, { cause }));
+    };
     let allowedMs = call.answerMs ?? call.silenceMs ?? 0;
     request.setTimeout(allowedMs);
     request.on('timeout', () => {
@@ -83,7 +181,9 @@ export function send(options: TransportOptions, call: Call): Promise<IncomingMes
       trace?.(`${call.method} ${call.path} ${response.statusCode ?? 0} after ${ms} ms`);
       resolve(response);
     });
-    request.end(body ?? undefined);
+    const end = (): void => void request.end(body ?? undefined);
+    if (limitMs === null) end();
+    else whenConnected(request, limitMs, end);
   });
 }
 

@@ -1,6 +1,7 @@
 import type { ChangeBatch, RecordChange } from '@muster/core';
 import type { EventBody, EventContent } from './event.ts';
 import { brakeEvent, lossEvent } from './brake-events.ts';
+import { certificateEvent } from './certificate-events.ts';
 import { leaderEvent, machineEvent, settingsEvent } from './machine-events.ts';
 import { maintenanceEvent } from './maintenance-events.ts';
 import { policyEvent } from './policy-events.ts';
@@ -43,6 +44,8 @@ function contentOf(change: RecordChange, transaction: Transaction): EventContent
       return machineEvent(change);
     case 'settings':
       return settingsEvent(change);
+    case 'holder':
+      return certificateEvent(change);
     case 'leader':
       return leaderEvent(change);
     case 'brake':

@@ -1,6 +1,7 @@
 import type {
   Assignment,
   Brake,
+  Holder,
   Loss,
   Machine,
   MachineSettings,
@@ -51,6 +52,8 @@ export const eventTypes = [
   'rollout-begun',
   'rollout-done',
   'project-destroyed',
+  'certificate-issued',
+  'certificate-revoked',
   'leader-elected',
   'leader-lost',
   'record-corrupt',
@@ -141,6 +144,10 @@ type EventDetails =
       };
     }
   | { readonly type: 'updates-changed'; readonly details: Transition<GroupFacts> }
+  | {
+      readonly type: 'certificate-issued' | 'certificate-revoked';
+      readonly details: Pick<Holder, 'name' | 'role' | 'token'>;
+    }
   | { readonly type: 'brake-on' | 'brake-off'; readonly details: Transition<BrakeFacts> }
   | {
       readonly type: 'leader-elected' | 'leader-lost';

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { HistoryCompactedError, MusterError } from '@muster/core';
+import type { Caller } from './caller.ts';
 import { HttpError, UnitsRefusedError } from './http-error.ts';
 import { toJson } from './response-cache.ts';
 import type { BodyMemoryLimit } from './request-body.ts';
@@ -10,6 +11,7 @@ import type { ErrorBody } from './http-error.ts';
 export interface Exchange {
   readonly req: IncomingMessage;
   readonly res: ServerResponse;
+  readonly caller: Caller;
   /** The path segments that matched `{…}` in the route, percent-decoded. */
   readonly params: Readonly<Record<string, string>>;
   readonly query: URLSearchParams;

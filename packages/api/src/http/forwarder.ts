@@ -1,6 +1,7 @@
 import { request as httpRequest } from 'node:http';
 import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
+import type { ConnectionOptions } from 'node:tls';
 import { HttpError } from './http-error.ts';
 
 /** The PEM texts themselves, not file names. */
@@ -9,6 +10,8 @@ export interface TlsMaterial {
   readonly cert: string;
   readonly key: string;
 }
+
+type ForwarderTls = TlsMaterial & Pick<ConnectionOptions, 'servername' | 'checkServerIdentity'>;
 
 export interface ForwardedAnswer {
   readonly status: number;
@@ -20,12 +23,14 @@ export interface ForwardedAnswer {
 /**
  * Sends a GET request to another machine's API.
  * @param apiUrl - `http://…` or `https://…`, as that machine publishes it
+ * @param machine - the id of the machine that has to answer
  * @throws {HttpError} 502 when the machine does not answer
  */
 export type Forwarder = (
   apiUrl: string,
   path: string,
   signal: AbortSignal,
+  machine: string,
 ) => Promise<ForwardedAnswer>;
 
 /** How long the other machine may take until it sends its headers. */
@@ -34,7 +39,9 @@ const answerTimeoutMs = 30_000;
 /**
  * @param tls - the certificate for requests to other machines; null: the cluster uses plain HTTP
  */
-export function createForwarder(tls: TlsMaterial | null): Forwarder {
+export function createForwarder(
+  tls: ForwarderTls | null,
+): (apiUrl: string, path: string, signal: AbortSignal) => Promise<ForwardedAnswer> {
   return async (apiUrl, path, signal) => {
     try {
       const response = await get(new URL(path, apiUrl), tls, signal);
@@ -61,7 +68,7 @@ async function* bodyOf(response: IncomingMessage): AsyncGenerator<Uint8Array> {
   }
 }
 
-function get(url: URL, tls: TlsMaterial | null, signal: AbortSignal): Promise<IncomingMessage> {
+function get(url: URL, tls: ForwarderTls | null, signal: AbortSignal): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const request =
       url.protocol === 'https:'

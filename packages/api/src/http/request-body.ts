@@ -52,12 +52,12 @@ export class BodyMemoryLimit {
  * @throws {HttpError} 413, 415 or 503
  * @throws {InvalidInputError} when the body is not JSON
  */
-export async function readJson(source: BodySource): Promise<unknown> {
+export async function readJson(source: BodySource, maxBytes = maxBodyBytes): Promise<unknown> {
   const type = source.req.headers['content-type'] ?? '';
   if (!/^application\/json\s*(;|$)/i.test(type)) {
     throw new HttpError(415, 'content-type', 'Content-Type must be application/json');
   }
-  const body = parseJson(await readBody(source, maxBodyBytes));
+  const body = parseJson(await readBody(source, maxBytes));
   if (body.type === 'parsed') return body.value;
   throw new InvalidInputError(`the body is not JSON in UTF-8: ${body.why}`);
 }

@@ -1,3 +1,4 @@
+import { constants } from 'node:crypto';
 import { createServer as createHttpServer } from 'node:http';
 import type {
   IncomingMessage,
@@ -13,8 +14,9 @@ import { createSecureContext } from 'node:tls';
 import { isNativeError } from 'node:util/types';
 import { InvalidInputError } from '@muster/core';
 import type { Log } from '@muster/core';
-import { Listener, removeStaleSocket } from './listener.ts';
+import { findGroup, Listener, removeStaleSocket } from './listener.ts';
 import type { InheritedSocket, SocketAccess } from './listener.ts';
+import { markAsReader } from '../http/caller.ts';
 import type { TlsMaterial } from '../http/forwarder.ts';
 import { collide, covers, parseListenAddress, showListenAddress } from './listen-address.ts';
 import type { ListenAddress } from './listen-address.ts';
@@ -30,11 +32,15 @@ export interface ListenOptions extends SocketAccess {
    * addresses, or instead of an address that one of them covers.
    */
   readonly inherited: readonly InheritedSocket[];
+  /** A further unix socket, whose clients are readers. It is opened only if its group exists. */
+  readonly readSocket?: { readonly path: string; readonly group: string };
 }
 
 export interface ListenerSetOptions {
   readonly handle: RequestListener;
   readonly log: Log;
+  /** true: TLS lets in clients without a valid certificate, and `handle` has to refuse them. */
+  readonly admitsStrangers?: boolean;
   /** Timeouts for slow requests, for tests. Absent: Node's defaults. */
   readonly timeouts?: Pick<
     ServerOptions,
@@ -42,10 +48,14 @@ export interface ListenerSetOptions {
   >;
 }
 
-/** The key is the address as it was requested, or `fd:3` for an inherited socket. */
+/** The key is the address as it was requested, `fd:3` for an inherited socket, or `read`. */
 type Listeners = Map<string, Listener>;
 
-const minVersion = 'TLSv1.2';
+/** Without renegotiation a connection keeps the certificate that was checked at its start. */
+const protocol = {
+  minVersion: 'TLSv1.2',
+  secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
+} as const;
 
 /** How long `close` waits for requests that are in progress. */
 const graceMs = 1000;
@@ -83,7 +93,7 @@ export class ListenerSet {
    * keep their old certificate. When TCP changes between HTTP and HTTPS, its open connections are
    * closed. A unix socket whose file was deleted is created again.
    * @param addresses - `unix:/path` or `tcp:host:port` (port 0: any free port)
-   * @returns the addresses in use; those of inherited sockets come last
+   * @returns the addresses in use; inherited sockets and the one for readers come last
    * @throws {InvalidInputError} saying which address or certificate cannot be used and why
    */
   set(addresses: readonly string[], options: ListenOptions): Promise<readonly string[]> {
@@ -129,12 +139,13 @@ export class ListenerSet {
     if (this.#isClosed) throw new InvalidInputError('the API is closed');
     const { tls } = options;
     if (tls !== null) this.#prepare(tls);
-    const change = new Change(this.#listeners, options, (isSecure) =>
-      this.#createListener(isSecure),
+    const change = new Change(this.#listeners, options, (isForReaders) =>
+      this.#createListener(tls !== null, isForReaders),
     );
     try {
       await change.inherit();
       await change.open(wanted);
+      await change.openReadSocket();
     } catch (error) {
       await change.undo(this.#options.log);
       throw error;
@@ -144,7 +155,7 @@ export class ListenerSet {
       .filter(([key]) => !listeners.has(key))
       .map(([, listener]) => listener);
     this.#listeners = listeners;
-    if (tls !== null) this.#httpsServer?.setSecureContext({ ...tls, minVersion });
+    if (tls !== null) this.#httpsServer?.setSecureContext({ ...tls, ...protocol });
     for (const listener of listeners.values()) this.#secureTcp(listener, tls !== null);
     await Promise.all(removed.map((listener) => listener.close()));
     return [...listeners.values()].map(addressOf);
@@ -152,9 +163,10 @@ export class ListenerSet {
 
   /** Checks the certificates before anything is changed. @throws {InvalidInputError} */
   #prepare(tls: TlsMaterial): void {
-    const demands = { requestCert: true, rejectUnauthorized: true, minVersion } as const;
+    const rejectUnauthorized = this.#options.admitsStrangers !== true;
+    const demands = { requestCert: true, rejectUnauthorized, ...protocol };
     try {
-      createSecureContext({ ...tls, minVersion });
+      createSecureContext({ ...tls, ...protocol });
       const { timeouts } = this.#options;
       this.#httpsServer ??= prepareServer(
         createHttpsServer({ ...timeouts, ...tls, ...demands }, this.#handle),
@@ -166,9 +178,12 @@ export class ListenerSet {
     }
   }
 
-  #createListener(isSecure: boolean): Listener {
+  #createListener(isSecure: boolean, isForReaders: boolean): Listener {
     const listener = new Listener({
-      onConnection: (socket) => this.#accept(listener, socket),
+      onConnection: (socket) => {
+        if (isForReaders) markAsReader(socket);
+        this.#accept(listener, socket);
+      },
       onError: (err) => this.#options.log.error({ err, listener: addressOf(listener) }, 'listener'),
     });
     if (isSecure) this.#tlsListeners.add(listener);
@@ -202,7 +217,7 @@ class Change {
   listeners: Listeners = new Map();
   readonly #before: Listeners;
   readonly #options: ListenOptions;
-  readonly #createListener: (isSecure: boolean) => Listener;
+  readonly #createListener: (isForReaders: boolean) => Listener;
   readonly #inherited: Listeners = new Map();
   readonly #created: Listener[] = [];
   readonly #stopped = new Set<Listener>();
@@ -210,7 +225,7 @@ class Change {
   constructor(
     before: Listeners,
     options: ListenOptions,
-    createListener: (isSecure: boolean) => Listener,
+    createListener: (isForReaders: boolean) => Listener,
   ) {
     this.#before = before;
     this.#options = options;
@@ -222,7 +237,9 @@ class Change {
       const key = `fd:${socket.fd}`;
       let listener = this.#before.get(key);
       if (listener === undefined) {
-        listener = this.#create();
+        listener = this.#create(
+          socket.name === 'read' || socket.path === this.#options.readSocket?.path,
+        );
         await listener.adopt(socket);
       }
       if (listener.address !== null)
@@ -244,6 +261,20 @@ class Change {
       opened.set(key, kept?.isReachable ? kept : await this.#openAt(address, keys));
     }
     this.listeners = new Map([...opened, ...this.#inherited]);
+  }
+
+  async openReadSocket(): Promise<void> {
+    const { readSocket, socketMode } = this.#options;
+    if (readSocket === undefined || findGroup(readSocket.group) === null) return;
+    const address = { type: 'unix', path: readSocket.path } as const;
+    if (this.#isInherited(address) || this.listeners.has(showListenAddress(address))) return;
+    let listener = this.#before.get('read');
+    if (listener?.isReachable !== true) {
+      if (listener !== undefined) await this.#discard(listener);
+      listener = this.#create(true);
+      await listener.open(address, { socketMode, socketGroup: readSocket.group });
+    }
+    this.listeners.set('read', listener);
   }
 
   async undo(log: Log): Promise<void> {
@@ -278,8 +309,8 @@ class Change {
     listener.stopListening();
   }
 
-  #create(): Listener {
-    const listener = this.#createListener(this.#options.tls !== null);
+  #create(isForReaders = false): Listener {
+    const listener = this.#createListener(isForReaders);
     this.#created.push(listener);
     return listener;
   }

@@ -20,7 +20,7 @@ import type { ListenAddress } from './listen-address.ts';
 /** A listening socket that systemd passed to musterd, see sd_listen_fds(3). */
 export interface InheritedSocket {
   readonly fd: number;
-  /** From `FileDescriptorName=` of the socket unit, for messages. */
+  /** From `FileDescriptorName=` of the socket unit. A socket named `read` is for readers. */
   readonly name: string;
   /** Path of a unix socket; null: the socket is on TCP, or its path is not known. */
   readonly path: string | null;
@@ -242,7 +242,7 @@ function isInUse(socketPath: string): Promise<boolean> {
 }
 
 /** Returns the id of a group in /etc/group; null when there is no such group. */
-function findGroup(name: string): number | null {
+export function findGroup(name: string): number | null {
   const lines = readFileSync('/etc/group', 'utf8').split('\n');
   const fields = lines.map((line) => line.split(':')).find(([group]) => group === name);
   const gid = Number(fields?.[2]);

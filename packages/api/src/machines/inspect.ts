@@ -35,7 +35,7 @@ export async function inspectUnit(
   const search = new URLSearchParams(exchange.query);
   search.delete('machine');
   const path = `/v1/local/units/${encodeURIComponent(name)}/${what}?${search.toString()}`;
-  const answer = await options.forward(apiUrl, path, exchange.signal);
+  const answer = await options.forward(apiUrl, path, exchange.signal, machine);
   const { status, contentType } = answer;
   await sendStream(exchange, answer.body, { status, contentType, follow: query.follow });
 }

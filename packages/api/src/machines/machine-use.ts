@@ -20,7 +20,7 @@ export async function getMachineUse(exchange: Exchange, options: UseOptions): Pr
   const machine = readMachineId(exchange.params['id'] ?? '');
   if (machine === options.machineId) return getOwnUse(exchange, options);
   const apiUrl = await findApi(machine, options.registry);
-  const answer = await options.forward(apiUrl, '/v1/local/use', exchange.signal);
+  const answer = await options.forward(apiUrl, '/v1/local/use', exchange.signal, machine);
   const { status, contentType } = answer;
   await sendStream(exchange, answer.body, { status, contentType, follow: false });
 }

@@ -16,6 +16,7 @@ const planErrors = [
 export const projectOperations = {
   '/v1/projects': {
     GET: {
+      roles: ['reader'],
       summary: 'All projects, and how far their rollouts are.',
       query: listQuery,
       answers: { 200: projects.projectsAnswer },
@@ -23,6 +24,7 @@ export const projectOperations = {
   },
   '/v1/projects/{project}': {
     GET: {
+      roles: ['reader'],
       summary: 'The rollout of the present revision, unit by unit.',
       query: listQuery,
       answers: { 200: projects.rolloutAnswer },
@@ -31,6 +33,7 @@ export const projectOperations = {
   },
   '/v1/projects/{project}/plan': {
     POST: {
+      isReadOnly: true,
       summary: 'What an apply would do. Nothing is written.',
       body: projects.projectRequest,
       answers: { 200: projects.projectPlanAnswer },
@@ -39,6 +42,7 @@ export const projectOperations = {
   },
   '/v1/projects/{project}/revisions': {
     GET: {
+      roles: ['reader'],
       summary: 'The stored revisions.',
       query: listQuery,
       answers: { 200: projects.revisionsAnswer },

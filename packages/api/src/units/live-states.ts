@@ -57,7 +57,7 @@ async function readStatus(
   if (machine === self.machineId) return inspector.status(unit);
   const path = `/v1/local/units/${encodeURIComponent(unit)}/status`;
   const apiUrl = await findApi(machine, units);
-  const answer = await forward(apiUrl, path, AbortSignal.timeout(limitMs));
+  const answer = await forward(apiUrl, path, AbortSignal.timeout(limitMs), machine);
   const pieces: Uint8Array[] = [];
   for await (const piece of answer.body) pieces.push(piece);
   return answer.status === 200 ? Buffer.concat(pieces).toString('utf8') : '';

@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { NotFoundError } from '@muster/core';
 import type { Clock } from '@muster/core';
 import type { UnitLinter } from '../analyze/unit-linter.ts';
+import { noteUnits } from '../http/audit.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
@@ -45,6 +46,8 @@ function writeRequests(
   req: IncomingMessage,
   context: UnitWriter,
 ): Promise<readonly UnitResultBody[]> {
+  const names = requests.map(({ name }) => name);
+  noteUnits(req, names);
   const write = () =>
     writeUnits(context, requests, originOf(req, context.self.hostname, context.clock.now()));
   return writeWithWarnings(context, requests, write);
@@ -53,6 +56,7 @@ function writeRequests(
 export async function postDestroy(exchange: Exchange, context: UnitWriter): Promise<void> {
   const { req, res } = exchange;
   const names = readDestroyRequest(await readJson(exchange));
+  noteUnits(req, names);
   const results = await destroyUnits(
     context.units,
     names,

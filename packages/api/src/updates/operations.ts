@@ -15,6 +15,7 @@ export const updateOperations = {
   },
   '/v1/updates': {
     GET: {
+      roles: ['reader'],
       summary: 'Which machines need a reboot, how far they are, and what they wait for.',
       query: listQuery,
       answers: { 200: updates.updatesAnswer },

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { desiredStates, packings, rebalanceEnds } from '@muster/core';
+import { accessRoles, desiredStates, packings, rebalanceEnds } from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
 import { absentMachine, brakeAnswer } from './machine-answers.ts';
 import { move } from './move-answers.ts';
@@ -10,6 +10,7 @@ export const versionAnswer = Type.Object(
     version: Type.String(),
     machine,
     hostname: Type.String(),
+    role: Type.Optional(words(accessRoles, { description: 'The role of the caller.' })),
     standing: Type.Optional(
       Type.String({ description: 'The state of this musterd in one line for people.' }),
     ),

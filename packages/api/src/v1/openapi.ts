@@ -1,4 +1,6 @@
 import type { TObject, TSchema } from '@sinclair/typebox';
+import type { Permission } from '../http/permission.ts';
+import { holderName, tokenId } from './access-schemas.ts';
 import { errorAnswer, errorCodes } from './error-codes.ts';
 import type { ErrorCode } from './error-codes.ts';
 import { projectName } from './project-schemas.ts';
@@ -6,7 +8,7 @@ import { machineId, unitName } from './requests.ts';
 import { groupName } from './update-schemas.ts';
 
 /** One method of one route. */
-interface Operation {
+interface Operation extends Permission {
   readonly summary: string;
   readonly query?: TObject;
   readonly headers?: TObject;
@@ -33,9 +35,11 @@ const pathParameters: Readonly<Record<string, TSchema>> = {
   id: machineId,
   project: projectName,
   group: groupName,
+  token: tokenId,
+  holder: holderName,
 };
 
-const commonErrors = ['internal', 'invalid-input', 'machine-refused'] as const;
+const commonErrors = ['forbidden', 'internal', 'invalid-input', 'machine-refused'] as const;
 const storeErrors = ['store-unavailable', 'store-untrusted'] as const;
 const bodyErrors = ['busy', 'content-type', 'too-large'] as const;
 
@@ -65,7 +69,7 @@ export function buildOpenApi(operations: Operations, version: string): Json {
 
 function describeOperation(operation: Operation, path: string, components: Components): Json {
   const { summary, query, headers, body, answers, isLocal, errors = [] } = operation;
-  const { contentType = 'application/json' } = operation;
+  const { contentType = 'application/json', roles = [] } = operation;
   const names = [...path.matchAll(/\{(\w+)\}/g)].map(([, name = '']) => name);
   const inPath = Object.fromEntries(names.map((name) => [name, pathParameters[name]]));
   const codes = [
@@ -76,6 +80,7 @@ function describeOperation(operation: Operation, path: string, components: Compo
   ];
   return {
     summary,
+    'x-roles': roles === 'anybody' ? [roles] : ['admin', ...roles],
     parameters: [
       ...parameters('path', inPath, components),
       ...parameters('query', query?.properties ?? {}, components),

@@ -1,4 +1,5 @@
 import { MusterError } from '../runtime/errors.ts';
+import type { Holder } from '../model/access.ts';
 import type { Assignment } from '../model/assignment.ts';
 import type { Brake, Policy } from '../model/cluster.ts';
 import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
@@ -54,6 +55,7 @@ export type RecordChange = { readonly index: number } & (
     } & Between<UnitState>)
   | ({ readonly type: 'machine'; readonly machine: string } & Between<Machine>)
   | ({ readonly type: 'settings'; readonly machine: string } & Between<MachineSettings>)
+  | ({ readonly type: 'holder' } & Between<Holder>)
   | ({ readonly type: 'leader' } & Between<Leader>)
   | ({ readonly type: 'brake' } & Between<Brake>)
   | ({ readonly type: 'policy' } & Between<Policy>)

@@ -21,6 +21,8 @@ export interface RootLog extends DaemonLog {
   setLevel(level: Config['log']['level']): void;
   /** While on, lines about errors with this code are logged at the level `debug`. */
   mute(code: string, isOn: boolean): void;
+  /** Writes a line with the message `audit`, whatever the level is. */
+  readonly audit: (fields: object) => void;
 }
 
 /**
@@ -53,7 +55,10 @@ export function createLog(
     destination,
   );
   logs.push(root);
+  const audit = root.child({}, { level: 'info' });
+  logs.splice(logs.indexOf(audit), 1);
   return Object.assign(root, {
+    audit: (fields: object): void => audit.info(fields, 'audit'),
     setLevel: (next: Config['log']['level']): void => {
       for (const log of logs) log.level = next;
     },

@@ -9,6 +9,7 @@ import {
   parseSettings,
   parseUnit,
 } from '../records/codec.ts';
+import { parseHolder } from '../records/access-codec.ts';
 import { parseState } from '../records/state-codec.ts';
 import { parseLeader } from '../records/leader-codec.ts';
 import { parseMaintenance } from '../records/maintenance-codec.ts';
@@ -99,6 +100,8 @@ function decode(keys: Keys, changed: Changed): RecordChange | null {
         (stored) => parseSettings(at.machine, stored),
         (both) => ({ ...at, type: 'settings', ...both }),
       );
+    case 'holder':
+      return decodeChange(changed, parseHolder, (both) => ({ ...at, ...both }));
     case 'leader':
       return decodeChange(changed, parseLeader, (both) => ({ ...at, type: 'leader', ...both }));
     case 'brake':

@@ -29,6 +29,12 @@ export interface Keys {
   state(machine: string, unit: string): string;
   statesOf(machine: string): KeyRange;
   told(machine: string): string;
+  holder(name: string): string;
+  readonly holders: KeyRange;
+  /** Authorities and tokens are outside of `all`, where no list, event or worker can read them. */
+  readonly authorities: string;
+  token(hash: string): string;
+  readonly tokens: KeyRange;
   /** Takes a key apart. Keys of other prefixes or later versions are `unknown`. */
   path(key: string): KeyPath;
 }
@@ -49,6 +55,7 @@ export type KeyPath =
   | { readonly type: 'updates'; readonly group: string }
   | { readonly type: 'project'; readonly project: string }
   | { readonly type: 'revision'; readonly project: string; readonly number: number }
+  | { readonly type: 'holder'; readonly name: string }
   | { readonly type: 'file'; readonly hash: string }
   | { readonly type: 'unit' | 'placement'; readonly unit: string }
   | {
@@ -91,6 +98,11 @@ export function keysOf(prefix: string): Keys {
     state: (machine, unit) => `${under}state/${machine}/${unit}`,
     statesOf: (machine) => keysUnder(`${under}state/${machine}/`),
     told: (machine) => `${under}told/${machine}`,
+    holder: (name) => `${under}certificate/${name}`,
+    holders: keysUnder(`${under}certificate/`),
+    authorities: `${prefix}.ca/authorities`,
+    token: (hash) => `${prefix}.ca/token/${hash}`,
+    tokens: keysUnder(`${prefix}.ca/token/`),
     path: (key) =>
       key.startsWith(under) ? parsePath(key.slice(under.length)) : { type: 'unknown' },
   };
@@ -125,6 +137,8 @@ function parsePath(path: string): KeyPath {
     case 'revision:2':
       if (!/^[1-9]\d{0,14}$/.test(second)) return { type: 'unknown' };
       return { type: 'revision', project: first, number: Number(second) };
+    case 'certificate:1':
+      return { type: 'holder', name: first };
     case 'file:1':
       return { type: 'file', hash: first };
     case 'unit:1':

@@ -64,6 +64,7 @@ export class ChangedKeys {
       case 'cluster':
       case 'told':
       case 'audit':
+      case 'holder':
       case 'unknown':
         return;
     }

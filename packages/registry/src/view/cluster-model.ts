@@ -179,6 +179,7 @@ export class ClusterModel {
       case 'cluster':
       case 'audit':
       case 'told':
+      case 'holder':
       case 'unknown':
         return null;
     }

@@ -1,0 +1,86 @@
+import { isIP } from 'node:net';
+import { ConflictError, InvalidInputError } from '@muster/core';
+import type { Holder, Machine, Token } from '@muster/core';
+import { HttpError } from '../http/http-error.ts';
+import { certificateLifeMs } from '../trust/certificates.ts';
+import type { TimedOrigin } from '../trust/certificates.ts';
+import { assertSameRole, tokenId } from '../trust/tokens.ts';
+import type { JoinRequest } from '../v1/access-types.ts';
+
+const maxSkewMs = 5 * 60_000;
+
+/**
+ * Returns the name for the certificate.
+ * @throws {InvalidInputError | HttpError} if the request does not go with the token or the time
+ */
+export function checkApplication(token: Token, request: JoinRequest, now: number): string {
+  const { machine, time } = request;
+  if (token.name !== null) {
+    if (machine === undefined) return token.name;
+    throw new InvalidInputError(`this token is for ${token.role}s: use it with "musterctl login"`);
+  }
+  if (machine === undefined) {
+    throw new InvalidInputError(`this token is for ${token.role}s: use it with "musterctl join"`);
+  }
+  const address = machine.address ?? '';
+  if (token.role === 'server' && (isIP(address) === 0 || address.includes('%'))) {
+    throw new InvalidInputError('a server needs an IP address: name it with --address');
+  }
+  if (Math.abs(time - now) > maxSkewMs) {
+    const [own, server] = [time, now].map((ms) => new Date(ms).toISOString());
+    const message = `the clocks differ by more than 5 minutes: it is ${own} on ${machine.hostname} and ${server} on the server; set them right`;
+    throw new HttpError(409, 'clock-skew', message);
+  }
+  return machine.id;
+}
+
+interface JoinFacts {
+  readonly name: string;
+  readonly token: Token;
+  readonly machine: JoinRequest['machine'];
+  readonly keyHash: string;
+  readonly before: Holder | null;
+  /** The machine that has this id now. */
+  readonly present: Machine | null;
+  readonly origin: TimedOrigin;
+}
+
+/** Returns the holder's record after the join. @throws {ConflictError | HttpError} */
+export function decideJoin(facts: JoinFacts): Holder {
+  const { name, token, machine, keyHash, before, origin } = facts;
+  const { role } = token;
+  // A person may log in from several computers. A machine has one key.
+  const isSame =
+    before?.role === role &&
+    before.revoked === undefined &&
+    (machine === undefined || before.keyHash === keyHash);
+  if (machine === undefined) assertSameRole(before, role, origin.at);
+  else if (!isSame) assertIdIsFree(facts);
+  return {
+    name,
+    role,
+    generation: (before?.generation ?? 0) + (isSame ? 0 : 1),
+    keyHash,
+    hostname: machine?.hostname ?? null,
+    address: role === 'server' ? (machine?.address ?? null) : null,
+    expiresAt: origin.at + certificateLifeMs,
+    origin,
+    token: tokenId(token.hash),
+    modRevision: before?.modRevision ?? 0,
+  };
+}
+
+function assertIdIsFree({ name, token, before, present }: JoinFacts): void {
+  if (before?.revoked !== undefined) return;
+  // A machine without a record belongs to a cluster that was set up by hand, and moves now.
+  const mayTakeOver = token.role === 'server' && (before === null || present?.awaySince !== null);
+  if (present !== null && !mayTakeOver) {
+    const message = `${present.hostname} is present with the machine-id ${name}; if this machine is a copy of it, give it a new /etc/machine-id`;
+    throw new HttpError(409, 'machine-present', message);
+  }
+  if (before?.role === 'server' && token.role === 'worker') {
+    throw new ConflictError(
+      `the machine-id ${name} is that of a server; use a server's token, or run "musterctl machine forget ${name}" first`,
+    );
+  }
+}

@@ -1,0 +1,111 @@
+import { ConflictError, NotFoundError } from '@muster/core';
+import type { Clock, Holder, UnitRegistry } from '@muster/core';
+import { noteForAudit } from '../http/audit.ts';
+import { sendJson } from '../http/exchange.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { HttpError } from '../http/http-error.ts';
+import { originOf } from '../http/origin.ts';
+import { onWorker } from '../http/permission.ts';
+import { readJson } from '../http/request-body.ts';
+import type { HandlersOf } from '../http/router.ts';
+import type { TimedOrigin } from '../trust/certificates.ts';
+import { createToken, renderToken, tokenId } from '../trust/tokens.ts';
+import * as schemas from '../v1/access-schemas.ts';
+import type { HolderBody, NewTokenBody, TokenBody } from '../v1/access-types.ts';
+import { checkBody } from '../v1/check-body.ts';
+import { serverUrls } from './cluster-access.ts';
+import type { ClusterAccess } from './cluster-access.ts';
+import { join, renew } from './join.ts';
+import { JoinLimits } from './join-limits.ts';
+import type { accessOperations } from './operations.ts';
+import { revokeCertificates } from './revoke.ts';
+
+interface AccessContext {
+  readonly access?: ClusterAccess;
+  readonly units: UnitRegistry;
+  readonly self: { readonly machineId: string; readonly hostname: string };
+  readonly clock: Clock;
+}
+
+type Action = (exchange: Exchange, access: ClusterAccess, origin: TimedOrigin) => Promise<unknown>;
+
+export function accessHandlers(context: AccessContext): HandlersOf<typeof accessOperations> {
+  const { units, self, clock } = context;
+  const limits = new JoinLimits(clock);
+  const answer = (status: number, action: Action) => async (exchange: Exchange) => {
+    const at = clock.now();
+    const origin = { ...originOf(exchange.req, self.hostname, at), at };
+    sendJson(exchange.res, status, await action(exchange, accessOfServer(context), origin));
+  };
+  return {
+    '/v1/join': {
+      POST: answer(200, (exchange, access) => join(exchange, { access, units, limits, clock })),
+    },
+    '/v1/renew': { POST: answer(200, renew) },
+    '/v1/tokens': {
+      GET: answer(200, async (_, { registry }, { at }) => {
+        const valid = (await registry.tokens()).filter(({ expiresAt }) => expiresAt > at);
+        return { tokens: valid.sort((a, b) => a.expiresAt - b.expiresAt).map(renderToken) };
+      }),
+      POST: answer(201, postToken),
+    },
+    '/v1/tokens/{token}': { DELETE: answer(200, deleteToken) },
+    '/v1/certificates': {
+      GET: answer(200, async (_, { registry }, { at }) => ({
+        certificates: (await registry.holders()).map((holder) => renderHolder(holder, at)),
+      })),
+    },
+    '/v1/certificates/{holder}': {
+      DELETE: answer(200, async ({ params }, access, origin) => {
+        const name = checkBody(schemas.holderName, params['holder'], 'the holder');
+        if (name === self.machineId) {
+          throw new ConflictError(
+            `${self.hostname} does not revoke its own certificate: ask another server, or run "musterctl leave" there`,
+          );
+        }
+        const holder = await revokeCertificates(access, name, { origin, why: 'revoked' });
+        if (holder !== null) return renderHolder(holder, origin.at);
+        throw new NotFoundError(`${name} has no certificate; see "musterctl certificate list"`);
+      }),
+    },
+  };
+}
+
+function accessOfServer({ access }: AccessContext): ClusterAccess {
+  if (access?.role === 'server') return access;
+  if (access !== undefined) throw new HttpError(403, 'forbidden', onWorker);
+  const message =
+    'this cluster was not made by "musterctl init", so it issues no tokens and no certificates';
+  throw new HttpError(409, 'no-authority', message);
+}
+
+async function postToken(
+  exchange: Exchange,
+  access: ClusterAccess,
+  origin: TimedOrigin,
+): Promise<NewTokenBody> {
+  const request = checkBody(schemas.tokenRequest, await readJson(exchange));
+  const { role, name = null, validSeconds } = request;
+  const valid = validSeconds === undefined ? {} : { validMs: validSeconds * 1000 };
+  const servers = serverUrls(await access.registry.holders(), access);
+  const token = await createToken(access.registry, { role, name, origin, ...valid });
+  noteForAudit(exchange.req, { token: token.id, for: { name, role } });
+  return { ...token, servers };
+}
+
+async function deleteToken({ params }: Exchange, { registry }: ClusterAccess): Promise<TokenBody> {
+  const id = checkBody(schemas.tokenId, params['token'], 'the id of a token');
+  const token = (await registry.tokens()).find(({ hash }) => tokenId(hash) === id);
+  if (token === undefined) {
+    throw new NotFoundError(`there is no token ${id}; see "musterctl token list"`);
+  }
+  await registry.deleteToken(token.hash);
+  return renderToken(token);
+}
+
+function renderHolder(holder: Holder, now: number): HolderBody {
+  const { name, role, hostname, expiresAt, revoked } = holder;
+  const byTime = expiresAt > now ? 'valid' : 'expired';
+  const state = revoked === undefined ? byTime : 'revoked';
+  return { name, role, hostname, state, expiresAt, revokedBy: revoked?.by ?? null };
+}

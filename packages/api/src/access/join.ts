@@ -1,0 +1,127 @@
+import { ConflictError, isMachineRole } from '@muster/core';
+import type { Clock, Holder, Token, UnitRegistry } from '@muster/core';
+import { noteForAudit } from '../http/audit.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { HttpError } from '../http/http-error.ts';
+import { readJson } from '../http/request-body.ts';
+import { certificateLifeMs, issue } from '../trust/certificates.ts';
+import type { TimedOrigin } from '../trust/certificates.ts';
+import { sha256 } from '../trust/keys.ts';
+import { etcdUserOf } from '../trust/names.ts';
+import { readAuthorities, tokenId } from '../trust/tokens.ts';
+import { readSigningRequest } from '../trust/x509.ts';
+import { joinRequest } from '../v1/access-schemas.ts';
+import type { Credentials, JoinRequest } from '../v1/access-types.ts';
+import { checkBody } from '../v1/check-body.ts';
+import { serverUrls } from './cluster-access.ts';
+import type { ClusterAccess } from './cluster-access.ts';
+import { checkApplication, decideJoin } from './decide-join.ts';
+import type { JoinLimits } from './join-limits.ts';
+import { closeEtcdTo } from './revoke.ts';
+import { updateHolder } from './update-holder.ts';
+
+interface JoinContext {
+  readonly access: ClusterAccess;
+  readonly units: UnitRegistry;
+  readonly limits: JoinLimits;
+  readonly clock: Clock;
+}
+
+const maxBodyBytes = 16 * 1024;
+const bodyMs = 10_000;
+
+/**
+ * Exchanges a token for certificates. The record is written before they are signed, so that every
+ * certificate can be revoked. If musterd dies on the way, the same request can be sent again.
+ */
+export async function join(exchange: Exchange, context: JoinContext): Promise<Credentials> {
+  const { access, units, limits, clock } = context;
+  const from = exchange.req.socket.remoteAddress ?? 'socket';
+  // The body is read first, so that slow clients do not take the places of others.
+  const request = await readRequest(exchange);
+  return limits.run(from, async () => {
+    const token = await findToken(request.secret, from, context);
+    noteForAudit(exchange.req, { token: tokenId(token.hash) });
+    const name = checkApplication(token, request, clock.now());
+    const publicKey = await readSigningRequest(request.request);
+    const { machine } = request;
+    const origin = { by: `${machine?.hostname ?? name}@${from}`, at: clock.now() };
+    const facts = { name, token, machine, keyHash: sha256(publicKey), origin };
+    let details: Credentials['details'];
+    const holder = await updateHolder(access.registry, name, async (before) => {
+      // A revocation deletes the tokens and then writes the record. This order of reads sees one.
+      await findToken(request.secret, from, context);
+      const present = machine === undefined ? null : await units.machine(name);
+      const after = decideJoin({ ...facts, before, present });
+      const { role, generation } = after;
+      if (machine === undefined || !isMachineRole(role)) return after;
+      if (before !== null && before.generation !== generation) {
+        await closeEtcdTo(before, access, 'replaced');
+      }
+      const more = { role, etcdUser: etcdUserOf(after), details: request.details ?? {} };
+      details = await access.hooks?.admit({ ...machine, ...more }, exchange.signal);
+      return after;
+    });
+    const credentials = await credentialsOf(exchange, access, { holder, publicKey });
+    return { ...credentials, ...(details === undefined ? {} : { details }) };
+  });
+}
+
+/** Gives the caller new certificates for the key, the name and the role that it has. */
+export async function renew(
+  exchange: Exchange,
+  access: ClusterAccess,
+  origin: TimedOrigin,
+): Promise<Credentials> {
+  const { name, role, certificate } = exchange.caller;
+  if (certificate === null) {
+    throw new ConflictError('there is nothing to renew: this request came without a certificate');
+  }
+  const publicKey = certificate.x509.publicKey.export({ type: 'spki', format: 'der' });
+  const holder = await updateHolder(access.registry, name, async (before) => {
+    const isKnown = before?.generation === certificate.generation && before.role === role;
+    if (!isKnown || before.revoked !== undefined) {
+      const message = `the cluster does not list this certificate of ${name} as valid; ask an admin for a new token`;
+      throw new HttpError(403, 'forbidden', message);
+    }
+    // Otherwise a reader or a worker could fill etcd by asking again and again.
+    if (origin.at + certificateLifeMs - before.expiresAt < 24 * 3600_000) return before;
+    const expiresAt = origin.at + certificateLifeMs;
+    return { ...before, keyHash: sha256(publicKey), expiresAt, origin, token: null };
+  });
+  return credentialsOf(exchange, access, { holder, publicKey });
+}
+
+async function readRequest(exchange: Exchange): Promise<JoinRequest> {
+  const timer = setTimeout(() => exchange.req.destroy(), bodyMs);
+  try {
+    return checkBody(joinRequest, await readJson(exchange, maxBodyBytes));
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+async function findToken(
+  secret: string,
+  from: string,
+  { access, limits, clock }: JoinContext,
+): Promise<Token> {
+  const token = await access.registry.token(sha256(secret));
+  if (token !== null && token.expiresAt > clock.now()) return token;
+  limits.assertNotBlocked(from);
+  limits.countWrongToken(from);
+  const message =
+    'this token is wrong, has expired or was revoked; "musterctl token create" makes a new one';
+  throw new HttpError(403, 'forbidden', message);
+}
+
+async function credentialsOf(
+  { req }: Exchange,
+  access: ClusterAccess,
+  { holder, publicKey }: { holder: Holder; publicKey: Buffer },
+): Promise<Credentials> {
+  const servers = serverUrls(await access.registry.holders(), access);
+  const issued = await issue(await readAuthorities(access.registry), holder, publicKey);
+  noteForAudit(req, { issued: { name: holder.name, role: holder.role } });
+  return { ...issued, servers };
+}

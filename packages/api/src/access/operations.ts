@@ -1,0 +1,59 @@
+import * as access from '../v1/access-schemas.ts';
+import type { Operations } from '../v1/openapi.ts';
+
+const errors = ['no-authority', 'conflict', 'store-full'] as const;
+
+/** The routes about tokens and certificates. `handlers.ts` answers them. */
+export const accessOperations = {
+  '/v1/join': {
+    POST: {
+      summary: 'Exchanges the secret of a token for certificates.',
+      roles: 'anybody',
+      body: access.joinRequest,
+      answers: { 200: access.credentialsAnswer },
+      errors: [...errors, 'clock-skew', 'machine-present', 'too-many-attempts'],
+    },
+  },
+  '/v1/renew': {
+    POST: {
+      summary: 'Gives the caller new certificates for the key that it has.',
+      roles: ['reader', 'worker', 'server'],
+      answers: { 200: access.credentialsAnswer },
+      errors,
+    },
+  },
+  '/v1/tokens': {
+    GET: {
+      summary: 'The tokens that are valid, without their secrets.',
+      answers: { 200: access.tokensAnswer },
+      errors: ['no-authority'],
+    },
+    POST: {
+      summary: 'Creates a token.',
+      body: access.tokenRequest,
+      answers: { 201: access.newTokenAnswer },
+      errors,
+    },
+  },
+  '/v1/tokens/{token}': {
+    DELETE: {
+      summary: 'Revokes the token with this id. Certificates from it stay valid.',
+      answers: { 200: access.tokenAnswer },
+      errors: ['no-authority', 'not-found'],
+    },
+  },
+  '/v1/certificates': {
+    GET: {
+      summary: 'Who has certificates.',
+      answers: { 200: access.holdersAnswer },
+      errors: ['no-authority'],
+    },
+  },
+  '/v1/certificates/{holder}': {
+    DELETE: {
+      summary: 'Revokes all certificates and tokens of a name or machine-id.',
+      answers: { 200: access.holderAnswer },
+      errors: [...errors, 'not-found'],
+    },
+  },
+} as const satisfies Operations;

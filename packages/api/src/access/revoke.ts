@@ -1,0 +1,37 @@
+import { isMachineRole } from '@muster/core';
+import type { Holder, Origin } from '@muster/core';
+import { etcdUserOf } from '../trust/names.ts';
+import type { ClusterAccess, RevocationCause } from './cluster-access.ts';
+import { updateHolder } from './update-holder.ts';
+
+/**
+ * Revokes all certificates of a name, and the tokens with which it could get new ones. After a
+ * failure, the same call does what is left.
+ * @returns null if nobody has had a certificate with this name
+ */
+export async function revokeCertificates(
+  access: Pick<ClusterAccess, 'registry' | 'hooks'>,
+  name: string,
+  { origin, why }: { readonly origin: Origin; readonly why: RevocationCause },
+): Promise<Holder | null> {
+  const { registry } = access;
+  const holder = await updateHolder(registry, name, async (before) => {
+    if (before === null) return null;
+    for (const token of await registry.tokens()) {
+      if (token.name === name) await registry.deleteToken(token.hash);
+    }
+    return before.revoked === undefined ? { ...before, revoked: origin } : before;
+  });
+  if (holder !== null) await closeEtcdTo(holder, access, why);
+  return holder;
+}
+
+export async function closeEtcdTo(
+  holder: Holder,
+  { hooks }: Pick<ClusterAccess, 'hooks'>,
+  why: RevocationCause,
+): Promise<void> {
+  const { name: id, role, address } = holder;
+  if (!isMachineRole(role)) return;
+  await hooks?.revoke({ id, role, address, etcdUser: etcdUserOf(holder) }, why);
+}

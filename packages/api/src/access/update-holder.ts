@@ -1,0 +1,22 @@
+import { ConflictError } from '@muster/core';
+import type { AccessRegistry, Holder } from '@muster/core';
+
+/** Many programs may log in under one name at once, and one of them wins each round. */
+const maxAttempts = 20;
+
+/**
+ * Changes a holder's record, and starts over if another request was faster.
+ * @param change - returns its argument if there is nothing to write
+ */
+export async function updateHolder<Result extends Holder | null>(
+  registry: AccessRegistry,
+  name: string,
+  change: (before: Holder | null) => Promise<Result>,
+): Promise<Result> {
+  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
+    const before = await registry.holder(name);
+    const after = await change(before);
+    if (after === null || after === before || (await registry.writeHolder(after))) return after;
+  }
+  throw new ConflictError(`the certificates of ${name} are being changed by others, try again`);
+}

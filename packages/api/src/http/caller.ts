@@ -1,0 +1,70 @@
+import type { X509Certificate } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
+import { accessRoles, generationOf } from '@muster/core';
+import type { AccessRole, MachineRole } from '@muster/core';
+
+/** Who has sent a request. */
+export interface Caller {
+  /** Without a certificate, this is only what the client says. */
+  readonly name: string;
+  /** null: the caller has no valid certificate. */
+  readonly role: AccessRole | null;
+  readonly certificate: PeerCertificate | null;
+}
+
+/** A certificate that the CA has signed. It may have been revoked. */
+export interface PeerCertificate {
+  readonly name: string;
+  /** The roles among its `OU`s, if it has `O=muster`. */
+  readonly roles: readonly AccessRole[];
+  readonly generation: number;
+  readonly expiresAt: number;
+  readonly x509: X509Certificate;
+}
+
+const readConnections = new WeakSet<Socket>();
+const certificates = new WeakMap<Socket, PeerCertificate>();
+
+/** Marks a connection that came through the socket for readers. */
+export function markAsReader(socket: Socket): void {
+  readConnections.add(socket);
+}
+
+/** @param machineRole - that of this machine; null: the cluster was set up by hand */
+export function callerOf(req: IncomingMessage, machineRole: MachineRole | null): Caller {
+  const { socket, headers } = req;
+  const claimed = String(headers['muster-user'] ?? headers['user-agent'] ?? 'unknown');
+  const stranger = { name: claimed.slice(0, 128), role: null, certificate: null };
+  if (!(socket instanceof TLSSocket)) {
+    const isReader = readConnections.has(socket) || machineRole === 'worker';
+    return { ...stranger, role: isReader ? 'reader' : 'admin' };
+  }
+  const certificate = peerCertificate(socket);
+  if (certificate === null) return stranger;
+  const { name, roles } = certificate;
+  if (roles.includes('reader')) return { name, role: 'reader', certificate };
+  return { name, role: machineRole === null ? 'admin' : (roles[0] ?? null), certificate };
+}
+
+/** Returns null unless the other side has shown a certificate of the CA. */
+export function peerCertificate(socket: TLSSocket): PeerCertificate | null {
+  const known = certificates.get(socket);
+  if (known !== undefined) return known;
+  // `authorized` is also true for a resumed session that never had a certificate.
+  const x509 = socket.authorized ? socket.getPeerX509Certificate() : undefined;
+  if (x509 === undefined) return null;
+  // Node puts each attribute on a line, or joins them with " + ", and escapes both in values.
+  const subject = (x509.subject ?? '').split(/\n| \+ /);
+  const isOurs = subject.includes('O=muster');
+  const certificate = {
+    name: subject.find((part) => part.startsWith('CN='))?.slice(3) ?? 'unknown',
+    roles: accessRoles.filter((role) => isOurs && subject.includes(`OU=${role}`)),
+    generation: generationOf(x509.serialNumber),
+    expiresAt: Date.parse(x509.validTo),
+    x509,
+  };
+  certificates.set(socket, certificate);
+  return certificate;
+}

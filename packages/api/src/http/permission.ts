@@ -1,0 +1,36 @@
+import type { AccessRole, MachineRole } from '@muster/core';
+import type { Caller } from './caller.ts';
+
+/** What an operation declares about its callers. */
+export interface Permission {
+  /** Who may call it besides admins. `anybody` needs no certificate. Absent: only admins. */
+  readonly roles?: readonly AccessRole[] | 'anybody';
+  /** It changes nothing, although its method is not GET. */
+  readonly isReadOnly?: true;
+}
+
+export const onWorker =
+  'this machine is a worker, and only servers do this: run it on a server, or use "musterctl login"';
+
+export function isChange(method: string, { isReadOnly }: Permission): boolean {
+  return method !== 'GET' && method !== 'HEAD' && isReadOnly !== true;
+}
+
+/** Returns why a request is forbidden; null: it is allowed. */
+export function whyForbidden(
+  { name, role, certificate }: Caller,
+  { method, permission }: { readonly method: string; readonly permission: Permission },
+  machineRole: MachineRole | null,
+): string | null {
+  const { roles = [] } = permission;
+  const isWorker = machineRole === 'worker';
+  if (roles === 'anybody' || role === 'admin' || (role !== null && roles.includes(role))) {
+    return isWorker && isChange(method, permission) ? onWorker : null;
+  }
+  if (role === null) {
+    return 'this needs a valid certificate of this cluster; "musterctl login" gets one with a token';
+  }
+  if (certificate !== null) return `${name} is a ${role}, and this needs an admin's certificate`;
+  if (isWorker) return onWorker;
+  return 'this socket is for readers, and this needs an admin: be root, or in the group muster';
+}

@@ -1,0 +1,42 @@
+import type * as Crypto from 'node:crypto';
+import { serialOf } from '@muster/core';
+
+/** Loads the module on demand, because it would slow down the start of every command. */
+export function nodeCrypto(): typeof Crypto {
+  return process.getBuiltinModule('node:crypto');
+}
+
+/** Returns a new private key (ECDSA, P-256) as PEM. */
+export function createKey(): string {
+  const { privateKey } = nodeCrypto().generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  return privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
+}
+
+/** Returns the public key (SPKI, DER) of a private key or a certificate. */
+export function publicKeyOf(pem: string): Buffer {
+  return nodeCrypto().createPublicKey(pem).export({ type: 'spki', format: 'der' });
+}
+
+export function sha256(data: Buffer | string): string {
+  return nodeCrypto().createHash('sha256').update(data).digest('hex');
+}
+
+/** Identifies a CA by its public key. Each token contains this text. */
+export function fingerprintOf(cert: string): string {
+  return sha256(publicKeyOf(cert));
+}
+
+/** Returns the end of a certificate, in ms since the epoch. */
+export function expiryOf(cert: string): number {
+  return Date.parse(new (nodeCrypto().X509Certificate)(cert).validTo);
+}
+
+/** Whether half of a certificate's time has passed. */
+export function isRenewalDue(cert: string, now: number): boolean {
+  const { validFrom, validTo } = new (nodeCrypto().X509Certificate)(cert);
+  return now >= (Date.parse(validFrom) + Date.parse(validTo)) / 2;
+}
+
+export function createSerial(generation: number): string {
+  return serialOf(generation, nodeCrypto().randomBytes(12).toString('hex'));
+}

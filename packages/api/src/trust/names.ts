@@ -1,0 +1,23 @@
+/** The port of the API in clusters that `musterctl init` has made. */
+export const apiPort = 7450;
+
+/** These DNS names exist only in certificates. Nobody looks them up. */
+export const domain = 'muster.internal';
+export const serverName = 'server.muster.internal';
+export const anyMachineName = 'machine.muster.internal';
+
+export function machineName(id: string): string {
+  return `${id}.${domain}`;
+}
+
+export function serverUrl(address: string, port = apiPort): string {
+  return `https://${address.includes(':') ? `[${address}]` : address}:${port}`;
+}
+
+/**
+ * The `CN` of a machine's certificate for etcd. etcd does not know of revocations. Without the
+ * generation, a stolen certificate would work again once its machine has joined anew.
+ */
+export function etcdUserOf(holder: { readonly name: string; readonly generation: number }): string {
+  return `${holder.name}.${holder.generation}`;
+}

@@ -1,0 +1,118 @@
+import type { webcrypto } from 'node:crypto';
+import type * as X509 from '@peculiar/x509';
+import { InvalidInputError } from '@muster/core';
+import type { Authority } from '@muster/core';
+import { createKey, createSerial, nodeCrypto, publicKeyOf } from './keys.ts';
+
+/** What a certificate says. Times are in ms since the epoch. */
+export interface CertificateContent {
+  readonly commonName: string;
+  readonly role: string;
+  readonly generation: number;
+  /** SPKI in DER. */
+  readonly publicKey: Buffer;
+  /** A certificate without DNS names is for clients only. */
+  readonly dnsNames: readonly string[];
+  readonly addresses: readonly string[];
+  readonly from: number;
+  readonly until: number;
+}
+
+const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+
+/** The library is large and seldom needed, so it is loaded on demand. */
+function load(): typeof X509 {
+  return require('@peculiar/x509');
+}
+
+export async function createAuthority(
+  commonName: string,
+  { from, until }: Pick<CertificateContent, 'from' | 'until'>,
+): Promise<Authority> {
+  const x509 = load();
+  const key = createKey();
+  const keys = await importKeys(key);
+  const cert = await x509.X509CertificateGenerator.createSelfSigned({
+    serialNumber: createSerial(0),
+    name: [{ O: ['muster'] }, { CN: [commonName] }],
+    notBefore: new Date(from),
+    notAfter: new Date(until),
+    signingAlgorithm: algorithm,
+    keys,
+    extensions: [
+      new x509.BasicConstraintsExtension(true, 0, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign, true),
+      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
+    ],
+  });
+  return { cert: `${cert.toString('pem')}\n`, key };
+}
+
+/** Returns the certificate as PEM. */
+export async function sign(authority: Authority, content: CertificateContent): Promise<string> {
+  const x509 = load();
+  const keys = await importKeys(authority.key);
+  const { clientAuth, serverAuth } = x509.ExtendedKeyUsage;
+  const names = [
+    ...content.dnsNames.map((value) => ({ type: 'dns' as const, value })),
+    ...content.addresses.map((value) => ({ type: 'ip' as const, value })),
+  ];
+  const serves = names.length > 0;
+  const cert = await x509.X509CertificateGenerator.create({
+    serialNumber: createSerial(content.generation),
+    subject: [{ O: ['muster'] }, { OU: [content.role] }, { CN: [content.commonName] }],
+    issuer: new x509.X509Certificate(authority.cert).subjectName,
+    notBefore: new Date(content.from),
+    notAfter: new Date(content.until),
+    signingAlgorithm: algorithm,
+    publicKey: new x509.PublicKey(content.publicKey.toString('base64')),
+    signingKey: keys.privateKey,
+    extensions: [
+      new x509.BasicConstraintsExtension(false, undefined, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+      new x509.ExtendedKeyUsageExtension(serves ? [serverAuth, clientAuth] : [clientAuth]),
+      await x509.AuthorityKeyIdentifierExtension.create(keys.publicKey),
+      ...(serves ? [new x509.SubjectAlternativeNameExtension(names)] : []),
+    ],
+  });
+  return `${cert.toString('pem')}\n`;
+}
+
+/** Returns a PKCS #10 request as PEM. It proves that its sender has the private key. */
+export async function createSigningRequest(key: string): Promise<string> {
+  const x509 = load();
+  const request = await x509.Pkcs10CertificateRequestGenerator.create({
+    name: 'O=muster',
+    keys: await importKeys(key),
+    signingAlgorithm: algorithm,
+  });
+  return request.toString('pem');
+}
+
+/**
+ * Returns the public key of a PKCS #10 request. Its subject and extensions are ignored.
+ * @throws {InvalidInputError}
+ */
+export async function readSigningRequest(pem: string): Promise<Buffer> {
+  const x509 = load();
+  const problem = 'request must be a PKCS #10 request in PEM, signed with its own P-256 key';
+  try {
+    const request = new x509.Pkcs10CertificateRequest(pem);
+    const key = nodeCrypto().createPublicKey(request.publicKey.toString('pem'));
+    if (key.asymmetricKeyDetails?.namedCurve === 'prime256v1' && (await request.verify())) {
+      return key.export({ type: 'spki', format: 'der' });
+    }
+  } catch (cause) {
+    throw new InvalidInputError(problem, { cause });
+  }
+  throw new InvalidInputError(problem);
+}
+
+async function importKeys(key: string): Promise<webcrypto.CryptoKeyPair> {
+  const { subtle, createPrivateKey } = nodeCrypto();
+  const der = createPrivateKey(key).export({ type: 'pkcs8', format: 'der' });
+  return {
+    privateKey: await subtle.importKey('pkcs8', der, algorithm, false, ['sign']),
+    publicKey: await subtle.importKey('spki', publicKeyOf(key), algorithm, true, ['verify']),
+  };
+}

@@ -1,0 +1,103 @@
+import * as Type from '@sinclair/typebox';
+import { accessRoles } from '@muster/core';
+import { machineId } from './requests.ts';
+import { count, nullable, request, words } from './schema.ts';
+
+const role = words(accessRoles);
+const time = count({ maximum: 8e15, description: 'In ms since the epoch.' });
+const details = Type.Record(Type.String(), Type.Unknown(), {
+  description: 'What a machine and a server tell each other about etcd.',
+});
+const servers = Type.Array(Type.String(), { description: 'The URLs of the servers.' });
+
+export const tokenId = Type.String({
+  pattern: '^[0-9a-f]{12}$',
+  fault: () => 'must be the 12 characters that "musterctl token list" shows',
+});
+
+export const holderName = Type.String({
+  pattern: '^[A-Za-z0-9][A-Za-z0-9_.@-]{0,63}$',
+  description: 'The name of a person or program, or a machine-id.',
+  fault: () => 'must be a name or machine-id that "musterctl certificate list" shows',
+});
+
+export const applicant = request({
+  id: machineId,
+  hostname: Type.String({
+    pattern: '^[!-~]{1,253}$',
+    fault: () => 'must be 1 to 253 visible ASCII characters',
+  }),
+  address: nullable(Type.String(), { description: 'The IP address. A server needs one.' }),
+});
+
+export const joinRequest = request({
+  secret: Type.String({ description: 'The part of the token after its last underscore.' }),
+  request: Type.String({ description: 'PKCS #10 in PEM. Only its key (P-256) is used.' }),
+  time,
+  machine: Type.Optional(applicant),
+  details: Type.Optional(details),
+});
+
+export const credentialsAnswer = Type.Object(
+  {
+    cluster: Type.String({ description: 'The name of the cluster, for people.' }),
+    name: Type.String(),
+    role,
+    expiresAt: time,
+    ca: Type.String(),
+    cert: Type.String(),
+    servers,
+    etcd: Type.Optional(
+      Type.Object({ ca: Type.String(), cert: Type.String(), user: Type.String() }),
+    ),
+    details: Type.Optional(details),
+  },
+  { title: 'Credentials' },
+);
+
+export const tokenRequest = request({
+  role,
+  name: Type.Optional(
+    Type.String({
+      pattern: '^(?![0-9a-f]{32}$)[A-Za-z0-9][A-Za-z0-9_.@-]{0,63}$',
+      description: 'For admins and readers.',
+      fault: () =>
+        'must be up to 64 letters, digits and _ . @ -, begin with a letter or digit, and be no machine-id',
+    }),
+  ),
+  validSeconds: Type.Optional(
+    count({
+      minimum: 1,
+      maximum: 3653 * 24 * 3600,
+      description: 'Default: 24 hours.',
+      fault: () => 'must be between a second and ten years',
+    }),
+  ),
+});
+
+export const tokenAnswer = Type.Object(
+  { id: tokenId, role, name: nullable(Type.String()), expiresAt: time, createdBy: Type.String() },
+  { title: 'Token' },
+);
+
+export const newTokenAnswer = Type.Object({
+  ...tokenAnswer.properties,
+  token: Type.String({ description: 'It is not stored, and cannot be shown again.' }),
+  servers: Type.Optional(servers),
+});
+
+export const tokensAnswer = Type.Object({ tokens: Type.Array(tokenAnswer) });
+
+export const holderAnswer = Type.Object(
+  {
+    name: Type.String(),
+    role,
+    hostname: nullable(Type.String()),
+    state: words(['valid', 'expired', 'revoked']),
+    expiresAt: time,
+    revokedBy: nullable(Type.String()),
+  },
+  { title: 'Certificate', description: 'Stands for all certificates with this name.' },
+);
+
+export const holdersAnswer = Type.Object({ certificates: Type.Array(holderAnswer) });

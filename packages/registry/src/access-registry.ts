@@ -1,0 +1,124 @@
+import { ConflictError, StoreUnavailableError } from '@muster/core';
+import type { AccessRegistry, Authorities, Holder, HolderView, Token } from '@muster/core';
+import { encodeHolder, parseAuthorities, parseHolder, parseToken } from './records/access-codec.ts';
+import type { Parsed } from './records/fields.ts';
+import { newNonce } from './store/nonce.ts';
+import { get, oneKey } from './store/store.ts';
+import type { KeyRange, Put, StoredKey } from './store/store.ts';
+import { StoreHolderView } from './view/holder-view.ts';
+import type { HolderViewOptions } from './view/holder-view.ts';
+
+type Parse<T> = (stored: StoredKey) => Parsed<T>;
+
+export class StoreAccessRegistry implements AccessRegistry {
+  readonly #options: HolderViewOptions;
+  #view: StoreHolderView | null = null;
+  #isClosed = false;
+
+  constructor(options: HolderViewOptions) {
+    this.#options = options;
+  }
+
+  authorities(): Promise<Authorities | null> {
+    return this.#one(this.#options.keys.authorities, parseAuthorities);
+  }
+
+  async found(authorities: Authorities, firstServer: Holder): Promise<Authorities> {
+    const { store, keys, identity } = this.#options;
+    await identity.verify();
+    const { gets } = await store.txn({
+      compare: [{ target: 'create', key: keys.authorities, equals: 0 }],
+      success: [
+        put(keys.authorities, JSON.stringify(authorities)),
+        put(keys.holder(firstServer.name), encodeHolder(firstServer, newNonce())),
+      ],
+      failure: [get(oneKey(keys.authorities))],
+    });
+    const stored = gets[0]?.keys[0];
+    return stored === undefined ? authorities : parseOrThrow(stored, parseAuthorities);
+  }
+
+  token(hash: string): Promise<Token | null> {
+    return this.#one(this.#options.keys.token(hash), parseToken);
+  }
+
+  tokens(): Promise<readonly Token[]> {
+    return this.#all(this.#options.keys.tokens, parseToken);
+  }
+
+  async putToken(token: Token): Promise<void> {
+    const { store, keys } = this.#options;
+    await store.txn({ success: [put(keys.token(token.hash), JSON.stringify(token))] });
+  }
+
+  async deleteToken(hash: string): Promise<void> {
+    const { store, keys } = this.#options;
+    await store.txn({ success: [{ type: 'delete', key: keys.token(hash) }] });
+  }
+
+  holder(name: string): Promise<Holder | null> {
+    return this.#one(this.#options.keys.holder(name), parseHolder);
+  }
+
+  holders(): Promise<readonly Holder[]> {
+    return this.#all(this.#options.keys.holders, parseHolder);
+  }
+
+  async writeHolder(holder: Holder): Promise<boolean> {
+    const { store, keys } = this.#options;
+    const key = keys.holder(holder.name);
+    const value = encodeHolder(holder, newNonce());
+    const { succeeded, gets } = await store.txn({
+      compare: [{ target: 'mod', key, equals: holder.modRevision }],
+      success: [put(key, value)],
+      failure: [get(oneKey(key))],
+    });
+    // A transaction that was sent twice fails on its own first write.
+    return succeeded || gets[0]?.keys[0]?.value === value;
+  }
+
+  async follow(): Promise<HolderView> {
+    if (this.#isClosed) throw new StoreUnavailableError('etcd: the connection is closed');
+    this.#view ??= new StoreHolderView(this.#options);
+    await this.#view.untilRead();
+    return this.#view;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#view?.close();
+  }
+
+  async #one<T>(key: string, parse: Parse<T>): Promise<T | null> {
+    const [stored] = await this.#read(oneKey(key));
+    return stored === undefined ? null : parseOrThrow(stored, parse);
+  }
+
+  async #all<T>(range: KeyRange, parse: Parse<T>): Promise<T[]> {
+    return (await this.#read(range)).flatMap((stored) => {
+      const parsed = parse(stored);
+      if (parsed.type === 'parsed') return [parsed.record];
+      this.#options.log.warn({ key: stored.key }, 'a record does not parse, and is not listed');
+      return [];
+    });
+  }
+
+  async #read(range: KeyRange): Promise<readonly StoredKey[]> {
+    const { store, identity } = this.#options;
+    const check = await identity.begin();
+    const { gets, revision } = await store.txn({ success: [check.get, get(range)] });
+    await check.end(gets[0], revision);
+    return gets[1]?.keys ?? [];
+  }
+}
+
+function put(key: string, value: string): Put {
+  return { type: 'put', key, value, lease: null };
+}
+
+/** The message leaves out the problem, which could quote a part of a private key. */
+function parseOrThrow<T>(stored: StoredKey, parse: Parse<T>): T {
+  const parsed = parse(stored);
+  if (parsed.type === 'parsed') return parsed.record;
+  throw new ConflictError(`the record ${stored.key} in etcd does not parse; repair it there`);
+}

@@ -1,0 +1,49 @@
+import { accessRoles } from '@muster/core';
+import type { Authorities, Authority, Holder, Token } from '@muster/core';
+import type { StoredKey } from '../store/store.ts';
+import { readOrigin } from './codec.ts';
+import { parseRecord } from './fields.ts';
+import type { Fields, Parsed } from './fields.ts';
+
+export function parseAuthorities(stored: StoredKey): Parsed<Authorities> {
+  const read = (f: Fields): Authority => ({ cert: f.text('cert'), key: f.text('key') });
+  return parseRecord(stored.value, (f) => ({
+    cluster: f.text('cluster'),
+    api: read(f.object('api')),
+    etcd: read(f.object('etcd')),
+  }));
+}
+
+export function parseToken(stored: StoredKey): Parsed<Token> {
+  return parseRecord(stored.value, (f) => ({
+    hash: f.text('hash'),
+    role: f.oneOf('role', accessRoles),
+    name: f.textOrNull('name'),
+    expiresAt: f.count('expiresAt'),
+    origin: readOrigin(f.object('origin')),
+  }));
+}
+
+/** @param nonce - as for `encodeUnit` */
+export function encodeHolder(holder: Holder, nonce: string): string {
+  return JSON.stringify({ ...holder, modRevision: undefined, nonce });
+}
+
+export function parseHolder(stored: StoredKey): Parsed<Holder> {
+  return parseRecord(stored.value, (f) => {
+    const revoked = f.optionalObject('revoked');
+    return {
+      name: f.text('name'),
+      role: f.oneOf('role', accessRoles),
+      generation: f.count('generation'),
+      keyHash: f.text('keyHash'),
+      hostname: f.textOrNull('hostname'),
+      address: f.textOrNull('address'),
+      expiresAt: f.count('expiresAt'),
+      origin: readOrigin(f.object('origin')),
+      token: f.textOrNull('token'),
+      ...(revoked === undefined ? {} : { revoked: readOrigin(revoked) }),
+      modRevision: stored.modRevision,
+    };
+  });
+}
