@@ -3,8 +3,10 @@ import { parseSeconds } from './args/number-values.ts';
 import { addApply } from './commands/apply.ts';
 import { addBrake } from './commands/brake.ts';
 import { addCat } from './commands/cat.ts';
+import { addCertificate } from './commands/certificate.ts';
 import { addCluster } from './commands/cluster.ts';
 import { addComplete, addCompletion } from './commands/completion.ts';
+import { addContext } from './commands/context.ts';
 import { addCordon, addUncordon } from './commands/cordon.ts';
 import { addDestroy } from './commands/destroy.ts';
 import { addDrain } from './commands/drain.ts';
@@ -16,6 +18,7 @@ import { addListMachines } from './commands/list-machines.ts';
 import { addListUnitFiles } from './commands/list-unit-files.ts';
 import { addListUnits } from './commands/list-units.ts';
 import { addLoad } from './commands/load.ts';
+import { addLogin } from './commands/login.ts';
 import { addMachine } from './commands/machine.ts';
 import { addMetadata } from './commands/metadata.ts';
 import { addMove } from './commands/move.ts';
@@ -30,6 +33,7 @@ import { addStart } from './commands/start.ts';
 import { addStatus } from './commands/status.ts';
 import { addStop } from './commands/stop.ts';
 import { addSubmit } from './commands/submit.ts';
+import { addToken } from './commands/token.ts';
 import { addUnload } from './commands/unload.ts';
 import { addUpdates } from './commands/updates.ts';
 import { addVerify } from './commands/verify.ts';
@@ -86,6 +90,7 @@ export function createProgram(context: Context, first?: string): Command {
         `unix:/path, http://host:port or https://host:port (default: ${defaultEndpoints[programName]})`,
       ).env('MUSTER_ENDPOINT'),
     )
+    .option('--cluster <name>', 'a cluster that you are logged in to, or the directory of a login')
     .option('--timeout <seconds>', 'give up after this time', parseSeconds)
     .addOption(new Option('--ca-file <file>', 'for https: PEM').env('MUSTER_CA_FILE'))
     .addOption(new Option('--cert-file <file>', 'for https: PEM').env('MUSTER_CERT_FILE'))
@@ -137,6 +142,10 @@ export const verbs: Readonly<Record<string, (program: Command, context: Context)
   cluster: addCluster,
   rebalance: addRebalance,
   ssh: addSsh,
+  token: addToken,
+  login: addLogin,
+  context: addContext,
+  certificate: addCertificate,
   'fd-forward': addFdForward,
   verify: addVerify,
   completion: addCompletion,

@@ -53,7 +53,7 @@ function suite(): void {
     const command = [
       activator,
       ...sockets.map((address) => `--listen=${address}`),
-      `--fdname=${sockets.map((_, i) => `socket-${i}`).join(':')}`,
+      `--fdname=${sockets.map((address, i) => (address.endsWith('board.sock') ? 'read' : `socket-${i}`)).join(':')}`,
       ...['NODE_PATH', 'PATH'].map((name) => `--setenv=${name}`),
     ];
     daemon = new TestDaemon({ script, directory, env: { PATH: path }, command });
@@ -82,6 +82,15 @@ function suite(): void {
     daemon.lines.find(({ msg }) => msg === 'the API listens')?.['listen'];
   const answers = async (where: object): Promise<boolean> =>
     (await daemon.get('/v1/version', where)).includes('"machine"');
+
+  test('a socket named read is for readers, and refusals are audited at every level', async () => {
+    activated([at('board.sock')], 'log: { level: error }');
+    await knock(at('board.sock'));
+    const board = { socketPath: at('board.sock') };
+    expect(await daemon.get('/v1/version', board)).toContain('"role":"reader"');
+    expect(await daemon.get('/v1/units/a.service', board)).toContain('"forbidden"');
+    await daemon.says((line) => line.msg === 'audit' && line['status'] === 403);
+  });
 
   test('the API serves them and the configured addresses, and they survive a reload and a stop', async () => {
     const port = await freePort();

@@ -190,6 +190,10 @@ function namesOf(command: Command): string[] {
  * there: `u` is `unload`, although `uncordon` begins like that too.
  */
 const laterVerbs: ReadonlySet<string> = new Set([
+  'token',
+  'login',
+  'context',
+  'certificate',
   'cordon',
   'uncordon',
   'drain',

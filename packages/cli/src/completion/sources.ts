@@ -8,9 +8,10 @@ import type {
   UnitBody,
   UnitStateBody,
 } from '@muster/api/client';
-import { desiredStates, parseUnitName } from '@muster/core';
+import { accessRoles, desiredStates, parseUnitName } from '@muster/core';
 import type { Option } from 'commander';
 import { matchesMachine } from '../connection/find-machine.ts';
+import { clusterNames } from '../connection/logins.ts';
 import { printable } from '../output/plain-text.ts';
 import type { CursorContext } from './cursor-context.ts';
 
@@ -66,6 +67,8 @@ const valueSources: Readonly<Record<string, Source>> = {
   'list-machines --state': words(['present', 'cordoned', 'away', 'absent']),
   'list-unit-files --state': words(desiredStates),
   'list-units --state': words(unitStates),
+  '--cluster': logins,
+  '--directory': 'file',
   '--ca-file': 'file',
   '--cert-file': 'file',
   '--key-file': 'file',
@@ -122,9 +125,18 @@ export const operandSources: Readonly<Record<string, readonly (readonly Source[]
   'metadata set': [[machines], [metadataKeys('=')]],
   'metadata remove': [[machines], [metadataKeys('')]],
   ssh: [[machines, units(isPlaced)]],
+  'token create': [[words(accessRoles)], []],
+  'token revoke': [[]],
+  'certificate revoke': [[]],
+  login: [[], []],
+  context: [[logins]],
   'fd-forward': [['file']],
   verify: [['unit file']],
 };
+
+async function logins(): Promise<readonly Candidate[]> {
+  return clusterNames(process.env).map((value) => ({ value, about: '' }));
+}
 
 function units(isWanted: (unit: UnitBody) => boolean): Source {
   return async (cluster) => (await cluster.units()).filter(isWanted).map(unitCandidate);

@@ -2,7 +2,7 @@ import { userInfo } from 'node:os';
 import { createApiClient } from '@muster/api/client';
 import type { ApiClient, ApiClientOptions } from '@muster/api/client';
 import type { Command } from 'commander';
-import { chooseEndpoint, readTls } from './endpoint-option.ts';
+import { chooseTarget } from './choose-target.ts';
 import type { EndpointOptions } from './endpoint-option.ts';
 import type { SshOptions } from './ssh-arguments.ts';
 import { openTunnel } from './tunnel.ts';
@@ -48,21 +48,23 @@ function clientOptions(
   given: Omit<Context, 'connect' | 'close'>,
 ): ApiClientOptions {
   const { terminal, environment } = given;
-  const endpoint = chooseEndpoint(options, given);
-  const tls = readTls(options);
+  const target = chooseTarget(options, given);
   return {
-    endpoint,
+    ...target,
     user: userName(environment),
     ...(options.timeout === undefined ? {} : { timeoutMs: options.timeout * 1000 }),
-    ...(tls === null ? {} : { tls }),
     ...(options.debug === true
-      ? { trace: (text) => terminal.printError(`DEBUG ${endpoint}: ${text}`) }
+      ? { trace: (text) => terminal.printError(`DEBUG ${target.endpoint}: ${text}`) }
       : {}),
   };
 }
 
 function optionsOf(command: Command, connectOptions: ConnectOptions | undefined): GlobalOptions {
-  const options = command.optsWithGlobals<GlobalOptions>();
+  const options = { ...command.optsWithGlobals<GlobalOptions>() };
+  // --cluster comes before what the environment says.
+  for (const name of options.cluster === undefined ? [] : (['endpoint', 'tunnel'] as const)) {
+    if (command.getOptionValueSourceWithGlobals(name) === 'env') delete options[name];
+  }
   if (connectOptions?.isBrief !== true) return options;
   const ms = options.tunnel === undefined ? briefMs.direct : briefMs.tunnel;
   return { ...options, timeout: ms / 1000, sshTimeout: ms / 1000, isUnattended: true };

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { accessSync, constants, existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import type { ClientTls } from '@muster/api/client';
 import { decodeLeniently } from '@muster/core';
@@ -11,6 +11,7 @@ import type { Destination } from './ssh-arguments.ts';
 /** The options about the API that every verb accepts. They may stand before or after the verb. */
 export interface EndpointOptions {
   readonly endpoint?: string;
+  readonly cluster?: string;
   readonly caFile?: string;
   readonly certFile?: string;
   readonly keyFile?: string;
@@ -24,6 +25,7 @@ export interface EndpointOptions {
 }
 
 const defaultEndpoint = 'unix:/run/muster/muster.sock';
+const readEndpoint = 'unix:/run/muster/read.sock';
 const fleetEndpoint = 'unix:///var/run/fleet.sock';
 
 /** The default endpoints as the help shows them. */
@@ -71,10 +73,25 @@ export function readTls(options: EndpointOptions): ClientTls | null {
   };
 }
 
-/** Returns the socket of the system's musterd, or of the user's own if only that one runs. */
+/** Returns the socket of the system's musterd that gives this user the most rights, or null. */
+export function machineSocket(): string | null {
+  return [defaultEndpoint, readEndpoint].find(mayUse) ?? null;
+}
+
+function mayUse(endpoint: string): boolean {
+  try {
+    accessSync(endpoint.slice('unix:'.length), constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Returns a socket of the system's musterd, or of the user's own if only that one can be used. */
 function findSocket(environment: Context['environment']): string {
   const runtimeDir = environment['XDG_RUNTIME_DIR'];
-  if (runtimeDir === undefined || socketExists(defaultEndpoint)) return defaultEndpoint;
+  const system = machineSocket();
+  if (runtimeDir === undefined || system !== null) return system ?? defaultEndpoint;
   const own = `unix:${path.join(runtimeDir, 'muster', 'muster.sock')}`;
   return socketExists(own) ? own : defaultEndpoint;
 }

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { Context } from '../connection/context.ts';
+import { accessHelp } from './access-help.ts';
 import { projectHelp } from './project-help.ts';
 import { updateHelp } from './update-help.ts';
 
@@ -295,6 +296,7 @@ export const verbHelp: Readonly<Record<string, VerbHelp>> = {
       ['ssh --tunnel admin@bastion web@1', 'logs in by way of another host'],
     ],
   },
+  ...accessHelp,
   'fd-forward': {
     group: otherVerbs,
     details:

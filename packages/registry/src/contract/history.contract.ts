@@ -337,6 +337,7 @@ function describeChange(change: ChangeBatch['changes'][number]): string {
     case 'maintenance':
       return `maintenance of ${change.machine}${what(change)}`;
     case 'updates':
+    case 'holder':
     case 'project':
     case 'revision':
       return `${change.type}${what(change)}`;

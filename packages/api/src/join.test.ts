@@ -1,0 +1,261 @@
+import { X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:tls';
+import { ConflictError } from '@muster/core';
+import type { AccessRole } from '@muster/core';
+import { get, keysUnder } from '../../registry/src/store/store.ts';
+import { joinCluster, renewCertificate } from './client/join-cluster.ts';
+import type { JoinOptions } from './client/join-cluster.ts';
+import type { TlsMaterial } from './http/forwarder.ts';
+import { firstId, TrustedCluster } from './testing/trusted-cluster.ts';
+import { createAuthorities, foundCluster, issueFirstServer } from './trust/certificates.ts';
+import { createKey, isRenewalDue } from './trust/keys.ts';
+import { parseToken, readAuthorities } from './trust/tokens.ts';
+import { createSigningRequest } from './trust/x509.ts';
+
+const dayMs = 24 * 3600_000;
+const id = 'b'.repeat(32);
+const machine = { id, hostname: 'm2', address: '127.0.0.2' };
+let cluster: TrustedCluster;
+
+beforeEach(async () => {
+  cluster = await TrustedCluster.open();
+});
+afterEach(() => cluster.close());
+
+async function tokenFor(role: AccessRole, name?: string): Promise<string> {
+  return (await cluster.root.createToken(name === undefined ? { role } : { role, name })).token;
+}
+
+function join(token: string, more: Partial<JoinOptions> = {}): ReturnType<typeof joinCluster> {
+  return joinCluster({ addresses: [cluster.first.url], token, key: createKey(), ...more });
+}
+
+test('the role of the token decides what certificates say', async () => {
+  const server = await join(await tokenFor('server'), { machine, details: { some: 1 } });
+  const cert = new X509Certificate(server.cert);
+  expect(cert.subject).toBe(`O=muster\nOU=server\nCN=${id}`);
+  expect(cert.subjectAltName).toBe(
+    `DNS:${id}.muster.internal, DNS:machine.muster.internal, DNS:server.muster.internal, DNS:m2, IP Address:127.0.0.2`,
+  );
+  expect(Date.parse(cert.validTo) - Date.parse(cert.validFrom)).toBe(365 * dayMs + 3600_000);
+  expect(server).toMatchObject({ details: { some: 1 }, servers: { length: 2 } });
+
+  const odd = { ...machine, id: 'c'.repeat(32), hostname: 'server.muster.internal' };
+  const { cert: own, etcd } = await join(await tokenFor('worker'), { machine: odd });
+  expect(new X509Certificate(own).subjectAltName).toBe(
+    `DNS:${odd.id}.muster.internal, DNS:machine.muster.internal`,
+  );
+  const forEtcd = new X509Certificate(etcd?.cert ?? '');
+  const etcdKey = new X509Certificate(etcd?.ca ?? '').publicKey;
+  expect([forEtcd.verify(etcdKey), cert.verify(etcdKey)]).toEqual([true, false]);
+  expect(forEtcd.subjectAltName).toBeUndefined();
+  expect(await join(await tokenFor('admin', 'kim'))).not.toHaveProperty('etcd');
+});
+
+test('no secret is stored or logged, and no key is where workers read', async () => {
+  const token = await tokenFor('worker');
+  await join(token, { machine });
+  const success = [get(keysUnder('/')), get(keysUnder('/muster/'))];
+  const { gets } = await cluster.placed.store.connect('this test').txn({ success });
+  expect(JSON.stringify([gets, cluster.audit])).not.toContain(parseToken(token).secret);
+  expect(gets.map((page) => JSON.stringify(page).includes('PRIVATE KEY'))).toEqual([true, false]);
+});
+
+test('a cluster is founded once', async () => {
+  const { access } = cluster.registry;
+  const server = { key: createKey(), machine, origin: { by: 'root', at: Date.now() } };
+  expect(await foundCluster(access, await readAuthorities(access), server)).toBe('founded');
+  expect(await foundCluster(access, await createAuthorities('m2', 1e12), server)).toBe('taken');
+  expect(await access.holder(id)).toBeNull();
+});
+
+describe('a wrong server gets no byte', () => {
+  async function foreign(): Promise<TlsMaterial> {
+    const [key, now] = [createKey(), Date.now()];
+    const authorities = await createAuthorities('other', now);
+    const { ca, cert } = await issueFirstServer(authorities, { key, machine, now });
+    return { ca, cert, key };
+  }
+  const withOurCa = async (): Promise<TlsMaterial> => {
+    const tls = await foreign();
+    return { ...tls, cert: tls.cert + cluster.first.tls.ca };
+  };
+  const real = async (): Promise<TlsMaterial> => cluster.first.tls;
+  const worker = (): Promise<TlsMaterial> => cluster.enrol('worker', id);
+
+  test.each([
+    ['of another cluster', [foreign], 'does not belong to the cluster of this token'],
+    ['that shows our CA', [withOurCa], 'does not belong to the cluster of this token'],
+    ['that is a worker', [worker], 'is no server of this cluster'],
+    ['on the second connection', [real, foreign], 'self-signed certificate'],
+    ['that is a worker on the second connection', [real, worker], 'does not match'],
+  ])('%s', async (_, makers, message) => {
+    const [first = {}, second = first] = await Promise.all(makers.map((make) => make()));
+    let received = '';
+    const server = createServer(first, (socket) => {
+      socket.on('data', (data) => (received += String(data))).on('error', () => {});
+    });
+    server.once('connection', () => server.setSecureContext(second));
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const addresses = [`127.0.0.1:${Object(server.address()).port}`];
+    const result = await join(await tokenFor('admin', 'kim'), { addresses }).catch(String);
+    await once(server.close(), 'close');
+    expect([result, received]).toEqual([expect.stringContaining(message), '']);
+  });
+});
+
+describe('a token', () => {
+  test('works any number of times, until it ends or is revoked', async () => {
+    const token = await tokenFor('reader', 'board');
+    await Promise.all([join(token), join(token), join(token)]);
+    cluster.aheadMs = dayMs;
+    await expect(join(token)).rejects.toThrow('is wrong, has expired or was revoked');
+    const next = await cluster.root.createToken({ role: 'reader', name: 'board' });
+    await cluster.root.revokeToken(next.id);
+    await expect(join(next.token)).rejects.toThrow('is wrong, has expired or was revoked');
+    expect(await cluster.registry.access.tokens()).toEqual([]);
+  });
+
+  test('is for one kind of user, and one name has one role', async () => {
+    await expect(join(await tokenFor('worker'))).rejects.toThrow('with "musterctl join"');
+    const token = await tokenFor('reader', 'kim');
+    await expect(join(token, { machine })).rejects.toThrow('with "musterctl login"');
+    await cluster.enrol('admin', 'kim');
+    await expect(join(token)).rejects.toThrow('kim has a certificate as admin');
+    for (const name of [firstId, 'kim\nOU=admin', '../cluster']) {
+      await expect(tokenFor('reader', name)).rejects.toThrow('name must be up to 64 letters');
+    }
+  });
+});
+
+describe('limits', () => {
+  test('ten wrong tokens close the route for a minute', async () => {
+    const token = await tokenFor('admin', 'kim');
+    const wrong = token.replace(/_[^_]+$/, `_${'0'.repeat(32)}`);
+    for (let i = 0; i < 10; i += 1) await expect(join(wrong)).rejects.toHaveProperty('status', 403);
+    await expect(join(token)).rejects.toHaveProperty('status', 429);
+    cluster.aheadMs = 60_000;
+    expect(await join(token)).toHaveProperty('name', 'kim');
+  });
+
+  test('ten machines join at once, and the next one has to try again', async () => {
+    const token = await tokenFor('worker');
+    const go = new AbortController();
+    const released = once(go.signal, 'abort');
+    cluster.hooks.admit = () => released.then(() => ({}));
+    const joins = '0123456789b'
+      .split('')
+      .map((digit) =>
+        join(token, { machine: { ...machine, id: digit.repeat(32) } }).then(() => 'joined', String),
+      );
+    expect(await Promise.race(joins)).toContain('10 others are joining');
+    go.abort();
+    expect((await Promise.all(joins)).filter((result) => result === 'joined')).toHaveLength(10);
+  });
+
+  test('a large body, and a request that its key has not signed', async () => {
+    const { secret } = parseToken(await tokenFor('admin', 'kim'));
+    const client = cluster.client({ ca: cluster.first.tls.ca });
+    const send = (request: string): Promise<unknown> => client.join({ secret, request, time: 0 });
+    await expect(send('x'.repeat(16_384))).rejects.toHaveProperty('status', 413);
+    const pem = await createSigningRequest(createKey());
+    const der = Buffer.from(pem.replace(/-----.*-----/g, ''), 'base64');
+    const changed = der.fill('x', der.indexOf('muster'), der.indexOf('muster') + 1);
+    for (const request of ['', 'nonsense', changed.toString('base64')]) {
+      await expect(send(request)).rejects.toThrow('must be a PKCS #10 request');
+    }
+  });
+});
+
+describe('a machine', () => {
+  test('repeats its join, but no other takes its id while it is present', async () => {
+    const tls = await cluster.enrol('worker', id);
+    cluster.placed.addMachine(id, null);
+    await cluster.enrol('worker', id, tls.key);
+    for (const role of ['worker', 'server'] as const) {
+      await expect(cluster.enrol(role, id)).rejects.toHaveProperty('code', 'machine-present');
+    }
+    expect(await cluster.client(tls).version()).toHaveProperty('role', 'worker');
+    expect(cluster.etcdCalls).toEqual([`admit ${id}.1`, `admit ${id}.1`]);
+  });
+
+  test('with a new key ends the old certificates, and so does forgetting it', async () => {
+    const old = cluster.client(await cluster.enrol('server', id));
+    await expect(cluster.enrol('worker', id)).rejects.toThrow('is that of a server');
+    const fresh = cluster.client(await cluster.enrol('server', id));
+    await expect(old.version()).rejects.toThrow('is revoked');
+    expect(await cluster.root.forgetMachine(id)).toHaveProperty('result', 'forgotten');
+    await expect(fresh.version()).rejects.toThrow('is revoked');
+    expect(cluster.etcdCalls.join().replaceAll(id, '')).toBe(
+      'admit .1,replaced .1,admit .2,forgotten .2',
+    );
+  });
+
+  test('that is refused leaves no record', async () => {
+    cluster.hooks.admit = () => Promise.reject(new ConflictError('there are enough servers'));
+    await expect(cluster.enrol('server', id)).rejects.toThrow('there are enough servers');
+    cluster.aheadMs = 6 * 60_000;
+    await expect(cluster.enrol('worker', id)).rejects.toThrow(/Z on host-bb and .*Z on the server/);
+    expect(await cluster.registry.access.holder(id)).toBeNull();
+  });
+
+  test('is shown both times if its clock is too far behind for TLS', async () => {
+    await cluster.close();
+    cluster = await TrustedCluster.open(Date.now() + dayMs);
+    await expect(cluster.enrol('worker', id)).rejects.toThrow(/it is .*Z here and .*Z there/);
+  });
+
+  test('renews both certificates after half a year', async () => {
+    const tls = await cluster.enrol('worker', id);
+    const due = [180, 185].map((days) => isRenewalDue(tls.cert, Date.now() + days * dayMs));
+    expect(due).toEqual([false, true]);
+    cluster.aheadMs = 185 * dayMs;
+    const { cert, etcd } = await renewCertificate({ servers: [cluster.first.url], tls });
+    expect(isRenewalDue(cert, Date.now() + cluster.aheadMs)).toBe(false);
+    expect(etcd?.user).toBe(`${id}.1`);
+    cluster.aheadMs = 366 * dayMs;
+    await expect(cluster.client(tls).renewCertificate()).rejects.toThrow('has expired');
+  });
+});
+
+describe('revocation', () => {
+  test('cuts an open stream on another machine, and only that one', async () => {
+    const worker = await cluster.serve(id, 'worker', await cluster.enrol('worker', id));
+    const follow = async (name: string) => {
+      const client = cluster.client(await cluster.enrol('reader', name), worker);
+      const lines = client.events({ after: '0', follow: true });
+      await lines.next();
+      return async (): Promise<string> => {
+        let seen = '';
+        for await (const line of lines) if ((seen += JSON.stringify(line)).includes('later')) break;
+        return seen;
+      };
+    };
+    const [revoked, other] = [await follow('board'), await follow('other')];
+    await cluster.root.revokeCertificates('board');
+    await expect(revoked()).rejects.toThrow('cannot reach musterd');
+    await cluster.enrol('reader', 'later');
+    expect(await other()).toMatch(
+      /revoked the certificates of board \(reader\).*later \(reader\) got a new certificate with token/,
+    );
+  });
+
+  test('ends all certificates and tokens of a name for good', async () => {
+    const token = await tokenFor('admin', 'kim');
+    const laptop = cluster.client(await cluster.enrol('admin', 'kim'));
+    const desktop = cluster.client(await cluster.enrol('admin', 'kim'));
+    expect(await laptop.revokeCertificates('kim')).toHaveProperty('state', 'revoked');
+    await expect(join(token)).rejects.toThrow('was revoked');
+    expect(await cluster.client(await cluster.enrol('admin', 'kim')).units()).toEqual([]);
+    await expect(laptop.units()).rejects.toThrow('the certificate of kim is revoked');
+    await expect(desktop.renewCertificate()).rejects.toThrow('the certificate of kim is revoked');
+  });
+
+  test('is assumed if the record is damaged', async () => {
+    const kim = cluster.client(await cluster.enrol('admin', 'kim'));
+    const put = { type: 'put', key: '/muster/certificate/kim', value: '{', lease: null } as const;
+    await cluster.placed.store.connect('this test').txn({ success: [put] });
+    await expect(kim.units()).rejects.toThrow('is revoked');
+  });
+});

@@ -1,0 +1,199 @@
+import { once } from 'node:events';
+import { connect, createSecureContext } from 'node:tls';
+import type { ClientTls } from './client/client.ts';
+import { operations } from './operations.ts';
+import { requestAt } from './testing/fixture.ts';
+import { firstId, statusAt, TrustedCluster } from './testing/trusted-cluster.ts';
+import type { Served } from './testing/trusted-cluster.ts';
+import { createKey, publicKeyOf } from './trust/keys.ts';
+import { readAuthorities } from './trust/tokens.ts';
+import { sign } from './trust/x509.ts';
+
+const fleetPaths = ['discovery', 'machines', 'state', 'state/{name}', 'units', 'units/{name}'];
+const fleet = (paths: string[]): string[] =>
+  paths.flatMap((path) => [`/fleet/v1/${path}`, `/v1-alpha/${path}`]);
+const requests = [
+  ...Object.entries(operations).flatMap(([path, methods]) =>
+    Object.keys(methods).map((method) => `${method} ${path}`),
+  ),
+  ...['/metrics', ...fleet(fleetPaths)].flatMap((path) =>
+    ['GET', 'PUT', 'PATCH', 'DELETE'].map((method) => `${method} ${path}`),
+  ),
+].sort();
+
+// These lists repeat the declarations on purpose: opening a route takes two changes.
+const forAnybody = ['POST /v1/join'];
+const forWorkers = [...forAnybody, 'POST /v1/renew', 'GET /v1/version', 'GET /v1/openapi.json'];
+const forServers = [...forWorkers, ...requests.filter((line) => line.startsWith('GET /v1/local/'))];
+const forReaders = [
+  ...forWorkers,
+  'GET /metrics',
+  'GET /v1/brake',
+  'GET /v1/cluster',
+  'GET /v1/events',
+  'GET /v1/machines',
+  'GET /v1/machines/{id}/drain',
+  'GET /v1/machines/{id}/use',
+  'GET /v1/moves',
+  'GET /v1/projects',
+  'GET /v1/projects/{project}',
+  'GET /v1/projects/{project}/revisions',
+  'GET /v1/rebalance',
+  'GET /v1/rebalance/plan',
+  'GET /v1/states',
+  'GET /v1/units',
+  'GET /v1/units/{name}/explanation',
+  'GET /v1/updates',
+  'POST /v1/wait',
+  ...fleet(fleetPaths.slice(0, 4)).map((path) => `GET ${path}`),
+];
+
+const workerId = 'b'.repeat(32);
+let cluster: TrustedCluster;
+let worker: Served;
+
+beforeEach(async () => {
+  cluster = await TrustedCluster.open();
+  worker = await cluster.serve(workerId, 'worker', await cluster.enrol('worker', workerId));
+});
+afterEach(() => cluster.close());
+
+function fillIn(line: string): { method: string; path: string } {
+  const [method = '', pattern = ''] = line.split(' ');
+  return {
+    method,
+    path: pattern.replace('{name}', 'a.service').replace(/\{\w+\}/, 'c'.repeat(32)),
+  };
+}
+
+/** Sends every request, and returns those that are not forbidden. @param way - a socket, or TLS */
+async function allowed(way: string | ClientTls, { url } = cluster.first): Promise<string[]> {
+  const tls = typeof way === 'string' ? {} : { secureContext: createSecureContext(way) };
+  const found: string[] = [];
+  for (const line of requests) {
+    const { method, path } = fillIn(line);
+    const status =
+      typeof way === 'string'
+        ? (await requestAt(way, method, path, { cutStreams: true })).status
+        : await statusAt(`${url}${path}`, { method, ...tls });
+    if (status !== 403) found.push(line);
+  }
+  return found;
+}
+
+/** Signs a certificate that no token would give. */
+async function signedBy(authority: 'api' | 'etcd', role: string): Promise<ClientTls> {
+  const authorities = await readAuthorities(cluster.registry.access);
+  const key = createKey();
+  const cert = await sign(authorities[authority], {
+    commonName: 'odd',
+    role,
+    generation: 1,
+    publicKey: publicKeyOf(key),
+    dnsNames: [],
+    addresses: [],
+    from: Date.now() - 60_000,
+    until: Date.now() + 3600_000,
+  });
+  return { ca: authorities.api.cert, cert, key };
+}
+
+test.each<[string, () => Promise<string | ClientTls>, string[]]>([
+  ['an admin', () => cluster.enrol('admin', 'kim'), requests],
+  ['a reader', () => cluster.enrol('reader', 'board'), forReaders],
+  ['a server', async () => cluster.first.tls, forServers],
+  ['a worker', async () => worker.tls, forWorkers],
+  ['no certificate', async () => ({ ca: worker.tls.ca }), forAnybody],
+  ['a certificate without a role', () => signedBy('api', 'sales'), forAnybody],
+  ['an admin of another CA', () => signedBy('etcd', 'admin'), forAnybody],
+  ['the socket', async () => cluster.first.socket, requests],
+  ['the socket for readers', async () => cluster.first.readSocket, forReaders],
+])('every route with %s', async (_, way, expected) => {
+  expect(await allowed(await way())).toEqual(expected.toSorted());
+});
+
+test('a worker changes nothing for anybody, and says where to go', async () => {
+  const reads = forReaders.filter((line) => !/join|renew/.test(line)).sort();
+  expect(await allowed(worker.socket)).toEqual(reads);
+  const kim = await cluster.enrol('admin', 'kim');
+  const others = (await allowed(kim, worker)).filter((line) => !line.startsWith('GET'));
+  expect(others).toEqual(['POST /v1/plan', 'POST /v1/projects/{project}/plan', 'POST /v1/wait']);
+  await expect(cluster.client(kim, worker).destroyUnits(['a.service'])).rejects.toThrow(
+    'run it on a server, or use "musterctl login"',
+  );
+});
+
+test('a reader writes nothing, and sees no text of a unit file', async () => {
+  cluster.placed.behaviour = () => 'runs';
+  const file = '[Service]\nEnvironment=PASSWORD=swordfish\nExecStart=/bin/true\n';
+  await cluster.root.writeUnits([{ name: 'a.service', file, desiredState: 'launched' }]);
+  const board = await cluster.enrol('reader', 'board');
+  const store = cluster.placed.store.connect('this test');
+  const before = await store.txn({ success: [] });
+  await allowed(board);
+  expect((await store.txn({ success: [] })).revision).toBe(before.revision);
+  for (const { method, path } of forReaders.map(fillIn)) {
+    const query = path === '/v1/events' ? '?follow=false' : '';
+    const { text } = await requestAt(cluster.first.readSocket, method, `${path}${query}`);
+    expect(`${path}: ${text}`).not.toContain('swordfish');
+  }
+});
+
+test('a resumed TLS session has the rights that its certificate has now', async () => {
+  const ask = async (tls: ClientTls, session?: Buffer) => {
+    const port = Number(new URL(cluster.first.url).port);
+    const socket = connect({ host: '127.0.0.1', port, ...tls, session });
+    let next = session;
+    socket.on('session', (ticket: Buffer) => (next = ticket));
+    socket.write('GET /v1/tokens HTTP/1.1\r\nHost: m1\r\n\r\n');
+    const [data] = await once(socket, 'data');
+    const seen = `${String(data).slice(9, 12)} ${socket.isSessionReused() ? 'resumed' : 'new'}`;
+    socket.destroy();
+    return { seen, next };
+  };
+  const bare = { ca: worker.tls.ca };
+  for (const tls of [bare, await signedBy('etcd', 'admin'), worker.tls]) {
+    expect((await ask(bare, (await ask(tls)).next)).seen).toBe('403 resumed');
+  }
+  const again = await ask(bare, (await ask(await cluster.enrol('admin', 'kim'))).next);
+  expect(again.seen).toBe('200 resumed');
+  await cluster.root.revokeCertificates('kim');
+  expect((await ask(bare, again.next)).seen).toBe('403 resumed');
+});
+
+test('a server asks only the machine that it means', async () => {
+  const status = (id: string): Promise<string> => cluster.root.status('a.service', id);
+  expect(await status(workerId)).toBe(`on ${workerId}`);
+  const other = 'c'.repeat(32);
+  cluster.placed.addMachine(other, '127.0.0.1', { apiUrl: worker.url });
+  await expect(status(other)).rejects.toThrow(`Host: ${other}.muster.internal. is not in the cert`);
+  cluster.placed.addMachine(other, '127.0.0.1', { apiUrl: worker.url.replace('https', 'http') });
+  await expect(status(other)).rejects.toThrow('has no TLS');
+  const kim = cluster.client(await cluster.enrol('admin', 'kim'), worker);
+  await expect(kim.status('a.service', firstId)).rejects.toThrow('this machine is a worker');
+  await cluster.root.revokeCertificates(workerId);
+  await expect(status(workerId)).rejects.toThrow('its certificate is revoked');
+});
+
+test('changes, certificates and refusals are audited, and reads are not', async () => {
+  cluster.audit.length = 0;
+  const kim = cluster.client(await cluster.enrol('admin', 'kim'));
+  await kim.units();
+  await kim.writeUnits([{ name: 'web.service', file: '[Service]\nExecStart=/bin/true\n' }]);
+  await statusAt(`${cluster.first.url}/v1/units`, worker.tls);
+  const from = '127.0.0.1';
+  const token = expect.stringMatching(/^\w{12}$/);
+  expect(cluster.audit).toEqual([
+    expect.objectContaining({ by: 'root', claimed: true, from: 'socket', token, status: 201 }),
+    expect.objectContaining({ role: null, token, issued: { name: 'kim', role: 'admin' } }),
+    {
+      by: 'kim',
+      role: 'admin',
+      from,
+      request: 'POST /v1/units',
+      units: ['web.service'],
+      status: 200,
+    },
+    { by: workerId, role: 'worker', from, request: 'GET /v1/units', status: 403 },
+  ]);
+});

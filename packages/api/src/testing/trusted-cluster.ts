@@ -1,0 +1,138 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { request } from 'node:https';
+import type { RequestOptions } from 'node:https';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { isMachineRole } from '@muster/core';
+import type { AccessRole, MachineRole } from '@muster/core';
+import { openFakeRegistry, realClock, silentLog } from '../../../registry/src/fake-registry.ts';
+import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
+import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
+import type { MachineHooks } from '../access/cluster-access.ts';
+import { clusterForwarder } from '../access/cluster-forwarder.ts';
+import { createApiClient } from '../client/client.ts';
+import type { ApiClient, ClientTls } from '../client/client.ts';
+import { joinCluster } from '../client/join-cluster.ts';
+import type { TlsMaterial } from '../http/forwarder.ts';
+import { createApiServer } from '../server.ts';
+import type { ApiServer } from '../server.ts';
+import { createAuthorities, foundCluster, issueFirstServer } from '../trust/certificates.ts';
+import { createKey } from '../trust/keys.ts';
+import { anyMachineName } from '../trust/names.ts';
+
+export const firstId = 'a'.repeat(32);
+
+export interface Served {
+  readonly url: string;
+  readonly socket: string;
+  readonly readSocket: string;
+  readonly tls: TlsMaterial;
+}
+
+/** API servers with real certificates, as after `musterctl init`, on a store in memory. */
+export class TrustedCluster {
+  readonly placed = new PlacedCluster();
+  readonly registry = openFakeRegistry(this.placed.store, { machineId: firstId });
+  readonly audit: object[] = [];
+  /** What the hooks were asked to do with users of etcd. */
+  readonly etcdCalls: string[] = [];
+  readonly hooks: MachineHooks = {
+    admit: async ({ etcdUser, details }) => {
+      this.etcdCalls.push(`admit ${etcdUser}`);
+      return details;
+    },
+    revoke: async ({ etcdUser }, why) => void this.etcdCalls.push(`${why} ${etcdUser}`),
+  };
+  /** Added to the clocks of the servers. */
+  aheadMs = 0;
+  first!: Served;
+  readonly #dir = mkdtempSync(path.join(tmpdir(), 'muster-trust-'));
+  readonly #servers: ApiServer[] = [];
+
+  /** @param now - when the cluster was made */
+  static async open(now = Date.now()): Promise<TrustedCluster> {
+    const cluster = new TrustedCluster();
+    const key = createKey();
+    const server = { key, machine: { id: firstId, hostname: 'm1', address: '127.0.0.1' } };
+    const authorities = await createAuthorities('m1', now);
+    const origin = { by: 'root@m1', at: now };
+    await foundCluster(cluster.registry.access, authorities, { ...server, origin });
+    const { ca, cert } = await issueFirstServer(authorities, { ...server, now });
+    cluster.first = await cluster.serve(firstId, 'server', { ca, cert, key });
+    return cluster;
+  }
+
+  /** A client on the socket of the first server. */
+  get root(): ApiClient {
+    return createApiClient({ endpoint: `unix:${this.first.socket}`, user: 'root' });
+  }
+
+  client(tls: ClientTls, { url } = this.first): ApiClient {
+    return createApiClient({ endpoint: url, tls: { ...tls, servername: anyMachineName } });
+  }
+
+  /** Creates a token and uses it. @param name - for machines, the id */
+  async enrol(role: AccessRole, name: string, key = createKey()): Promise<TlsMaterial> {
+    const isMachine = isMachineRole(role);
+    const { token } = await this.root.createToken(isMachine ? { role } : { role, name });
+    const machine = { id: name, hostname: `host-${name.slice(0, 2)}`, address: '127.0.0.1' };
+    const options = { addresses: [this.first.url], token, key };
+    const { ca, cert } = await joinCluster(isMachine ? { ...options, machine } : options);
+    return { ca, cert, key };
+  }
+
+  /** Starts the API of a machine, and makes it present. @param role - null: set up by hand */
+  async serve(machineId: string, role: MachineRole | null, tls: TlsMaterial): Promise<Served> {
+    const { hooks, registry } = this;
+    const access = { role: role ?? 'server', registry: registry.access, hooks, port: 0 };
+    const server = createApiServer({
+      ...(role === null ? {} : { access }),
+      units: this.placed.units,
+      explainer: createExplainer(),
+      inspector: {
+        status: async () => `on ${machineId}`,
+        use: async () => [],
+        journal: async function* () {},
+      },
+      self: { machineId, hostname: 'm1', version: '1' },
+      clock: {
+        ...realClock(),
+        now: () => Date.now() + this.aheadMs,
+        monotonic: () => performance.now() + this.aheadMs,
+      },
+      log: silentLog(),
+      audit: (fields) => void this.audit.push(fields),
+      forward: clusterForwarder(tls, access),
+      metrics: { contentType: 'text/plain', render: async () => '' },
+    });
+    const socket = path.join(this.#dir, `${this.#servers.push(server)}.sock`);
+    const readSocket = `${socket}-read`;
+    const [bound = ''] = await server.listen(['tcp:127.0.0.1:0', `unix:${socket}`], {
+      tls,
+      readSocket: { path: readSocket, group: 'root' },
+    });
+    const url = bound.replace('tcp:', 'https://');
+    access.port = Number(new URL(url).port);
+    this.placed.addMachine(machineId, '127.0.0.1', { apiUrl: url });
+    return { url, socket, readSocket, tls };
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#servers.map((server) => server.close()));
+    await this.registry.close();
+    await this.placed.close();
+    rmSync(this.#dir, { recursive: true });
+  }
+}
+
+/** Sends a request without a body over TLS, and returns the status of the response. */
+export function statusAt(url: string, options: RequestOptions): Promise<number> {
+  return new Promise((resolve, reject) => {
+    request(url, { agent: false, servername: anyMachineName, ...options }, (res) => {
+      resolve(res.statusCode ?? 0);
+      res.destroy();
+    })
+      .on('error', reject)
+      .end();
+  });
+}

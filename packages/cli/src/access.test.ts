@@ -1,0 +1,126 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { isRenewalDue } from '@muster/api/trust';
+import { TrustedCluster } from '../../api/src/testing/trusted-cluster.ts';
+import { CliCluster, simple } from './testing/cli-cluster.ts';
+import type { Ended } from './testing/cli-cluster.ts';
+
+const dayMs = 24 * 3600_000;
+const workerId = 'b'.repeat(32);
+let home: string;
+let cli: CliCluster;
+let cluster: TrustedCluster;
+let other: TrustedCluster;
+
+beforeAll(() => void (home = CliCluster.build()));
+afterAll(() => rmSync(home, { recursive: true }));
+beforeEach(async () => {
+  cli = await CliCluster.open(home);
+  cluster = await TrustedCluster.open();
+  other = await TrustedCluster.open();
+});
+afterEach(() => Promise.all([cli.close(), cluster.close(), other.close()]));
+
+/** The environment names a cluster that was set up by hand, so no test reaches this system's. */
+function run(line: string): Promise<Ended> {
+  return cli.run('musterctl', line.split(' '), { HOME: cli.dir, MUSTER_ENDPOINT: cli.socket });
+}
+
+function asRoot(line: string, { first } = cluster): Promise<Ended> {
+  return run(`--endpoint unix:${first.socket} ${line}`);
+}
+
+/** Returns the command that `token create` prints. */
+async function invite(who: string, to = cluster): Promise<string> {
+  const { out, err } = await asRoot(`token create ${who}`, to);
+  expect(out + err).toMatch(/^Before [\d :-]+, let .* run:\n {2}musterctl \w+ \S+ \w{105}\n$/);
+  return out.replace(/^.*musterctl /s, '').trim();
+}
+
+const read = (file: string): string => readFileSync(path.join(cli.dir, file), 'utf8');
+const failure = (status: number, text: string): Ended => {
+  return { status, out: '', err: expect.stringContaining(text) };
+};
+
+test('from a token to a change, and to revocation', async () => {
+  const { out } = await run(await invite('admin kim'));
+  expect(out).toMatch(/^Logged in to cluster m1 as kim \(admin\), until \d{4}-\d\d-\d\d\.\n$/);
+  expect(statSync(`${cli.dir}/.config/muster/clusters/m1/key.pem`).mode & 0o777).toBe(0o600);
+  await run(`--cluster m1 submit ${cli.unitFile('a.service', simple)}`);
+  expect((await cluster.placed.unit('a.service'))?.origin.by).toBe('kim@127.0.0.1');
+  expect((await asRoot('token list')).out).toMatch(/^\w{12} +admin +kim .* tester@m1$/m);
+  await asRoot('certificate revoke kim');
+  expect((await asRoot('certificate list')).out).toMatch(/^kim +admin .* revoked$/m);
+  expect(await run('--cluster m1 list-units')).toEqual(failure(1, 'of kim is revoked'));
+});
+
+test('what a worker refuses goes to the selected cluster, only if that is its own', async () => {
+  const worker = await cluster.serve(workerId, 'worker', await cluster.enrol('worker', workerId));
+  const submit = `--endpoint unix:${worker.socket} submit ${cli.unitFile('a.service', simple)}`;
+  await run(await invite('admin kim'));
+  await run(await invite('admin kim', other));
+  expect(await run(submit)).toEqual(failure(1, 'this machine is a worker'));
+  expect((await run('context m1')).out).toMatch(/^\* +m1 +kim +admin .*\n +m1-\w{8} +kim/m);
+  expect(await run(submit)).toMatchObject({ status: 0, err: '' });
+  expect(await cluster.placed.unit('a.service')).toHaveProperty('name', 'a.service');
+  expect(await asRoot('certificate revoke host-bb')).toEqual(failure(2, '--yes'));
+  expect((await asRoot('certificate revoke -y host-bb')).out).toContain('(worker) are revoked');
+});
+
+test('using a login renews its certificate and its list of servers', async () => {
+  cluster.aheadMs = -200 * dayMs;
+  await run(`${await invite('reader board')} --directory files`);
+  cluster.aheadMs = 0;
+  expect(isRenewalDue(read('files/cert.pem'), Date.now())).toBe(true);
+  writeFileSync(`${cli.dir}/files/servers`, `${other.first.url}\n${cluster.first.url}\n`);
+  expect(await run('--cluster ./files list-machines')).toMatchObject({ status: 0, err: '' });
+  expect(isRenewalDue(read('files/cert.pem'), Date.now())).toBe(false);
+  expect(read('files/servers')).toBe(`${cluster.first.url}\n`);
+  expect(await run('--cluster ./files cat a')).toEqual(failure(1, 'board is a reader'));
+  const foreign = `${await invite('reader board', other)} --directory files`;
+  expect(await run(foreign)).toEqual(failure(1, 'files has other certificates'));
+  writeFileSync(`${cli.dir}/files/key.pem`, '');
+  expect(await run('--cluster ./files status')).toEqual(failure(2, 'key.pem: it is damaged'));
+});
+
+test('mistakes get one sentence', async () => {
+  const login = await invite('admin kim');
+  const token = login.slice(-105);
+  await asRoot(`token revoke ${token}`);
+  const mistakes = [
+    [login, 1, 'was revoked'],
+    [login.slice(0, -1), 2, 'not a whole token'],
+    [`login ${other.first.url} ${token}`, 1, 'does not belong to the cluster of this token'],
+    [`login a/b ${token}`, 2, 'must be HOST or HOST:PORT'],
+    ['token create admin', 2, 'token create admin NAME'],
+    ['token create worker --valid infinity', 2, 'ten years at most'],
+    ['token create worker', 1, 'was not made by "musterctl init"'],
+    ['--cluster none status', 2, 'not logged in to a cluster "none"'],
+  ] as const;
+  for (const [line, status, text] of mistakes) {
+    const ended = await run(line);
+    expect(ended).toEqual(failure(status, text));
+    expect(ended.err).toMatch(/^error: .*\n$/);
+  }
+});
+
+test('the openssl commands of the manual make an admin and a reader', async () => {
+  const page = readFileSync(path.join(__dirname, '../../../docs/access.md'), 'utf8');
+  const [, script = ''] = /## Certificates by hand.*?```sh\n(.*?)```/s.exec(page) ?? [];
+  const local = script.replaceAll('10.0.0.5', '127.0.0.1');
+  execFileSync('bash', ['-ec', local], { cwd: cli.dir, stdio: 'pipe' });
+  const tls = { ca: read('ca.pem'), cert: read('node-1.pem'), key: read('node-1.key') };
+  const { url } = await cluster.serve(workerId, null, tls);
+  const as = (name: string, line: string): Promise<Ended> =>
+    run(
+      `--endpoint ${url} --ca-file ca.pem --cert-file ${name}.pem --key-file ${name}.key ${line}`,
+    );
+  expect(await as('kim', `submit ${cli.unitFile('a.service', simple)}`)).toHaveProperty(
+    'status',
+    0,
+  );
+  expect((await as('node-1', 'cat a')).out).toBe(simple);
+  expect((await as('prometheus', 'list-unit-files')).out).toContain('a.service');
+  expect(await as('prometheus', 'destroy a')).toEqual(failure(1, 'prometheus is a reader'));
+});

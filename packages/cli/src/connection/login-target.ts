@@ -1,0 +1,52 @@
+import path from 'node:path';
+import { createApiClient } from '@muster/api/client';
+import type { Target } from '@muster/api/client';
+import { expiryOf, isRenewalDue, serverName } from '@muster/api/trust';
+import { fileProblem } from '../args/file-problem.ts';
+import { OperationError } from '../args/errors.ts';
+import type { Terminal } from '../output/terminal.ts';
+import { replaceFile, writeUrls } from './logins.ts';
+import type { Login } from './logins.ts';
+
+const renewalMs = 3000;
+
+/**
+ * Returns the servers of a login. After their first answer, the list of servers is brought up to
+ * date, and the certificate is renewed if it is due. The command does not depend on either.
+ * @param endpoint - replaces the servers of the login
+ */
+export function loginTarget(
+  login: Login,
+  terminal: Terminal,
+  endpoint = [...login.addresses, ...login.servers].join(','),
+): Target {
+  const { directory, tls } = login;
+  if (expiryOf(tls.cert) < Date.now()) {
+    throw new OperationError(
+      `the certificate in ${directory} has expired: log in again with a new token`,
+    );
+  }
+  const target = { endpoint, tls: { ...tls, servername: serverName } };
+  let isDone = false;
+  const onServers = (urls: readonly string[]): void => {
+    if (isDone) return;
+    isDone = true;
+    saveServers(login, urls);
+    if (!isRenewalDue(tls.cert, Date.now())) return;
+    createApiClient({ ...target, timeoutMs: renewalMs })
+      .renewCertificate()
+      .then(({ cert }) => replaceFile(path.join(directory, 'cert.pem'), cert))
+      .catch((error: unknown) => {
+        terminal.printError(`warning: the certificate was not renewed: ${fileProblem(error).text}`);
+      });
+  };
+  return { ...target, onServers };
+}
+
+function saveServers({ directory, servers }: Login, urls: readonly string[]): void {
+  try {
+    if (urls.join() !== servers.join()) writeUrls(path.join(directory, 'servers'), urls);
+  } catch {
+    // The directory may be read-only, as a secret in a container is. The old list still works.
+  }
+}

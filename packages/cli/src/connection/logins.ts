@@ -1,0 +1,131 @@
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs';
+import { homedir } from 'node:os';
+import path from 'node:path';
+import { fingerprintOf } from '@muster/api/trust';
+import type { Credentials } from '@muster/api/trust';
+import { OperationError, UsageError } from '../args/errors.ts';
+import { fileProblem } from '../args/file-problem.ts';
+import type { Context } from './context.ts';
+
+type Environment = Context['environment'];
+
+/** What `musterctl login` has written to a directory. */
+export interface Login {
+  readonly directory: string;
+  readonly tls: { readonly ca: string; readonly cert: string; readonly key: string };
+  /** The URLs that the cluster has named. */
+  readonly servers: readonly string[];
+  /** Other URLs that the user has named, such as that of a forwarded port. */
+  readonly addresses: readonly string[];
+}
+
+export const clusterNamePattern = /^\w[\w.-]{0,99}$/;
+
+function configDirectory(environment: Environment): string {
+  const home = (): string => path.join(environment['HOME'] || homedir(), '.config');
+  return path.join(environment['XDG_CONFIG_HOME'] || home(), 'muster');
+}
+
+export function loginDirectory(name: string, environment: Environment): string {
+  return path.join(configDirectory(environment), 'clusters', name);
+}
+
+export function clusterNames(environment: Environment): string[] {
+  const parent = loginDirectory('', environment);
+  if (!existsSync(parent)) return [];
+  return readdirSync(parent)
+    .filter((name) => existsSync(path.join(parent, name, 'cert.pem')))
+    .sort();
+}
+
+/** Returns null if no cluster is selected, or its directory was removed. */
+export function selectedCluster(environment: Environment): string | null {
+  try {
+    const name = readFileSync(path.join(configDirectory(environment), 'context'), 'utf8').trim();
+    return name !== '' && existsSync(loginDirectory(name, environment)) ? name : null;
+  } catch {
+    // The users of services often have no home directory, or may not read it.
+    return null;
+  }
+}
+
+export function selectCluster(name: string, environment: Environment): void {
+  replaceFile(path.join(configDirectory(environment), 'context'), `${name}\n`);
+}
+
+/** @param cluster - a name, or a directory if it has a slash @throws {UsageError} */
+export function readLogin(cluster: string, environment: Environment): Login {
+  const isPath = cluster.includes('/');
+  if (!isPath && !clusterNames(environment).includes(cluster)) {
+    throw new UsageError(
+      `you are not logged in to a cluster ${JSON.stringify(cluster)}: see "musterctl context"`,
+    );
+  }
+  const directory = isPath ? cluster : loginDirectory(cluster, environment);
+  const read = (name: string, check: (text: string) => unknown): string => {
+    const file = path.join(directory, name);
+    try {
+      const text = readFileSync(file, 'utf8');
+      check(text);
+      return text;
+    } catch (cause) {
+      const { code, text } = fileProblem(cause);
+      const why = code === '' ? 'it is damaged' : text;
+      throw new UsageError(`cannot read ${file}: ${why}; log in again`, { cause });
+    }
+  };
+  const pem = (name: string): string => read(name, fingerprintOf);
+  const urls = (name: string): string[] => read(name, () => true).match(/https:\/\/[^\s,]+/g) ?? [];
+  return {
+    directory,
+    tls: { ca: pem('ca.pem'), cert: pem('cert.pem'), key: pem('key.pem') },
+    servers: urls('servers'),
+    addresses: existsSync(path.join(directory, 'addresses')) ? urls('addresses') : [],
+  };
+}
+
+/** Whether a login for this cluster would overwrite keys or certificates of something else. */
+export function isTaken(directory: string, fingerprint: string): boolean {
+  try {
+    return fingerprintOf(readFileSync(path.join(directory, 'ca.pem'), 'utf8')) !== fingerprint;
+  } catch {
+    return ['ca.pem', 'cert.pem', 'key.pem'].some((name) => existsSync(path.join(directory, name)));
+  }
+}
+
+/** The CA is written first, so that a login that was interrupted can be repeated. */
+export function writeLogin(
+  directory: string,
+  { ca, cert, servers }: Credentials,
+  { key, urls }: { readonly key: string; readonly urls: readonly string[] },
+): void {
+  const addresses = urls.filter((url) => !servers.includes(url));
+  replaceFile(path.join(directory, 'ca.pem'), ca);
+  writeUrls(path.join(directory, 'servers'), servers);
+  writeUrls(path.join(directory, 'addresses'), addresses);
+  replaceFile(path.join(directory, 'key.pem'), key, 0o600);
+  replaceFile(path.join(directory, 'cert.pem'), cert);
+}
+
+export function writeUrls(file: string, urls: readonly string[]): void {
+  replaceFile(file, urls.map((url) => `${url}\n`).join(''));
+}
+
+/** Other commands see the old file or the new one, never a part. @throws {OperationError} */
+export function replaceFile(file: string, text: string, mode = 0o644): void {
+  const temporary = `${file}.${process.pid}-${Date.now()}`;
+  try {
+    mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
+    writeFileSync(temporary, text, { mode, flag: 'wx', flush: true });
+    renameSync(temporary, file);
+  } catch (cause) {
+    throw new OperationError(`cannot write ${file}: ${fileProblem(cause).text}`, { cause });
+  }
+}

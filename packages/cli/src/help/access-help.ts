@@ -1,0 +1,50 @@
+const group = 'Access:';
+
+/** The part of `verbHelp` about tokens, logins and certificates. */
+export const accessHelp = {
+  token: {
+    group,
+    examples: [['token create admin kim', 'prints the command with which kim logs in']],
+  },
+  'token create': {
+    group,
+    details:
+      'A token is shown only once, and works any number of times until it ends. Tokens for admins and servers give root on every machine. Readers see lists, events and metrics, but no unit files or journals.',
+    examples: [
+      ['token create reader prometheus', 'prints the command that gets a certificate for reading'],
+      ['token create worker --valid 7d', 'prints the command that adds machines for a week'],
+    ],
+  },
+  'token list': { group, examples: [['token list', 'shows their ids, but not their secrets']] },
+  'token revoke': {
+    group,
+    details: 'Certificates that came from it stay valid.',
+    examples: [['token revoke 3f9a1c0b77de', 'ends the token with this id']],
+  },
+  login: {
+    group,
+    details:
+      'The token is sent only to a server of its own cluster. The files go to ~/.config/muster/clusters, and the cluster is selected. The certificate lasts a year, and is renewed when you use it in the second half.',
+    examples: [
+      ['login 10.0.0.1 TOKEN', 'logs in, so that other verbs go to this cluster'],
+      ['login --directory /etc/prometheus/muster 10.0.0.1 TOKEN', 'writes files for Prometheus'],
+    ],
+  },
+  context: {
+    group,
+    details:
+      "The selected cluster is used if there is no --endpoint, --cluster or MUSTER_ENDPOINT, and you cannot use this machine's socket.",
+    examples: [
+      ['context', 'lists the clusters, with a star before the selected one'],
+      ['context staging', 'selects a cluster'],
+    ],
+  },
+  certificate: { group, examples: [['certificate list', 'shows who has access']] },
+  'certificate list': { group, examples: [['certificate list -o json', 'prints them as JSON']] },
+  'certificate revoke': {
+    group,
+    details:
+      'All machines refuse the certificates with this name, and close their connections. Tokens with this name end as well. For a machine it asks first.',
+    examples: [['certificate revoke kim', 'locks kim out, on all computers']],
+  },
+} as const;
