@@ -100,3 +100,14 @@ test('reboots are refused where no musterd would carry them out', async () => {
   expect((await cli.musterctl('reboot', m1)).err).toContain('is too old');
   expect((await cli.musterctl('updates', 'set', 'slots=1')).err).toContain('is too old');
 });
+
+test('a machine that is taken as it is waits for another version', async () => {
+  await cli.musterctl('updates', 'set', 'slots=1');
+  await cli.musterctl('reboot', '--no-block', m1);
+  changeTask({ state: 'checking' });
+  await cli.musterctl('uncordon', m1);
+  expect((await cli.musterctl('updates')).out).toContain('it was taken as it is');
+  expect((await cli.musterctl('status')).out).not.toContain('cordoned');
+  cli.cluster.addMachine(m1, '10.0.0.1', { system: { ...system, nextVersion: '3' } });
+  expect((await cli.musterctl('updates')).out).toContain('it is next');
+});

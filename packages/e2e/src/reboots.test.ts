@@ -127,6 +127,8 @@ class UpdatedCluster extends MemoryCluster {
   }
 }
 
+jest.setTimeout(120_000);
+
 let cluster: UpdatedCluster;
 beforeEach(() => {
   cluster = new UpdatedCluster(2);
@@ -184,15 +186,6 @@ test.each([
   },
 );
 
-test('a machine that does not reboot makes way after an hour', async () => {
-  await cluster.begin(3, {});
-  cluster.first.isInhibited = true;
-  await cluster.run(59 * minuteMs);
-  expect(cluster.boots).toEqual([0, 0, 0]);
-  await cluster.run(2 * minuteMs);
-  expect(cluster.boots).toEqual([0, 1, 1]);
-});
-
 test('updates begin by themselves when the window opens', async () => {
   const opens = new Date(cluster.clock.now() + 3 * minuteMs).toISOString().slice(11, 16);
   await cluster.begin(2, { window: `${opens}/1h` });
@@ -200,4 +193,14 @@ test('updates begin by themselves when the window opens', async () => {
   expect(cluster.out).toEqual([]);
   await cluster.run(minuteMs + 15_000);
   await expectComplete(1);
+});
+
+test('machines that do not reboot make way after an hour, also for other zones', async () => {
+  await cluster.begin(7, { slots: 2, zone: 'az' });
+  for (const machine of cluster.played.slice(1))
+    if (machine.zone === 'z0') machine.isInhibited = true;
+  await cluster.run(59 * minuteMs);
+  expect(cluster.boots).toEqual([1, 0, 0, 0, 0, 0, 0]);
+  await cluster.run(3 * minuteMs);
+  expect(cluster.boots).toEqual([1, 1, 1, 0, 1, 1, 0]);
 });

@@ -35,7 +35,7 @@ function contentOf({ machine, before, after }: Change): Content | null {
     return { type: 'machine-draining', ...nobody, time: task.since, by, text };
   }
   // A removed record does not say who removed it.
-  if (after === null && before !== null) {
+  if ((cordon ?? task) === undefined && (before?.cordon ?? before?.task) !== undefined) {
     return { type: 'machine-uncordoned', ...nobody, text: `${name} takes new units again` };
   }
   if (cordon === undefined || before?.cordon !== undefined) return null;

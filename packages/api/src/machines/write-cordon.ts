@@ -1,3 +1,5 @@
+import { rebootFacts } from '@muster/core';
+import type { ClusterSnapshot, Maintenance } from '@muster/core';
 import type { CordonBody, CordonRequest } from '../v1/types.ts';
 import { assertHeeded } from '../units/assert-heeded.ts';
 import { writeMaintenance } from './write-maintenance.ts';
@@ -21,7 +23,9 @@ export async function writeCordon(
     const task = stored?.task;
     const mark = task?.type === 'reboot' ? 'isRebootEnded' : 'isDrainEnded';
     ended = cordon === null && task !== undefined ? { [mark]: true } : {};
-    return cordon && { cordon, ...(task === undefined ? {} : { task }) };
+    if (cordon !== null) return { ...stored, cordon };
+    const accepted = acceptedNeed(now, machine) ?? stored?.accepted;
+    return accepted === undefined ? null : { accepted };
   });
   return {
     machine,
@@ -29,4 +33,13 @@ export async function writeCordon(
     cordon,
     ...ended,
   };
+}
+
+/** A machine that is taken as it is may still say that it needs a reboot. */
+function acceptedNeed(snapshot: ClusterSnapshot, id: string): Maintenance['accepted'] {
+  const machine = snapshot.machines.get(id);
+  const isChecked = snapshot.maintenance.get(id)?.task?.state === 'checking';
+  if (!isChecked || machine?.system?.rebootNeed !== 'yes') return undefined;
+  const { bootId, nextVersion } = rebootFacts(snapshot, machine);
+  return nextVersion === undefined ? { bootId } : { bootId, nextVersion };
 }

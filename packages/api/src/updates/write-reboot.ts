@@ -58,7 +58,9 @@ function nextTask(before: MachineTask | undefined, fresh: RebootTask): RebootTas
     ...kept
   } = before;
   const { origin, since, bootId } = fresh;
-  if (before.state !== 'checking') return { ...kept, origin };
+  // A machine that has not rebooted tries again when its permission has a new time.
+  if (before.state !== 'checking')
+    return { ...kept, origin, since: before.problem === undefined ? before.since : since };
   // The machine keeps its slot, and is still compared with how it was before the update.
   return { ...kept, origin, since, bootId, state: 'draining', units: 0, isRepeated: true };
 }

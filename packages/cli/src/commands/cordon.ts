@@ -66,7 +66,8 @@ async function change(
 
 function effectOf({ cordon, isDrainEnded, isRebootEnded }: CordonBody): string {
   if (cordon !== null) return 'takes no new units';
-  if (isRebootEnded === true) return 'takes new units again, and its reboot is ended as it is';
+  if (isRebootEnded === true)
+    return 'takes new units again, and is not rebooted or checked any more, unless it goes down already';
   return isDrainEnded === true
     ? 'takes new units again, and is not drained any more'
     : 'takes new units again';

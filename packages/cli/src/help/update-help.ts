@@ -5,7 +5,7 @@ export const updateHelp = {
   reboot: {
     group,
     details:
-      'The next machine begins when the one before has been well for a while. It minds the slots of `updates`, but not their window. Ctrl-C ends the waiting, and uncordon the reboot.',
+      'Machines go by zone and name, as many at once as `updates` has slots, by default one. A slot is free when its machine has been well for a while. The window does not count. Ctrl-C ends the waiting, and uncordon the reboot.',
     examples: [
       ['reboot node-1 node-2', 'reboots two machines while their services stay up'],
       ['reboot node-1 --dry-run', 'shows what would move, and what would be down'],

@@ -12,6 +12,8 @@ export interface Maintenance {
   readonly cordon?: Cordon;
   /** Absent: there is none. A machine whose task has begun takes no new units either. */
   readonly task?: MachineTask;
+  /** An operator has ended its check. It is not rebooted unasked for this boot and version again. */
+  readonly accepted?: Pick<RebootTask, 'bootId' | 'nextVersion'>;
   readonly modRevision: Revision;
 }
 
@@ -80,5 +82,8 @@ export type MachineTask = DrainTask | RebootTask;
 
 /** Whether the record keeps new units away from its machine. */
 export function takesNoUnits(record: Maintenance | undefined): record is Maintenance {
-  return record !== undefined && (record.cordon !== undefined || record.task?.state !== 'waiting');
+  return (
+    record !== undefined &&
+    (record.cordon !== undefined || (record.task?.state ?? 'waiting') !== 'waiting')
+  );
 }

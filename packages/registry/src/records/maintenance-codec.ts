@@ -7,20 +7,26 @@ import type { Fields, Parsed } from './fields.ts';
 
 /** @param nonce - as for `encodeUnit` */
 export function encodeMaintenance(
-  { cordon, task }: Omit<Maintenance, 'machine' | 'modRevision'>,
+  { cordon, task, accepted }: Omit<Maintenance, 'machine' | 'modRevision'>,
   nonce: string,
 ): string {
-  return JSON.stringify({ cordon, task, nonce });
+  return JSON.stringify({ cordon, task, accepted, nonce });
 }
 
 export function parseMaintenance(machine: string, stored: StoredKey): Parsed<Maintenance> {
   return parseRecord(stored.value, (f) => {
     const cordon = f.optionalObject('cordon');
     const task = f.optionalObject('task');
+    const accepted = f.optionalObject('accepted');
     return {
       machine,
       ...(cordon === undefined ? {} : { cordon: readCordon(cordon) }),
       ...(task === undefined ? {} : { task: readTask(task) }),
+      ...(accepted === undefined
+        ? {}
+        : {
+            accepted: { bootId: accepted.text('bootId'), ...accepted.optionalTexts('nextVersion') },
+          }),
       modRevision: stored.modRevision,
     };
   });

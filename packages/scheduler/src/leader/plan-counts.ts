@@ -41,7 +41,8 @@ export function countMoves({
   let rebootProblems = 0;
   let rebootsNeeded = 0;
   for (const { system } of machines.values()) if (system?.rebootNeed === 'yes') rebootsNeeded += 1;
-  for (const { task } of records.values()) {
+  for (const { task, cordon } of records.values()) {
+    if (task === undefined && cordon === undefined) continue;
     const state = task?.state ?? 'cordoned';
     maintenance.set(state, (maintenance.get(state) ?? 0) + 1);
     if (task?.type === 'reboot' && task.problem !== undefined) rebootProblems += 1;

@@ -131,6 +131,7 @@ class Mover {
     if (asker.type === 'user') return this.#goBack(ended, from);
     const isRolling = asker.type === 'rolling';
     const drained = isRolling ? null : asker.machine;
+    if (drained !== null && this.#mayBlameUpdate(drained, to)) this.#noteFailure(drained, ended);
     const departure =
       failedOn.length < maxAttempts
         ? depart(this.#model, this.#groupOf(spec, from, isRolling), from, {
@@ -148,8 +149,23 @@ class Mover {
     const isBetween = units.some((name) => presentAssignments(this.#model, name).length > 1);
     if (departure?.type === 'waits' && !isBetween) return void this.#moves.push(ended);
     if (isRolling) return void this.#moves.push({ ...ended, failedOn, isOver: true });
-    const failed = this.#failed.get(asker.machine) ?? new Map<string, string>();
-    this.#failed.set(asker.machine, failed);
+    this.#noteFailure(asker.machine, ended);
+  }
+
+  /** A failure on a machine that has an update stops that update, even if the next machine works. */
+  #mayBlameUpdate(drained: string, target: string): boolean {
+    const { maintenance, machines } = this.#model.snapshot;
+    const task = maintenance.get(drained)?.task;
+    const isFirst = task?.type === 'reboot' && task.isUpdate === true && task.failed === undefined;
+    return isFirst && machines.get(target)?.system?.rebootNeed === 'no';
+  }
+
+  #noteFailure(
+    machine: string,
+    { units, failure }: RequestedMove & { readonly failure: string },
+  ): void {
+    const failed = this.#failed.get(machine) ?? new Map<string, string>();
+    this.#failed.set(machine, failed);
     for (const name of units) failed.set(name, failure);
   }
 

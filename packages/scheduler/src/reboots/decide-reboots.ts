@@ -25,8 +25,15 @@ export function decideReboots(context: RebootContext): (Reboot & RebootDecision)
       ),
     };
   });
+  const isRetry = ({ id, task }: Reboot): boolean =>
+    task.isUpdate === true && context.givenUp.includes(id);
   for (const reboot of waiting) {
-    const decision = decideStep(context, reboot, underWay);
+    // Otherwise machines that are given up in turn would keep their zone ahead of all others.
+    const hasToYield =
+      isRetry(reboot) && underWay.some(({ task }) => task.group === reboot.task.group);
+    const decision: RebootDecision = hasToYield
+      ? { why: 'it was given up lately, and comes last' }
+      : decideStep(context, reboot, underWay);
     decided.push({ ...reboot, ...decision });
     if (decision.next?.state === 'draining') underWay.push({ ...reboot, task: decision.next });
   }

@@ -27,6 +27,12 @@ export function etcdObstacle(
     return rest.some((member) => other.etcdMembers?.includes(member.id) === true);
   });
   if (rival !== undefined) return `${rival.id} is being rebooted, and has a member of etcd too`;
+  // etcd is the last to stop there, so that its member still answers.
+  for (const { id: other, system, isShuttingDown } of snapshot.machines.values()) {
+    const goesDown = other !== id && (isShuttingDown === true || system?.goesDown === true);
+    if (goesDown && system?.etcdMembers?.length !== 0)
+      return `${other} goes down, and may have a member of etcd`;
+  }
   const silent = rest.find(({ answers }) => !answers);
   if (silent !== undefined) return `the member ${silent.name || silent.id} of etcd does not answer`;
   if (rest.length > voters.length / 2) return null;

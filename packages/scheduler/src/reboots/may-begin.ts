@@ -6,6 +6,7 @@ import {
   windowState,
 } from '@muster/core';
 import type { Reboot, RebootContext } from './context.ts';
+import { ailment } from './health.ts';
 
 /** Says why an update is not wanted now. null: it is, or a user has asked for this reboot. */
 export function updateObstacle({ model, at }: RebootContext, { id, task }: Reboot): string | null {
@@ -50,7 +51,7 @@ function groupObstacle(
   const [first] = others;
   // A machine that is rebooted again has its slot. Two that are not well must not block each other.
   if (first === undefined || isRepeated === true) return null;
-  const unwell = others.find(({ task }) => task.problem !== undefined || task.isRepeated === true);
+  const unwell = others.find((other) => isUnwell(context, other));
   if (unwell !== undefined) return `${unwell.id} is not well`;
   const elsewhere = others.find(({ task }) => task.zone !== zone);
   if (elsewhere !== undefined)
@@ -58,9 +59,18 @@ function groupObstacle(
   const { slots } = context.model.snapshot.updateGroups.get(group) ?? defaultUpdateSettings;
   if (others.length >= slots)
     return slots === 1 ? `${first.id} has the only slot` : `all ${slots} slots are taken`;
-  if (reboot.task.state !== 'waiting') return null;
+  if (reboot.task.state === 'rebooting') return null;
   const isAlone = [reboot, ...others].some((each) => isFirstWithVersion(context, each));
   return isAlone ? `${first.id} comes first: a new version goes to one machine alone` : null;
+}
+
+function isUnwell(context: RebootContext, reboot: Reboot): boolean {
+  const { problem, isRepeated, state } = reboot.task;
+  return (
+    problem !== undefined ||
+    isRepeated === true ||
+    (state === 'checking' && ailment(context, reboot) !== null)
+  );
 }
 
 /** Whether no machine of the group has shown yet that the update works. */
@@ -68,7 +78,10 @@ function isFirstWithVersion(
   { model: { snapshot }, tried }: RebootContext,
   { id, task }: Reboot,
 ): boolean {
-  const { wasNeeded, nextVersion = anyOtherVersion, group } = task;
+  const { wasNeeded, group } = task;
+  const staged =
+    task.state === 'draining' ? snapshot.machines.get(id)?.system?.nextVersion : undefined;
+  const nextVersion = staged ?? task.nextVersion ?? anyOtherVersion;
   if (wasNeeded !== true) return false;
   if (nextVersion === anyOtherVersion) return !tried.has(id);
   for (const machine of snapshot.machines.values()) {

@@ -130,6 +130,17 @@ describe.each<Case>([
     () => s.task('checking', {}, 'm2').task('rebooting', {}, 'm3').cluster.machines.delete('m3'),
   ],
   ['its zone a comes after zone b', () => s.task('checking', { zone: 'b' }, 'm2')],
+  [
+    'm3 is not well',
+    () => s.task('checking', {}, 'm3').system({ failedUnits: ['sshd.service'] }, 'm3'),
+  ],
+  [
+    'm2 goes down',
+    () =>
+      s
+        .etcd(true, true, true)
+        .machine({ isShuttingDown: true, system: { rebootNeed: 'no' } }, 'm2'),
+  ],
   ['m2 is not well', () => s.task('checking', { problem: 'any' }, 'm2')],
   [
     'more than half',
@@ -191,6 +202,7 @@ test.each<Case>([
 test.each(['3', '0.0.0'])('the new version %s goes to one machine alone', (nextVersion) => {
   s.system({ nextVersion }).system({ version: '3' }, 'm2').task('checking', { nextVersion }, 'm2');
   expect(s.step()).toContain('stays: m2 comes first');
+  expect(s.task('draining').step()).toContain('stays: m2 comes first');
 });
 
 test('the permission has the window, for the machine to compare with its own clock', () => {
@@ -255,7 +267,9 @@ test('an update is given up after an hour, but never while its machine may be do
     state: 'rebooting',
     problem: 'not back 15min after its permission',
   });
-  expect(s.task('draining', { isUpdate: true }).step()).toContain('stays');
+  expect(s.task('draining', { isUpdate: true }).decide()?.next?.problem).toBe(
+    'not back 15min after it vanished',
+  );
 });
 
 test('an update ends when no reboot is needed any more, but not when that is unknown', () => {
@@ -274,6 +288,26 @@ test.each(['waiting', 'draining', 'rebooting', 'checking'] as const)(
     );
   },
 );
+
+test('a unit that fails on an updated machine stops the update, although it runs on the next', () => {
+  const moving = new MovingCluster(
+    s.run('', { a: null }).task('draining', { isUpdate: true }).cluster,
+  );
+  moving.badMachine = 'm2';
+  expect(moving.history('a.service').at(-1)).toBe('m3');
+  s.elapsedMs = 120 * minuteMs;
+  expect(s.decide()?.next).toMatchObject({
+    state: 'draining',
+    problem: expect.stringContaining('a.service failed on m2'),
+  });
+});
+
+test('a permission is renewed for a newer version, and keeps the version from before', () => {
+  expect(s.task('rebooting').system({ version: '2', nextVersion: '3' }).step()).toContain(
+    'out of date',
+  );
+  expect(s.task('draining').decide()?.next).toMatchObject({ version: '1', nextVersion: '3' });
+});
 
 describe('after the reboot', () => {
   beforeEach(() => {

@@ -37,8 +37,11 @@ export function decideStep(
   }
   if (task.state === 'checking') return check(context, reboot);
   if (task.state === 'waiting') return begin(context, reboot, others);
-  const isLate = task.state === 'rebooting' && context.hasLasted(`${id} rebooting`, rebootLimitMs);
-  const limit = `${formatTimeSpan(rebootLimitMs)} after its permission`;
+  const isPermitted = task.state === 'rebooting';
+  const isLate =
+    (isPermitted || machine === undefined) &&
+    context.hasLasted(`${id} down ${task.since}`, rebootLimitMs);
+  const limit = `${formatTimeSpan(rebootLimitMs)} after ${isPermitted ? 'its permission' : 'it vanished'}`;
   const decision =
     machine === undefined || machine.system?.goesDown === true || machine.isShuttingDown === true
       ? { why: machine === undefined ? 'it is not back yet' : 'it goes down' }
@@ -57,6 +60,10 @@ function begin(context: RebootContext, reboot: Reboot, others: readonly Reboot[]
   if (model.snapshot.maintenance.get(id)?.task?.type === 'drain') {
     return { why: 'it was drained by hand: uncordon or reboot it' };
   }
+  const accepted = model.snapshot.maintenance.get(id)?.accepted;
+  if (accepted?.bootId === task.bootId && accepted.nextVersion === task.nextVersion) {
+    return { why: 'it was taken as it is: `musterctl reboot` tries again' };
+  }
   const why = beginObstacle(context, reboot, others) ?? etcdObstacle(context, reboot, others);
   if (why !== null) return task.isUpdate === true ? { why } : wait(context, reboot, why);
   const units = model.hosts.get(id)?.placed.size ?? 0;
@@ -72,6 +79,15 @@ function prepare(
 ): RebootDecision {
   const { model, at, hasLasted } = context;
   const { id, task } = reboot;
+  const [failure] = task.isUpdate === true ? Object.values(task.failed ?? {}) : [];
+  if (failure !== undefined && task.state === 'draining') {
+    // The machines before were checked without these units, so that the update may be the cause.
+    return withProblem(
+      task,
+      '`musterctl reboot` goes on nevertheless',
+      `a unit does not run where it was moved: ${failure}`,
+    );
+  }
   const unwanted = updateObstacle(context, reboot);
   if (unwanted !== null) return { next: null, why: unwanted };
   if (task.isUpdate === true && hasLasted(`${id} out`, giveUpMs)) {
@@ -85,8 +101,18 @@ function prepare(
     etcdObstacle(context, reboot, down);
   const group = task.isUpdate === true ? model.snapshot.updateGroups.get(task.group) : undefined;
   const window = group === undefined ? null : windowState(group, at).period;
+  // A newer update may have arrived meanwhile. The machine keeps its slot, and its old version.
+  const {
+    group: _group,
+    zone: _zone,
+    version: _version,
+    ...facts
+  } = rebootFacts(model.snapshot, machine);
   if (task.state === 'rebooting') {
-    const isOutdated = window?.end !== task.window?.end || hasNewUnits(context, id);
+    const isOutdated =
+      window?.end !== task.window?.end ||
+      (facts.nextVersion ?? task.nextVersion) !== task.nextVersion ||
+      hasNewUnits(context, id);
     if (obstacle === null && !isOutdated)
       return { why: machine.system?.staysUp ?? 'it may reboot' };
     const { window: _window, problem: _problem, ...rest } = task;
@@ -98,8 +124,6 @@ function prepare(
   if (obstacle !== null || task.failedBefore === undefined) {
     return wait(context, reboot, obstacle ?? 'it has not reported on its system yet');
   }
-  // A newer update may have arrived meanwhile. The machine keeps the slot that it has.
-  const { group: _group, zone: _zone, ...facts } = rebootFacts(model.snapshot, machine);
   const next = {
     ...task,
     ...facts,
@@ -127,14 +151,16 @@ function hasNewUnits({ model: { snapshot, hosts } }: RebootContext, id: string):
 function check(context: RebootContext, reboot: Reboot): RebootDecision {
   const { model, hasLasted } = context;
   const { id, task } = reboot;
-  const isLate = hasLasted(`${id} checking ${task.bootId}`, checkLimitMs);
+  const { settleMs } = model.snapshot.updateGroups.get(task.group) ?? defaultUpdateSettings;
+  // A machine that is well only now and then is a problem too, but one short break is not.
+  const isOverdue = hasLasted(`${id} checking ${task.bootId}`, checkLimitMs + 2 * settleMs);
   const why = ailment(context, reboot);
   if (why !== null) {
     const late = `not well ${formatTimeSpan(checkLimitMs)} after it was back`;
+    const isLate = hasLasted(`${id} unwell ${task.bootId}`, checkLimitMs) || isOverdue;
     const isNew = isLate && task.problem?.startsWith(late) !== true;
     return isNew ? withProblem(task, why, `${late}: ${why}`) : { why };
   }
-  const { settleMs } = model.snapshot.updateGroups.get(task.group) ?? defaultUpdateSettings;
   if (hasLasted(`${id} well ${task.bootId}`, settleMs)) return { next: null, why: 'it is well' };
   return { why: `it has to stay well for ${formatTimeSpan(settleMs)}` };
 }
