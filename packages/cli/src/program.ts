@@ -34,6 +34,7 @@ import { addStatus } from './commands/status.ts';
 import { addStop } from './commands/stop.ts';
 import { addSubmit } from './commands/submit.ts';
 import { addToken } from './commands/token.ts';
+import { addSync } from './commands/sync.ts';
 import { addUnload } from './commands/unload.ts';
 import { addUpdates } from './commands/updates.ts';
 import { addVerify } from './commands/verify.ts';
@@ -121,6 +122,7 @@ export const verbs: Readonly<Record<string, (program: Command, context: Context)
   destroy: addDestroy,
   plan: addPlan,
   apply: addApply,
+  sync: addSync,
   rollout: addRollout,
   cat: addCat,
   status: addStatus,

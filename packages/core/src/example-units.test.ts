@@ -6,7 +6,7 @@ import { parseUnitFile } from './unit-file/parser.ts';
 import { checkUnitName } from './unit-file/unit-name.ts';
 
 const directory = join(__dirname, '../../../units');
-const names = readdirSync(directory).filter((name) => !['README.md', 'muster.yaml'].includes(name));
+const names = readdirSync(directory).filter((name) => !/\.(?:md|yaml|d)$/.test(name));
 
 test.each(names)('the example %s has no problems or warnings, also as an instance', (name) => {
   const text = readFileSync(join(directory, name), 'utf8');

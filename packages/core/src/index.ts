@@ -225,7 +225,9 @@ export {
 export type { DueUnit, DueUnits } from './projects/due-units.ts';
 export { goesEarly, rolloutScope } from './projects/rollout-scope.ts';
 export { removalProgress, unitProgress } from './projects/unit-progress.ts';
-export { traitsOf } from './projects/unit-traits.ts';
+export { stronglyConnectedComponents } from './runtime/strongly-connected.ts';
+export { heldUnits } from './projects/rollout-order.ts';
+export { forgetTraits, traitsOf } from './projects/unit-traits.ts';
 export {
   anyOtherVersion,
   defaultUpdateGroup,

@@ -31,7 +31,7 @@ beforeAll(async () => {
   await cluster.lab.sh(1, 'mkdir -p /root/units');
   // The program as README.md installs it, instead of the lab's wrapper script.
   await cluster.lab.sh(1, 'ln -sf /opt/muster/musterctl.cjs /usr/local/bin/musterctl');
-  for (const name of readdirSync(units)) {
+  for (const name of readdirSync(units).filter((each) => !each.endsWith('.d'))) {
     const text = readFileSync(path.join(units, name), 'utf8');
     const { stderr } = await cluster.lab.try(1, `cat >/root/units/${name}`, text);
     if (stderr !== '') throw new Error(`${name} was not written: ${stderr}`);

@@ -17,7 +17,7 @@ const order: Readonly<Record<string, string>> = {
   api: 'analyze http v1 trust access listen render units projects machines updates cluster events fleet client',
   daemon:
     'runtime config state-files telemetry service-manager membership machine updates reload dev-etcd',
-  cli: 'args directory output connection help progress units projects updates lists completion commands',
+  cli: 'args directory output connection help progress units projects sync updates lists completion commands',
 };
 
 /** Tests and their helpers may import from everywhere. */

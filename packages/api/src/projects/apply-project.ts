@@ -36,7 +36,7 @@ export async function planProject(
   const draft = draftRevision(snapshot, name, request, new UnitFileReader());
   const { project, wanted, next } = draft;
   const changes = unitChanges(draft);
-  const first = unitsInTheWay(explainer, draft);
+  const { first } = unitsInTheWay(explainer, draft);
   const preview = previewDraft(explainer, draft, [...first]);
   const placements = new Map(preview.units.map((each) => [each.unit, placementOf(each)]));
   const { others } =
@@ -83,19 +83,11 @@ export async function applyProject(
     const draft = draftRevision(snapshot, name, asked, reader);
     const { project, next } = draft;
     assertAllowed(draft);
-    const change = next.isNeeded ? switchOf(writer, draft) : null;
+    const change = withSynced(draft, next.isNeeded ? switchOf(writer, draft) : null);
     await units.projects.storeFiles(filesToStore(draft));
-    if (change === null) {
-      return {
-        revision: snapshot.revision,
-        project: name,
-        number: project.revision,
-        hasChanges: false,
-      };
-    }
-    const revision = await units.projects.switchTo(change);
-    if (revision !== null)
-      return { revision, project: name, number: next.number, hasChanges: true };
+    const revision = change === null ? snapshot.revision : await units.projects.switchTo(change);
+    const number = next.isNeeded ? next.number : project.revision;
+    if (revision !== null) return { revision, project: name, number, hasChanges: next.isNeeded };
     asked = { ...request, base: project.revision };
   }
   throw new HttpError(409, 'conflict', `project ${name} is being changed by others, try again`);
@@ -138,7 +130,8 @@ function switchOf({ explainer, origin }: ProjectWriter, draft: Draft): RevisionS
   const { number, units, adopted } = draft.next;
   const { subject, restores } = draft.wanted;
   const dropped = new Map(draft.next.dropped);
-  for (const name of unitsInTheWay(explainer, draft)) dropped.set(name, 'first');
+  const { first, needRoom } = unitsInTheWay(explainer, draft);
+  for (const name of first) dropped.set(name, 'first');
   const stored = [...(snapshot.projectRevisions.get(project.name)?.keys() ?? [])];
   const expired = stored.filter(
     (each) => each <= number - keptRevisions && each !== project.done.at(-1),
@@ -158,9 +151,20 @@ function switchOf({ explainer, origin }: ProjectWriter, draft: Draft): RevisionS
       units,
       dropped,
       adopted,
+      needRoom,
     },
     expired,
   };
+}
+
+/** A sync notes what it has brought, also if that needs no revision. */
+function withSynced(
+  { request: { sync }, project }: Draft,
+  change: RevisionSwitch | null,
+): RevisionSwitch | null {
+  if (sync === undefined || sync.hash === project.synced) return change;
+  const whole = change ?? { project, revision: null, expired: [] };
+  return { ...whole, project: { ...whole.project, synced: sync.hash } };
 }
 
 function withCommit(origin: Origin, { wanted: { commit } }: Draft): Origin {

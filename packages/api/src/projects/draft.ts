@@ -33,6 +33,9 @@ export function draftRevision(
   const project = readProject(snapshot, name);
   const last = wantedRevision(snapshot, project);
   if (request.base !== undefined && request.base !== project.revision) throw overtaken(name, last);
+  if (request.sync !== undefined && request.sync.before !== (project.synced ?? null)) {
+    throw new HttpError(409, 'stale-plan', `another sync of project ${name} was faster`);
+  }
   const wanted = wantedUnits(snapshot, project, request, reader);
   const { adopt = false, reset = false } = request;
   const prune = request.prune === true || request.destroy === true;

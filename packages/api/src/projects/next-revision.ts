@@ -94,14 +94,24 @@ function templatesToReset({ own, wanted, reset }: Basis): ReadonlySet<string | n
 }
 
 function adoptedUnits({ snapshot, project, last, wanted, adopt }: Basis): Map<string, Revision> {
-  const unfinished = project.written < project.revision ? last?.adopted : undefined;
+  const unfinished = unfinishedAdoptions(project, last);
   const adopted = new Map<string, Revision>();
   for (const unit of snapshot.units.values()) {
     const { name, createRevision } = unit;
-    if (adopt !== true && unfinished?.get(name) !== createRevision) continue;
+    if (adopt !== true && unfinished.get(name) !== createRevision) continue;
     if (isClaimed(snapshot, project.name, wanted, unit)) adopted.set(name, createRevision);
   }
   return adopted;
+}
+
+function unfinishedAdoptions(
+  { written, revision, unwritten }: Project,
+  last: ProjectRevision | null,
+): ReadonlyMap<string, Revision> {
+  const waiting = new Set(unwritten);
+  return new Map(
+    [...(last?.adopted ?? [])].filter(([name]) => written < revision || waiting.has(name)),
+  );
 }
 
 /**
@@ -135,8 +145,12 @@ function droppedUnits(basis: Basis, recounted: ReadonlySet<string>): Map<string,
     return isReleased || !(wasDropped || last?.units.has(name) === true);
   };
   // The leader may create these between this decision and the switch.
+  const unwritten = new Set(project.unwritten);
   const owed = [...(last?.units ?? [])]
-    .filter(([name, { since }]) => since > project.written && !snapshot.units.has(name))
+    .filter(
+      ([name, { since }]) =>
+        (since > project.written || unwritten.has(name)) && !snapshot.units.has(name),
+    )
     .map(([name]) => name);
   const names = [...own.map(({ name }) => name), ...owed].filter((name) => !isStillWanted(name));
   return new Map(names.sort().map((name) => [name, prune === true ? 'last' : 'never']));
@@ -156,8 +170,9 @@ function differs(
     if (unit === undefined || !isDropped(last, unit)) return true;
     return removal !== 'never' && last.dropped.get(name) === 'never';
   });
-  const adoptsMore = [...adopted].some(([name, incarnation]) => {
-    return project.written === project.revision || last.adopted.get(name) !== incarnation;
-  });
+  const unfinished = unfinishedAdoptions(project, last);
+  const adoptsMore = [...adopted].some(
+    ([name, incarnation]) => unfinished.get(name) !== incarnation,
+  );
   return hasChanged || dropsMore || adoptsMore;
 }

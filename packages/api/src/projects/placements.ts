@@ -29,10 +29,13 @@ export function previewDraft(
  * Finds the units that have to be destroyed first, because others have no place beside them. That
  * is so after a unit with a port or with `Conflicts=` was renamed.
  */
-export function unitsInTheWay(explainer: Explainer, draft: Draft): ReadonlySet<string> {
+export function unitsInTheWay(
+  explainer: Explainer,
+  draft: Draft,
+): { readonly first: ReadonlySet<string>; readonly needRoom: readonly string[] } {
   const { snapshot } = draft;
   let first = draft.destroyed.filter((name) => snapshot.assignments.has(name));
-  if (first.length === 0) return new Set();
+  if (first.length === 0) return { first: new Set(), needRoom: [] };
   // A rollout that this one takes over may have left units without a place.
   const isDue = new Set(draft.due.map(({ name }) => name));
   const unplaced = [...draft.next.units.keys()].flatMap((name) => {
@@ -41,23 +44,24 @@ export function unitsInTheWay(explainer: Explainer, draft: Draft): ReadonlySet<s
     return [{ name, current, hash: current.hash, desiredState: current.desiredState }];
   });
   const all = { ...draft, due: [...draft.due, ...unplaced] };
-  const pending = (destroyed: readonly string[]): number =>
-    previewDraft(explainer, all, destroyed).units.filter(({ status }) => status === 'pending')
-      .length;
+  const pending = (destroyed: readonly string[]): string[] =>
+    previewDraft(explainer, all, destroyed)
+      .units.filter(({ status }) => status === 'pending')
+      .map(({ unit }) => unit);
   const most = pending([]);
-  const least = most === 0 ? 0 : pending(first);
-  if (least >= most) return new Set();
+  const least = new Set(most.length === 0 ? [] : pending(first));
+  if (least.size >= most.length) return { first: new Set(), needRoom: [] };
   // Tries to spare half of the candidates at once, then a quarter, and so on.
   let previews = Math.max(4, maxPlannedUnits / (snapshot.units.size + all.due.length));
   for (let size = first.length; size > 1;) {
     size = Math.ceil(size / 2);
     for (let at = 0; at < first.length && previews > 0; previews -= 1) {
       const fewer = first.toSpliced(at, size);
-      if (pending(fewer) <= least) first = fewer;
+      if (pending(fewer).length <= least.size) first = fewer;
       else at += size;
     }
   }
-  return new Set(first);
+  return { first: new Set(first), needRoom: most.filter((name) => !least.has(name)) };
 }
 
 export function placementOf({

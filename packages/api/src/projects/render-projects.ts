@@ -82,7 +82,7 @@ function summaryOf(
   revision: ProjectRevision,
   units: readonly RolloutUnit[],
 ): Summary {
-  const common = { project: project.name, ...sourceOf(revision) };
+  const common = { project: project.name, synced: project.synced ?? null, ...sourceOf(revision) };
   if (isRolledOut(project))
     return { ...common, state: 'done', why: null, since: project.doneAt ?? null };
   return { ...common, ...standingOf(snapshot, units), since: revision.origin.at ?? null };

@@ -6,6 +6,7 @@ import {
   removalProgress,
   rolloutScope,
   unitProgress,
+  heldUnits,
 } from '@muster/core';
 import type { ClusterSnapshot, Explainer, Project, ProjectRevision, Unit } from '@muster/core';
 import type { RolloutBody } from '../v1/project-types.ts';
@@ -44,8 +45,17 @@ export function rolloutUnits(
   }
   if (!isRolledOut(project)) {
     const { due, blocked } = dueUnits(snapshot, project, revision);
-    for (const { name, desiredState } of due)
-      set(name, 'changing', 'it waits for the leader', desiredState);
+    const unproven = new Set(
+      changed
+        .map(({ name }) => name)
+        .filter((name) => !['done', 'skipped'].includes(rows.get(name)?.state ?? '')),
+    );
+    const held = heldUnits(snapshot, { project, revision, due, blocked, unproven });
+    for (const { name, desiredState } of due) {
+      const first = held.get(name);
+      if (first === undefined) set(name, 'changing', 'it is next', desiredState);
+      else set(name, 'waiting', `it comes after ${first}`, desiredState);
+    }
     for (const [name, why] of blocked) {
       set(name, 'blocked', `it ${why}`, revision.units.get(name)?.desiredState ?? 'launched');
     }

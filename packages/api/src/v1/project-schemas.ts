@@ -57,6 +57,15 @@ export const projectRequest = request(
     base: Type.Optional(
       count({ description: 'Refuses unless the project is at this revision. 0: it is new.' }),
     ),
+    sync: Type.Optional(
+      request(
+        {
+          hash: Type.String({ pattern: '^[0-9a-f]{64}$', fault: () => 'must be a SHA-256 in hex' }),
+          before: nullable(Type.String()),
+        },
+        { description: 'Stores `hash` as `synced`. Refuses unless that is `before` so far.' },
+      ),
+    ),
     plan: Type.Optional(Type.String({ description: 'Refuses unless the plan has this id.' })),
   },
   { title: 'ProjectRequest', description: 'Has exactly one of `units`, `undo` and `destroy`.' },
@@ -145,6 +154,9 @@ export const appliedAnswer = Type.Object(
 
 const rollout = {
   project: projectName,
+  synced: Type.Optional(
+    nullable(Type.String(), { description: 'Identifies the units that a sync brought last.' }),
+  ),
   ...source,
   state: words(['rolling', 'stuck', 'done'], {
     description: '`stuck`: something is left to do, and nothing is under way.',

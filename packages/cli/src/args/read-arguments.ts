@@ -200,6 +200,7 @@ const laterVerbs: ReadonlySet<string> = new Set([
   'move',
   'plan',
   'apply',
+  'sync',
   'rollout',
   'reboot',
   'updates',

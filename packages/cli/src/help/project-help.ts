@@ -21,6 +21,14 @@ export const projectHelp = {
       ['apply --plan 8d1f03a units', 'carries out the plan that was reviewed, or nothing'],
     ],
   },
+  sync: {
+    group,
+    details:
+      "It fetches with this machine's git, asks nothing and does not wait for the rollout. It does nothing if the unit files are those that it brought last, so that an undone commit stays undone. A timer of the cluster should start it.",
+    examples: [
+      ['sync --prune --path units git@git.example:shop.git', 'makes the cluster follow a push'],
+    ],
+  },
   rollout: {
     group,
     examples: [

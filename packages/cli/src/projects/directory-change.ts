@@ -1,10 +1,11 @@
+import type { ProjectRequest } from '@muster/api/client';
 import { maxProjectUnits, templateOf } from '@muster/core';
 import { OperationError, UsageError } from '../args/errors.ts';
 import { placeOfLine } from '../directory/merge-options.ts';
 import { readCommit } from '../directory/read-commit.ts';
 import { readDirectories } from '../directory/read-directory.ts';
-import type { DirectoryUnit } from '../directory/read-directory.ts';
 import { lineOf } from '../units/verify-unit.ts';
+import type { DirectoryUnit, UnitDirectory } from '../directory/read-directory.ts';
 import { nowhere } from './located-plan.ts';
 import type { Locator } from './located-plan.ts';
 import { changedValues } from './option-lines.ts';
@@ -17,8 +18,16 @@ export async function directoryChange(
   paths: readonly string[],
   options: PlanOptions,
 ): Promise<ProjectChange> {
-  const flags = requestFlags(options);
   const [commit, directory] = await Promise.all([readCommit(paths), readDirectories(paths)]);
+  return changeOf(directory, commit, options);
+}
+
+export function changeOf(
+  directory: UnitDirectory,
+  commit: NonNullable<ProjectRequest['commit']> | null,
+  options: PlanOptions,
+): ProjectChange {
+  const flags = requestFlags(options);
   const project = options.project ?? directory.project;
   if (project === null) {
     throw new UsageError(

@@ -5,7 +5,8 @@ import type { Revision } from '../model/unit.ts';
 export interface RevisionSwitch {
   /** The new record, with the mod revision of the old one. That is 0 for a new project. */
   readonly project: Project;
-  readonly revision: Omit<ProjectRevision, 'createRevision'>;
+  /** null: only `synced` changes. */
+  readonly revision: Omit<ProjectRevision, 'createRevision'> | null;
   /** Older revisions that are not kept any more. */
   readonly expired: readonly number[];
 }

@@ -16,12 +16,14 @@ export interface Project {
   readonly revision: number;
   /** The last revision whose units the leader has written, except `unwritten`. 0: none. */
   readonly written: number;
-  /** Units of that revision that could not be written, as when somebody else has the name. */
+  /** Units of that revision that wait for others (`After=`), or whose name is taken. */
   readonly unwritten: readonly string[];
   /** The stored revisions whose rollout was completed, in ascending order. */
   readonly done: readonly number[];
   /** When the last of them was completed, in ms since the epoch. */
   readonly doneAt?: number;
+  /** The hash of the units that `musterctl sync` brought last. An undo does not change it. */
+  readonly synced?: string;
   readonly modRevision: Revision;
 }
 
@@ -66,6 +68,8 @@ export interface ProjectRevision extends RevisionContent {
   readonly subject?: string;
   /** For an undo: the revision whose units it brings back. */
   readonly restores?: number;
+  /** The units for which others are destroyed `first`. */
+  readonly needRoom: readonly string[];
   /** A unit that was created later than this is not the one that `dropped` means. */
   readonly createRevision: Revision;
 }

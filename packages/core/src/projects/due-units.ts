@@ -28,7 +28,8 @@ type Progress = Omit<Project, 'done' | 'modRevision'>;
 export function dueUnits(records: Records, project: Progress, content: RevisionContent): DueUnits {
   const unwritten = new Set(project.unwritten);
   const isAdopted = ({ name, createRevision }: Unit): boolean =>
-    project.written < project.revision && content.adopted.get(name) === createRevision;
+    (project.written < project.revision || unwritten.has(name)) &&
+    content.adopted.get(name) === createRevision;
   const isBehind = (unit: Unit, since: number): boolean =>
     unit.project?.name === project.name ? unit.project.revision < since : isAdopted(unit);
   const due: DueUnit[] = [];

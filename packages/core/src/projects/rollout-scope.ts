@@ -21,7 +21,7 @@ export function rolloutScope(
   project: Project,
   revision: ProjectRevision,
 ): RolloutScope {
-  const lastDone = project.done.findLast((number) => number < revision.number) ?? 0;
+  const lastDone = lastCompleted(project, revision);
   const changed: Unit[] = [];
   const toDestroy: Unit[] = [];
   for (const unit of units.values()) {
@@ -49,9 +49,19 @@ export function goesEarly(
   unit: Unit,
 ): boolean {
   const { name, desiredState } = unit;
-  if (revision.dropped.get(name) === 'first') return true;
+  if (revision.dropped.get(name) === 'first') {
+    // The unit that needs the place may itself wait for another one, which can still fail.
+    const unwritten = snapshot.projects.get(revision.project)?.unwritten ?? [];
+    const waiting = new Set(unwritten);
+    return revision.needRoom.some((each) => !waiting.has(each));
+  }
   if (desiredState !== 'launched' || !revision.units.has(templateOf(name) ?? '')) return false;
   if (movesUnderWay(snapshot.moves).some(({ units }) => units.includes(name))) return false;
   const { state } = unitProgress(snapshot, unit);
   return state === 'failed' || state === 'unplaced';
+}
+
+/** The last completed revision before this one. 0: there is none. */
+export function lastCompleted({ done }: Project, revision: ProjectRevision): number {
+  return done.findLast((number) => number < revision.number) ?? 0;
 }

@@ -7,8 +7,8 @@ import type { Fields, Parsed } from './fields.ts';
 
 /** @param nonce - as for `encodeUnit` */
 export function encodeProject(project: Project, nonce: string): string {
-  const { revision, written, unwritten, done, doneAt } = project;
-  return JSON.stringify({ revision, written, unwritten, done, doneAt, nonce });
+  const { revision, written, unwritten, done, doneAt, synced } = project;
+  return JSON.stringify({ revision, written, unwritten, done, doneAt, synced, nonce });
 }
 
 export function parseProject(name: string, stored: StoredKey): Parsed<Project> {
@@ -21,6 +21,7 @@ export function parseProject(name: string, stored: StoredKey): Parsed<Project> {
       unwritten: f.listOfTexts('unwritten'),
       done: f.listOfCounts('done'),
       ...(doneAt === undefined ? {} : { doneAt }),
+      ...f.optionalTexts('synced'),
       modRevision: stored.modRevision,
     };
   });
@@ -31,13 +32,13 @@ export function encodeRevision(
   revision: Omit<ProjectRevision, 'createRevision'>,
   nonce: string,
 ): string {
-  const { origin, subject, restores } = revision;
+  const { origin, subject, restores, needRoom } = revision;
   const units = objectOf(revision.units, ({ desiredState, ...rest }) =>
     desiredState === 'launched' ? rest : { ...rest, desiredState },
   );
   const dropped = objectOf(revision.dropped, (removal) => ({ removal }));
   const adopted = objectOf(revision.adopted, (incarnation) => ({ incarnation }));
-  return JSON.stringify({ origin, subject, restores, units, dropped, adopted, nonce });
+  return JSON.stringify({ origin, subject, restores, units, dropped, adopted, needRoom, nonce });
 }
 
 export function parseRevision(
@@ -56,6 +57,7 @@ export function parseRevision(
       units: f.map('units', readUnit),
       dropped: f.map('dropped', (each) => each.oneOf('removal', removals)),
       adopted: f.map('adopted', (each) => each.count('incarnation')),
+      needRoom: f.listOfTexts('needRoom'),
       createRevision: stored.createRevision,
     };
   });

@@ -19,6 +19,7 @@ export function switchChange(
   keys: Keys,
   { project, revision, expired }: RevisionSwitch,
 ): ConditionalWrite {
+  if (revision === null) return projectChange(keys, project);
   const nonce = newNonce();
   const value = encodeRevision(revision, nonce);
   if (Buffer.byteLength(value) > etcdLimits.maxBytes) {
@@ -52,15 +53,19 @@ export function rolloutChanges(keys: Keys, step: RolloutStep): ConditionalWrite[
         const ops = change.ops.filter((op) => op.key === keys.unit(write.name));
         return { ...change, ops, expect: new Map([...change.expect, ...expect]) };
       });
-    case 'progress': {
-      const nonce = newNonce();
-      return [{ expect, ops: [put(key, encodeProject(project, nonce))], nonce }];
-    }
+    case 'progress':
+      return [projectChange(keys, project)];
     case 'end': {
       const revisions = step.revisions.map((number) => keys.projectRevision(project.name, number));
       return [{ expect, ops: [key, ...revisions].map(remove), nonce: null }];
     }
   }
+}
+
+function projectChange(keys: Keys, project: Project): ConditionalWrite {
+  const nonce = newNonce();
+  const ops = [put(keys.project(project.name), encodeProject(project, nonce))];
+  return { expect: new Map([unchanged(keys, project)]), ops, nonce };
 }
 
 function unchanged(keys: Keys, { name, modRevision }: Project): readonly [string, number] {

@@ -1,9 +1,8 @@
-import { compileGlob, parseUnitName, readPeer } from '@muster/core';
+import { compileGlob, parseUnitName, readPeer, stronglyConnectedComponents } from '@muster/core';
 import type { Glob } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { GlobIndex } from '../collections/glob-index.ts';
 import { SetsByKey } from '../collections/sets-by-key.ts';
-import { stronglyConnectedComponents } from '../collections/strongly-connected.ts';
 
 type Cycles = ReadonlyMap<string, readonly string[]>;
 

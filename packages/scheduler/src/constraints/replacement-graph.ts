@@ -1,7 +1,6 @@
-import { parseUnitName } from '@muster/core';
+import { parseUnitName, stronglyConnectedComponents } from '@muster/core';
 import type { Glob } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { stronglyConnectedComponents } from '../collections/strongly-connected.ts';
 
 /**
  * Which units replace which others by `Replaces=`. A replaced unit leaves the machine. Between

@@ -1,4 +1,4 @@
-import { isRolledOut } from '@muster/core';
+import { forgetTraits, isRolledOut } from '@muster/core';
 import type {
   Clock,
   ClusterSnapshot,
@@ -72,13 +72,14 @@ export class Rollouts {
       const project = snapshot.projects.get(name);
       if (project === undefined || isRolledOut(project)) {
         this.#upSince.delete(name);
+        forgetTraits(snapshot);
         return Infinity;
       }
       const now = clock.monotonic();
       const options = { now, at: clock.now(), upSince: this.#upSince.get(name) ?? new Map() };
-      const { step, upSince, readyAt } = nextStep(snapshot, project, options);
+      const { step, upSince, wakeAt } = nextStep(snapshot, project, options);
       this.#upSince.set(name, upSince);
-      if (step === null) return readyAt !== null && readyAt > now ? readyAt : Infinity;
+      if (step === null) return wakeAt;
       await this.#write(step, signal);
     }
     return clock.monotonic() + retryMs;

@@ -1,6 +1,7 @@
 import {
   dueUnits,
   goesEarly,
+  heldUnits,
   removalProgress,
   rolloutScope,
   traitsOf,
@@ -24,8 +25,10 @@ export interface StepOptions {
 
 interface Readiness {
   readonly upSince: UpSince;
-  /** When all changed units will have been up for `MinReadySec=`. null: one of them is not up. */
-  readonly readyAt: number | null;
+  /** Changed units that have not been up for `MinReadySec=`. */
+  readonly unproven: ReadonlySet<string>;
+  /** When the next of them will have been, in boot-clock ms. Infinity: none of them is up. */
+  readonly wakeAt: number;
 }
 
 /** A unit that no agent has gets this long to be placed, before the rollout goes on without it. */
@@ -41,13 +44,12 @@ export function nextStep(
   options: StepOptions,
 ): Readiness & { readonly step: RolloutStep | null } {
   const revision = wantedRevision(snapshot, project);
-  const writing = revision && writingStep(snapshot, project, revision);
-  if (revision === null || writing !== null) {
-    return { step: writing, upSince: options.upSince, readyAt: null };
-  }
+  if (revision === null) return { ...readinessOf(snapshot, [], options), step: null };
   const { changed, toDestroy, destroyed } = rolloutScope(snapshot, project, revision);
   const readiness = readinessOf(snapshot, changed, options);
-  const isUp = project.unwritten.length === 0 && (readiness.readyAt ?? Infinity) <= options.now;
+  const writing = writingStep(snapshot, project, revision, readiness.unproven);
+  if (writing !== null) return { ...readiness, step: writing };
+  const isUp = project.unwritten.length === 0 && readiness.unproven.size === 0;
   const going = toDestroy.filter((unit) => isUp || goesEarly(snapshot, revision, unit));
   const writes = going.map(({ name, modRevision }) => {
     return {
@@ -73,11 +75,15 @@ function writingStep(
   snapshot: ClusterSnapshot,
   project: Project,
   revision: ProjectRevision,
+  unproven: ReadonlySet<string>,
 ): RolloutStep | null {
   const { due, blocked } = dueUnits(snapshot, project, revision);
-  const writes = due.map((unit) => writeOf(revision, unit, snapshot.files.get(unit.hash) ?? ''));
+  const held = heldUnits(snapshot, { project, revision, due, blocked, unproven });
+  const writes = due
+    .filter(({ name }) => !held.has(name))
+    .map((unit) => writeOf(revision, unit, snapshot.files.get(unit.hash) ?? ''));
   if (writes.length > 0) return { type: 'units', project, writes };
-  const unwritten = [...blocked.keys()].sort();
+  const unwritten = [...blocked.keys(), ...held.keys()].sort();
   const isNoted =
     project.written === revision.number && unwritten.join() === project.unwritten.join();
   if (isNoted) return null;
@@ -90,11 +96,12 @@ function readinessOf(
   { now, upSince: before }: StepOptions,
 ): Readiness {
   const upSince = new Map<string, number>();
-  let readyAt = now;
+  const unproven = new Set<string>();
+  let wakeAt = Infinity;
   for (const unit of units) {
     const { state, machines } = unitProgress(snapshot, unit);
     if (state !== 'done' && state !== 'skipped') {
-      readyAt = Infinity;
+      unproven.add(unit.name);
       continue;
     }
     if (state === 'done' && unit.desiredState !== 'launched') continue;
@@ -103,7 +110,9 @@ function readinessOf(
     const since = before.get(run) ?? now;
     upSince.set(run, since);
     const waitMs = state === 'done' ? traitsOf(snapshot, unit).minReadyMs : placementMs;
-    readyAt = Math.max(readyAt, since + waitMs);
+    if (since + waitMs <= now) continue;
+    unproven.add(unit.name);
+    wakeAt = Math.min(wakeAt, since + waitMs);
   }
-  return { upSince, readyAt: readyAt === Infinity ? null : readyAt };
+  return { upSince, unproven, wakeAt };
 }

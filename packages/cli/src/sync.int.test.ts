@@ -1,0 +1,173 @@
+// needs: git sshd
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { until } from '../../registry/src/testing/fixture.ts';
+import { CliCluster } from './testing/cli-cluster.ts';
+import type { Ended } from './testing/cli-cluster.ts';
+
+let home: string;
+let cli: CliCluster;
+let env: Record<string, string>;
+
+const at = (file: string): string => path.join(cli.dir, file);
+const service = (seconds: number): string => `[Service]\nExecStart=/bin/sleep ${seconds}\n`;
+
+function git(...args: string[]): string {
+  const identity = ['-c', 'user.name=test', '-c', 'user.email=test@example.org'];
+  return execFileSync('git', [...identity, ...args], {
+    cwd: at('repo'),
+    env: { PATH: process.env['PATH'] },
+    encoding: 'utf8',
+    stdio: 'pipe',
+  }).trim();
+}
+
+/** A content that begins with `-> ` makes a link. */
+function commit(files: Record<string, string>): void {
+  for (const [name, content] of Object.entries(files)) {
+    const file = at(`repo/${name}`);
+    mkdirSync(path.dirname(file), { recursive: true });
+    if (content.startsWith('-> ')) symlinkSync(content.slice(3), file);
+    else writeFileSync(file, content);
+  }
+  git('add', '-A');
+  git('commit', '-m', 'a change');
+}
+
+const sync = (...args: string[]): Promise<Ended> =>
+  cli.run('musterctl', ['sync', '--path', 'units', ...args], env);
+const revision = (): unknown =>
+  JSON.parse(cli.cluster.store.value('/muster/project/shop') ?? '{}').revision;
+const failure = (text: string): object => ({ status: 1, err: expect.stringContaining(text) });
+
+beforeAll(() => {
+  home = CliCluster.build();
+});
+afterAll(() => rmSync(home, { recursive: true }));
+beforeEach(async () => {
+  cli = await CliCluster.open(home);
+  env = { MUSTER_ENDPOINT: cli.socket, CACHE_DIRECTORY: cli.dir, HOME: cli.dir };
+  mkdirSync(at('repo'));
+  git('init', '-b', 'main');
+  commit({ 'units/muster.yaml': 'project: shop\n', 'units/a.service': service(1) });
+});
+afterEach(() => cli.close());
+
+test('a commit is read like its checkout, with layers, drop-ins and links', async () => {
+  commit({
+    'common/limits.conf': '[Service]\nNice=5\n',
+    'units/web@.service': service(2),
+    'units/web@blue.service': '-> web@.service',
+    'units/web@.service.d': '-> ../common',
+    'prod/a.service': '-> /dev/null',
+  });
+  expect(await sync('--path', 'prod/', 'repo')).toMatchObject({ status: 0, err: '' });
+  const { out } = await cli.musterctl('plan', '-o', 'json', 'repo/units', 'repo/prod');
+  expect(JSON.parse(out)).toMatchObject({ base: 1, hasChanges: false });
+});
+
+test('without news nothing is fetched or written', async () => {
+  await sync('repo');
+  const { writes } = cli.cluster.store;
+  commit({ README: 'text' });
+  expect((await sync('repo')).out).toContain('Nothing new for shop');
+  env['GIT_TRACE'] = at('trace');
+  expect((await sync('repo')).out).toContain('Nothing new for shop');
+  expect(readFileSync(at('trace'), 'utf8')).not.toContain('fetch');
+  expect(cli.cluster.store.writes).toBe(writes);
+});
+
+test('an undone commit stays undone, also if it was first applied by hand', async () => {
+  await sync('repo');
+  commit({ 'units/a.service': service(2) });
+  await cli.musterctl('apply', '--yes', '--no-block', 'repo/units');
+  await sync('repo');
+  await cli.musterctl('rollout', 'undo', '--no-block', 'shop', '1');
+  await sync('repo');
+  expect(revision()).toBe(3);
+  git('reset', '--hard', 'HEAD~');
+  commit({ 'units/a.service': service(3) });
+  await sync('repo');
+  expect(revision()).toBe(4);
+});
+
+test.each([
+  ['units/b.service:2', '[Service]\nwrong\n'],
+  ['Git LFS', 'version https://git-lfs.github.com/spec/v1\noid sha256:00\n'],
+  ['out of the repository', '-> ../../outside.service'],
+  ['out of the repository', '-> ABSOLUTE'],
+  ['too many levels', '-> b.service'],
+])('a commit is refused with "%s"', async (text, content) => {
+  writeFileSync(at('outside.service'), service(9));
+  commit({ 'units/b.service': content.replace('ABSOLUTE', at('outside.service')) });
+  expect(await sync('repo')).toMatchObject(failure(text));
+  expect(revision()).toBeUndefined();
+});
+
+test('hooks, filters and submodules are not run, and a submodule in the path is named', async () => {
+  const marker = `touch ${at('ran')}`;
+  mkdirSync(at('hooks'));
+  for (const hook of ['reference-transaction', 'post-checkout'])
+    writeFileSync(at(`hooks/${hook}`), `#!/bin/sh\n${marker}\n`, { mode: 0o755 });
+  writeFileSync(
+    at('.gitconfig'),
+    `[filter "x"]\nsmudge=${marker}\n[core]\nhooksPath=${at('hooks')}\n[submodule]\nrecurse=true\n[protocol]\nallow=always\n`,
+  );
+  commit({
+    '.gitattributes': '* filter=x\n',
+    '.gitmodules': `[submodule "sub"]\npath=sub\nurl=ext::${marker}\n`,
+  });
+  git('update-index', '--add', '--cacheinfo', `160000,${git('rev-parse', 'HEAD')},sub`);
+  git('commit', '-m', 'a submodule');
+  expect(await sync('--path', 'sub/more', 'repo')).toMatchObject(failure('sub is a submodule'));
+  expect((await sync('repo')).status).toBe(0);
+  expect((await sync('--', `--upload-pack=${marker}`)).status).toBe(1);
+  expect(existsSync(at('ran'))).toBe(false);
+});
+
+test('--signed takes only commits with an accepted signature', async () => {
+  execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', at('key')]);
+  writeFileSync(at('.gitconfig'), `[gpg "ssh"]\nallowedSignersFile=${at('signers')}\n`);
+  writeFileSync(at('signers'), '');
+  expect(await sync('--signed', 'repo')).toMatchObject(failure('has no signature'));
+  git('-c', 'gpg.format=ssh', 'commit', '--amend', '--no-edit', `-S${at('key')}`);
+  expect(await sync('--signed', 'repo')).toMatchObject(failure('has no signature'));
+  writeFileSync(at('signers'), `* ${readFileSync(at('key.pub'), 'utf8')}`);
+  expect((await sync('--signed', 'repo')).status).toBe(0);
+});
+
+/** Replaces ssh by a script, whose second argument is the command for the server. */
+function serveWith(script: string): void {
+  writeFileSync(at('ssh'), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  env = { ...env, GIT_SSH: at('ssh'), GIT_SSH_VARIANT: 'simple' };
+}
+
+test('of two runs at once, the slower one with the older commit is refused', async () => {
+  serveWith('sh -c "$2"; touch fetched; until [ -e go ]; do sleep 0.05; done');
+  const slow = sync('server:repo');
+  await until('the first fetch', () => existsSync(at('fetched')));
+  commit({ 'units/a.service': service(2) });
+  await sync('repo');
+  writeFileSync(at('go'), '');
+  expect(await slow).toMatchObject(
+    failure(`revision 1 from ${git('rev-parse', '--short=7', 'HEAD')}`),
+  );
+  expect(revision()).toBe(1);
+});
+
+test('failures of git are one sentence with the cause, and without passwords', async () => {
+  expect(await sync('--branch', 'none', 'repo')).toMatchObject(failure('refs/heads/none'));
+  serveWith('echo "Permission denied (publickey)." >&2; exit 255');
+  expect((await sync('server:repo')).err).toBe(
+    'error: cannot fetch server:repo: Permission denied (publickey).\n',
+  );
+  serveWith('sleep 600');
+  expect(await sync('--timeout', '1', 'server:repo')).toMatchObject(failure('took too long'));
+  env['GIT_ALLOW_PROTOCOL'] = 'file';
+  expect(await sync('https://user:secret@git.example/shop')).toMatchObject(
+    failure('cannot fetch https://git.example/shop:'),
+  );
+  env['PATH'] = cli.dir;
+  expect(await sync('repo')).toMatchObject(failure('git cannot be run'));
+});

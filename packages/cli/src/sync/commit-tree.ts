@@ -1,0 +1,136 @@
+import { posix } from 'node:path';
+import { formatBytes } from '@muster/core';
+import type { FileTree, LinkTarget, TreeEntry } from '../directory/file-tree.ts';
+import type { Git } from './git.ts';
+
+interface Entry {
+  readonly path: string;
+  readonly type: 'file' | 'directory' | 'link' | 'submodule';
+  readonly id: string;
+  readonly size: number;
+  /** null for the top of the repository. */
+  readonly parent: Entry | null;
+  readonly children: Map<string, Entry>;
+}
+
+const typeByMode: Readonly<Record<string, Entry['type']>> = {
+  '040000': 'directory',
+  '120000': 'link',
+  '160000': 'submodule',
+};
+/** These two are the limits of Linux. */
+const maxLinks = 40;
+const maxLinkBytes = 4096;
+/** Small files near one that is read are fetched with it, because each call of git takes 3 ms. */
+const nearby = { bytes: 8192, files: 20_000 };
+const lfsPointer = 'version https://git-lfs.github.com/spec/';
+
+/** The files of a commit. Links are followed within it, so that no file of this machine is read. */
+export class CommitTree implements FileTree {
+  readonly #top: Entry = {
+    path: '.',
+    type: 'directory',
+    id: '',
+    size: 0,
+    parent: null,
+    children: new Map(),
+  };
+  readonly #blobs = new Map<string, Buffer>();
+  readonly #git: Git;
+
+  /** @param listing - the output of `git ls-tree -r -t -l -z` */
+  constructor(listing: string, git: Git) {
+    this.#git = git;
+    const directories = new Map([['.', this.#top]]);
+    for (const line of listing.split('\0')) {
+      const [, mode = '', id = '', size, path] = /^(\d+) \w+ (\w+) +(\S+)\t(.+)$/s.exec(line) ?? [];
+      const parent = directories.get(posix.dirname(path ?? ''));
+      if (path === undefined || parent === undefined) continue;
+      const entry = {
+        path,
+        type: typeByMode[mode] ?? 'file',
+        id,
+        size: Number(size),
+        parent,
+        children: new Map(),
+      };
+      parent.children.set(posix.basename(path), entry);
+      if (entry.type === 'directory') directories.set(path, entry);
+    }
+  }
+
+  list(directory: string): readonly TreeEntry[] {
+    return [...this.#find(directory, 'directory').children].map(([name, { type }]) => {
+      return { name, type: type === 'submodule' ? 'directory' : type };
+    });
+  }
+
+  follow(link: string): LinkTarget {
+    const entry = this.#find(posix.dirname(link), 'directory').children.get(posix.basename(link));
+    const name = entry === undefined ? '' : posix.basename(this.#targetOf(entry));
+    const end = this.#resolve(link);
+    if (end === 'outside') return { type: 'file', name, isOutside: true };
+    if (typeof end === 'string') return { type: end, name, isOutside: false };
+    return { type: end.type === 'file' ? 'file' : 'directory', name, isOutside: false };
+  }
+
+  read(file: string, maxBytes: number): Uint8Array {
+    const content = this.#contentOf(this.#find(file, 'file'), maxBytes);
+    if (content.toString('latin1', 0, lfsPointer.length) !== lfsPointer) return content;
+    throw new Error('it is stored with Git LFS, which is not fetched');
+  }
+
+  #find(path: string, type: 'file' | 'directory'): Entry {
+    const entry = this.#resolve(path);
+    if (entry === 'outside') throw new Error('it leads out of the repository');
+    if (typeof entry === 'string' || entry.type !== type)
+      throw new Error(`the commit has no such ${type}`);
+    return entry;
+  }
+
+  #resolve(path: string): Entry | 'missing' | 'outside' | 'null-device' {
+    if (path.startsWith('/')) return 'outside';
+    const parts = path.split('/');
+    let [at, links] = [this.#top, 0];
+    for (let part = parts.shift(); part !== undefined; part = parts.shift()) {
+      if (part === '' || part === '.') continue;
+      const next = part === '..' ? at.parent : at.children.get(part);
+      if (next === null) return 'outside';
+      if (next === undefined) return 'missing';
+      if (next.type === 'submodule')
+        throw new Error(`${next.path} is a submodule, which is not fetched`);
+      if (next.type !== 'link') {
+        at = next;
+        continue;
+      }
+      links += 1;
+      if (links > maxLinks) throw new Error('too many levels of symbolic links');
+      const target = this.#targetOf(next);
+      if (target === '/dev/null' && parts.length === 0) return 'null-device';
+      if (target.startsWith('/')) return 'outside';
+      parts.unshift(...target.split('/'));
+    }
+    return at;
+  }
+
+  #targetOf(link: Entry): string {
+    return this.#contentOf(link, maxLinkBytes).toString();
+  }
+
+  #contentOf({ id, size, parent }: Entry, maxBytes: number): Buffer {
+    if (size > maxBytes) throw new Error(`larger than ${formatBytes(maxBytes)}`);
+    if (!this.#blobs.has(id)) {
+      const home = parent?.path.endsWith('.d') === true ? parent.parent : parent;
+      const near = [...(home?.children.values() ?? [])].flatMap((each) => [
+        each,
+        ...each.children.values(),
+      ]);
+      const small = near.filter((each) => each.size <= nearby.bytes && !this.#blobs.has(each.id));
+      const ids = new Set([id, ...small.slice(0, nearby.files).map((each) => each.id)]);
+      for (const [each, content] of this.#git.blobs(ids)) this.#blobs.set(each, content);
+    }
+    const content = this.#blobs.get(id);
+    if (content === undefined) throw new Error(`git does not have the file ${id}`);
+    return content;
+  }
+}

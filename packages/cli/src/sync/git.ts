@@ -1,0 +1,107 @@
+import { execFileSync, spawn } from 'node:child_process';
+import { OperationError } from '../args/errors.ts';
+import { printable } from '../output/plain-text.ts';
+
+const maxOutputBytes = 256 * 1024 ** 2;
+/** Set by git for its hooks. They would lead to the repository of a hook that calls `sync`. */
+const localVariables =
+  /^GIT_(?:DIR|WORK_TREE|INDEX_FILE|COMMON_DIR|NAMESPACE|SHALLOW_FILE|QUARANTINE_PATH|\w*OBJECT_DIRECTOR\w+)$/;
+
+/**
+ * Runs the machine's git, with its settings, on a bare repository of this run. Nothing is ever
+ * checked out, so that no hook, filter or submodule of the remote repository can run.
+ */
+export class Git {
+  readonly #options: readonly string[];
+  readonly #signal: AbortSignal;
+  readonly #env = {
+    ...Object.fromEntries(
+      Object.entries(process.env).filter(([name]) => !localVariables.test(name)),
+    ),
+    GIT_TERMINAL_PROMPT: '0',
+    GCM_INTERACTIVE: 'never',
+    SSH_ASKPASS: '',
+    SSH_ASKPASS_REQUIRE: 'never',
+  };
+
+  /** @param signal - ends git with all that it has started */
+  constructor(directory: string, signal: AbortSignal) {
+    const settings = ['core.hooksPath=/dev/null', 'gc.auto=0', 'maintenance.auto=false'];
+    this.#options = [`--git-dir=${directory}`, ...settings.flatMap((each) => ['-c', each])];
+    this.#signal = signal;
+  }
+
+  /**
+   * @param failure - the beginning of the error's message; git's reason follows it
+   * @throws {OperationError}
+   */
+  run(args: readonly string[], failure: string): Promise<string> {
+    return new Promise((resolve, reject) => {
+      this.#signal.throwIfAborted();
+      // In a session of its own, ssh has no terminal on which to ask for a password.
+      const child = spawn('git', [...this.#options, ...args], {
+        env: this.#env,
+        detached: true,
+        stdio: ['ignore', 'pipe', 'pipe'],
+      });
+      let [out, err] = ['', ''];
+      child.stdout.setEncoding('utf8').on('data', (text: string) => (out += text));
+      child.stderr.setEncoding('utf8').on('data', (text: string) => (err += text));
+      const end = (): void => {
+        if (child.pid !== undefined && child.exitCode === null && child.signalCode === null)
+          process.kill(-child.pid, 'SIGKILL');
+        child.stdout.destroy();
+        child.stderr.destroy();
+      };
+      this.#signal.addEventListener('abort', end);
+      child.on('error', (cause) => {
+        const remedy =
+          'install it, or keep this unit to machines that have it with MachineMetadata=';
+        reject(new OperationError(`git cannot be run (${cause.message}): ${remedy}`, { cause }));
+      });
+      child.on('close', (status) => {
+        this.#signal.removeEventListener('abort', end);
+        if (status === 0 && !this.#signal.aborted) return resolve(out);
+        const reason = this.#signal.aborted
+          ? 'it took too long; --timeout gives it more time'
+          : reasonIn(err);
+        reject(
+          new OperationError(
+            printable(withoutPasswords(reason === '' ? failure : `${failure}: ${reason}`)),
+          ),
+        );
+      });
+    });
+  }
+
+  /** Reads the contents of files, by their ids, with one process. */
+  blobs(ids: ReadonlySet<string>): Map<string, Buffer> {
+    const input = `${[...ids].join('\n')}\n`;
+    const out = execFileSync('git', [...this.#options, 'cat-file', '--batch'], {
+      env: this.#env,
+      input,
+      maxBuffer: maxOutputBytes,
+      stdio: 'pipe',
+    });
+    const blobs = new Map<string, Buffer>();
+    for (let at = 0; at < out.length;) {
+      const start = out.indexOf('\n', at) + 1;
+      const [id = '', type, size] = out.toString('latin1', at, start - 1).split(' ');
+      if (type !== 'blob') throw new Error(`git does not have the file ${id}`);
+      blobs.set(id, out.subarray(start, start + Number(size)));
+      at = start + Number(size) + 1;
+    }
+    return blobs;
+  }
+}
+
+/** Returns git's last line. After a failure of ssh that is general advice, which is left out. */
+function reasonIn(errors: string): string {
+  const [specific = ''] = errors.split('fatal: Could not read from remote repository');
+  return (specific.trim() || errors.trim()).split(/\r?\n/).at(-1) ?? '';
+}
+
+/** Messages end in the journal, and a URL may contain a token. */
+export function withoutPasswords(text: string): string {
+  return text.replace(/(https?:\/\/)[^/\s]*@/gi, '$1');
+}
