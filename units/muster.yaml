@@ -3,3 +3,6 @@ project: examples
 units:
   web@: 3
   web-announce@: 3
+  # Until sync.service.d/repository.conf names a repository:
+  sync.service: inactive
+  sync.timer: inactive
