@@ -45,6 +45,7 @@ test.each([
   ['must have at least one unit', 400, { units: [], prune: true }],
   ['"a.service" twice', 400, { units: [unit, unit] }],
   ['has no file', 400, { units: [{ name: 'b@1.service', desiredState: 'launched' }] }],
+  ['without ExecStart=', 400, { units: [{ ...unit, file: '[Service]\nExecStrat=/bin/true' }] }],
   ['line 1', 400, { units: [{ ...unit, file: 'text' }] }],
   ['a template cannot be launched', 400, { units: [{ ...unit, name: 'b@.service' }] }],
   ['at most 10000 units', 400, { units: instances(10_001, 'b') }],

@@ -27,7 +27,7 @@ export type {
   UnitDeparture,
   Verdict,
 } from './interfaces/explainer.ts';
-export { exitCodes, exitText, failureText } from './model/exit-status.ts';
+export { execFailed, exitCodes, exitText, failureText } from './model/exit-status.ts';
 export type { ProcessExit } from './model/exit-status.ts';
 export { HistoryCompactedError } from './interfaces/history.ts';
 export type {
@@ -106,7 +106,7 @@ export { ReconcileLoop } from './runtime/reconcile-loop.ts';
 export type { Pass, ReconcileLoopOptions } from './runtime/reconcile-loop.ts';
 export { companionNames, companionWarnings } from './options/companions.ts';
 export type { KnownUnit } from './options/companions.ts';
-export { checkUnitFile } from './options/check-unit-file.ts';
+export { checkUnitFile, isSystemdRefusal } from './options/check-unit-file.ts';
 export { refusedManualJobs } from './options/manual-jobs.ts';
 export type { UnitFileCheck } from './options/check-unit-file.ts';
 export { firstFewSentences } from './text/first-few.ts';
@@ -242,3 +242,4 @@ export type { Feature } from './model/older-machines.ts';
 export { rebootFacts, updateGroupOf } from './updates/reboot-facts.ts';
 export { parseWindow } from './updates/window.ts';
 export { windowState } from './updates/window-state.ts';
+export { owedRuns } from './projects/owed-runs.ts';

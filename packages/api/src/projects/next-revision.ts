@@ -133,6 +133,7 @@ export function isClaimed(
 
 function droppedUnits(basis: Basis, recounted: ReadonlySet<string>): Map<string, Removal> {
   const { snapshot, project, last, wanted, own, prune } = basis;
+  // Besides what the directory lists, instances stay that people have added to its templates.
   const isStillWanted = (name: string): boolean => {
     if (wanted.has(name)) return true;
     const template = templateOf(name) ?? '';

@@ -1,5 +1,5 @@
 import { groupReasons, summarizeRefusals } from '@muster/core';
-import type { Explainer, Explanation, Preview } from '@muster/core';
+import type { Explainer, Explanation, Preview, RevisionContent } from '@muster/core';
 import type { UnitChangeBody } from '../v1/project-types.ts';
 import type { Draft } from './draft.ts';
 
@@ -81,4 +81,10 @@ export function placementOf({
   const [first] = taking;
   if (first === undefined) return null;
   return { machines: taking.map(({ machine }) => machine), reason: first.reason };
+}
+
+/** Adds the remedy if a unit has no machine because of one that the project does not want any more. */
+export function withPruneHint(reason: string, { dropped }: RevisionContent): string {
+  const left = reason.split(/[\s,;]+/).find((word) => dropped.get(word) === 'never');
+  return left === undefined ? reason : `${reason} (--prune destroys ${left})`;
 }

@@ -7,10 +7,11 @@ import {
   rolloutScope,
   unitProgress,
   heldUnits,
+  owedRuns,
 } from '@muster/core';
 import type { ClusterSnapshot, Explainer, Project, ProjectRevision, Unit } from '@muster/core';
 import type { RolloutBody } from '../v1/project-types.ts';
-import { placementOf } from './placements.ts';
+import { placementOf, withPruneHint } from './placements.ts';
 
 export type RolloutUnit = RolloutBody['units'][number] & {
   /** It gets further without a person. */
@@ -24,7 +25,8 @@ export function rolloutUnits(
   project: Project,
   revision: ProjectRevision,
 ): RolloutUnit[] {
-  const { changed, toDestroy, destroyed } = rolloutScope(snapshot, project, revision);
+  const scope = rolloutScope(snapshot, project, revision);
+  const { changed, toDestroy, destroyed } = scope;
   const rows = new Map(changedUnits(snapshot, explainer, changed).map((row) => [row.unit, row]));
   const set = (
     unit: string,
@@ -45,11 +47,12 @@ export function rolloutUnits(
   }
   if (!isRolledOut(project)) {
     const { due, blocked } = dueUnits(snapshot, project, revision);
-    const unproven = new Set(
-      changed
-        .map(({ name }) => name)
-        .filter((name) => !['done', 'skipped'].includes(rows.get(name)?.state ?? '')),
+    for (const [name, why] of owedRuns(snapshot, project, revision, scope))
+      set(name, 'blocked', why, 'launched');
+    const open = [...rows.values()].filter(
+      ({ state, to }) => to !== null && state !== 'done' && state !== 'skipped',
     );
+    const unproven = new Set(open.map(({ unit }) => unit));
     const held = heldUnits(snapshot, { project, revision, due, blocked, unproven });
     for (const { name, desiredState } of due) {
       const first = held.get(name);
@@ -60,7 +63,11 @@ export function rolloutUnits(
       set(name, 'blocked', `it ${why}`, revision.units.get(name)?.desiredState ?? 'launched');
     }
   }
-  return [...rows.values()].sort((a, b) => (a.unit < b.unit ? -1 : 1));
+  return [...rows.values()]
+    .map((row) =>
+      row.state === 'blocked' ? { ...row, reason: withPruneHint(row.reason ?? '', revision) } : row,
+    )
+    .sort((a, b) => (a.unit < b.unit ? -1 : 1));
 }
 
 function changedUnits(

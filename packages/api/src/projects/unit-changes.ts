@@ -24,6 +24,7 @@ const nothing = {
   warnings: [],
 } as const;
 
+const addedByHand = 'added by hand';
 const handVerbs = { inactive: 'unloaded', loaded: 'stopped', launched: 'started' } as const;
 
 /** Describes what a draft would do to each unit, but not where units would go. Pure. */
@@ -75,7 +76,8 @@ function written(draft: Draft, due: DueUnit, sizes: ReadonlyMap<string, number>)
   const { name, current, hash, desiredState } = due;
   const { isGlobal, warnings } = reader.check(name, wanted.files.get(hash) ?? '');
   const isAdopted = next.adopted.has(name);
-  const isOverwritten = next.units.has(name) && !isAdopted;
+  // An instance that was added by hand stays, but loses a file of its own.
+  const byHand = isAdopted ? null : changeByHand(draft, name);
   const common = {
     unit: name,
     ...nothing,
@@ -83,7 +85,7 @@ function written(draft: Draft, due: DueUnit, sizes: ReadonlyMap<string, number>)
     to: desiredState,
     isAdopted,
     isGlobal,
-    byHand: isOverwritten ? changeByHand(draft, name) : null,
+    byHand: byHand === addedByHand ? null : byHand,
     warnings: current?.hash === hash ? [] : warnings,
   };
   if (current === null) return { ...common, action: 'create' };
@@ -94,6 +96,19 @@ function written(draft: Draft, due: DueUnit, sizes: ReadonlyMap<string, number>)
   const restarting = older.find((file) => needsRestart(file, after));
   const options = changedOptions(restarting ?? older[0] ?? after, after);
   const staysLaunched = current.desiredState === 'launched' && desiredState === 'launched';
+  const isActive = [...(snapshot.states.get(name)?.values() ?? [])].some(
+    (state) => state.activeState === 'active',
+  );
+  if (
+    restarting !== undefined &&
+    isActive &&
+    current.desiredState === 'loaded' &&
+    desiredState === 'loaded'
+  ) {
+    const warning =
+      'it is only loaded, and runs on with its old file until its next start: `musterctl stop` ends it, so that its socket or timer starts it anew';
+    return { ...common, action: 'update', options, warnings: [...common.warnings, warning] };
+  }
   if (restarting === undefined || !staysLaunched) return { ...common, action: 'update', options };
   const { maxUnavailable } = parseRequirements(after, name).requirements.availability;
   const size = isGlobal ? snapshot.assignments.get(name)?.size : sizes.get(templateOf(name) ?? '');
@@ -134,7 +149,7 @@ function changeByHand({ snapshot, project, last, next }: Draft, name: string): s
     const template = last?.units.get(templateOf(name) ?? '');
     if (unit === undefined || template === undefined || next.units.has(name)) return null;
     if (unit.hash !== template.hash) return `replaced by ${unit.origin.by}`;
-    return template.isCounted === true ? 'added by hand' : null;
+    return template.isCounted === true ? addedByHand : null;
   }
   if (listed.since > project.written || project.unwritten.includes(name)) return null;
   if (unit === undefined) return 'destroyed by hand';

@@ -5,6 +5,7 @@ import {
   parseUnitName,
   templateOf,
   UnitFileSyntaxError,
+  isSystemdRefusal,
 } from '@muster/core';
 import type { ClusterSnapshot, Project, ProjectRevision, WantedUnit } from '@muster/core';
 import { HttpError, UnitsRefusedError } from '../http/http-error.ts';
@@ -48,7 +49,7 @@ export function wantedUnits(
 export function noSuchProject({ projects }: ClusterSnapshot, name: string): NotFoundError {
   const known = [...projects.keys()].sort().slice(0, 10).join(', ');
   return new NotFoundError(
-    `there is no project ${name}${known === '' ? '' : `; known are ${known}`}`,
+    `there is no project ${name}${known === '' ? '' : `; the projects are: ${known}`}`,
   );
 }
 
@@ -95,13 +96,20 @@ function problemsOf(
   text: string,
   reader: UnitFileReader,
 ): readonly UnitProblem[] {
-  const { problems, isGlobal } = reader.check(name, text);
+  const { problems: errors, warnings, isGlobal } = reader.check(name, text);
+  const problems = [
+    ...errors,
+    ...warnings.filter(isSystemdRefusal).map((reason) => problem(name, 'unit-file', reason)),
+  ];
   const isAllowed = desiredState === 'inactive' || (desiredState === 'loaded' && isGlobal);
   if (isAllowed || !parseUnitName(name).isTemplate) return problems;
   const reason =
     'a template cannot be launched, and can be loaded only with Global=true in [X-Fleet]';
-  const message = `unit "${name}": ${reason}`;
-  return [...problems, { name, status: 400, code: 'template', message, reason, line: null }];
+  return [...problems, problem(name, 'template', reason)];
+}
+
+function problem(name: string, code: string, reason: string): UnitProblem {
+  return { name, status: 400, code, message: `unit "${name}": ${reason}`, reason, line: null };
 }
 
 /** @param number - 0: the last completed one before the present */
@@ -118,7 +126,7 @@ function earlierRevision(
     number === 0 ? `completed revision before ${project.revision}` : `revision ${number}`;
   const kept = [...(stored?.keys() ?? [])].sort((a, b) => a - b).join(', ');
   throw new NotFoundError(
-    `project ${project.name} has no ${missing} to go back to; stored are ${kept}`,
+    `project ${project.name} has no ${missing} to go back to; its stored revisions are: ${kept}`,
   );
 }
 

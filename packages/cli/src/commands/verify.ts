@@ -5,6 +5,7 @@ import {
   serializeUnitFile,
   TextEncodingError,
   UnitFileSyntaxError,
+  isSystemdRefusal,
 } from '@muster/core';
 import type { KnownUnit, SystemdFinding } from '@muster/core';
 import { analyzeUnits } from '@muster/api/analyze';
@@ -42,7 +43,11 @@ export function addVerify(program: Command, { terminal, environment }: Context):
       const sources = found.sources.map(withFile);
       const findings = [
         ...found.problems.map((problem) => findingOf(problem, found.project)),
-        ...(await verifySources(sources, environment['PATH'])),
+        ...(await verifySources(sources, environment['PATH'])).map((finding) =>
+          found.project !== null && isSystemdRefusal(finding.message)
+            ? { ...finding, severity: 'error' as const }
+            : finding,
+        ),
       ];
       for (const warning of unreadDropIns(found.sources)) terminal.printError(warning);
       if (!hasSystemdAnalyze(environment['PATH'])) {

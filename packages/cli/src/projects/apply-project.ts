@@ -141,10 +141,12 @@ function failureText(apply: Apply, number: number, { result, rollout }: RolloutE
   const waiting = rollout.units.filter(({ state }) => state === 'waiting').map(({ unit }) => unit);
   const stay = waiting.length === 1 ? 'stays as it was' : 'stay as they were';
   const rest = waiting.length === 0 ? '' : `; ${nameList(waiting)} ${stay}`;
+  // An undo leaves new units alone, and they may hold the place of those that come back.
+  const prune = apply.plan.changes.some(({ isFirst }) => isFirst) ? ' --prune' : '';
   const remedy =
     rollout.completed.length === 0
       ? 'Correct it, and apply again'
-      : `Correct it, or: ${programName} rollout undo ${project}`;
+      : `Correct it, or: ${programName} rollout undo${prune} ${project}`;
   return `${project} is stuck at revision ${number}${why}${rest}. ${remedy}`;
 }
 

@@ -53,7 +53,8 @@ function summaryLine(plan: LocatedPlan, sections: readonly PlanSection[]): strin
   const counts = sections
     .filter(({ kind }) => kind !== 'kept' && kind !== 'left')
     .map(({ kind, changes }) => `${changes.length} ${kind}`);
-  return `Plan ${plan.id}: ${counts.join(', ') || 'a new revision that changes no unit'}`;
+  const otherwise = plan.refusals.length > 0 ? 'refused' : 'a new revision that changes no unit';
+  return `Plan ${plan.id}: ${counts.join(', ') || otherwise}`;
 }
 
 function sectionLines({ kind, heading, colour, changes }: PlanSection, style: PlanStyle): string[] {

@@ -82,6 +82,8 @@ async function follow(sync: Sync, git: Git): Promise<void> {
     await report(sync, summary, isKnown(summary) ? null : await apply(sync, change, summary));
   } catch (error) {
     terminal.printError(printable(`Cannot apply commit ${id.slice(0, 7)} "${subject}".`));
+    if (options.path === undefined)
+      terminal.printError('Without --path, its top directory is read.');
     throw error;
   }
 }
@@ -110,13 +112,17 @@ async function apply(
 
 /** @param plan - null: there was no news */
 async function report(
-  { terminal, options: { output } }: Sync,
+  { terminal, projects, options: { output } }: Sync,
   { commit, project }: CommitSummary,
   plan: LocatedPlan | null,
 ): Promise<void> {
   const result = plan?.hasChanges === true ? 'begun' : 'unchanged';
   if (output !== 'text') return printData(terminal, output, { result, project, commit, plan });
-  if (plan === null) terminal.print(`Nothing new for ${project} in ${commit.slice(0, 7)}.`);
+  const isUndone = projects.some((each) => each.project === project && each.restores !== null);
+  if (plan === null)
+    terminal.print(
+      `Nothing new for ${project} in ${commit.slice(0, 7)}${isUndone ? ': the undo stays' : ''}.`,
+    );
   else if (plan.hasChanges)
     terminal.print(`Revision ${plan.number} of ${project} is being rolled out.`);
 }

@@ -73,3 +73,6 @@ export function failureText(unit: string, result: string, exit: ProcessExit | nu
   if (exit === null || (exit.code === 'exited' && exit.status === 0)) return result;
   return plainResults.includes(result) ? exitText(exit) : `${result}, ${exitText(exit)}`;
 }
+
+/** The exit status with which systemd reports that it could not execute the program. */
+export const execFailed = 203;

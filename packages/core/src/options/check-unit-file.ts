@@ -147,3 +147,8 @@ function missingCommand(file: UnitFile): string[] {
   const acts = lastOption(file, 'Unit', 'SuccessAction') !== null;
   return isOneshot(file) && (stops || acts) ? [] : ['systemd refuses a service without ExecStart='];
 }
+
+/** Whether a warning says that systemd will not load the file. In a project that is an error. */
+export function isSystemdRefusal(warning: string): boolean {
+  return warning.startsWith('systemd refuses ');
+}

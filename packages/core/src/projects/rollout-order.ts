@@ -2,9 +2,9 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
 import { stronglyConnectedComponents } from '../runtime/strongly-connected.ts';
+import { templateOf } from '../unit-file/unit-name.ts';
 import type { DueUnit, DueUnits } from './due-units.ts';
 import { lastCompleted } from './rollout-scope.ts';
-import { unitProgress } from './unit-progress.ts';
 import { traitsOf } from './unit-traits.ts';
 import type { UnitTraits } from './unit-traits.ts';
 
@@ -24,7 +24,8 @@ export function heldUnits(
   snapshot: ClusterSnapshot,
   rollout: Rollout,
 ): ReadonlyMap<string, string> {
-  const changing = new Map(rollout.due.filter(isChange).map((unit) => [unit.name, unit]));
+  const ordered = rollout.due.filter((unit) => hasToBeOrdered(snapshot, rollout, unit));
+  const changing = new Map(ordered.map((unit) => [unit.name, unit]));
   if (changing.size === 0) return new Map();
   const traits = traitsByName(snapshot, rollout);
   const earlier = earlierUnits(traits, changing);
@@ -35,13 +36,17 @@ export function heldUnits(
     for (const other of earlier.get(name) ?? []) {
       const [own, first] = [traits.get(name), traits.get(other)];
       if (own === undefined || first === undefined) continue;
+      // A migration with `MachineOf=web` has no machine until a new `web` has one.
       const needsPlace =
         first.follows(name) && (unit.current?.desiredState ?? 'inactive') === 'inactive';
+      // A sidekick is restarted together with its server.
       const isTied = !first.isOneshot && (own.follows(other) || first.follows(name));
+      const isOpen =
+        changing.has(other) || rollout.blocked.has(other) || rollout.unproven.has(other);
       if (changing.has(other) && (needsPlace || isTied)) {
         // Both are on one machine, whose systemd orders them.
         companions.set(other, [...(companions.get(other) ?? []), name]);
-      } else if (!needsPlace && (changing.has(other) || isOpen(snapshot, rollout, other, first))) {
+      } else if (!needsPlace && isOpen) {
         held.set(name, other);
       }
     }
@@ -54,8 +59,16 @@ export function heldUnits(
   return held;
 }
 
-function isChange({ current, hash, desiredState }: DueUnit): boolean {
-  return current?.hash !== hash || current.desiredState !== desiredState;
+/** The way back to what has worked is never held up. */
+function hasToBeOrdered(
+  { projectRevisions }: ClusterSnapshot,
+  { project, revision }: Rollout,
+  unit: DueUnit,
+): boolean {
+  const worked = projectRevisions.get(project.name)?.get(lastCompleted(project, revision))?.units;
+  const before = worked?.get(unit.name) ?? worked?.get(templateOf(unit.name) ?? '');
+  if (unit.current?.desiredState !== unit.desiredState) return true;
+  return unit.current.hash !== unit.hash && before?.hash !== unit.hash;
 }
 
 /** Of all units that have changed since the last completed revision. */
@@ -96,19 +109,4 @@ function earlierUnits(
     }
   }
   return earlier;
-}
-
-/** Whether a unit that needs no more writing has not got through its change. */
-function isOpen(
-  snapshot: ClusterSnapshot,
-  { revision, blocked, unproven }: Rollout,
-  name: string,
-  traits: UnitTraits,
-): boolean {
-  if (blocked.has(name) || unproven.has(name)) return true;
-  if (!traits.isOneshot || traits.isGlobal || revision.units.get(name)?.desiredState !== 'launched')
-    return false;
-  // A migration that was stopped by hand, or whose machine is absent, has not done its work.
-  const unit = snapshot.units.get(name);
-  return unit?.desiredState !== 'launched' || unitProgress(snapshot, unit).state !== 'done';
 }

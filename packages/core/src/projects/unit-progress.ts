@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Assignment } from '../model/assignment.ts';
-import { failureText } from '../model/exit-status.ts';
+import { execFailed, failureText } from '../model/exit-status.ts';
 import { hasCountersOf } from '../model/restart-counters.ts';
 import { waitsForTurn } from '../model/rolling.ts';
 import type { Unit } from '../model/unit.ts';
@@ -27,6 +27,11 @@ export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgres
   const stored = [...(snapshot.assignments.get(unit.name)?.values() ?? [])];
   const copies = stored.filter(({ machine }) => hasAgent(snapshot, machine));
   if (copies.length === 0) {
+    // A failure does not go away because musterd was stopped there.
+    const failed = stored
+      .map((copy) => copyProgress(snapshot, unit, copy))
+      .find(({ state }) => state === 'failed');
+    if (failed !== undefined) return failed;
     const absent = stored.map(({ machine }) => machine).sort();
     if (absent.length > 0) return progress('skipped', absent, 'its machine is absent or away');
     if (traitsOf(snapshot, unit).isGlobal) return progress('skipped', [], 'no machine has it');
@@ -92,6 +97,9 @@ function runProgress(snapshot: ClusterSnapshot, unit: Unit, state: UnitState): U
   if (hasEnded && result === 'success') {
     if (traitsOf(snapshot, unit).mayEnd) return progress('done', here);
     return progress('failed', here, 'it has ended, which only Type=oneshot should');
+  }
+  if (subState.startsWith('auto-restart') && exit?.status === execFailed) {
+    return progress('failed', here, failureText(unit.name, 'exit-code', exit));
   }
   if (hasEnded || activeState === 'failed') {
     return progress('failed', here, failureText(unit.name, result ?? subState, exit));

@@ -47,7 +47,7 @@ test('a failed migration keeps all that comes after it untouched, also when it i
   await cluster.clock.advance(60_000);
   expect(await cluster.rollout()).toMatchObject({
     state: 'stuck',
-    why: 'new.service: it comes after migrate.service',
+    why: 'migrate.service: it was stopped, and it has to end well first',
   });
   expect(await versions()).toEqual(['v1']);
   expect(await cluster.apply({ undo: 0 })).toMatchObject({ state: 'done' });
@@ -108,4 +108,26 @@ test('a unit that is adopted, or that makes room, waits for the migration as wel
     await cluster.apply({ units: [...migration('true'), ...later], prune: true }),
   ).toMatchObject({ state: 'done' });
   expect(await cluster.programs()).toEqual({ new: 'v2', web: 'v2' });
+});
+
+test('a migration that was stopped is not passed over by the next commit', async () => {
+  await cluster.apply({ units: shop('true', 'v1') });
+  await cluster.apply({ units: shop('false', 'v1') });
+  await cluster.byHand({ name: 'migrate.service', desiredState: 'loaded' });
+  await cluster.clock.advance(10_000);
+  expect(await cluster.apply({ units: shop('false', 'v2') })).toMatchObject({ state: 'stuck' });
+  expect(await versions()).toEqual(['v1']);
+});
+
+test.each([
+  ['an undo', { undo: 0 }, 'v1'],
+  ['a revision that waits for its migration', { units: shop('sleep 61', 'v3') }, 'v2'],
+])('%s ends the rollout before it at once', async (_, request, first) => {
+  await cluster.apply({ units: shop('sleep 60', 'v1') });
+  await cluster.begin({ units: shop('true', 'v2') });
+  await cluster.clock.advance(3_000);
+  expect(await cluster.programs()).toMatchObject({ 'web@1': 'v2', 'web@2': 'v1' });
+  await cluster.begin(request);
+  await cluster.clock.advance(30_000);
+  expect(await cluster.programs()).toMatchObject({ 'web@1': first, 'web@2': 'v1' });
 });

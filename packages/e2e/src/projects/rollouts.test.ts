@@ -159,7 +159,7 @@ test('only the unit whose place a new one needs is destroyed first', async () =>
   });
   const units = [service('new', 'missing', port)];
   expect((await cluster.apply({ units })).why).toMatch(
-    /^new.service: no machine can take it: .*80/,
+    /^new.service: no machine can take it: .*80.*--prune destroys old/,
   );
   await cluster.apply({ units, prune: true });
   expect(await cluster.programs()).toEqual({ other: 'v1' });
@@ -223,4 +223,39 @@ test('a rollout does not wait for the copy on an absent machine', async () => {
   cluster.machine(3).start();
   await cluster.clock.advance(30_000);
   expect(await cluster.programs()).toEqual({ all: 'v2' });
+});
+
+test.each([
+  [
+    'is stopped',
+    'MachineID=m3',
+    () => cluster.byHand({ name: 'new.service', desiredState: 'loaded' }),
+  ],
+  ['is destroyed', 'MachineID=m3', () => cluster.destroy('new.service')],
+  [
+    'loses its machine',
+    'MachineID=m3',
+    () =>
+      cluster
+        .machine(3)
+        .kill()
+        .then(() => cluster.store.expireLease('m3')),
+  ],
+  ['matches no machine', 'Global=true\nMachineMetadata=a=b', () => Promise.resolve()],
+])('nothing is pruned for a new unit that has never run, and %s', async (_, fleet, happen) => {
+  await cluster.apply({ units: [service('old')] });
+  await cluster.apply({ units: [service('new', 'missing', fleet)], prune: true });
+  await happen();
+  await cluster.clock.advance(30_000);
+  expect((await cluster.rollout()).why).toContain('has to run before old.service is destroyed');
+  expect(await cluster.programs()).toEqual({ old: 'v1' });
+});
+
+test('a global unit runs on if its new file matches no machine', async () => {
+  await cluster.apply({ units: [service('all', 'v1', 'Global=true')] });
+  const { why } = await cluster.apply({
+    units: [service('all', 'v1', 'Global=true\nMachineMetadata=a=b')],
+  });
+  expect(why).toContain('no machine matches');
+  expect(await cluster.where('all.service')).toEqual([1, 2, 3]);
 });

@@ -1,5 +1,6 @@
 import { unitsThatMayBeDown, waitsForTurn } from '@muster/core';
 import type { Assignment } from '@muster/core';
+import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { restartsCopy } from './content-change.ts';
 import { isDownOn, isUpOn } from './down-budget.ts';
@@ -23,6 +24,10 @@ export function decideCopies(context: TurnContext, next: UnitSpec): Obstacle | n
   if (waiting.length === 0) {
     const away = all.find((copy) => waitsForTurn(unit, copy));
     return away === undefined ? null : awayObstacle(model, away.machine);
+  }
+  // A mistake in `MachineMetadata=` would stop all copies at once.
+  if ([...model.hosts.values()].every((host) => machineMismatch(next, host) !== null)) {
+    return { type: 'held', reason: 'no machine matches its new content' };
   }
   const withoutRestart = waiting.filter((copy) => !restartsCopy(model, next, copy));
   for (const { machine } of withoutRestart) turns.add(`${name} on ${machine}`);

@@ -1,3 +1,4 @@
+import { execFailed } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { answeringState, arrivalFailure, isHolder } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -33,9 +34,6 @@ export function holdersOf({ snapshot }: Model, name: string): Assignment[] {
   const stored = [...(snapshot.assignments.get(name)?.values() ?? [])];
   return stored.filter(isHolder).sort((a, b) => (a.machine < b.machine ? -1 : 1));
 }
-
-/** The exit status with which systemd reports that it could not execute the program. */
-const execFailed = 203;
 
 /** Whether the copy is down for good, or systemd restarts it in vain. */
 export function hasFailedOn(model: Model, name: string, machine: string): boolean {

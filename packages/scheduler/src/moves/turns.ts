@@ -98,7 +98,17 @@ class Turns {
     const { pending, specs, snapshot } = this.#model;
     const moves = [...(snapshot.rebalance?.moves ?? []), ...movesUnderWay(snapshot.moves)];
     const moved = new Set(moves.flatMap(({ units }) => units));
+    const superseded = new Set(
+      [...snapshot.projects.values()].flatMap(({ unwritten }) => unwritten),
+    );
     for (const next of [...pending.values()].sort((a, b) => (a.name < b.name ? -1 : 1))) {
+      if (superseded.has(next.name)) {
+        this.#obstacles.set(next.name, {
+          type: 'held',
+          reason: 'a newer revision is to change it',
+        });
+        continue;
+      }
       const obstacle =
         specs.get(next.name)?.requirements.isGlobal === true
           ? decideCopies(this.#context, next)

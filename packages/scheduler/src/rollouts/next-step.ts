@@ -7,6 +7,7 @@ import {
   traitsOf,
   unitProgress,
   wantedRevision,
+  owedRuns,
 } from '@muster/core';
 import type { ClusterSnapshot, Project, ProjectRevision, RolloutStep, Unit } from '@muster/core';
 import { writeOf } from './unit-writes.ts';
@@ -45,11 +46,16 @@ export function nextStep(
 ): Readiness & { readonly step: RolloutStep | null } {
   const revision = wantedRevision(snapshot, project);
   if (revision === null) return { ...readinessOf(snapshot, [], options), step: null };
-  const { changed, toDestroy, destroyed } = rolloutScope(snapshot, project, revision);
+  const scope = rolloutScope(snapshot, project, revision);
+  const { changed, toDestroy, destroyed } = scope;
   const readiness = readinessOf(snapshot, changed, options);
-  const writing = writingStep(snapshot, project, revision, readiness.unproven);
+  const unproven = new Set([
+    ...readiness.unproven,
+    ...owedRuns(snapshot, project, revision, scope).keys(),
+  ]);
+  const writing = writingStep(snapshot, project, revision, unproven);
   if (writing !== null) return { ...readiness, step: writing };
-  const isUp = project.unwritten.length === 0 && readiness.unproven.size === 0;
+  const isUp = project.unwritten.length === 0 && unproven.size === 0;
   const going = toDestroy.filter((unit) => isUp || goesEarly(snapshot, revision, unit));
   const writes = going.map(({ name, modRevision }) => {
     return {
