@@ -3,13 +3,17 @@
 # shellcheck shell=bash
 
 SYSTEMS=/var/cache/muster-lab
-SYSTEM_NAMES=(trixie sid)
+SYSTEM_NAMES=(trixie sid bare-bookworm bare-trixie)
 # Roots of other recipes may belong to other checkouts. They are removed after this many unused days.
 SYSTEM_UNUSED_DAYS=14
 
 # Prints the arguments of debootstrap. Node.js comes from the release, because this system's may
-# need other libraries.
+# need other libraries. Bare systems have neither Node.js nor etcd: they are for testing packages.
 system_recipe() {
+  if [[ $1 == bare-* ]]; then
+    printf '%s\n' --variant=minbase --include=systemd,systemd-sysv,dbus "${1#bare-}"
+    return
+  fi
   printf '%s\n' --variant=minbase \
     --include=systemd,systemd-sysv,dbus,libpam-systemd,nodejs,etcd-server,iproute2,procps,ca-certificates "$1"
 }

@@ -26,8 +26,8 @@ export const labSystems: readonly LabSystem[] = (
 ).split(' ') as LabSystem[];
 
 export interface UpOptions {
-  /** Default: `host`. */
-  readonly system?: LabSystem;
+  /** Default: `host`. Bare systems have neither Node.js nor etcd. */
+  readonly system?: LabSystem | 'bare-bookworm' | 'bare-trixie';
   /** Directories of this system that are mounted in the machines, read-only. */
   readonly binds?: readonly string[];
   /**
