@@ -1,0 +1,17 @@
+// The entry point of the single executable. It is musterd if it is called by that name, and
+// musterctl otherwise. The programs are assets, so that neither has to load the other.
+const { basename } = require('node:path');
+const { getRawAsset } = require('node:sea');
+const { Script } = require('node:vm');
+
+const name = basename(process.argv[1]);
+const program = name === 'musterd' ? 'musterd' : 'musterctl';
+// Without this, ps and the journal call the process MainThread.
+process.title = name;
+
+const cache = Buffer.from(getRawAsset(`${program}.cache`));
+new Script(Buffer.from(getRawAsset(program)).toString(), {
+  filename: `${program}.cjs`,
+  // V8 ignores a cache that does not fit, for example because of NODE_OPTIONS.
+  cachedData: cache.length > 0 ? cache : undefined,
+}).runInThisContext()(require);

@@ -1,0 +1,38 @@
+// inject.mjs EXECUTABLE ARCH DIST POSTJECT: puts the programs in DIST into EXECUTABLE, which is a
+// copy of Node.js for ARCH. This script has to be run by the same version of Node.js.
+import { execFileSync } from 'node:child_process';
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import path from 'node:path';
+import { Script } from 'node:vm';
+
+const [executable, arch, dist, postject] = process.argv.slice(2);
+const { inject } = createRequire(import.meta.url)(postject);
+
+// Paths become part of the executable, so they are relative.
+process.chdir(dist);
+copyFileSync(path.join(import.meta.dirname, '../../packaging/main.cjs'), 'main.cjs');
+
+const assets = {};
+function addAsset(name, content) {
+  writeFileSync(name, content);
+  assets[name] = name;
+}
+
+for (const program of ['musterctl', 'musterd']) {
+  // The function's head takes the place of the `#!` line, so source maps stay valid.
+  const body = readFileSync(`${program}.cjs`, 'utf8').replace(/^#!.*/, '');
+  const source = `(function (require) {${body}\n})`;
+  addAsset(program, source);
+  // A code cache fits only the architecture that made it. musterd starts too rarely to need one.
+  const isCached = program === 'musterctl' && arch === process.arch;
+  const script = new Script(source, { filename: `${program}.cjs` });
+  addAsset(`${program}.cache`, isCached ? script.createCachedData() : '');
+}
+
+const config = { main: 'main.cjs', output: 'blob', disableExperimentalSEAWarning: true, assets };
+writeFileSync('sea.json', JSON.stringify(config));
+execFileSync(process.execPath, ['--experimental-sea-config', 'sea.json']);
+await inject(executable, 'NODE_SEA_BLOB', readFileSync('blob'), {
+  sentinelFuse: 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2',
+});

@@ -1,0 +1,49 @@
+# The files below /usr that the .deb and the system extension have in common.
+# shellcheck shell=bash
+
+# make_tree ROOT: fills ROOT/usr for the selected architecture.
+make_tree() {
+  local usr=$1/usr etcd node name
+  etcd=$(etcd_files)
+  node=$(npm_files "node-linux-$ARCH")
+  install -D -t "$usr/lib/muster" "$WORK/muster" "$etcd"/usr/bin/{etcd,etcdutl}
+  mkdir "$usr/bin"
+  for name in musterctl musterd fleetctl; do ln -s ../lib/muster/muster "$usr/bin/$name"; done
+  put "$usr/lib/sysusers.d/muster.conf" <packaging/sysusers.conf
+  add_units "$usr/lib/systemd/system"
+  add_completions "$usr/share"
+  put "$usr/share/doc/muster/copyright" <LICENSE
+  put "$usr/share/doc/muster/copyright.libraries" <"$WORK/dist/LICENSES.txt"
+  put "$usr/share/doc/muster/copyright.node" <"$node/LICENSE"
+  {
+    grep -E '^(Package|Version|(Static-)?Built-Using):' "$etcd/DEBIAN/control"
+    echo
+    cat "$etcd/usr/share/doc/etcd-server/copyright"
+  } | put "$usr/share/doc/muster/copyright.etcd"
+}
+
+# Writes standard input to the file $1, and creates its directory.
+put() { mkdir -p "${1%/*}" && cat >"$1"; }
+
+# The units in packages/daemon are for an installation by hand. A package has the groups, and its
+# executable takes options for Node.js only from the environment.
+add_units() {
+  local unit
+  for unit in packages/daemon/*.{service,socket}; do
+    sed -E -e 's/^#(SocketGroup=)/\1/' \
+      -e 's|^ExecStart=/usr/bin/node (.*) /usr/local/lib/muster/musterd\.cjs|Environment="NODE_OPTIONS=\1"\nExecStart=/usr/bin/musterd|' \
+      "$unit" | put "$1/${unit##*/}"
+  done
+  if grep -E '^Exec.*(/usr/bin/node|/usr/local/)' "$1"/* >&2; then
+    die 'this line names a file that is not in the package: adapt it in scripts/package.d/tree.sh'
+  fi
+}
+
+add_completions() {
+  local completion=(node "$WORK/dist/musterctl.cjs" completion)
+  "${completion[@]}" bash | put "$1/bash-completion/completions/musterctl"
+  "${completion[@]}" zsh | put "$1/zsh/vendor-completions/_musterctl"
+  "${completion[@]}" fish | put "$1/fish/vendor_completions.d/musterctl.fish"
+  ln -s musterctl "$1/bash-completion/completions/fleetctl"
+  ln -s musterctl.fish "$1/fish/vendor_completions.d/fleetctl.fish"
+}
