@@ -1,0 +1,71 @@
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { builds, repository, sh, version } from './packages.ts';
+
+jest.setTimeout(300_000);
+
+let scratch: string;
+beforeEach(() => {
+  scratch = mkdtempSync(`${tmpdir()}/muster-test-npm-`);
+});
+afterEach(() => rmSync(scratch, { recursive: true }));
+
+const install = (npm: string, what: string) =>
+  sh(`${npm} install -g --prefix ${scratch}/prefix ${what}`, scratch);
+const installed = () =>
+  sh(
+    'bin/musterctl --version; bin/musterd --version; ls lib/node_modules/muster | LC_ALL=C sort | xargs',
+    `${scratch}/prefix`,
+  );
+const complete = `musterctl version ${version}\nmusterd ${version}\nLICENSE README.md dist package.json packages`;
+
+test('the .tgz gives both programs, without dependencies', async () => {
+  await sh(`scripts/package tgz --out ${scratch}`);
+  await install('npm --offline', './*.tgz');
+  expect(await installed()).toBe(complete);
+});
+
+test.each([
+  ['rpm', "unknown argument 'rpm'"],
+  ['--arch mips', '--arch takes x64 or arm64'],
+  ['--out', '--out needs a value'],
+  ['--version 1/2', 'a version looks like'],
+])('scripts/package refuses %s', async (args, message) => {
+  await expect(sh(`scripts/package ${args}`)).rejects.toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining(message),
+  });
+});
+
+// These download all dependencies several times, which is too slow for `npm test`.
+for (const major of builds === undefined ? [] : [10, 11]) {
+  describe(`npm ${major}`, () => {
+    let npm: string;
+    beforeEach(async () => {
+      await sh(
+        `npm install --prefix tool npm@${major}; git clone -q '${repository}' clone`,
+        scratch,
+      );
+      npm = `PATH=${scratch}/tool/node_modules/.bin:$PATH npm`;
+    });
+
+    test('installs what `npm pack` makes of a fresh clone', async () => {
+      await sh(`cd clone; ${npm} pack --pack-destination ..; cd ..; rm -rf clone`, scratch);
+      await install(npm, './*.tgz');
+      expect(await installed()).toBe(complete);
+    });
+
+    test('installs from a git URL, also over an installed version', async () => {
+      await install(npm, `git+file://${scratch}/clone`);
+      expect(await installed()).toBe(complete);
+      await install(npm, `git+file://${scratch}/clone`);
+      await sh('rm -rf clone', scratch);
+      expect(await installed()).toBe(complete);
+    });
+
+    test('does not build when it installs the dependencies of a checkout', async () => {
+      await sh(`${npm} install`, `${scratch}/clone`);
+      expect(existsSync(`${scratch}/clone/dist`)).toBe(false);
+    });
+  });
+}
