@@ -14,6 +14,7 @@ export { createApiServer } from './server.ts';
 export type { ApiServer, ApiServerOptions } from './server.ts';
 export { beginRebalance } from './cluster/write-rebalance.ts';
 export { moveUnit } from './machines/move-unit.ts';
+export { forgetMachine } from './machines/write-losses.ts';
 export { writeCordon } from './machines/write-cordon.ts';
 export { writeDrain } from './machines/write-drain.ts';
 export { destroyUnits, writeUnits } from './units/write-units.ts';

@@ -13,7 +13,10 @@ import { addDrain } from './commands/drain.ts';
 import { addEvents } from './commands/events.ts';
 import { addExplain } from './commands/explain.ts';
 import { addFdForward } from './commands/fd-forward.ts';
+import { addInit } from './commands/init.ts';
+import { addJoin } from './commands/join.ts';
 import { addJournal } from './commands/journal.ts';
+import { addLeave } from './commands/leave.ts';
 import { addListMachines } from './commands/list-machines.ts';
 import { addListUnitFiles } from './commands/list-unit-files.ts';
 import { addListUnits } from './commands/list-units.ts';
@@ -148,6 +151,9 @@ export const verbs: Readonly<Record<string, (program: Command, context: Context)
   login: addLogin,
   context: addContext,
   certificate: addCertificate,
+  init: addInit,
+  join: addJoin,
+  leave: addLeave,
   'fd-forward': addFdForward,
   verify: addVerify,
   completion: addCompletion,

@@ -48,6 +48,13 @@ export type {
   CachedAssignments,
 } from './interfaces/local-state.ts';
 export { linkSignals } from './runtime/linked-signal.ts';
+export type {
+  InitRequest,
+  JoinRequest,
+  LeaveRequest,
+  SetupMessage,
+  SetupRequest,
+} from './interfaces/setup.ts';
 export type { LeaseAge, MachineLeases } from './interfaces/machine-leases.ts';
 export { desiredStates } from './model/unit.ts';
 export { packings } from './model/cluster.ts';

@@ -20,7 +20,12 @@ interface Parts {
 export async function checkConfiguredCertificates(config: Config): Promise<CertificateReport> {
   const listen = config.api.listen.map(showListenAddress);
   const url = publishedUrl(listen, await readAddress(config.machine.address), true);
-  return checkCertificates(config, { host: url === null ? null : hostOf(url), now: Date.now() });
+  return checkCertificates(config, { host: certifiedHost(config, url), now: Date.now() });
+}
+
+/** Members know each other by their machine-ids, so their certificates need no address. */
+function certifiedHost({ membership }: Config, url: string | null): string | null {
+  return url === null || membership !== undefined ? null : hostOf(url);
 }
 
 /**
@@ -39,7 +44,7 @@ export async function warnOfCertificates(
   { config, machine }: RunningConfig,
   { clock, log }: Parts,
 ): Promise<void> {
-  const host = machine.apiUrl === null ? null : hostOf(machine.apiUrl);
+  const host = certifiedHost(config, machine.apiUrl);
   logCertificates(await checkCertificates(config, { host, now: clock.now() }), log);
 }
 

@@ -1,5 +1,6 @@
 import { AssignmentCache, OfflineStart, offlineStartBarrier } from '@muster/agent';
 import type { Registry } from '@muster/registry';
+import { expiryProblem } from './servers/own-certificates.ts';
 import { AssignmentFile } from './state-files/assignment-file.ts';
 import { DuplicateMachineFile } from './state-files/duplicate-machine-file.ts';
 import type { RunningConfig } from './reload/reload.ts';
@@ -23,7 +24,9 @@ export async function createOfflineStart(
   const { config, machine } = running;
   const { bootId } = machine;
   const agentLog = log.child({ component: 'agent' });
-  const { prefix, endpoints } = config.etcd;
+  const { prefix } = config.etcd;
+  // The servers of a member change, while its cluster stays the same.
+  const endpoints = config.membership?.etcd === null ? [] : config.etcd.endpoints;
   const assignments = new AssignmentFile({
     directory: config.state,
     home: { machine: machine.id, prefix, endpoints },
@@ -40,6 +43,9 @@ export async function createOfflineStart(
     afterMs: config.agent.offlineMs,
     barrier: offlineStartBarrier({ bootId, lease, refusedIn: await duplicateFile.load(bootId) }),
   });
+  const expiry =
+    config.membership === undefined ? null : await expiryProblem(config.state, clock.now());
+  if (expiry !== null) offlineStart.forbid(expiry);
   const assignmentCache = new AssignmentCache({
     registry: registry.agent,
     assignments,

@@ -2,8 +2,8 @@ import { hostname } from 'node:os';
 import type { OfflineStart } from '@muster/agent';
 import { QueuedLinter } from '@muster/api';
 import { MusterError, StoreUntrustedError } from '@muster/core';
-import { openRegistry } from '@muster/registry';
-import type { Registry } from '@muster/registry';
+import { openEtcdAdmin, openRegistryOn } from '@muster/registry';
+import type { EtcdAdmin, Registry } from '@muster/registry';
 import { createExplainer, Scheduler } from '@muster/scheduler';
 import { openInspector } from '@muster/systemd';
 import { readCapacity } from './machine/capacity.ts';
@@ -31,7 +31,9 @@ import {
 } from './certificate-warnings.ts';
 import { watchFacts } from './machine/facts-watch.ts';
 import { Admission } from './membership/admission.ts';
-import { DuplicateMachineFile } from './state-files/duplicate-machine-file.ts';
+import { createMember, memberAccess } from './create-member.ts';
+import type { MemberPart } from './create-member.ts';
+import { assertOwnMembership, knownRefusal } from './known-refusal.ts';
 import type { DaemonParts } from './daemon-parts.ts';
 import { untilAborted } from './runtime/until-aborted.ts';
 
@@ -55,6 +57,7 @@ interface DaemonStatus {
 interface Daemon {
   readonly running: RunningConfig;
   readonly registry: Registry;
+  readonly member: MemberPart | null;
   readonly api: DaemonApi;
   readonly metrics: Metrics;
   readonly daemonStatus: DaemonStatus;
@@ -70,6 +73,7 @@ interface Daemon {
 export async function runDaemon(parts: DaemonParts, signal: AbortSignal): Promise<void> {
   const { config, clock, log } = parts;
   const facts = await readFacts(config.machine.address);
+  assertOwnMembership(config, facts.id);
   const etcd = config.dev
     ? await startDevEtcd({ directory: config.state, clock, log: log.child({ component: 'etcd' }) })
     : null;
@@ -80,7 +84,7 @@ export async function runDaemon(parts: DaemonParts, signal: AbortSignal): Promis
     changed: () => undefined,
     text: () => 'starting',
   };
-  const registry = await openStore(parts, { facts, etcd, metrics, daemonStatus }).catch(
+  const { registry, admin } = await openStore(parts, { facts, etcd, metrics, daemonStatus }).catch(
     async (error: unknown) => {
       // Otherwise the child process would keep this process alive.
       await etcd?.stop();
@@ -88,7 +92,7 @@ export async function runDaemon(parts: DaemonParts, signal: AbortSignal): Promis
     },
   );
   const admission = new Admission(await knownRefusal(parts, facts.bootId));
-  const api = openApi(parts, { facts, registry, metrics, daemonStatus, admission });
+  const api = openApi(parts, { facts, registry, admin, metrics, daemonStatus, admission });
   try {
     // This comes before the certificates are used, because errors of TLS do not name the file.
     logCertificates(await checkConfiguredCertificates(config), log);
@@ -97,27 +101,15 @@ export async function runDaemon(parts: DaemonParts, signal: AbortSignal): Promis
     const capacity = await readCapacity(config);
     const machine = { ...facts, apiUrl, metadata: config.machine.metadata, capacity };
     const running: RunningConfig = { config, machine };
-    await runParts(parts, { running, registry, api, metrics, daemonStatus, admission }, signal);
+    const member = createMember(parts, { registry, admin, running });
+    const daemon = { running, registry, member, api, metrics, daemonStatus, admission };
+    await runParts(parts, daemon, signal);
   } finally {
     await parts.reloads.end();
     await api.close();
     await registry.close();
     await etcd?.stop();
   }
-}
-
-/**
- * Returns the refusal that an earlier start in this boot has recorded. Without it, the API would
- * answer for a moment after each start, although the machine is refused.
- */
-async function knownRefusal(
-  { config, hasAgent, log }: DaemonParts,
-  bootId: string,
-): Promise<string | null> {
-  if (!hasAgent) return null;
-  const refusedIn = await new DuplicateMachineFile(config.runtime, log).load(bootId);
-  if (refusedIn !== bootId) return null;
-  return 'another machine with the machine-id of this one was alive when this one last tried to join';
 }
 
 /** Runs all parts until the signal aborts or one of them fails. */
@@ -138,6 +130,7 @@ async function runParts(parts: DaemonParts, daemon: Daemon, signal: AbortSignal)
   const status = statusLine(parts, daemon, offlineStart);
   const work = Promise.all([
     agent?.run(stopSignal),
+    daemon.member?.run(stopSignal),
     admission.whileAdmitted((s) => scheduler?.run(s) ?? untilAborted(s), stopSignal),
   ]);
   // The failure has to end the other parts, even before `work` is awaited below.
@@ -176,7 +169,7 @@ async function openStore(
     metrics,
     daemonStatus,
   }: { facts: Facts; etcd: DevEtcd | null; metrics: Metrics; daemonStatus: DaemonStatus },
-): Promise<Registry> {
+): Promise<{ registry: Registry; admin: EtcdAdmin }> {
   if (!acceptStore && (await knownStore.load()) === null) {
     const checkpoints = await openCheckpoints(config, facts.bootId, log).load();
     if (checkpoints.size > 0) {
@@ -187,9 +180,12 @@ async function openStore(
   }
   const tls = config.etcd.tls === null ? null : await readEtcdTls(config.etcd.tls);
   const outage = new OutageLog({ code: 'store-unavailable', name: 'etcd', clock, log });
-  const registry = openRegistry({
+  const admin = openEtcdAdmin({
     endpoints: etcd === null ? config.etcd.endpoints : [etcd.endpoint],
     ...(tls === null ? {} : { tls }),
+    prefix: config.etcd.prefix,
+  });
+  const registry = openRegistryOn(admin.store, {
     prefix: config.etcd.prefix,
     machineId: facts.id,
     clock,
@@ -209,7 +205,7 @@ async function openStore(
     outage.close();
     await registry.close();
   };
-  return { ...registry, close };
+  return { registry: { ...registry, close }, admin };
 }
 
 function openApi(
@@ -217,18 +213,21 @@ function openApi(
   {
     facts,
     registry,
+    admin,
     metrics,
     daemonStatus,
     admission,
   }: {
     facts: Facts;
     registry: Registry;
+    admin: EtcdAdmin;
     metrics: Metrics;
     daemonStatus: DaemonStatus;
     admission: Admission;
   },
 ): DaemonApi {
   return new DaemonApi({
+    ...memberAccess(config, registry, admin),
     units: registry.units,
     members: registry.members,
     inspector: openInspector({ manager: config.agent.manager, env }),
@@ -263,7 +262,7 @@ function openApi(
 
 function createScheduler(
   { config, clock, log }: DaemonParts,
-  { running, registry, metrics, daemonStatus }: Daemon,
+  { running, registry, member, metrics, daemonStatus }: Daemon,
 ): Scheduler {
   return new Scheduler({
     campaign: registry.campaign({
@@ -286,6 +285,7 @@ function createScheduler(
       ...metrics.scheduler,
       leads: (isLeading) => {
         metrics.scheduler.leads(isLeading);
+        member?.leads(isLeading);
         daemonStatus.isLeading = isLeading;
         daemonStatus.changed();
       },

@@ -9,14 +9,14 @@ const packages = resolve(__dirname, '../..');
  */
 const order: Readonly<Record<string, string>> = {
   core: 'runtime text model unit-file interfaces options projects updates',
-  registry: 'store etcd memory records view history presence leader',
+  registry: 'store etcd memory records view history presence leader members',
   systemd: 'dbus files lease-guard fake manager host',
   agent: '',
   scheduler:
     'collections hosts constraints model selection placement moves liveness rollouts reboots planner explain leader',
   api: 'analyze http v1 trust access listen render units projects machines updates cluster events fleet client',
   daemon:
-    'runtime config state-files telemetry service-manager membership machine updates reload dev-etcd',
+    'runtime config state-files telemetry service-manager membership machine updates reload dev-etcd servers setup',
   cli: 'args directory output connection help progress units projects sync updates lists completion commands',
 };
 

@@ -6,6 +6,11 @@ export {
   MemoryLeaseStore,
   openFakeRegistry,
 } from './fake-registry.ts';
+export { openEtcdAdmin } from './members/etcd-admin.ts';
+export type { EtcdAdmin } from './members/etcd-admin.ts';
+export { isPermissionDenied } from './members/etcd-users.ts';
+export type { RaftMember } from './members/raft-members.ts';
+export type { Departure, Roster, Server } from './members/roster.ts';
 export { MemoryStore } from './memory/memory-store.ts';
 export type { RegistryObserver } from './store/observed-store.ts';
 export type { MachineFacts } from './presence/presence-record.ts';

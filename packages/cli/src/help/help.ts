@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import type { Context } from '../connection/context.ts';
 import { accessHelp } from './access-help.ts';
 import { projectHelp } from './project-help.ts';
+import { setupHelp } from './setup-help.ts';
 import { updateHelp } from './update-help.ts';
 
 interface VerbHelp {
@@ -97,6 +98,7 @@ export const verbHelp: Readonly<Record<string, VerbHelp>> = {
       ['destroy --project shop', 'shows the units of a project, asks, and removes all of it'],
     ],
   },
+  ...setupHelp,
   ...projectHelp,
   cat: {
     group: looking,

@@ -1,5 +1,6 @@
 import type { Amount, Metadata } from '@muster/core';
 import type { ListenAddress } from './config-values.ts';
+import type { Membership } from './membership.ts';
 
 /** Paths of PEM files. */
 export interface EtcdTls {
@@ -19,6 +20,8 @@ export interface ApiTls {
 export interface Config {
   /** Set by `--dev`: musterd starts its own etcd, and `etcd.endpoints` is empty. */
   readonly dev: boolean;
+  /** Absent: the machine was set up by hand. */
+  readonly membership?: Membership;
   readonly etcd: {
     /** Either all of them begin with `https:`, or none does. */
     readonly endpoints: readonly string[];

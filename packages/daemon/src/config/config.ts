@@ -5,6 +5,10 @@ import { decodeLeniently, decodeText, MusterError, TextEncodingError } from '@mu
 import type { ConfigKey } from './config-keys.ts';
 import type { Config } from './config-model.ts';
 import { isDamagedInCommentsOnly } from './config-sources.ts';
+import type { Environment } from './config-sources.ts';
+import { withMembership } from './member-config.ts';
+import { leavingProblem, readMembership } from './membership.ts';
+import { memberAddress } from './own-address.ts';
 import { errorCode } from '../runtime/error-code.ts';
 import { resolveConfig } from './resolve-config.ts';
 import type { ConfigInput } from './resolve-config.ts';
@@ -33,10 +37,37 @@ export interface LoadedConfig {
 
 /**
  * Reads the configuration. Options take precedence over variables, these over the file, and it over
- * the defaults.
+ * the defaults. `membership.json` adds etcd, certificates and the TCP address.
  * @throws {ConfigError} with all problems
  */
 export async function loadConfig(input: Omit<ConfigInput, 'file'>): Promise<LoadedConfig> {
+  const { file, misread, conflicts, problems, config: own } = await readSources(input);
+  const membership = await readMembership(own.state);
+  const all = [...problems];
+  let config = own;
+  if (typeof membership === 'string') all.push(membership);
+  else if (membership?.leaving !== undefined) all.push(leavingProblem);
+  else if (membership !== null) {
+    all.push(...conflicts);
+    config = withMembership(own, { membership, address: await memberAddress(membership) });
+  }
+  all.push(...(await unreadableFiles(config)));
+  if (all.length > 0) throw new ConfigError(misread === null ? all : [misread, ...all]);
+  return { config, file, misread };
+}
+
+/** Reads the system's configuration without `membership.json`, and checks it as for a member. */
+export async function loadOperatorConfig(
+  env: Environment,
+): Promise<{ config: Config; problems: readonly string[] }> {
+  const flags = { config: null, dev: false, user: false, state: null, acceptStore: false };
+  const { config, problems, conflicts } = await readSources({ flags, env, home: '/root' });
+  return { config, problems: conflicts.length > 0 ? conflicts : problems };
+}
+
+async function readSources(
+  input: Omit<ConfigInput, 'file'>,
+): Promise<LoadedConfig & ReturnType<typeof resolveConfig>> {
   const { flags, env, home } = input;
   const fallback = flags.user
     ? join(env['XDG_CONFIG_HOME'] || join(home, '.config'), 'muster/musterd.yaml')
@@ -45,10 +76,7 @@ export async function loadConfig(input: Omit<ConfigInput, 'file'>): Promise<Load
   const read = await readConfigFile(path, flags.config !== null);
   const file = read === null ? null : { path, text: read.text };
   const misread = read?.misread ?? null;
-  const { config, problems } = resolveConfig({ flags, env, file, home });
-  const all = [...problems, ...(await unreadableFiles(config))];
-  if (all.length > 0) throw new ConfigError(misread === null ? all : [misread, ...all]);
-  return { config, file: file?.path ?? null, misread };
+  return { ...resolveConfig({ flags, env, file, home }), file: file?.path ?? null, misread };
 }
 
 type DecodedConfig = Pick<LoadedConfig, 'misread'> & { readonly text: string };

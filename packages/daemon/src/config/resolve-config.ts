@@ -6,6 +6,7 @@ import type { ConfigKey, ConfigValues } from './config-keys.ts';
 import type { Config, EtcdTls } from './config-model.ts';
 import { readEnvironment, readYaml } from './config-sources.ts';
 import type { Environment, Setting, Settings } from './config-sources.ts';
+import { membershipConflicts } from './member-config.ts';
 
 export interface ConfigInput {
   readonly flags: Flags;
@@ -22,6 +23,8 @@ export interface ConfigInput {
 export function resolveConfig(input: ConfigInput): {
   readonly config: Config;
   readonly problems: readonly string[];
+  /** Further problems if the machine is set up by `musterctl init` or `join`. */
+  readonly conflicts: readonly string[];
 } {
   const { flags, env, home } = input;
   const file = input.file === null ? empty : readYaml(input.file.path, input.file.text);
@@ -35,7 +38,7 @@ export function resolveConfig(input: ConfigInput): {
   const reader = new Reader(settings, [...file.problems, ...environment.problems]);
   const config = readConfig(reader, { env, home, dev: flags.dev });
   reader.problems.push(...contradictions(config, settings));
-  return { config, problems: reader.problems };
+  return { config, problems: reader.problems, conflicts: membershipConflicts(settings) };
 }
 
 const empty: Settings = { settings: new Map(), problems: [] };

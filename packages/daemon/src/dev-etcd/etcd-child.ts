@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { get } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -28,6 +29,12 @@ const etcdArguments = [
 
 const maxLines = 10;
 
+/** Returns the etcd of muster's package, or else the one in PATH. */
+export function etcdProgram(): string {
+  const packaged = '/usr/lib/muster/etcd';
+  return existsSync(packaged) ? packaged : 'etcd';
+}
+
 /** An etcd process. */
 export interface EtcdChild {
   /** undefined if etcd could not be started; `exit` then has the reason. */
@@ -45,7 +52,7 @@ export interface EtcdChild {
  * Ctrl-C in the terminal ends musterd first.
  */
 export function spawnEtcd(directory: string, log: Log): EtcdChild {
-  const child = spawn('setpriv', ['--pdeathsig', 'TERM', 'etcd', ...etcdArguments], {
+  const child = spawn('setpriv', ['--pdeathsig', 'TERM', etcdProgram(), ...etcdArguments], {
     cwd: directory,
     env: etcdEnvironment(),
     stdio: ['ignore', 'pipe', 'pipe'],

@@ -87,7 +87,9 @@ export function planReload(running: Config, next: Config): ReloadPlan {
  */
 function merge(running: Config, next: Config): Config {
   const { dev, state, runtime, scheduler } = running;
-  const { endpoints, prefix, tls } = running.etcd;
+  const { prefix, tls } = running.etcd;
+  // A member follows its servers by itself.
+  const { endpoints } = running.membership?.etcd === null ? next.etcd : running.etcd;
   const { manager } = running.agent;
   // An agent can be turned off at any time, but turned on only by a restart.
   const enabled = running.agent.enabled && next.agent.enabled;

@@ -53,7 +53,12 @@ export interface ReloadOptions {
 export async function reload(options: ReloadOptions): Promise<void> {
   const { running, sources, targets, log, onEnd } = options;
   try {
-    const { config, changed, waiting } = planReload(running.config, await sources.config());
+    const next = await sources.config();
+    // The API has to check certificates as the role demands with which it was started.
+    if (next.membership?.role !== running.config.membership?.role) {
+      throw new ConfigError(['this machine has joined or left a cluster; restart musterd']);
+    }
+    const { config, changed, waiting } = planReload(running.config, next);
     const address = await sources.address(config.machine.address);
     const capacity = await sources.capacity(config);
     const apiUrl = await targets.listen(config, address);

@@ -14,6 +14,7 @@ import { listRow } from './list.ts';
 import { idleMemoryRow, restRows } from './rest.ts';
 import { renderTable } from './row.ts';
 import type { Row } from './row.ts';
+import { setupRows } from './setup.ts';
 
 const machines = 4;
 const present = 2500;

@@ -52,9 +52,8 @@ const maxSilenceMs = 5000;
 
 /** The store on a real etcd. The constructor does not connect yet. */
 export class EtcdStore implements Store {
-  readonly members: MemberProbe;
-  readonly #options: EtcdOptions;
-  readonly #endpoints: string;
+  #options: EtcdOptions;
+  #endpoints: string;
   #generation = 0;
   #client: Etcd3;
   /** One client for each member. gRPC lets them share the connections of `#client`. */
@@ -72,14 +71,35 @@ export class EtcdStore implements Store {
   constructor(options: EtcdOptions) {
     this.#options = options;
     this.#endpoints = options.endpoints.join(', ');
-    this.members = new MemberProbe(options.endpoints, (url) => {
-      const secure = url.startsWith('http:') ? {} : options;
-      return connect({ ...secure, endpoints: [url] }, this.#generation);
-    });
     this.#client = connect(options, 0);
     this.#clients = this.#clientsOfMembers();
     this.#renewer = createRenewer(this.#clients);
     this.#logReader = new LogReader(this.#clients);
+  }
+
+  get members(): MemberProbe {
+    return new MemberProbe(this.#options.endpoints, (url) => {
+      const secure = url.startsWith('http:') ? {} : this.#options;
+      return connect({ ...secure, endpoints: [url] }, this.#generation);
+    });
+  }
+
+  /** Uses other members or certificates from now on. Calls and watches that are open go on. */
+  reconfigure(options: EtcdOptions): void {
+    if (this.#closed) return;
+    this.#options = options;
+    this.#endpoints = options.endpoints.join(', ');
+    for (const client of this.#connectAnew()) setTimeout(() => client.close(), callLimitMs).unref();
+  }
+
+  /** Returns a store that asks only one member. The caller has to close it. */
+  at(endpoint: string): EtcdStore {
+    return new EtcdStore({ ...this.#options, endpoints: [endpoint] });
+  }
+
+  /** Makes a call that is no part of `Store`. @param doing - as for `translateEtcdError` */
+  request<T>(doing: string, call: (client: Etcd3) => Promise<T>): Promise<T> {
+    return this.#call(doing, call);
   }
 
   async txn(txn: Txn): Promise<TxnResult> {
@@ -172,14 +192,19 @@ export class EtcdStore implements Store {
 
   #replace(hung: Etcd3): void {
     if (this.#closed || this.#client !== hung) return;
+    for (const client of this.#connectAnew()) client.close();
+  }
+
+  /** @returns the former clients */
+  #connectAnew(): ReadonlySet<Etcd3> {
     this.#generation += 1;
     this.#unansweredSince = null;
-    const former = new Set([hung, ...this.#clients]);
+    const former = new Set([this.#client, ...this.#clients]);
     this.#client = connect(this.#options, this.#generation);
     this.#clients = this.#clientsOfMembers();
     this.#renewer = createRenewer(this.#clients);
     this.#logReader = new LogReader(this.#clients);
-    for (const client of former) client.close();
+    return former;
   }
 
   #clientsOfMembers(): readonly Etcd3[] {

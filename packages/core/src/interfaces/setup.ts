@@ -1,0 +1,36 @@
+/**
+ * `musterctl init`, `join` and `leave` need etcd and systemd, so musterctl starts `musterd setup`
+ * for them. These are the messages on the IPC channel between the two.
+ */
+
+export interface InitRequest {
+  readonly verb: 'init';
+  readonly address?: string;
+  /** Endpoints, separated by commas. */
+  readonly etcd?: string;
+  readonly etcdCa?: string;
+  readonly etcdCert?: string;
+  readonly etcdKey?: string;
+}
+
+export interface JoinRequest extends Omit<InitRequest, 'verb' | 'etcd'> {
+  readonly verb: 'join';
+  readonly servers: readonly string[];
+  readonly token: string;
+  /** How long to try again while no server answers. */
+  readonly waitMs: number;
+}
+
+export interface LeaveRequest {
+  readonly verb: 'leave';
+  readonly isForced: boolean;
+}
+
+/** The first message of musterctl. Each further one is a yes to a question. */
+export type SetupRequest = InitRequest | JoinRequest | LeaveRequest;
+
+/** A message of musterd. The last three types are errors, named after their exit statuses. */
+export interface SetupMessage {
+  readonly type: 'step' | 'say' | 'note' | 'ask' | 'failed' | 'usage' | 'unreachable';
+  readonly text: string;
+}

@@ -1,0 +1,53 @@
+import type { ConfigKey } from './config-keys.ts';
+import type { Config, EtcdTls } from './config-model.ts';
+import type { Setting } from './config-sources.ts';
+import { etcdAccess, ports, roleKey, tlsPaths } from './membership.ts';
+import type { ExternalEtcd, Membership } from './membership.ts';
+
+export interface Member {
+  readonly membership: Membership;
+  /** Where it listens now. null: the network is not up, and musterd starts without it. */
+  readonly address: string | null;
+}
+
+/** Adds what follows from `membership.json` to the operator's configuration. */
+export function withMembership(config: Config, { membership, address }: Member): Config {
+  const { role, prefix } = membership;
+  const access = etcdAccess(membership, config.state);
+  const tcp = address === null ? [] : [{ type: 'tcp' as const, host: address, port: ports.api }];
+  return {
+    ...config,
+    membership,
+    etcd: { ...config.etcd, prefix, endpoints: access.endpoints, tls: etcdTlsOf(access) },
+    machine: {
+      ...config.machine,
+      address: config.machine.address ?? membership.address ?? address,
+      metadata: { ...config.machine.metadata, [roleKey]: role },
+    },
+    scheduler: { enabled: config.scheduler.enabled && role === 'server' },
+    api: {
+      ...config.api,
+      listen: [...config.api.listen, ...tcp],
+      tls: tlsPaths(config.state, 'api'),
+    },
+    // `init` has taken over the data of --dev.
+    dev: false,
+  };
+}
+
+export function etcdTlsOf({ ca, cert, key }: ExternalEtcd): EtcdTls | null {
+  if (ca === null) return null;
+  return { ca, client: cert === null || key === null ? null : { cert, key } };
+}
+
+/** Returns a sentence for each setting of the operator that a member cannot have. */
+export function membershipConflicts(settings: ReadonlyMap<ConfigKey, Setting>): string[] {
+  return [...settings].flatMap(([key, { where, items }]) => {
+    const isTcp = key === 'api.listen' && items.some((item) => item.startsWith('tcp:'));
+    const isInsecure = key === 'api.insecure' && items[0] !== 'false';
+    const isManaged = /^(etcd\.endpoints|(etcd|api)\.tls\.)/.test(key) && items.length > 0;
+    if (!isTcp && !isInsecure && !isManaged) return [];
+    const what = isTcp ? 'the TCP address in api.listen' : key;
+    return [`${where}: remove ${what}: musterctl init and join set this up themselves`];
+  });
+}

@@ -1,0 +1,122 @@
+import { readFile } from 'node:fs/promises';
+import { isIP } from 'node:net';
+import { join } from 'node:path';
+import { errorCode } from '../runtime/error-code.ts';
+
+export const ports = { api: 7450, etcd: 7451, peers: 7452 } as const;
+
+/** The metadata key that says whether a machine is a server or a worker. */
+export const roleKey = 'muster-role';
+
+/** An etcd that the operator runs. `ca`, `cert` and `key` are paths of PEM files. */
+export interface ExternalEtcd {
+  readonly endpoints: readonly string[];
+  readonly ca: string | null;
+  readonly cert: string | null;
+  readonly key: string | null;
+}
+
+/** Where the data of a cluster is. */
+export interface EtcdLocation {
+  readonly prefix: string;
+  /** The addresses of the servers whose API and etcd are used. musterd keeps them up to date. */
+  readonly servers: readonly string[];
+  /** null: the servers run etcd. */
+  readonly etcd: ExternalEtcd | null;
+}
+
+/** The contents of `membership.json`, which `musterctl init` or `join` has written. */
+export interface Membership extends EtcdLocation {
+  readonly role: 'server' | 'worker';
+  /** The machine-id for which the certificates were issued. */
+  readonly machine: string;
+  /** Where the machine listens. null: at the address from which it reaches the servers. */
+  readonly address: string | null;
+  /** The command that has made the machine a member. */
+  readonly by: 'init' | 'join';
+  /**
+   * How far `musterctl leave` is. `released`: the cluster has taken the machine out. `alone`: the
+   * machine goes without that, so its data may be the last copy.
+   */
+  readonly leaving?: (typeof leavingSteps)[number];
+}
+
+const leavingSteps = ['begun', 'released', 'alone'] as const;
+
+export const leavingProblem =
+  'this machine is leaving its cluster; "musterctl leave" completes that';
+
+export function clonedProblem({ machine }: Membership): string {
+  return `this machine has joined with another machine-id (${machine}); run "musterctl leave --force", and join again`;
+}
+
+export function membershipPath(state: string): string {
+  return join(state, 'membership.json');
+}
+
+/** Returns the paths of this machine's PEM files for the API or for etcd. */
+export function tlsPaths(
+  state: string,
+  use: 'api' | 'etcd',
+): Record<'ca' | 'cert' | 'key', string> {
+  const path = (name: string): string => join(state, 'tls', `${use}-${name}.pem`);
+  return { ca: path('ca'), cert: path('cert'), key: join(state, 'tls/key.pem') };
+}
+
+export function hostAndPort(address: string, service: keyof typeof ports): string {
+  return `${isIP(address) === 6 ? `[${address}]` : address}:${ports[service]}`;
+}
+
+export function urlOf(address: string, service: keyof typeof ports): string {
+  return `https://${hostAndPort(address, service)}`;
+}
+
+/** Returns how this machine connects to etcd. */
+export function etcdAccess({ etcd, servers }: EtcdLocation, state: string): ExternalEtcd {
+  const endpoints = servers.map((address) => urlOf(address, 'etcd'));
+  return etcd ?? { endpoints, ...tlsPaths(state, 'etcd') };
+}
+
+/** Returns null if the machine is no member, and a sentence if the file cannot be used. */
+export async function readMembership(state: string): Promise<Membership | string | null> {
+  const path = membershipPath(state);
+  const damaged = `${path} is damaged; run musterctl leave --force, and join again`;
+  try {
+    const value: unknown = JSON.parse(await readFile(path, 'utf8'));
+    return isMembership(value) ? value : damaged;
+  } catch (error) {
+    if (error instanceof SyntaxError) return damaged;
+    // Users who may not enter the directory can check a configuration, but not run musterd there.
+    if (['ENOENT', 'ENOTDIR', 'EACCES'].includes(errorCode(error))) return null;
+    return `cannot read ${path} (${errorCode(error)})`;
+  }
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+const isFields = (value: unknown): value is Fields => typeof value === 'object' && value !== null;
+const isText = (value: unknown): boolean => typeof value === 'string';
+const isAddress = (value: unknown): boolean => typeof value === 'string' && isIP(value) !== 0;
+const isListOf = (value: unknown, isItem: (item: unknown) => boolean): boolean =>
+  Array.isArray(value) && value.length > 0 && value.every(isItem);
+
+export function isEtcdLocation(value: unknown): value is EtcdLocation & Fields {
+  if (!isFields(value)) return false;
+  const { prefix, servers, etcd } = value;
+  const isExternal =
+    isFields(etcd) &&
+    isListOf(etcd['endpoints'], isText) &&
+    ['ca', 'cert', 'key'].every((name) => etcd[name] === null || isText(etcd[name]));
+  return isText(prefix) && isListOf(servers, isAddress) && (etcd === null || isExternal);
+}
+
+function isMembership(value: unknown): value is Membership {
+  if (!isEtcdLocation(value)) return false;
+  const { role, machine, address, by, leaving } = value;
+  return (
+    (role === 'server' || role === 'worker') &&
+    isText(machine) &&
+    (isAddress(address) || (address === null && role === 'worker')) &&
+    (by === 'init' || by === 'join') &&
+    (leaving === undefined || leavingSteps.some((step) => step === leaving))
+  );
+}

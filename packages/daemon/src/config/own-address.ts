@@ -1,0 +1,34 @@
+import { createSocket } from 'node:dgram';
+import type { Socket } from 'node:dgram';
+import { isIP } from 'node:net';
+import { ports } from './membership.ts';
+import type { Membership } from './membership.ts';
+
+/** Whether this machine can listen on an address now. */
+export async function isOwnAddress(address: string): Promise<boolean> {
+  return (await localEnd(address, (socket, done) => socket.bind(0, address, done))) !== null;
+}
+
+/** Returns the address from which this machine reaches another one; null: there is no route. */
+export function addressTowards(other: string): Promise<string | null> {
+  return localEnd(other, (socket, done) => socket.connect(ports.api, other, done));
+}
+
+/** Returns where a member listens; null: it does not have such an address now. */
+export async function memberAddress({ address, servers }: Membership): Promise<string | null> {
+  if (address !== null) return (await isOwnAddress(address)) ? address : null;
+  const found = await Promise.all(servers.map(addressTowards));
+  return found.find((own) => own !== null) ?? null;
+}
+
+/** Asks the kernel by means of a UDP socket. No packet is sent. */
+function localEnd(
+  address: string,
+  open: (socket: Socket, done: (error?: Error) => void) => void,
+): Promise<string | null> {
+  const socket = createSocket(isIP(address) === 6 ? 'udp6' : 'udp4');
+  return new Promise<string | null>((resolve) => {
+    socket.once('error', () => resolve(null));
+    open(socket, (error) => resolve(error === undefined ? socket.address().address : null));
+  }).finally(() => socket.close());
+}

@@ -1,0 +1,97 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { ClusterAccess } from '@muster/api';
+import { ReconcileLoop } from '@muster/core';
+import type { EtcdAdmin, Registry } from '@muster/registry';
+import type { Config } from './config/config-model.ts';
+import { memberAddress } from './config/own-address.ts';
+import type { DaemonParts } from './daemon-parts.ts';
+import type { RunningConfig } from './reload/reload.ts';
+import { untilAborted } from './runtime/until-aborted.ts';
+import { readEtcdOptions } from './servers/etcd-options.ts';
+import { machineHooks } from './servers/machine-hooks.ts';
+import { renewIfDue } from './servers/own-certificates.ts';
+import { RosterLoop } from './servers/roster-loop.ts';
+import { writeMembership } from './state-files/membership-file.ts';
+
+const addressEveryMs = 10_000;
+const renewalEveryMs = 3_600_000;
+
+/** What musterd does only on a machine that `musterctl init` or `join` has set up. */
+export interface MemberPart {
+  readonly run: (signal: AbortSignal) => Promise<void>;
+  readonly leads: (isLeading: boolean) => void;
+}
+
+/** Returns the option by which the API knows roles and lets machines join. */
+export function memberAccess(
+  { membership }: Config,
+  registry: Registry,
+  admin: EtcdAdmin,
+): { access?: ClusterAccess } {
+  if (membership === undefined) return {};
+  const hooks = machineHooks(membership, admin, registry.units);
+  return { access: { role: membership.role, registry: registry.access, hooks } };
+}
+
+/** Keeps the machine's servers, certificates and address up to date. null: it is no member. */
+export function createMember(
+  parts: DaemonParts,
+  { registry, admin, running }: { registry: Registry; admin: EtcdAdmin; running: RunningConfig },
+): MemberPart | null {
+  const { clock, reloads } = parts;
+  const { state, membership: initial } = parts.config;
+  if (initial === undefined) return null;
+  const log = parts.log.child({ component: 'member' });
+  let membership = initial;
+  let saved = initial;
+  let isLeading = false;
+  const reconnect = async (): Promise<void> =>
+    admin.store.reconfigure(await readEtcdOptions(membership, state));
+  const onServers = async (servers: readonly string[]): Promise<void> => {
+    if (isDeepStrictEqual(servers, saved.servers) && saved === membership) return;
+    membership = { ...membership, servers };
+    // This comes first, because it works with a full disk, too.
+    await reconnect();
+    await writeMembership(state, membership);
+    saved = membership;
+    log.info({ servers }, 'the servers have changed');
+  };
+  const renew = async (): Promise<void> => {
+    if (!(await renewIfDue(state, membership.servers, clock.now()))) return;
+    reloads.request();
+    await reconnect();
+    log.info({}, 'the certificates of this machine were renewed');
+  };
+  const followAddress = async (): Promise<void> => {
+    const address = await memberAddress(membership);
+    const listener = running.config.api.listen.find((each) => each.type === 'tcp');
+    if (address !== null && address !== listener?.host) reloads.request();
+  };
+  const repeat = (pass: () => Promise<void>, resyncMs: number, failure: string): ReconcileLoop => {
+    const onFailure = (err: unknown): void => log.warn({ err }, failure);
+    return new ReconcileLoop({ clock, pass, resyncMs, maxBackoffMs: resyncMs, onFailure });
+  };
+  const roster = new RosterLoop({
+    membership,
+    state,
+    admin,
+    registry,
+    clock,
+    log,
+    onServers,
+    isLeading: () => isLeading,
+  });
+  const loops = [
+    roster,
+    repeat(renew, renewalEveryMs, 'cannot renew the certificates of this machine'),
+    repeat(followAddress, addressEveryMs, 'cannot determine the address of this machine'),
+  ];
+  return {
+    // Each pass can be cut short, so a stop does not wait for one.
+    run: (signal) => Promise.race([...loops.map((loop) => loop.run(signal)), untilAborted(signal)]),
+    leads: (now) => {
+      isLeading = now;
+      roster.kick();
+    },
+  };
+}

@@ -1,0 +1,48 @@
+import { forgetMachine, revokeCertificates, writeDrain } from '@muster/api';
+import { etcdUserOf } from '@muster/api/trust';
+import type { Clock, Log } from '@muster/core';
+import type { Departure, EtcdAdmin, Registry, Roster } from '@muster/registry';
+
+interface DepartureParts {
+  readonly admin: EtcdAdmin;
+  readonly registry: Registry;
+  /** The servers run etcd, and muster manages its users. */
+  readonly isManaged: boolean;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Does for machines that leave what they may not do themselves; it runs on the leader. A request is
+ * removed last, so that the next leader repeats what was cut short.
+ */
+export async function serveDepartures(parts: DepartureParts, roster: Roster): Promise<void> {
+  // A server has to be out of etcd first.
+  const due = [...roster.departures].filter(
+    ([id, step]) => step === 'drain' || !roster.servers.some(({ machine }) => machine === id),
+  );
+  const results = await Promise.allSettled(due.map(([id, step]) => serve(parts, id, step)));
+  for (const result of results) if (result.status === 'rejected') throw result.reason;
+}
+
+async function serve(parts: DepartureParts, machine: string, step: Departure): Promise<void> {
+  const { admin, registry, isManaged, clock, log, signal } = parts;
+  const holder = await registry.access.holder(machine);
+  const origin = { by: `root@${holder?.hostname ?? machine}`, at: clock.now() };
+  const writer = { units: registry.units, clock, origin, signal };
+  if (step === 'drain') await writeDrain(writer, machine, {});
+  else {
+    const { machines } = (await registry.units.cluster()).snapshot();
+    // One that is still present loses its access all the same, and then its lease.
+    if (!machines.has(machine)) await forgetMachine(writer, machine);
+    if (holder !== null) {
+      await revokeCertificates({ registry: registry.access }, machine, { origin, why: 'revoked' });
+      if (isManaged) await admin.users.remove(etcdUserOf(holder));
+    }
+    // A later pass finds it absent, and forgets it.
+    if (machines.has(machine)) return;
+    log.info({ machine }, 'a machine has left the cluster');
+  }
+  await admin.roster.endDeparture(machine);
+}

@@ -1,0 +1,93 @@
+import { existsSync } from 'node:fs';
+import { mkdir, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { tlsPaths, urlOf } from '../config/membership.ts';
+import { systemctl } from '../service-manager/run-program.ts';
+import { readFileIfPresent, writeFileAtomically } from '../state-files/atomic-file.ts';
+
+export const etcdService = 'muster-etcd.service';
+
+interface EtcdSetup {
+  readonly name: string;
+  readonly address: string;
+  /** The peer URLs of the other members. Without any, etcd begins a new cluster. */
+  readonly peers: readonly string[];
+  /** The id of a member that was added; for the first member any unique text. */
+  readonly token: string;
+}
+
+/** The etcd of this server: its files below the state directory, and its service. */
+export class LocalEtcd {
+  /** Where `setAside` keeps the data. */
+  readonly aside: string;
+  readonly #state: string;
+  readonly #directory: string;
+  readonly #environment: string;
+
+  constructor(state: string) {
+    this.#state = state;
+    this.#directory = join(state, 'etcd');
+    this.#environment = join(this.#directory, 'etcd.env');
+    this.aside = join(state, 'etcd.old');
+  }
+
+  /** Returns `EtcdSetup.token`; null: etcd is not set up. */
+  async token(): Promise<string | null> {
+    const text = await readFileIfPresent(this.#environment);
+    return /^ETCD_INITIAL_CLUSTER_TOKEN=(.+)$/m.exec(text ?? '')?.[1] ?? null;
+  }
+
+  /** Keeps data that is there already, for example that of `musterd --dev`. */
+  async configure(setup: EtcdSetup): Promise<void> {
+    await mkdir(this.#directory, { recursive: true, mode: 0o700 });
+    const variables = Object.entries(etcdVariables(this.#state, setup));
+    const text = variables.map(([name, value]) => `ETCD_${name}=${value}\n`).join('');
+    await writeFileAtomically(this.#environment, text, 0o600);
+  }
+
+  async start(): Promise<void> {
+    await systemctl('start', '--no-block', etcdService);
+  }
+
+  /** Stops etcd and moves its files to `aside`, in place of older ones. */
+  async setAside(): Promise<void> {
+    if (existsSync(this.#environment)) await systemctl('stop', etcdService);
+    if (!existsSync(this.#directory)) return;
+    await rm(this.aside, { recursive: true, force: true });
+    await rename(this.#directory, this.aside);
+  }
+}
+
+function etcdVariables(state: string, setup: EtcdSetup): Record<string, string | number | boolean> {
+  const { name, address, peers, token } = setup;
+  const { ca, cert, key } = tlsPaths(state, 'etcd');
+  const others = peers.map((url, index) => `peer-${index}=${url}`);
+  return {
+    NAME: name,
+    DATA_DIR: join(state, 'etcd/data'),
+    LISTEN_CLIENT_URLS: urlOf(address, 'etcd'),
+    ADVERTISE_CLIENT_URLS: urlOf(address, 'etcd'),
+    LISTEN_PEER_URLS: urlOf(address, 'peers'),
+    INITIAL_ADVERTISE_PEER_URLS: urlOf(address, 'peers'),
+    INITIAL_CLUSTER: [`${name}=${urlOf(address, 'peers')}`, ...others].join(','),
+    INITIAL_CLUSTER_STATE: peers.length === 0 ? 'new' : 'existing',
+    INITIAL_CLUSTER_TOKEN: token,
+    CLIENT_CERT_AUTH: true,
+    TRUSTED_CA_FILE: ca,
+    CERT_FILE: cert,
+    KEY_FILE: key,
+    PEER_CLIENT_CERT_AUTH: true,
+    PEER_TRUSTED_CA_FILE: ca,
+    PEER_CERT_FILE: cert,
+    PEER_KEY_FILE: key,
+    // The same authority signs the certificates of workers, which lack this name.
+    PEER_CERT_ALLOWED_HOSTNAME: 'server.muster.internal',
+    // A server with several addresses may connect from one that is not in its certificate.
+    EXPERIMENTAL_PEER_SKIP_CLIENT_SAN_VERIFICATION: true,
+    // The gateway would pass requests on with the certificate of this server.
+    ENABLE_GRPC_GATEWAY: false,
+    // etcd keeps this many writes in memory; its default is ten times as many.
+    SNAPSHOT_COUNT: 10_000,
+    LOG_LEVEL: 'warn',
+  };
+}

@@ -1,0 +1,60 @@
+import { HttpError } from '@muster/api';
+import type { MachineHooks } from '@muster/api';
+import { ConflictError } from '@muster/core';
+import type { UnitRegistry } from '@muster/core';
+import type { EtcdAdmin } from '@muster/registry';
+import type { Membership } from '../config/membership.ts';
+import { endpointAddresses } from './plan-members.ts';
+import { seatServer, stillServerError } from './seat-server.ts';
+
+/** What a server does in etcd when a machine joins, or its certificates are revoked. */
+export function machineHooks(
+  { prefix, etcd }: Membership,
+  { roster, users }: EtcdAdmin,
+  units: UnitRegistry,
+): MachineHooks {
+  return {
+    admit: async ({ id, hostname, address, role, etcdUser, details }) => {
+      const { clusterId, machines } = (await units.cluster()).snapshot();
+      const { boundTo, serverProblem } = details;
+      if (typeof boundTo === 'string' && boundTo !== clusterId) throw otherClusterError();
+      const before = await roster.read();
+      if (before.departures.has(id)) {
+        throw new HttpError(503, 'busy', 'this machine is still being taken out of the cluster');
+      }
+      if (etcd !== null) {
+        if (role === 'server') return { clusterId, prefix, etcd, servers: [address] };
+        throw new ConflictError(
+          'this cluster was made with --etcd, so all its machines are servers: join with a token for servers',
+        );
+      }
+      let { servers } = before;
+      if (role === 'server' && address !== null) {
+        if (typeof serverProblem === 'string') throw new ConflictError(serverProblem);
+        const isPresent = (machine: string): boolean => machines.get(machine)?.awaySince === null;
+        const joining = { machine: id, hostname, address };
+        servers = await roster.changeServers((now) => seatServer(now.servers, joining, isPresent));
+        await users.addServer(etcdUser);
+      } else {
+        const server = servers.find(({ machine }) => machine === id);
+        if (server !== undefined) throw stillServerError(server);
+        // A join as a server that was cut short may have left a user of this name with all rights.
+        await users.remove(etcdUser);
+        await users.addWorker(etcdUser, id);
+      }
+      return { clusterId, prefix, etcd, servers: endpointAddresses(servers) };
+    },
+    revoke: async ({ id, role, etcdUser }, why) => {
+      if (etcd !== null) return;
+      // A server keeps its user as long as it stores the data: it may be the only one.
+      if (role === 'worker' || why === 'replaced') await users.remove(etcdUser);
+      else if (why === 'forgotten') await roster.beginDeparture(id, 'remove');
+    },
+  };
+}
+
+export function otherClusterError(): ConflictError {
+  return new ConflictError(
+    'units of another cluster run on this machine; "musterctl leave --force" stops them',
+  );
+}

@@ -1,0 +1,60 @@
+import type { Clock, Log } from '@muster/core';
+import type { EtcdAdmin, Roster } from '@muster/registry';
+import { planMembers } from './plan-members.ts';
+import type { SeenMember } from './plan-members.ts';
+
+const startLimitMs = 10 * 60_000;
+
+/** With these words etcd refuses a change that it will accept some seconds later. */
+const tooEarly = /unhealthy cluster|in sync with leader|not enough started members/;
+
+/**
+ * Changes the members of etcd; it runs on the leader. Each step is decided from what etcd says now,
+ * so any leader can go on. If two act at once, etcd refuses the second change.
+ */
+export class MemberChanges {
+  readonly #admin: EtcdAdmin;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  /** When this process first saw each member, by id. */
+  readonly #firstSeen = new Map<string, number>();
+
+  constructor({ admin, clock, log }: { admin: EtcdAdmin; clock: Clock; log: Log }) {
+    this.#admin = admin;
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  /** Makes at most one change. @returns false if it has to be called again soon */
+  async step(before: Roster): Promise<boolean> {
+    const { members, roster: store } = this.#admin;
+    const seen = await this.#look();
+    const roster = await store.read();
+    // The members have to be those of this list of servers.
+    if (roster.modRevision !== before.modRevision) return false;
+    const step = planMembers(roster, seen);
+    if (step.type === 'publish') await store.writeServers(roster, step.servers);
+    if (!('peerUrl' in step)) return step.type === 'rest';
+    try {
+      if (step.type === 'add') await members.addLearner(step.peerUrl);
+      else await members[step.type](step.id);
+      this.#log.info({ change: step.type, member: step.peerUrl }, 'changed the members of etcd');
+    } catch (error) {
+      if (!tooEarly.test(String(error))) throw error;
+    }
+    return false;
+  }
+
+  async #look(): Promise<SeenMember[]> {
+    const { members } = this.#admin;
+    const now = this.#clock.monotonic();
+    return Promise.all(
+      (await members.list()).map(async (member) => {
+        const since = this.#firstSeen.get(member.id) ?? now;
+        this.#firstSeen.set(member.id, since);
+        const isOverdue = member.clientUrl === null && now - since > startLimitMs;
+        return { ...member, isOverdue, answers: await members.answers(member) };
+      }),
+    );
+  }
+}

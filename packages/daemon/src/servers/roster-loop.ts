@@ -1,0 +1,91 @@
+import { ReconcileLoop } from '@muster/core';
+import type { Clock, Log } from '@muster/core';
+import type { EtcdAdmin, Registry, Roster, Watch } from '@muster/registry';
+import type { Membership } from '../config/membership.ts';
+import { serveDepartures } from './departures.ts';
+import { LocalEtcd } from './local-etcd.ts';
+import { MemberChanges } from './member-changes.ts';
+import { tendOwnMember } from './own-member.ts';
+import { endpointAddresses } from './plan-members.ts';
+
+interface RosterLoopOptions {
+  readonly membership: Membership;
+  readonly state: string;
+  readonly admin: EtcdAdmin;
+  readonly registry: Registry;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly isLeading: () => boolean;
+  /** Is called in each pass with the addresses that this machine has to use. */
+  readonly onServers: (addresses: readonly string[]) => Promise<void>;
+}
+
+/** No watch reports changes of etcd's members, so unfinished work is looked at by the clock. */
+const pauseMs = { busy: 250, stuck: 3000, idle: 30_000 };
+const busyPasses = 120;
+
+/**
+ * Follows the list of servers. Every machine learns from it where etcd is, a server whether to start
+ * its own etcd, and the leader whom to add or take out.
+ */
+export class RosterLoop {
+  readonly #options: RosterLoopOptions;
+  readonly #loop: ReconcileLoop;
+  readonly #changes: MemberChanges;
+  #watch: Watch | null = null;
+  #unfinishedPasses = 0;
+
+  constructor(options: RosterLoopOptions) {
+    const { clock, log } = options;
+    this.#options = options;
+    this.#changes = new MemberChanges(options);
+    this.#loop = new ReconcileLoop({
+      clock,
+      pass: (signal) => this.#pass(signal),
+      resyncMs: pauseMs.idle,
+      restMs: () => 100,
+      maxBackoffMs: pauseMs.stuck,
+      // Single failures are usual while members change.
+      onFailure: (err, failures) =>
+        log[failures === 5 ? 'warn' : 'debug']({ err }, 'cannot follow the list of servers'),
+    });
+  }
+
+  kick(): void {
+    this.#loop.kick();
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    await this.#loop.run(signal);
+    this.#watch?.close();
+  }
+
+  async #pass(signal: AbortSignal): Promise<void> {
+    const { admin, registry } = this.#options;
+    const roster = await admin.roster.read();
+    if (signal.aborted) return;
+    this.#watch?.close();
+    this.#watch = admin.roster.watch(roster.revision, () => this.kick());
+    const isTrusted = registry.revision() !== null;
+    const isFinished = isTrusted && (await this.#act(roster, signal));
+    this.#unfinishedPasses = isFinished ? 0 : this.#unfinishedPasses + 1;
+    const pace = this.#unfinishedPasses > busyPasses ? 'stuck' : 'busy';
+    this.#loop.setResync(pauseMs[isFinished ? 'idle' : pace]);
+  }
+
+  /** @returns whether nothing is left to do */
+  async #act(roster: Roster, signal: AbortSignal): Promise<boolean> {
+    const { membership, state, isLeading, onServers } = this.#options;
+    const { role, machine } = membership;
+    const isManaged = membership.etcd === null;
+    const addresses = endpointAddresses(roster.servers);
+    if (addresses.length > 0) await onServers(addresses.toSorted());
+    if (role === 'worker') return true;
+    const own = { ...this.#options, machine, etcd: new LocalEtcd(state) };
+    const isMember = !isManaged || (await tendOwnMember(own, roster));
+    if (!isLeading()) return isMember;
+    const areMembersRight = !isManaged || (await this.#changes.step(roster));
+    await serveDepartures({ ...this.#options, isManaged, signal }, roster);
+    return isMember && areMembersRight && roster.departures.size === 0;
+  }
+}

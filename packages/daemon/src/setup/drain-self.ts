@@ -1,0 +1,50 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { firstFewSentences } from '@muster/core';
+import type { Connection } from './connection.ts';
+import { localApi } from './services.ts';
+import { SetupError, waitFor } from './setup.ts';
+import type { Setup } from './setup.ts';
+
+const noteEveryMs = 10_000;
+
+/**
+ * Has the leader drain this machine, and waits for it. A worker may not ask for that by the API.
+ * @throws {SetupError} if units could go but have not
+ */
+export async function drainSelf(
+  setup: Setup,
+  { roster }: Connection,
+  limitMs: number,
+): Promise<void> {
+  const { facts, clock, step, note } = setup;
+  const client = localApi(setup);
+  if ((await client.drainStatus(facts.id)).units.length === 0) return;
+  await roster.beginDeparture(facts.id, 'drain');
+  const wait = { what: 'the leader to begin the drain', hint: 'see musterctl status' };
+  await waitFor(setup, wait, async () => {
+    if ((await roster.read()).departures.has(facts.id)) return false;
+    return (await client.drainStatus(facts.id)).task !== null;
+  });
+  const began = clock.monotonic();
+  for (let notes = 1; ; await sleep(300)) {
+    const { task, state, units, moved, of, why } = await client.drainStatus(facts.id);
+    if (task === null) throw new SetupError('the drain of this machine was ended by uncordon');
+    if (state === 'drained') {
+      const lines = (some: typeof units): readonly string[] =>
+        firstFewSentences(some, ({ unit, reason }) => `${unit}: ${reason ?? ''}`);
+      const held = units.filter(({ type }) => type === 'held' || type === 'failed');
+      if (held.length > 0)
+        throw new SetupError(`not every unit could move (${lines(held).join('; ')})`);
+      if (units.length > 0) note('These units cannot move, and are stopped here:');
+      for (const line of lines(units)) note(`  ${line}`);
+      return;
+    }
+    const text = `${moved} of ${of} units have moved${why === null ? '' : `, waiting for ${why}`}`;
+    const waitedMs = clock.monotonic() - began;
+    if (waitedMs > limitMs) throw new SetupError(`only ${text}`);
+    step(text);
+    if (waitedMs < notes * noteEveryMs) continue;
+    note(text);
+    notes += 1;
+  }
+}

@@ -1,0 +1,181 @@
+import { existsSync } from 'node:fs';
+import { UnreachableError } from '@muster/api/client';
+import { StoreUnavailableError } from '@muster/core';
+import type { LeaveRequest } from '@muster/core';
+import { isPermissionDenied } from '@muster/registry';
+import type { Roster } from '@muster/registry';
+import type { Membership } from '../config/membership.ts';
+import { readEtcdOptions } from '../servers/etcd-options.ts';
+import { LocalEtcd } from '../servers/local-etcd.ts';
+import { memberOf } from '../servers/plan-members.ts';
+import { writeMembership } from '../state-files/membership-file.ts';
+import { connect } from './connection.ts';
+import type { Connection } from './connection.ts';
+import { drainSelf } from './drain-self.ts';
+import { judgeLeave } from './judge-leave.ts';
+import type { LeaveVerdict } from './judge-leave.ts';
+import {
+  boundCluster,
+  forgetOtherClusters,
+  foundingFile,
+  removeState,
+  removeUnits,
+} from './local-state.ts';
+import { disableServices, stopMusterd } from './services.ts';
+import { messageOf, SetupError, waitFor } from './setup.ts';
+import type { Setup } from './setup.ts';
+
+const forcedDrainMs = 60_000;
+
+/** Takes this machine out of its cluster. `Membership.leaving` tells a later run where to go on. */
+export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<void> {
+  const { membership, config, facts, say, step } = setup;
+  const etcd = new LocalEtcd(config.state);
+  if (membership === null && !isForced) {
+    if ((await boundCluster(setup)) === null && (await etcd.token()) === null) {
+      return say(`${facts.hostname} has not joined a cluster.`);
+    }
+    throw new SetupError(
+      'no init or join was completed on this machine; --force stops musterd and its units all the same',
+    );
+  }
+  let leaving = membership?.leaving;
+  if (membership !== null && (leaving === undefined || leaving === 'begun')) {
+    leaving = await signOff(setup, membership, isForced);
+    await stopMusterd(setup);
+    await writeMembership(config.state, { ...membership, leaving });
+  }
+  step('disabling the services');
+  await disableServices();
+  await removeUnits(setup);
+  step('removing the certificates');
+  if (leaving === 'released' && (await etcd.token()) !== null) await removeState(setup, 'etcd');
+  else await etcd.setAside();
+  await forgetOtherClusters(setup, null);
+  await removeState(setup, foundingFile, 'tls', 'membership.json');
+  say(`${facts.hostname} has left the cluster. musterd is stopped.`);
+  if (existsSync(etcd.aside)) {
+    say(`${etcd.aside} has a cluster's data and keys. Remove it when you no longer need it.`);
+  }
+}
+
+/** Does all that needs the cluster. */
+async function signOff(
+  setup: Setup,
+  membership: Membership,
+  isForced: boolean,
+): Promise<'released' | 'alone'> {
+  const { config, facts, note, step } = setup;
+  const giveUp = (error: unknown): 'released' | 'alone' => {
+    // The user in etcd is the last thing that the leader removes.
+    if (membership.etcd === null && isPermissionDenied(error)) return 'released';
+    if (!isForced) throw withForceHint(error);
+    note(`warning: ${messageOf(error)}`);
+    note(`Unless this machine joins again, run on a server: musterctl machine forget ${facts.id}`);
+    return 'alone';
+  };
+  step('asking the cluster');
+  const found = await survey(setup, membership).catch(giveUp);
+  if (typeof found === 'string') return found;
+  const { connection, verdict, servers } = found;
+  if (verdict.type === 'refused') throw new SetupError(verdict.reason);
+  if (membership.leaving === undefined) {
+    await confirm(setup, verdict);
+    const limitMs = isForced ? forcedDrainMs : Infinity;
+    if (verdict.type !== 'last') {
+      await drainSelf(setup, connection, limitMs).catch((error: unknown) => {
+        if (!isForced) throw withForceHint(error);
+        note(`warning: ${messageOf(error)}; the units here are stopped`);
+      });
+    }
+  }
+  await stopMusterd(setup);
+  const begun = { ...membership, servers, leaving: 'begun' as const };
+  await writeMembership(config.state, begun);
+  // A socket unit may have started musterd again. From now on it refuses to start.
+  await stopMusterd(setup);
+  await removeUnits(setup);
+  try {
+    await connection.roster.endPresence(facts.id);
+    if (verdict.type !== 'last') return await untilReleased(setup, connection, begun);
+    if (membership.etcd !== null) await connection.roster.dissolve();
+    return 'alone';
+  } catch (error) {
+    return giveUp(error);
+  }
+}
+
+function withForceHint(error: unknown): Error {
+  const text = `${messageOf(error)}; --force leaves all the same`;
+  const isSilent = error instanceof StoreUnavailableError || error instanceof UnreachableError;
+  return isSilent ? new UnreachableError(text) : new SetupError(text);
+}
+
+async function confirm({ note, ask }: Setup, verdict: LeaveVerdict): Promise<void> {
+  if (verdict.type === 'free') return;
+  const ends = 'This is the last machine: its units stop, and the cluster ends.';
+  note('reason' in verdict ? verdict.reason : ends);
+  await ask('Leave?');
+}
+
+interface Survey {
+  readonly connection: Connection;
+  readonly verdict: LeaveVerdict;
+  /** The addresses at which etcd will answer when this machine is out. */
+  readonly servers: readonly string[];
+}
+
+async function survey(setup: Setup, membership: Membership): Promise<Survey> {
+  const connection = await connect(setup, membership);
+  const roster = await connection.roster.read();
+  const verdict = await judge(connection, membership, roster);
+  // The only voter hands over to the learner.
+  const isOnlyVoter = membership.servers.every((address) => address === membership.address);
+  const heirs = isOnlyVoter ? roster.servers.filter(({ isReady }) => isReady) : [];
+  const servers = new Set([...membership.servers, ...heirs.map(({ address }) => address)]);
+  return { connection, verdict, servers: [...servers] };
+}
+
+async function judge(
+  { registry, members }: Connection,
+  { role, etcd, machine }: Membership,
+  roster: Roster,
+): Promise<LeaveVerdict> {
+  if (role === 'worker') return { type: 'free' };
+  if (etcd !== null) {
+    const servers = (await registry.access.holders()).filter((holder) => holder.role === 'server');
+    const hasOthers = servers.some(
+      ({ name, revoked }) => name !== machine && revoked === undefined,
+    );
+    return { type: hasOthers ? 'free' : 'last' };
+  }
+  const all = await members.list();
+  const seen = roster.servers.map(async (server) => {
+    const member = memberOf(server, all);
+    if (member === undefined || member.clientUrl === null) return [];
+    return [{ ...server, isVoter: !member.isLearner, answers: await members.answers(member) }];
+  });
+  const servers = (await Promise.all(seen)).flat();
+  const { machines } = (await registry.units.cluster()).snapshot();
+  const others = [...machines.values()].filter(({ id }) => id !== machine);
+  return judgeLeave(
+    machine,
+    servers,
+    others.map(({ hostname }) => hostname),
+  );
+}
+
+async function untilReleased(
+  setup: Setup,
+  { roster, store }: Connection,
+  membership: Membership,
+): Promise<'released'> {
+  const { machine } = membership;
+  await roster.beginDeparture(machine, 'remove');
+  store.reconfigure(await readEtcdOptions(membership, setup.config.state));
+  const hint = 'see musterctl status on a server, and run this command again';
+  await waitFor(setup, { what: 'the leader to take this machine out', hint, limitMs: 60_000 }, () =>
+    roster.read().then(({ departures }) => !departures.has(machine), isPermissionDenied),
+  );
+  return 'released';
+}

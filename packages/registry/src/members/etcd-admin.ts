@@ -1,0 +1,24 @@
+import { EtcdStore } from '../etcd/etcd-store.ts';
+import type { EtcdOptions } from '../etcd/etcd-store.ts';
+import { EtcdUsers } from './etcd-users.ts';
+import { RaftMembers } from './raft-members.ts';
+import { RosterStore } from './roster.ts';
+
+/** A connection to etcd, with all that is needed to add machines and take them out. */
+export interface EtcdAdmin {
+  readonly store: EtcdStore;
+  readonly roster: RosterStore;
+  readonly members: RaftMembers;
+  readonly users: EtcdUsers;
+}
+
+/** Does not connect yet. The caller has to close `store`. */
+export function openEtcdAdmin(options: EtcdOptions & { readonly prefix: string }): EtcdAdmin {
+  const store = new EtcdStore(options);
+  return {
+    store,
+    roster: new RosterStore(store, options.prefix),
+    members: new RaftMembers(store),
+    users: new EtcdUsers(store, options.prefix),
+  };
+}

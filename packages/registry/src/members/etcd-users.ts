@@ -1,0 +1,77 @@
+import type { Etcd3 } from 'etcd3';
+import { bounds } from '../etcd/etcd-messages.ts';
+import type { EtcdStore } from '../etcd/etcd-store.ts';
+import { keysOf } from '../records/keys.ts';
+import { oneKey } from '../store/store.ts';
+import { departureKey } from './roster.ts';
+
+/**
+ * Manages the users of an etcd that muster runs. They have no passwords: etcd takes the name from
+ * the client's certificate. Every method can be repeated, also after it has failed halfway.
+ */
+export class EtcdUsers {
+  readonly #store: EtcdStore;
+  readonly #prefix: string;
+
+  constructor(store: EtcdStore, prefix: string) {
+    this.#store = store;
+    this.#prefix = prefix;
+  }
+
+  /** Turns access control on. The caller has to be a server already. */
+  async enforce(): Promise<void> {
+    // etcd requires a user of this name. No certificate has it.
+    await this.addServer('root');
+    await this.#change((auth) => auth.authEnable());
+  }
+
+  /** A server may do everything. */
+  async addServer(name: string): Promise<void> {
+    await this.#change((auth) => auth.roleAdd({ name: 'root' }), /already exists/);
+    await this.#addUser(name, 'root');
+  }
+
+  /** A worker may read the cluster's records, and write those about itself. */
+  async addWorker(name: string, machine: string): Promise<void> {
+    const keys = keysOf(this.#prefix);
+    const departure = departureKey(this.#prefix, machine);
+    const own = [keys.machine(machine), keys.told(machine), keys.loss(machine), departure];
+    await this.#change((auth) => auth.roleAdd({ name }), /already exists/);
+    for (const range of [keys.all, keys.statesOf(machine), ...own.map(oneKey)]) {
+      const permType = range === keys.all ? 'Read' : 'Readwrite';
+      const perm = { permType, range_end: Buffer.alloc(0), ...bounds(range) } as const;
+      await this.#change((auth) => auth.roleGrantPermission({ name, perm }));
+    }
+    await this.#addUser(name, name);
+  }
+
+  async has(name: string): Promise<boolean> {
+    const { users } = await this.#store.request('list its users', ({ auth }) => auth.userList());
+    return users.includes(name);
+  }
+
+  async remove(name: string): Promise<void> {
+    await this.#change((auth) => auth.userDelete({ name }), /not found/);
+    await this.#change((auth) => auth.roleDelete({ role: name }), /not found/);
+  }
+
+  async #addUser(name: string, role: string): Promise<void> {
+    const options = { no_password: true };
+    await this.#change((auth) => auth.userAdd({ name, options }), /already exists/);
+    await this.#change((auth) => auth.userGrantRole({ user: name, role }));
+  }
+
+  /** @param done - matches the error by which etcd says that this was done before */
+  async #change(call: (auth: Etcd3['auth']) => Promise<unknown>, done?: RegExp): Promise<void> {
+    await this.#store.request('change its users', ({ auth }) =>
+      call(auth).catch((error: unknown) => {
+        if (done?.test(String(error)) !== true) throw error;
+      }),
+    );
+  }
+}
+
+/** Whether etcd has refused a call because the user may not make it, or does not exist. */
+export function isPermissionDenied(error: unknown): boolean {
+  return error instanceof Error && error.message.includes('etcdserver: permission denied');
+}

@@ -1,0 +1,145 @@
+import { ConflictError, InvalidInputError } from '@muster/core';
+import type { Revision } from '@muster/core';
+import { parseRecord } from '../records/fields.ts';
+import { keysOf } from '../records/keys.ts';
+import { get, keysUnder, oneKey } from '../store/store.ts';
+import type { Store, StoredKey, Watch } from '../store/store.ts';
+
+/** A machine that has joined as a server. */
+export interface Server {
+  readonly machine: string;
+  readonly hostname: string;
+  readonly address: string;
+  /** Its musterd has run, so it will start etcd when it is made a member. */
+  readonly isReady: boolean;
+  /** Machines connect to its etcd. This is true for voters that do not leave. */
+  readonly isEndpoint: boolean;
+  /** The id of a member of etcd at this address whose data the machine does not have. */
+  readonly lostMember: string | null;
+}
+
+/** What a machine that leaves asks of the leader: to move its units away, or to take it out. */
+export type Departure = 'drain' | 'remove';
+
+/** The servers of a cluster that `musterctl init` has made, and the machines that leave it. */
+export interface Roster {
+  /** In the order in which they have joined. */
+  readonly servers: readonly Server[];
+  /** By machine-id. */
+  readonly departures: ReadonlyMap<string, Departure>;
+  /** The revision at which `servers` was written; 0: never. */
+  readonly modRevision: Revision;
+  /** The revision at which all this was read. */
+  readonly revision: Revision;
+}
+
+const maxAttempts = 10;
+
+export function departureKey(prefix: string, machine: string): string {
+  return `${prefix}/roster/departure/${machine}`;
+}
+
+/** Reads and writes the records below `roster/`. All methods throw as `Store.txn`. */
+export class RosterStore {
+  readonly #store: Store;
+  readonly #prefix: string;
+  readonly #serversKey: string;
+
+  constructor(store: Store, prefix: string) {
+    this.#store = store;
+    this.#prefix = prefix;
+    this.#serversKey = `${prefix}/roster/servers`;
+  }
+
+  /** @throws {InvalidInputError} if the list of servers cannot be parsed */
+  async read(): Promise<Roster> {
+    const range = keysUnder(`${this.#prefix}/roster/`);
+    const { gets, revision } = await this.#store.txn({ success: [get(range)] });
+    const keys = gets[0]?.keys ?? [];
+    const stored = keys.find(({ key }) => key === this.#serversKey);
+    const under = departureKey(this.#prefix, '');
+    const departures = new Map<string, Departure>();
+    for (const { key, value } of keys.filter((each) => each.key.startsWith(under))) {
+      const parsed = parseRecord(value, (fields) => fields.oneOf('step', ['drain', 'remove']));
+      // Workers write these records, so a wrong one must not hold up the others.
+      if (parsed.type === 'parsed') departures.set(key.slice(under.length), parsed.record);
+    }
+    const servers = stored === undefined ? [] : parseServers(stored);
+    return { servers, departures, modRevision: stored?.modRevision ?? 0, revision };
+  }
+
+  /** Calls the listener at each change after `revision`, and when the watch breaks. */
+  watch(revision: Revision, listener: () => void): Watch {
+    const range = keysUnder(`${this.#prefix}/roster/`);
+    return this.#store.watch([{ range, from: revision + 1 }], {
+      opened: () => undefined,
+      events: listener,
+      failed: listener,
+    });
+  }
+
+  /** @returns false if somebody else has changed the servers since `before` was read */
+  async writeServers(before: Roster, servers: readonly Server[]): Promise<boolean> {
+    const key = this.#serversKey;
+    const { succeeded } = await this.#store.txn({
+      compare: [{ target: 'mod', key, equals: before.modRevision }],
+      success: [{ type: 'put', key, value: JSON.stringify({ servers }), lease: null }],
+    });
+    return succeeded;
+  }
+
+  /** @param change - is called again after a conflict */
+  async changeServers(change: (roster: Roster) => readonly Server[]): Promise<readonly Server[]> {
+    for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
+      const roster = await this.read();
+      const servers = change(roster);
+      if (servers === roster.servers || (await this.writeServers(roster, servers))) return servers;
+    }
+    throw new ConflictError('the list of servers is being changed by others, try again');
+  }
+
+  async beginDeparture(machine: string, step: Departure): Promise<void> {
+    const key = departureKey(this.#prefix, machine);
+    const value = JSON.stringify({ step });
+    await this.#store.txn({ success: [{ type: 'put', key, value, lease: null }] });
+  }
+
+  async endDeparture(machine: string): Promise<void> {
+    const key = departureKey(this.#prefix, machine);
+    await this.#store.txn({ success: [{ type: 'delete', key }] });
+  }
+
+  /** Makes a machine absent at once, whose musterd and units have ended. */
+  async endPresence(machine: string): Promise<void> {
+    const key = keysOf(this.#prefix).machine(machine);
+    const { gets } = await this.#store.txn({ success: [get(oneKey(key))] });
+    const lease = gets[0]?.keys[0]?.lease ?? null;
+    if (lease !== null) await this.#store.revokeLease(lease);
+  }
+
+  /** Removes the authorities, tokens and certificates, so that `init` can use this etcd again. */
+  async dissolve(): Promise<void> {
+    const ranges = ['/roster/', '/certificate/', '.ca/'].map((end) =>
+      keysUnder(this.#prefix + end),
+    );
+    const { gets } = await this.#store.txn({ success: ranges.map((range) => get(range)) });
+    for (const { key } of gets.flatMap(({ keys }) => keys)) {
+      await this.#store.txn({ success: [{ type: 'delete', key }] });
+    }
+  }
+}
+
+function parseServers({ key, value }: StoredKey): readonly Server[] {
+  const parsed = parseRecord(value, (fields) =>
+    fields.objects('servers').map((server) => ({
+      machine: server.text('machine'),
+      hostname: server.text('hostname'),
+      address: server.text('address'),
+      isReady: server.flag('isReady'),
+      isEndpoint: server.flag('isEndpoint'),
+      lostMember: server.textOrNull('lostMember'),
+    })),
+  );
+  if (parsed.type === 'malformed') throw new InvalidInputError(`etcd: ${key} ${parsed.problem}`);
+  return parsed.record;
+}
