@@ -1,4 +1,6 @@
 // needs: etcdctl
+import { readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { Lab } from '../lab.ts';
 import { FreshMachines, untilText } from './fresh-machines.ts';
 
@@ -44,13 +46,35 @@ test('a cluster that was set up by hand moves with init --etcd, and its units ru
   ).toBe('');
 });
 
-test('join --wait waits for a server, and the only voter hands over to its learner', async () => {
+test('join --wait waits for a server', async () => {
   await machines.init(1);
   await lab.sh(1, 'musterctl start /root/idle.service; systemctl stop musterd');
   const joined = lab.sh(2, `${machines.joinCommand('server')} --wait 1m 2>/root/notes`);
   await untilText(() => lab.sh(2, 'cat /root/notes'), /^waiting: /);
   await lab.sh(1, 'systemctl start musterd');
-  await joined;
+  expect(await joined).toContain('is a server now');
+});
+
+test('a backup is restored as the manual says, and the other server copies it', async () => {
+  const manual = readFileSync(resolve(__dirname, '../../../../docs/operations.md'), 'utf8');
+  const restore = manual.split(/```(?:sh)?/).find((block) => block.includes('mv "$ETCD_DATA_DIR"'));
+  const { pid } = machines.at(1);
+  await machines.etcdctl(1, 1, 'snapshot', 'save', `/proc/${pid}/root/root/muster.db`);
+  await lab.sh(1, 'musterctl submit /root/all.service');
+  const before = await onBoth('systemctl show -P MainPID idle');
+
+  await onBoth('systemctl stop musterd muster-etcd');
+  await lab.sh(2, 'mv /var/lib/muster/etcd /root/etcd.before');
+  await lab.sh(1, `set -e; cd /root; ${restore}`);
+  await untilText(() => machines.members(1), '1');
+  await onBoth(`systemd-run -q --unit=accept -p Type=notify -p NotifyAccess=all musterd --accept-store
+    until musterctl list-units; do sleep 0.1; done; systemctl stop accept; systemctl start musterd`);
+  expect(await lab.sh(2, machines.joinCommand('server'))).toContain('already. Its copy');
+  expect(await lab.sh(2, 'musterctl list-unit-files --no-legend --fields=unit')).toBe('idle.service');
+  expect(await onBoth('systemctl show -P MainPID idle')).toEqual(before);
+});
+
+test('the only voter hands over to its learner when it leaves', async () => {
   await lab.sh(1, 'musterctl leave');
   expect(await machines.members(2)).toBe('2');
   expect(await lab.sh(2, 'systemctl is-active idle')).toBe('active');
