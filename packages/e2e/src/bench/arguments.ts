@@ -3,15 +3,16 @@ import { parseArgs } from 'node:util';
 export interface Arguments {
   /** Fewer samples and a shorter idle time. The results are not saved. */
   readonly isQuick: boolean;
-  /** Only `plan` and `apply` are measured. The results are not saved. */
-  readonly isOnlyApply: boolean;
+  /** Only this case is measured; null: all are. The results are not saved. */
+  readonly only: 'apply' | 'join' | null;
 }
 
-export const usage = `npm run bench -- [--quick] [--only apply]
+export const usage = `npm run bench -- [--quick] [--only apply|join]
 
 How fast muster is and what it costs on four machines of a lab, with systemd alone measured in the
 same run. Needs root. Results go to bench/results/; with --quick, for a first look, nowhere.
---only apply measures only the plan and the apply of a directory, and saves nothing either.`;
+--only apply measures only the plan and the apply of a directory, and saves nothing either.
+--only join does the same for init and join.`;
 
 /** @throws {Error} one sentence for the user */
 export function readArguments(args: readonly string[]): Arguments {
@@ -19,8 +20,9 @@ export function readArguments(args: readonly string[]): Arguments {
     args: [...args],
     options: { quick: { type: 'boolean', default: false }, only: { type: 'string' } },
   });
-  if (values.only !== undefined && values.only !== 'apply') {
-    throw new Error(`--only ${values.only}: the only case that can run alone is apply`);
+  const { only = null } = values;
+  if (only !== null && only !== 'apply' && only !== 'join') {
+    throw new Error(`--only ${only}: the cases that can run alone are apply and join`);
   }
-  return { isQuick: values.quick, isOnlyApply: values.only === 'apply' };
+  return { isQuick: values.quick, only };
 }

@@ -28,15 +28,17 @@ function say(text: string): void {
 async function main(args: readonly string[]): Promise<void> {
   const options = readCommandLine({ name: 'bench', usage, read: readArguments }, args);
   if (options === null) return;
-  const { isQuick, isOnlyApply } = options;
+  const { isQuick, only } = options;
   const rows: Row[] = [];
   const add = (...more: Row[]): void => {
     for (const row of more) say(`${row.what}: ${row.measured}${row.isMet ? '' : '  NOT MET'}`);
     rows.push(...more);
   };
+  if (only !== 'apply') add(...(await setupRows(new Lab('bench'))));
+  if (only === 'join') return report(rows, options);
   const cluster = await Cluster.up(machines, {}, new Lab('bench'));
   try {
-    if (isOnlyApply) await measureApply(cluster, isQuick, add);
+    if (only === 'apply') await measureApply(cluster, isQuick, add);
     else await measureAll(cluster, isQuick, add);
   } finally {
     await cluster.lab.down();
@@ -69,12 +71,12 @@ async function measureAll(
   add(await shutdownRow(cluster, 20));
 }
 
-function report(rows: readonly Row[], { isQuick, isOnlyApply }: Arguments): void {
+function report(rows: readonly Row[], { isQuick, only }: Arguments): void {
   const table = renderTable(rows);
   const [cpu] = cpus();
   const about = `${new Date().toISOString()}, Node ${process.version}, ${cpus().length} x ${cpu?.model ?? 'unknown CPU'}${isQuick ? ', quick' : ''}`;
   process.stdout.write(`\n${about}\n\n${table}\n`);
-  if (isQuick || isOnlyApply) return;
+  if (isQuick || only !== null) return;
   mkdirSync('bench/results', { recursive: true });
   writeFileSync('bench/results/latest.md', `# npm run bench\n\n${about}\n\n${table}\n`);
   writeFileSync('bench/results/latest.json', `${JSON.stringify({ about, rows }, null, 2)}\n`);
