@@ -3,11 +3,13 @@ import { X509Certificate } from 'node:crypto';
 import { issueFirstServer } from '@muster/api/trust';
 import { Lab } from '../lab.ts';
 import { FreshMachines, untilText } from './fresh-machines.ts';
+import { sequenceIn } from './testing/sequence.ts';
 
 jest.setTimeout(150_000);
 
 // The tests follow one cluster from its first machine to its last, so each needs those before it.
 const lab = new Lab();
+const test = sequenceIn(lab);
 let machines: FreshMachines;
 let firstPid: string;
 const worker = 4;

@@ -3,10 +3,12 @@ import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Lab } from '../lab.ts';
 import { FreshMachines, untilText } from './fresh-machines.ts';
+import { sequenceIn } from './testing/sequence.ts';
 
 jest.setTimeout(120_000);
 
 const lab = new Lab();
+const test = sequenceIn(lab);
 let machines: FreshMachines;
 beforeAll(async () => {
   machines = await FreshMachines.up(lab, 2, 1);
@@ -70,7 +72,9 @@ test('a backup is restored as the manual says, and the other server copies it', 
   await onBoth(`systemd-run -q --unit=accept -p Type=notify -p NotifyAccess=all musterd --accept-store
     until musterctl list-units; do sleep 0.1; done; systemctl stop accept; systemctl start musterd`);
   expect(await lab.sh(2, machines.joinCommand('server'))).toContain('already. Its copy');
-  expect(await lab.sh(2, 'musterctl list-unit-files --no-legend --fields=unit')).toBe('idle.service');
+  expect(await lab.sh(2, 'musterctl list-unit-files --no-legend --fields=unit')).toBe(
+    'idle.service',
+  );
   expect(await onBoth('systemctl show -P MainPID idle')).toEqual(before);
 });
 

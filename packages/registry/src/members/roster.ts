@@ -60,7 +60,9 @@ export class RosterStore {
     const under = departureKey(this.#prefix, '');
     const departures = new Map<string, Departure>();
     for (const { key, value } of keys.filter((each) => each.key.startsWith(under))) {
-      const parsed = parseRecord(value, (fields) => fields.oneOf<Departure>('step', ['drain', 'remove']));
+      const parsed = parseRecord(value, (fields) =>
+        fields.oneOf<Departure>('step', ['drain', 'remove']),
+      );
       // Workers write these records, so a wrong one must not hold up the others.
       if (parsed.type === 'parsed') departures.set(key.slice(under.length), parsed.record);
     }
