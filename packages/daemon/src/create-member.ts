@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { OfflineStart } from '@muster/agent';
 import type { ClusterAccess } from '@muster/api';
 import { ReconcileLoop } from '@muster/core';
 import type { EtcdAdmin, Registry } from '@muster/registry';
@@ -18,7 +19,7 @@ const renewalEveryMs = 3_600_000;
 
 /** What musterd does only on a machine that `musterctl init` or `join` has set up. */
 export interface MemberPart {
-  readonly run: (signal: AbortSignal) => Promise<void>;
+  readonly run: (offlineStart: OfflineStart, signal: AbortSignal) => Promise<void>;
   readonly leads: (isLeading: boolean) => void;
 }
 
@@ -71,6 +72,16 @@ export function createMember(
     const onFailure = (err: unknown): void => log.warn({ err }, failure);
     return new ReconcileLoop({ clock, pass, resyncMs, maxBackoffMs: resyncMs, onFailure });
   };
+  let offlineStart: OfflineStart | null = null;
+  let wasDenied = false;
+  const onDenied = (): void => {
+    if (wasDenied || membership.etcd !== null) return;
+    wasDenied = true;
+    const reason = 'the cluster has revoked or forgotten this machine';
+    // Its units have gone to other machines.
+    offlineStart?.forbid(reason);
+    log.error({}, `${reason}; run musterctl join again, or musterctl leave`);
+  };
   const roster = new RosterLoop({
     membership,
     state,
@@ -79,6 +90,7 @@ export function createMember(
     clock,
     log,
     onServers,
+    onDenied,
     isLeading: () => isLeading,
   });
   const loops = [
@@ -88,7 +100,10 @@ export function createMember(
   ];
   return {
     // Each pass can be cut short, so a stop does not wait for one.
-    run: (signal) => Promise.race([...loops.map((loop) => loop.run(signal)), untilAborted(signal)]),
+    run: (start, signal) => {
+      offlineStart = start;
+      return Promise.race([...loops.map((loop) => loop.run(signal)), untilAborted(signal)]);
+    },
     leads: (now) => {
       isLeading = now;
       roster.kick();

@@ -130,7 +130,7 @@ async function runParts(parts: DaemonParts, daemon: Daemon, signal: AbortSignal)
   const status = statusLine(parts, daemon, offlineStart);
   const work = Promise.all([
     agent?.run(stopSignal),
-    daemon.member?.run(stopSignal),
+    daemon.member?.run(offlineStart, stopSignal),
     admission.whileAdmitted((s) => scheduler?.run(s) ?? untilAborted(s), stopSignal),
   ]);
   // The failure has to end the other parts, even before `work` is awaited below.

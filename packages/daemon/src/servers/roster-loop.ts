@@ -1,5 +1,6 @@
 import { ReconcileLoop } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
+import { isPermissionDenied } from '@muster/registry';
 import type { EtcdAdmin, Registry, Roster, Watch } from '@muster/registry';
 import type { Membership } from '../config/membership.ts';
 import { serveDepartures } from './departures.ts';
@@ -16,6 +17,8 @@ interface RosterLoopOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly isLeading: () => boolean;
+  /** Is called whenever etcd does not let this machine read. */
+  readonly onDenied: () => void;
   /** Is called in each pass with the addresses that this machine has to use. */
   readonly onServers: (addresses: readonly string[]) => Promise<void>;
 }
@@ -62,7 +65,10 @@ export class RosterLoop {
 
   async #pass(signal: AbortSignal): Promise<void> {
     const { admin, registry } = this.#options;
-    const roster = await admin.roster.read();
+    const roster = await admin.roster.read().catch((error: unknown) => {
+      if (isPermissionDenied(error)) this.#options.onDenied();
+      throw error;
+    });
     if (signal.aborted) return;
     this.#watch?.close();
     this.#watch = admin.roster.watch(roster.revision, () => this.kick());

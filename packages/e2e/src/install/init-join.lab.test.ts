@@ -1,4 +1,5 @@
 // needs: etcdctl
+// oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { X509Certificate } from 'node:crypto';
 import { issueFirstServer } from '@muster/api/trust';
 import { Lab } from '../lab.ts';
@@ -208,6 +209,14 @@ test('a worker hands its units over when it shuts down, and is back after the bo
   );
   await lab.boot(worker);
   await untilText(() => pidOf(worker, 'work'), /^[1-9]/);
+});
+
+test('etcd refuses a revoked worker until it joins again', async () => {
+  await lab.sh(1, `musterctl certificate revoke --yes ${machines.at(worker).id}`);
+  await expect(machines.etcdctl(worker, 1, 'get', '/muster/cluster')).rejects.toThrow('denied');
+  await lab.sh(worker, 'systemctl restart musterd');
+  await untilText(() => lab.sh(worker, 'journalctl -u musterd -n 30'), /revoked or forgotten/);
+  expect(await lab.sh(worker, machines.joinCommand('worker'))).toContain('is a worker now');
 });
 
 test('a reinstalled server takes the place of the old one, which can be forgotten', async () => {

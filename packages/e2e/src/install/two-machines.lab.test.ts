@@ -1,4 +1,5 @@
 // needs: etcdctl
+// oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Lab } from '../lab.ts';
