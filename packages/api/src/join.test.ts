@@ -252,6 +252,28 @@ describe('revocation', () => {
     await expect(desktop.renewCertificate()).rejects.toThrow('the certificate of kim is revoked');
   });
 
+  test('holds during an outage of etcd, and others still get in', async () => {
+    const kim = cluster.client(await cluster.enrol('admin', 'kim'));
+    const board = cluster.client(await cluster.enrol('reader', 'board'));
+    await cluster.root.revokeCertificates('kim');
+    cluster.placed.store.outage(true);
+    await expect(kim.version()).rejects.toThrow('is revoked');
+    expect(await board.version()).toHaveProperty('role', 'reader');
+  });
+
+  test('cannot be checked before etcd was read, so that only sockets work', async () => {
+    const kim = await cluster.enrol('admin', 'kim');
+    const unread = new TrustedCluster();
+    unread.placed.store.outage(true);
+    try {
+      unread.first = await unread.serve(firstId, 'server', cluster.first.tls);
+      await expect(unread.client(kim).version()).rejects.toHaveProperty('status', 503);
+      expect(await unread.root.version()).toHaveProperty('role', 'admin');
+    } finally {
+      await unread.close();
+    }
+  });
+
   test('is assumed if the record is damaged', async () => {
     const kim = cluster.client(await cluster.enrol('admin', 'kim'));
     const put = { type: 'put', key: '/muster/certificate/kim', value: '{', lease: null } as const;

@@ -49,7 +49,7 @@ export function callerOf(req: IncomingMessage, machineRole: MachineRole | null):
 }
 
 /** Returns null unless the other side has shown a certificate of the CA. */
-export function peerCertificate(socket: TLSSocket): PeerCertificate | null {
+function peerCertificate(socket: TLSSocket): PeerCertificate | null {
   const known = certificates.get(socket);
   if (known !== undefined) return known;
   // `authorized` is also true for a resumed session that never had a certificate.
