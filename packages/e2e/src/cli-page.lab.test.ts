@@ -29,7 +29,7 @@ beforeAll(async () => {
   await allowSsh(cluster);
   const units = path.join(repository, 'units');
   await cluster.lab.sh(1, 'mkdir -p /root/units');
-  // The program as README.md installs it, instead of the lab's wrapper script.
+  // The program as docs/install.md installs it by hand, instead of the lab's wrapper script.
   await cluster.lab.sh(1, 'ln -sf /opt/muster/musterctl.cjs /usr/local/bin/musterctl');
   for (const name of readdirSync(units).filter((each) => !each.endsWith('.d'))) {
     const text = readFileSync(path.join(units, name), 'utf8');

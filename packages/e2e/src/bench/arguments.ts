@@ -1,18 +1,20 @@
 import { parseArgs } from 'node:util';
 
+/** The cases that can be measured alone. */
+const cases = ['apply', 'join', 'sync'] as const;
+
 export interface Arguments {
   /** Fewer samples and a shorter idle time. The results are not saved. */
   readonly isQuick: boolean;
   /** Only this case is measured; null: all are. The results are not saved. */
-  readonly only: 'apply' | 'join' | null;
+  readonly only: (typeof cases)[number] | null;
 }
 
-export const usage = `npm run bench -- [--quick] [--only apply|join]
+export const usage = `npm run bench -- [--quick] [--only ${cases.join('|')}]
 
 How fast muster is and what it costs on four machines of a lab, with systemd alone measured in the
 same run. Needs root. Results go to bench/results/; with --quick, for a first look, nowhere.
---only apply measures only the plan and the apply of a directory, and saves nothing either.
---only join does the same for init and join.`;
+--only measures one case, and saves nothing either.`;
 
 /** @throws {Error} one sentence for the user */
 export function readArguments(args: readonly string[]): Arguments {
@@ -20,9 +22,9 @@ export function readArguments(args: readonly string[]): Arguments {
     args: [...args],
     options: { quick: { type: 'boolean', default: false }, only: { type: 'string' } },
   });
-  const { only = null } = values;
-  if (only !== null && only !== 'apply' && only !== 'join') {
-    throw new Error(`--only ${only}: the cases that can run alone are apply and join`);
+  const only = cases.find((name) => name === values.only) ?? null;
+  if (only === null && values.only !== undefined) {
+    throw new Error(`--only ${values.only}: the cases that can run alone are ${cases.join(', ')}`);
   }
   return { isQuick: values.quick, only };
 }

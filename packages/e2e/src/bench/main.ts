@@ -15,11 +15,14 @@ import { idleMemoryRow, restRows } from './rest.ts';
 import { renderTable } from './row.ts';
 import type { Row } from './row.ts';
 import { setupRows } from './setup.ts';
+import { syncRows } from './sync.ts';
 
 const machines = 4;
 const present = 2500;
 const few = 10;
 const rounds = 2;
+/** Cases that boot the machines that they need. */
+const withOwnMachines = { join: setupRows, sync: syncRows };
 
 function say(text: string): void {
   process.stderr.write(`bench: ${text}\n`);
@@ -34,8 +37,16 @@ async function main(args: readonly string[]): Promise<void> {
     for (const row of more) say(`${row.what}: ${row.measured}${row.isMet ? '' : '  NOT MET'}`);
     rows.push(...more);
   };
-  if (only !== 'apply') add(...(await setupRows(new Lab('bench'))));
-  if (only === 'join') return report(rows, options);
+  for (const [name, measure] of Object.entries(withOwnMachines)) {
+    if (only !== null && only !== name) continue;
+    const lab = new Lab('bench');
+    try {
+      add(...(await measure(lab)));
+    } finally {
+      await lab.down();
+    }
+  }
+  if (only !== null && only !== 'apply') return report(rows, options);
   const cluster = await Cluster.up(machines, {}, new Lab('bench'));
   try {
     if (only === 'apply') await measureApply(cluster, isQuick, add);
