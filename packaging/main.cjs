@@ -10,7 +10,7 @@ const program = name === 'musterd' ? 'musterd' : 'musterctl';
 process.title = name;
 
 const cache = Buffer.from(getRawAsset(`${program}.cache`));
-new Script(Buffer.from(getRawAsset(program)).toString(), {
+new Script(Buffer.from(getRawAsset(program)).toString('latin1'), {
   filename: `${program}.cjs`,
   // V8 ignores a cache that does not fit, for example because of NODE_OPTIONS.
   cachedData: cache.length > 0 ? cache : undefined,

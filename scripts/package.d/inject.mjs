@@ -19,10 +19,19 @@ function addAsset(name, content) {
   assets[name] = name;
 }
 
+/**
+ * V8 keeps the source in memory, and a single other character doubles its size. esbuild leaves such
+ * characters only in regular expressions, comments and tagged templates.
+ */
+function toAscii(code) {
+  if (/\.raw`[^`]*\P{ASCII}/u.test(code)) throw new Error('String.raw may contain only ASCII');
+  const escape = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return code.replace(/[\u0080-\uffff]/g, escape);
+}
+
 for (const program of ['musterctl', 'musterd']) {
-  // The function's head takes the place of the `#!` line, so source maps stay valid.
   const body = readFileSync(`${program}.cjs`, 'utf8').replace(/^#!.*/, '');
-  const source = `(function (require) {${body}\n})`;
+  const source = `(function (require) {${toAscii(body)}\n})`;
   addAsset(program, source);
   // A code cache fits only the architecture that made it. musterd starts too rarely to need one.
   const isCached = program === 'musterctl' && arch === process.arch;
