@@ -31,7 +31,7 @@ make_deb() {
 }
 
 make_sysext() {
-  local root=$WORK/sysext-$ARCH level=15
+  local root=$WORK/sysext-$ARCH level=19
   if ((FAST)); then level=1; fi
   make_tree "$root"
   printf '%s\n' ID=_any "ARCHITECTURE=$SYSTEMD_ARCH" "SYSEXT_VERSION_ID=$VERSION" EXTENSION_RELOAD_MANAGER=1 |
