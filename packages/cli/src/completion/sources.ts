@@ -116,6 +116,7 @@ export const operandSources: Readonly<Record<string, readonly (readonly Source[]
   drain: [[machinesThat(({ task }) => task === null)]],
   move: [[units(isPlaced)], [machines]],
   reboot: [[machines]],
+  sync: [['file']],
   'updates set': [[words(['slots=', 'zone=', 'window=', 'settle='])]],
   'updates pause': [[updateGroups]],
   'updates resume': [[updateGroups]],
