@@ -188,8 +188,23 @@ describe('a machine', () => {
     expect(await cluster.root.forgetMachine(id)).toHaveProperty('result', 'forgotten');
     await expect(fresh.version()).rejects.toThrow('is revoked');
     expect(cluster.etcdCalls.join().replaceAll(id, '')).toBe(
-      'admit .1,replaced .1,admit .2,forgotten .2',
+      'admit .1,admit .2,replaced .1,forgotten .2',
     );
+  });
+
+  test('keeps its access when a clone is refused', async () => {
+    const original = cluster.client(await cluster.enrol('server', id));
+    cluster.hooks.admit = () => Promise.reject(new ConflictError('it has another address'));
+    await expect(cluster.enrol('server', id)).rejects.toThrow('another address');
+    expect(cluster.etcdCalls).toEqual([`admit ${id}.1`]);
+    expect(await original.version()).toHaveProperty('role', 'server');
+  });
+
+  test("gets an absent worker's id only when that one is forgotten", async () => {
+    await cluster.enrol('worker', id);
+    await expect(cluster.enrol('worker', id)).rejects.toThrow(`machine forget ${id}`);
+    await cluster.root.forgetMachine(id);
+    expect(await cluster.enrol('worker', id)).toHaveProperty('cert');
   });
 
   test('that is refused leaves no record', async () => {
@@ -272,6 +287,19 @@ describe('revocation', () => {
     } finally {
       await unread.close();
     }
+  });
+
+  test('ends the token of somebody who has not logged in yet', async () => {
+    const token = await tokenFor('admin', 'kim');
+    await expect(cluster.root.revokeCertificates('kim')).rejects.toThrow('no token any more');
+    await expect(join(token)).rejects.toThrow('was revoked');
+  });
+
+  test('is assumed if the record is missing, as after a restore', async () => {
+    const kim = cluster.client(await cluster.enrol('admin', 'kim'));
+    const remove = { type: 'delete', key: '/muster/certificate/kim' } as const;
+    await cluster.placed.store.connect('this test').txn({ success: [remove] });
+    await expect(kim.units()).rejects.toThrow('is not known to the cluster');
   });
 
   test('is assumed if the record is damaged', async () => {

@@ -5,6 +5,8 @@ import { ReconcileLoop } from '@muster/core';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 import type { Config } from './config/config-model.ts';
 import { memberAddress } from './config/own-address.ts';
+import type { DaemonApi } from './daemon-api.ts';
+import type { Admission } from './membership/admission.ts';
 import type { DaemonParts } from './daemon-parts.ts';
 import type { RunningConfig } from './reload/reload.ts';
 import { untilAborted } from './runtime/until-aborted.ts';
@@ -23,6 +25,14 @@ export interface MemberPart {
   readonly leads: (isLeading: boolean) => void;
 }
 
+interface MemberOptions {
+  readonly registry: Registry;
+  readonly admin: EtcdAdmin;
+  readonly running: RunningConfig;
+  readonly api: DaemonApi;
+  readonly admission: Admission;
+}
+
 /** Returns the option by which the API knows roles and lets machines join. */
 export function memberAccess(
   { membership }: Config,
@@ -37,7 +47,7 @@ export function memberAccess(
 /** Keeps the machine's servers, certificates and address up to date. null: it is no member. */
 export function createMember(
   parts: DaemonParts,
-  { registry, admin, running }: { registry: Registry; admin: EtcdAdmin; running: RunningConfig },
+  { registry, admin, running, api, admission }: MemberOptions,
 ): MemberPart | null {
   const { clock, reloads } = parts;
   const { state, membership: initial } = parts.config;
@@ -57,10 +67,13 @@ export function createMember(
     saved = membership;
     log.info({ servers }, 'the servers have changed');
   };
+  let hasUnusedCertificates = false;
   const renew = async (): Promise<void> => {
-    if (!(await renewIfDue(state, membership.servers, clock.now()))) return;
-    reloads.request();
+    hasUnusedCertificates ||= await renewIfDue(state, membership.servers, clock.now());
+    if (!hasUnusedCertificates) return;
     await reconnect();
+    await api.listen(running.config.api, running.machine.address);
+    hasUnusedCertificates = false;
     log.info({}, 'the certificates of this machine were renewed');
   };
   const followAddress = async (): Promise<void> => {
@@ -73,14 +86,15 @@ export function createMember(
     return new ReconcileLoop({ clock, pass, resyncMs, maxBackoffMs: resyncMs, onFailure });
   };
   let offlineStart: OfflineStart | null = null;
-  let wasDenied = false;
   const onDenied = (): void => {
-    if (wasDenied || membership.etcd !== null) return;
-    wasDenied = true;
-    const reason = 'the cluster has revoked or forgotten this machine';
+    const reason =
+      'the cluster has revoked or forgotten this machine; run musterctl join again, or leave --force';
+    if (admission.refusal === reason || membership.etcd !== null) return;
+    // This also makes it give up the lead.
+    admission.refuse(reason);
     // Its units have gone to other machines.
     offlineStart?.forbid(reason);
-    log.error({}, `${reason}; run musterctl join again, or musterctl leave`);
+    log.error({}, reason);
   };
   const roster = new RosterLoop({
     membership,

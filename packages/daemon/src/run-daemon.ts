@@ -101,7 +101,7 @@ export async function runDaemon(parts: DaemonParts, signal: AbortSignal): Promis
     const capacity = await readCapacity(config);
     const machine = { ...facts, apiUrl, metadata: config.machine.metadata, capacity };
     const running: RunningConfig = { config, machine };
-    const member = createMember(parts, { registry, admin, running });
+    const member = createMember(parts, { registry, admin, running, api, admission });
     const daemon = { running, registry, member, api, metrics, daemonStatus, admission };
     await runParts(parts, daemon, signal);
   } finally {

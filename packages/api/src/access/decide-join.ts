@@ -83,4 +83,10 @@ function assertIdIsFree({ name, token, before, present }: JoinFacts): void {
       `the machine-id ${name} is that of a server; use a server's token, or run "musterctl machine forget ${name}" first`,
     );
   }
+  // The worker may only be rebooting, and its units and metadata go with the id.
+  if (before !== null && token.role === 'worker') {
+    throw new ConflictError(
+      `${before.hostname} has joined with the machine-id ${name} and another key; if this machine replaces it, run "musterctl machine forget ${name}" on a server first`,
+    );
+  }
 }

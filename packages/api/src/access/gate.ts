@@ -42,7 +42,9 @@ export class Gate {
     else if (access !== null && certificate !== null) {
       const view = await access.registry.follow();
       this.#unsubscribe ??= view.onChange(() => this.#closeInvalid(view));
-      const problem = this.#problemOf(certificate, view);
+      const problem =
+        this.#problemOf(certificate, view) ??
+        ((await isListed(certificate, view, access)) ? null : 'is not known to the cluster');
       if (problem !== null) {
         const message = `the certificate of ${caller.name} ${problem}; ask an admin for a new token`;
         throw new HttpError(403, 'forbidden', message, { headers: { Connection: 'close' } });
@@ -82,4 +84,16 @@ export class Gate {
       this.#connections.delete(socket);
     }
   }
+}
+
+/** A certificate that is newer than a restored backup has no record, so nobody could revoke it. */
+async function isListed(
+  { name, generation }: PeerCertificate,
+  view: HolderView,
+  { registry }: ClusterAccess,
+): Promise<boolean> {
+  if (view.holders().get(name)?.generation === generation) return true;
+  // The view may lag behind.
+  const holder = await registry.holder(name);
+  return holder?.generation === generation && holder.revoked === undefined;
 }

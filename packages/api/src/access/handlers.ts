@@ -65,7 +65,9 @@ export function accessHandlers(context: AccessContext): HandlersOf<typeof access
         }
         const holder = await revokeCertificates(access, name, { origin, why: 'revoked' });
         if (holder !== null) return renderHolder(holder, origin.at);
-        throw new NotFoundError(`${name} has no certificate; see "musterctl certificate list"`);
+        throw new NotFoundError(
+          `${name} has no certificate, and no token any more; see "musterctl certificate list"`,
+        );
       }),
     },
   };

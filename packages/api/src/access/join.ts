@@ -55,11 +55,12 @@ export async function join(exchange: Exchange, context: JoinContext): Promise<Cr
       const after = decideJoin({ ...facts, before, present });
       const { role, generation } = after;
       if (machine === undefined || !isMachineRole(role)) return after;
+      const more = { role, etcdUser: etcdUserOf(after), details: request.details ?? {} };
+      details = await access.hooks?.admit({ ...machine, ...more }, exchange.signal);
+      // This comes second, so that a refused clone does not lock its original out.
       if (before !== null && before.generation !== generation) {
         await closeEtcdTo(before, access, 'replaced');
       }
-      const more = { role, etcdUser: etcdUserOf(after), details: request.details ?? {} };
-      details = await access.hooks?.admit({ ...machine, ...more }, exchange.signal);
       return after;
     });
     const credentials = await credentialsOf(exchange, access, { holder, publicKey });

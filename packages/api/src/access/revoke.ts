@@ -16,10 +16,10 @@ export async function revokeCertificates(
 ): Promise<Holder | null> {
   const { registry } = access;
   const holder = await updateHolder(registry, name, async (before) => {
-    if (before === null) return null;
     for (const token of await registry.tokens()) {
       if (token.name === name) await registry.deleteToken(token.hash);
     }
+    if (before === null) return null;
     return before.revoked === undefined ? { ...before, revoked: origin } : before;
   });
   if (holder !== null) await closeEtcdTo(holder, access, why);

@@ -59,7 +59,7 @@ function findHolder(text: string, holders: readonly HolderBody[]): HolderBody {
   if (only !== undefined && others.length === 0) return only;
   throw new OperationError(
     only === undefined
-      ? `${JSON.stringify(text)} has no certificate: see "musterctl certificate list"`
+      ? `${JSON.stringify(text)} has no certificate: see "musterctl certificate list", and "token list" for tokens`
       : `several machines are "${text}": ${machines.map(({ name }) => name).join(', ')}`,
   );
 }

@@ -13,7 +13,7 @@ export function addMachine(program: Command, context: Context): void {
   const machine = program.command('machine').description('do something about machines themselves');
   machine
     .command('forget')
-    .description('remove everything that is stored of machines that are absent for good')
+    .description('remove the records, certificates and votes of machines that are absent for good')
     .argument('<machine...>', machineIdWords)
     .addOption(yesOption())
     .addOption(dataOption())

@@ -62,8 +62,7 @@ export interface Holder {
 }
 
 /**
- * A certificate that is newer than its record is valid: the copy of the record may lag behind, and
- * a backup may be older than the certificate.
+ * A certificate that is newer than its record is not revoked: the copy of the record may lag behind.
  */
 export function isRevoked(holder: Holder | null, generation: number): boolean {
   if (holder === null || generation > holder.generation) return false;

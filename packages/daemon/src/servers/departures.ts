@@ -20,7 +20,9 @@ interface DepartureParts {
 export async function serveDepartures(parts: DepartureParts, roster: Roster): Promise<void> {
   // A server has to be out of etcd first.
   const due = [...roster.departures].filter(
-    ([id, step]) => step === 'drain' || !roster.servers.some(({ machine }) => machine === id),
+    ([id, step]) =>
+      step === 'drain' ||
+      (step === 'remove' && !roster.servers.some(({ machine }) => machine === id)),
   );
   const results = await Promise.allSettled(due.map(([id, step]) => serve(parts, id, step)));
   for (const result of results) if (result.status === 'rejected') throw result.reason;
@@ -41,7 +43,7 @@ async function serve(parts: DepartureParts, machine: string, step: Departure): P
       if (isManaged) await admin.users.remove(etcdUserOf(holder));
     }
     // A later pass finds it absent, and forgets it.
-    if (machines.has(machine)) return;
+    if (machines.has(machine)) return admin.roster.endPresence(machine);
     log.info({ machine }, 'a machine has left the cluster');
   }
   await admin.roster.endDeparture(machine);

@@ -7,10 +7,12 @@ import { readFileIfPresent, writeFileAtomically } from '../state-files/atomic-fi
 
 export const etcdService = 'muster-etcd.service';
 
-interface EtcdSetup {
+export interface EtcdSetup {
   readonly name: string;
   readonly address: string;
-  /** The peer URLs of the other members. Without any, etcd begins a new cluster. */
+  /** Without data, etcd begins a new cluster. Otherwise it copies the data, or refuses to start. */
+  readonly isNew?: true;
+  /** The peer URLs of the other members. */
   readonly peers: readonly string[];
   /** The id of a member that was added; for the first member any unique text. */
   readonly token: string;
@@ -35,6 +37,10 @@ export class LocalEtcd {
   async token(): Promise<string | null> {
     const text = await readFileIfPresent(this.#environment);
     return /^ETCD_INITIAL_CLUSTER_TOKEN=(.+)$/m.exec(text ?? '')?.[1] ?? null;
+  }
+
+  hasData(): boolean {
+    return existsSync(join(this.#directory, 'data/member/wal'));
   }
 
   /** Keeps data that is there already, for example that of `musterd --dev`. */
@@ -70,7 +76,7 @@ function etcdVariables(state: string, setup: EtcdSetup): Record<string, string |
     LISTEN_PEER_URLS: urlOf(address, 'peers'),
     INITIAL_ADVERTISE_PEER_URLS: urlOf(address, 'peers'),
     INITIAL_CLUSTER: [`${name}=${urlOf(address, 'peers')}`, ...others].join(','),
-    INITIAL_CLUSTER_STATE: peers.length === 0 ? 'new' : 'existing',
+    INITIAL_CLUSTER_STATE: setup.isNew === true ? 'new' : 'existing',
     INITIAL_CLUSTER_TOKEN: token,
     CLIENT_CERT_AUTH: true,
     TRUSTED_CA_FILE: ca,

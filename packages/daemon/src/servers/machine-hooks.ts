@@ -9,19 +9,25 @@ import { seatServer, stillServerError } from './seat-server.ts';
 
 /** What a server does in etcd when a machine joins, or its certificates are revoked. */
 export function machineHooks(
-  { prefix, etcd }: Membership,
+  { prefix, etcd, machine: self }: Membership,
   { roster, users }: EtcdAdmin,
   units: UnitRegistry,
 ): MachineHooks {
   return {
     admit: async ({ id, hostname, address, role, etcdUser, details }) => {
+      if (id === self && etcd === null) {
+        throw new ConflictError(
+          'the server has the same machine-id; give this machine a new /etc/machine-id',
+        );
+      }
       const { clusterId, machines } = (await units.cluster()).snapshot();
       const { boundTo, serverProblem } = details;
       if (typeof boundTo === 'string' && boundTo !== clusterId) throw otherClusterError();
       const before = await roster.read();
-      if (before.departures.has(id)) {
+      if (before.departures.get(id) === 'remove') {
         throw new HttpError(503, 'busy', 'this machine is still being taken out of the cluster');
       }
+      if (before.departures.has(id)) await roster.endDeparture(id);
       if (etcd !== null) {
         if (role === 'server') return { clusterId, prefix, etcd, servers: [address] };
         throw new ConflictError(
@@ -46,9 +52,10 @@ export function machineHooks(
     },
     revoke: async ({ id, role, etcdUser }, why) => {
       if (etcd !== null) return;
-      // A server keeps its user as long as it stores the data: it may be the only one.
-      if (role === 'worker' || why === 'replaced') await users.remove(etcdUser);
-      else if (why === 'forgotten') await roster.beginDeparture(id, 'remove');
+      // The leader takes a server's vote first, and then its user.
+      if (role === 'server' && why !== 'replaced') return roster.beginDeparture(id, 'remove');
+      await users.remove(etcdUser);
+      if (why === 'revoked') await roster.endPresence(id);
     },
   };
 }

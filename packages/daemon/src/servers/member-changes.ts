@@ -1,6 +1,6 @@
 import type { Clock, Log } from '@muster/core';
-import type { EtcdAdmin, Roster } from '@muster/registry';
-import { planMembers } from './plan-members.ts';
+import type { EtcdAdmin, Registry, Roster } from '@muster/registry';
+import { memberOf, planMembers } from './plan-members.ts';
 import type { SeenMember } from './plan-members.ts';
 
 const startLimitMs = 10 * 60_000;
@@ -14,13 +14,25 @@ const tooEarly = /unhealthy cluster|in sync with leader|not enough started membe
  */
 export class MemberChanges {
   readonly #admin: EtcdAdmin;
+  readonly #registry: Registry;
   readonly #clock: Clock;
   readonly #log: Log;
   /** When this process first saw each member, by id. */
   readonly #firstSeen = new Map<string, number>();
 
-  constructor({ admin, clock, log }: { admin: EtcdAdmin; clock: Clock; log: Log }) {
+  constructor({
+    admin,
+    registry,
+    clock,
+    log,
+  }: {
+    admin: EtcdAdmin;
+    registry: Registry;
+    clock: Clock;
+    log: Log;
+  }) {
     this.#admin = admin;
+    this.#registry = registry;
     this.#clock = clock;
     this.#log = log;
   }
@@ -28,7 +40,7 @@ export class MemberChanges {
   /** Makes at most one change. @returns false if it has to be called again soon */
   async step(before: Roster): Promise<boolean> {
     const { members, roster: store } = this.#admin;
-    const seen = await this.#look();
+    const seen = await this.#look(before);
     const roster = await store.read();
     // The members have to be those of this list of servers.
     if (roster.modRevision !== before.modRevision) return false;
@@ -45,7 +57,13 @@ export class MemberChanges {
     return false;
   }
 
-  async #look(): Promise<SeenMember[]> {
+  async #look({ servers }: Roster): Promise<SeenMember[]> {
+    const { machines, maintenance } = (await this.#registry.units.cluster()).snapshot();
+    const goingDown = servers.filter(
+      ({ machine }) =>
+        machines.get(machine)?.isShuttingDown === true ||
+        maintenance.get(machine)?.task?.state === 'rebooting',
+    );
     const { members } = this.#admin;
     const now = this.#clock.monotonic();
     return Promise.all(
@@ -53,7 +71,8 @@ export class MemberChanges {
         const since = this.#firstSeen.get(member.id) ?? now;
         this.#firstSeen.set(member.id, since);
         const isOverdue = member.clientUrl === null && now - since > startLimitMs;
-        return { ...member, isOverdue, answers: await members.answers(member) };
+        const goesDown = goingDown.some((server) => memberOf(server, [member]) !== undefined);
+        return { ...member, isOverdue, goesDown, answers: await members.answers(member) };
       }),
     );
   }

@@ -18,7 +18,7 @@ interface OwnMemberParts {
 export async function tendOwnMember(parts: OwnMemberParts, roster: Roster): Promise<boolean> {
   const { admin, etcd, machine, log } = parts;
   const own = roster.servers.find((server) => server.machine === machine);
-  if (own === undefined || roster.departures.get(machine) === 'remove') return true;
+  if (own === undefined) return true;
   const members = await admin.members.list();
   const member = memberOf(own, members);
   const token = await etcd.token();
@@ -33,7 +33,7 @@ export async function tendOwnMember(parts: OwnMemberParts, roster: Roster): Prom
     return false;
   }
   // A member that has run before must not start again without its data, or it could vote twice.
-  const lostMember = member !== undefined && token === null ? member.id : null;
+  const lostMember = member !== undefined && (token === null || !etcd.hasData()) ? member.id : null;
   if (!own.isReady || own.lostMember !== lostMember) {
     // It goes to the end of the list, so that a server whose etcd cannot start blocks no other one.
     const others = roster.servers.filter((server) => server !== own);

@@ -33,6 +33,7 @@ function changesFor(words: string): string {
       clientUrl: has('overdue') ? null : 'url',
       isLearner: has('learner'),
       answers: !['silent', 'wiped', 'overdue'].some(has),
+      goesDown: has('rebooting'),
       isOverdue: has('overdue'),
     }));
   const changes: string[] = [];
@@ -84,6 +85,8 @@ test.each([
   ['voter voter-silent voter-leaving', 'wait with 12'],
   ['voter-leaving learner', 'promote 2, remove 1, rest with 2'],
   ['voter-leaving learner-silent', 'wait with 1'],
+  ['voter voter-rebooting voter-leaving', 'wait with 12'],
+  ['voter learner-rebooting ready', 'wait with 1'],
   ['voter-leaving', 'wait with 1'],
 ])('%s: %s', (servers, changes) => {
   expect(changesFor(servers)).toBe(changes);

@@ -5,6 +5,8 @@ export const maxVoters = 5;
 
 export interface SeenMember extends RaftMember {
   readonly answers: boolean;
+  /** Its machine shuts down, or has the permission to reboot. */
+  readonly goesDown?: boolean;
   /** It was added long ago and has never started. */
   readonly isOverdue: boolean;
 }
@@ -50,12 +52,16 @@ export function planMembers(roster: Wishes, members: readonly SeenMember[]): Mem
   const staying = voters.length - unwanted.length;
   const needsVoter = staying % 2 === 0 || (waiting !== undefined && staying < maxVoters);
   let step: MemberStep = { type: leaver === undefined ? 'rest' : 'wait' };
-  if (needsVoter && learner?.answers === true) step = change('promote', learner);
+  if (needsVoter && learner !== undefined && isReliable(learner)) step = change('promote', learner);
   else if (leaver !== undefined && staying > 0) step = change('remove', leaver);
   else if (learner === undefined && waiting !== undefined) {
     step = { type: 'add', peerUrl: urlOf(waiting.address, 'peers') };
   } else if (learner !== undefined && needsVoter) step = { type: 'wait' };
-  return step.type === 'rest' || voters.every(({ answers }) => answers) ? step : { type: 'wait' };
+  return step.type === 'rest' || voters.every(isReliable) ? step : { type: 'wait' };
+}
+
+function isReliable({ answers, goesDown = false }: SeenMember): boolean {
+  return answers && !goesDown;
 }
 
 /** A voter is unwanted only on request. */

@@ -7,7 +7,7 @@ import { serveDepartures } from './departures.ts';
 import { LocalEtcd } from './local-etcd.ts';
 import { MemberChanges } from './member-changes.ts';
 import { tendOwnMember } from './own-member.ts';
-import { endpointAddresses } from './plan-members.ts';
+import { endpointAddresses, memberOf } from './plan-members.ts';
 
 interface RosterLoopOptions {
   readonly membership: Membership;
@@ -17,9 +17,9 @@ interface RosterLoopOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly isLeading: () => boolean;
-  /** Is called whenever etcd does not let this machine read. */
+  /** Is called whenever etcd does not let this machine read, or it is being taken out. */
   readonly onDenied: () => void;
-  /** Is called in each pass with the addresses that this machine has to use. */
+  /** Is called with the addresses that this machine has to use. */
   readonly onServers: (addresses: readonly string[]) => Promise<void>;
 }
 
@@ -37,6 +37,7 @@ export class RosterLoop {
   readonly #changes: MemberChanges;
   #watch: Watch | null = null;
   #unfinishedPasses = 0;
+  #followedRevision = 0;
 
   constructor(options: RosterLoopOptions) {
     const { clock, log } = options;
@@ -79,19 +80,38 @@ export class RosterLoop {
     this.#loop.setResync(pauseMs[isFinished ? 'idle' : pace]);
   }
 
+  async #followServers({ servers, modRevision }: Roster): Promise<void> {
+    if (modRevision === this.#followedRevision) return;
+    const { admin, onServers } = this.#options;
+    const members = await admin.members.list();
+    // After a restore, the list names servers that are no members any more.
+    const addresses = endpointAddresses(
+      servers.filter((each) => memberOf(each, members) !== undefined),
+    );
+    if (addresses.length > 0) await onServers(addresses.toSorted());
+    this.#followedRevision = modRevision;
+  }
+
   /** @returns whether nothing is left to do */
   async #act(roster: Roster, signal: AbortSignal): Promise<boolean> {
-    const { membership, state, isLeading, onServers } = this.#options;
+    const { membership, state, isLeading } = this.#options;
     const { role, machine } = membership;
     const isManaged = membership.etcd === null;
-    const addresses = endpointAddresses(roster.servers);
-    if (addresses.length > 0) await onServers(addresses.toSorted());
+    await this.#followServers(roster);
+    if (roster.departures.get(machine) === 'remove') {
+      this.#options.onDenied();
+      return true;
+    }
     if (role === 'worker') return true;
     const own = { ...this.#options, machine, etcd: new LocalEtcd(state) };
     const isMember = !isManaged || (await tendOwnMember(own, roster));
     if (!isLeading()) return isMember;
     const areMembersRight = !isManaged || (await this.#changes.step(roster));
     await serveDepartures({ ...this.#options, isManaged, signal }, roster);
-    return isMember && areMembersRight && roster.departures.size === 0;
+    return (
+      isMember &&
+      areMembersRight &&
+      [...roster.departures.values()].every((step) => step === 'stop')
+    );
   }
 }

@@ -12,6 +12,7 @@ import type { Authorities, InitRequest } from '@muster/core';
 import { urlOf } from '../config/membership.ts';
 import type { ExternalEtcd, Membership } from '../config/membership.ts';
 import { LocalEtcd } from '../servers/local-etcd.ts';
+import type { EtcdSetup } from '../servers/local-etcd.ts';
 import { otherClusterError } from '../servers/machine-hooks.ts';
 import { ownKey, saveCertificates } from '../servers/own-certificates.ts';
 import { writeMembership } from '../state-files/membership-file.ts';
@@ -74,7 +75,13 @@ async function found(
   await saveCertificates(state, credentials);
 
   const cluster = { prefix: config.etcd.prefix, servers: [address], etcd };
-  if (etcd === null) await startEtcd(setup, address, fingerprintOf(authorities.etcd.cert));
+  const member = {
+    name: facts.id,
+    address,
+    peers: [],
+    token: fingerprintOf(authorities.etcd.cert),
+  };
+  if (etcd === null) await startEtcd(setup, member);
   const connection = await connect(setup, cluster);
   const { registry, roster } = connection;
   const wait =
@@ -85,6 +92,8 @@ async function found(
   const { clusterId } = (await registry.units.cluster()).snapshot();
   if (boundTo !== null && boundTo !== clusterId) throw otherClusterError();
   if (etcd === null && credentials.etcd !== undefined) {
+    // If the data is ever lost, etcd must not begin an empty cluster without access control.
+    await new LocalEtcd(state).configure(member);
     await becomeFirstServer(setup, connection, { address, user: credentials.etcd.user });
   }
   step('storing the certificate authorities');
@@ -139,12 +148,12 @@ async function ownAuthorities(setup: Setup, address: string): Promise<Authoritie
   return authorities;
 }
 
-async function startEtcd(setup: Setup, address: string, token: string): Promise<void> {
+async function startEtcd(setup: Setup, member: EtcdSetup): Promise<void> {
   // With --dev, musterd has an etcd on the same data.
   await stopMusterd(setup);
   setup.step('starting etcd');
   const etcd = new LocalEtcd(setup.config.state);
-  await etcd.configure({ name: setup.facts.id, address, peers: [], token });
+  await etcd.configure({ ...member, isNew: true });
   await etcd.start();
 }
 

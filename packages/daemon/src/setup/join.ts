@@ -37,6 +37,7 @@ export async function join(setup: Setup, request: JoinRequest): Promise<void> {
       ? await untilCopied(setup, { ...membership, address }, request.waitMs)
       : 'musterd is running and starts at boot.';
   say(`${facts.hostname} (${address}) is a ${role} ${valid === null ? 'now' : 'already'}. ${more}`);
+  if (valid !== null) say('The token was not used. For another role, run musterctl leave first.');
 }
 
 async function assertNoOtherCluster(setup: Setup, fingerprint: string): Promise<void> {

@@ -1,9 +1,12 @@
 import { existsSync } from 'node:fs';
-import { UnreachableError } from '@muster/api/client';
+import { createApiClient, UnreachableError } from '@muster/api/client';
+import { serverName } from '@muster/api/trust';
 import { StoreUnavailableError } from '@muster/core';
 import type { LeaveRequest } from '@muster/core';
 import { isPermissionDenied } from '@muster/registry';
 import type { Roster } from '@muster/registry';
+import { readApiTls } from '../config/tls-files.ts';
+import { tlsPaths, urlOf } from '../config/membership.ts';
 import type { Membership } from '../config/membership.ts';
 import { readEtcdOptions } from '../servers/etcd-options.ts';
 import { LocalEtcd } from '../servers/local-etcd.ts';
@@ -68,10 +71,13 @@ async function signOff(
   const { config, facts, note, step } = setup;
   const giveUp = (error: unknown): 'released' | 'alone' => {
     // The user in etcd is the last thing that the leader removes.
-    if (membership.etcd === null && isPermissionDenied(error)) return 'released';
+    const mayBeOut = membership.role === 'worker' || membership.leaving === 'begun';
+    if (mayBeOut && membership.etcd === null && isPermissionDenied(error)) return 'released';
     if (!isForced) throw withForceHint(error);
     note(`warning: ${messageOf(error)}`);
-    note(`Unless this machine joins again, run on a server: musterctl machine forget ${facts.id}`);
+    note(
+      `The cluster may still count this machine. Run on a server: musterctl machine forget ${facts.id}`,
+    );
     return 'alone';
   };
   step('asking the cluster');
@@ -88,6 +94,7 @@ async function signOff(
         note(`warning: ${messageOf(error)}; the units here are stopped`);
       });
     }
+    if (membership.role === 'server') await takeTurn(setup, connection, membership, verdict);
   }
   await stopMusterd(setup);
   const begun = { ...membership, servers, leaving: 'begun' as const };
@@ -101,8 +108,52 @@ async function signOff(
     if (membership.etcd !== null) await connection.roster.dissolve();
     return 'alone';
   } catch (error) {
+    // The vote of this server may still be needed, so --force is not suggested.
+    if (!isForced) throw error;
     return giveUp(error);
   }
+}
+
+/**
+ * Makes sure that this is the only server that leaves, and that it still may. Each one writes before
+ * it reads, so of two at once at least one sees the other.
+ */
+async function takeTurn(
+  setup: Setup,
+  connection: Connection,
+  membership: Membership,
+  before: LeaveVerdict,
+): Promise<void> {
+  const { machine, etcd } = membership;
+  if ((await connection.roster.read()).departures.get(machine) === 'remove') return;
+  await connection.roster.beginDeparture(machine, 'stop');
+  try {
+    const roster = await connection.roster.read();
+    const others = roster.servers.filter((server) => server.machine !== machine);
+    for (const [id, step] of roster.departures) {
+      const isServer = etcd === null ? others.some((each) => each.machine === id) : id !== machine;
+      if (!isServer || step === 'drain') continue;
+      throw new SetupError(`server ${id} is leaving, too; run leave on one after the other`);
+    }
+    const now = await judge(connection, membership, roster);
+    if (now.type === 'refused') throw new SetupError(now.reason);
+    if (now.type !== before.type) throw new SetupError('the servers have changed; run leave again');
+    if (others.length > 0 && now.type !== 'last') await assertOneRuns(setup, others);
+  } catch (error) {
+    await connection.roster.endDeparture(machine);
+    throw error;
+  }
+}
+
+/** Another musterd has to lead, and take this server out. */
+async function assertOneRuns({ config }: Setup, servers: Roster['servers']): Promise<void> {
+  const tls = { ...(await readApiTls(tlsPaths(config.state, 'api'))), servername: serverName };
+  const endpoint = servers.map(({ address }) => urlOf(address, 'api')).join(',');
+  await createApiClient({ endpoint, tls, timeoutMs: 5000 })
+    .version()
+    .catch((error: unknown) => {
+      throw new SetupError(`musterd has to run on another server (${messageOf(error)})`);
+    });
 }
 
 function withForceHint(error: unknown): Error {
@@ -142,12 +193,16 @@ async function judge(
   roster: Roster,
 ): Promise<LeaveVerdict> {
   if (role === 'worker') return { type: 'free' };
+  const { machines } = (await registry.units.cluster()).snapshot();
+  const others = [...machines.values()].filter(({ id }) => id !== machine);
   if (etcd !== null) {
     const servers = (await registry.access.holders()).filter((holder) => holder.role === 'server');
     const hasOthers = servers.some(
       ({ name, revoked }) => name !== machine && revoked === undefined,
     );
-    return { type: hasOthers ? 'free' : 'last' };
+    if (hasOthers || others.length === 0) return { type: hasOthers ? 'free' : 'last' };
+    const reason = 'the other machines were set up by hand; let one of them join first';
+    return { type: 'refused', reason };
   }
   const all = await members.list();
   const seen = roster.servers.map(async (server) => {
@@ -156,8 +211,6 @@ async function judge(
     return [{ ...server, isVoter: !member.isLearner, answers: await members.answers(member) }];
   });
   const servers = (await Promise.all(seen)).flat();
-  const { machines } = (await registry.units.cluster()).snapshot();
-  const others = [...machines.values()].filter(({ id }) => id !== machine);
   return judgeLeave(
     machine,
     servers,

@@ -236,6 +236,15 @@ test('a reinstalled server takes the place of the old one, which can be forgotte
   expect(await machines.members(3)).toBe('1 2 3');
 });
 
+test('a server whose data was deleted copies it again, even the first one', async () => {
+  await lab.sh(
+    1,
+    'systemctl stop muster-etcd; rm -r /var/lib/muster/etcd/data; systemctl start muster-etcd; systemctl restart musterd',
+  );
+  await untilText(() => machines.members(1), '1 2 3');
+  await lab.sh(1, 'rm -r /var/lib/muster/etcd.old');
+});
+
 test('a server with damaged data leaves and copies it from the others', async () => {
   await lab.sh(2, 'systemctl stop muster-etcd; echo x >/var/lib/muster/etcd/data/member/snap/db');
   await lab.sh(2, 'musterctl leave --force');
@@ -262,4 +271,16 @@ test('the first server leaves after a question, and its units move', async () =>
   expect(await machines.members(2)).toBe('2 3');
   expect(await lab.sh(2, 'musterctl list-units')).toMatch(/idle\.service.*running/);
   await untilText(() => serversKnownTo(3), '2 3');
+});
+
+test('a revoked server loses its lead and its vote, and keeps its data when it leaves', async () => {
+  const leader = await machines.etcdctl(2, 2, 'get', '/muster/leader');
+  const [out, id, other] = leader.includes(machines.at(2).id)
+    ? [2, machines.at(2).id, 3]
+    : [3, '3'.repeat(32), 2];
+  await lab.sh(other, `musterctl certificate revoke --yes ${id}`);
+  await untilText(() => machines.members(other), String(other));
+  await untilText(() => lab.sh(other, 'musterctl list-machines --no-legend | wc -l'), '1');
+  expect(await refusal(out, 'musterctl leave --yes')).toContain('--force');
+  expect(await lab.sh(out, 'musterctl leave --force')).toContain('etcd.old');
 });

@@ -58,29 +58,37 @@ test('join --wait waits for a server', async () => {
   expect(await joined).toContain('is a server now');
 });
 
-test('a backup is restored as the manual says, and the other server copies it', async () => {
+test('a backup is restored on the learner as the manual says, and the other server copies it', async () => {
   const manual = readFileSync(resolve(__dirname, '../../../../docs/operations.md'), 'utf8');
   const restore = manual.split(/```(?:sh)?/).find((block) => block.includes('mv "$ETCD_DATA_DIR"'));
-  const { pid } = machines.at(1);
+  const { pid, address } = machines.at(2);
   await machines.etcdctl(1, 1, 'snapshot', 'save', `/proc/${pid}/root/root/muster.db`);
   await lab.sh(1, 'musterctl submit /root/all.service');
   const before = await onBoth('systemctl show -P MainPID idle');
 
   await onBoth('systemctl stop musterd muster-etcd');
-  await lab.sh(2, 'mv /var/lib/muster/etcd /root/etcd.before');
-  await lab.sh(1, `set -e; cd /root; ${restore}`);
-  await untilText(() => machines.members(1), '1');
+  await onBoth(`sed -i 's/"servers": ./&"${address}",/' /var/lib/muster/membership.json`);
+  await lab.sh(1, 'mv /var/lib/muster/etcd /root/etcd.before');
+  await lab.sh(2, `set -e; cd /root; ${restore}`);
+  await untilText(() => machines.members(2), '2');
   await onBoth(`systemd-run -q --unit=accept -p Type=notify -p NotifyAccess=all musterd --accept-store
     until musterctl list-units; do sleep 0.1; done; systemctl stop accept; systemctl start musterd`);
-  expect(await lab.sh(2, machines.joinCommand('server'))).toContain('already. Its copy');
-  expect(await lab.sh(2, 'musterctl list-unit-files --no-legend --fields=unit')).toBe(
+  expect(await lab.sh(1, machines.joinCommand('server', 2))).toContain('already. Its copy');
+  expect(await lab.sh(1, 'musterctl list-unit-files --no-legend --fields=unit')).toBe(
     'idle.service',
   );
   expect(await onBoth('systemctl show -P MainPID idle')).toEqual(before);
 });
 
 test('the only voter hands over to its learner when it leaves', async () => {
-  await lab.sh(1, 'musterctl leave');
-  expect(await machines.members(2)).toBe('2');
-  expect(await lab.sh(2, 'systemctl is-active idle')).toBe('active');
+  const other = `/muster/roster/departure/${machines.at(1).id}`;
+  await machines.etcdctl(2, 2, 'put', other, '{"step":"stop"}');
+  expect((await lab.try(2, 'musterctl leave')).stderr).toContain('is leaving, too');
+  await machines.etcdctl(2, 2, 'del', other);
+  await lab.sh(1, 'systemctl stop musterd');
+  expect((await lab.try(2, 'musterctl leave')).stderr).toContain('has to run on another server');
+  await lab.sh(1, 'systemctl start musterd');
+  await lab.sh(2, 'musterctl leave');
+  expect(await machines.members(1)).toBe('1');
+  expect(await lab.sh(1, 'systemctl is-active idle')).toBe('active');
 });

@@ -18,8 +18,11 @@ export interface Server {
   readonly lostMember: string | null;
 }
 
-/** What a machine that leaves asks of the leader: to move its units away, or to take it out. */
-export type Departure = 'drain' | 'remove';
+/**
+ * `drain` and `remove` ask the leader to move a machine's units away, and to take it out. In between,
+ * a server says `stop`, so that no other server leaves at the same time.
+ */
+export type Departure = 'drain' | 'stop' | 'remove';
 
 /** The servers of a cluster that `musterctl init` has made, and the machines that leave it. */
 export interface Roster {
@@ -61,7 +64,7 @@ export class RosterStore {
     const departures = new Map<string, Departure>();
     for (const { key, value } of keys.filter((each) => each.key.startsWith(under))) {
       const parsed = parseRecord(value, (fields) =>
-        fields.oneOf<Departure>('step', ['drain', 'remove']),
+        fields.oneOf<Departure>('step', ['drain', 'stop', 'remove']),
       );
       // Workers write these records, so a wrong one must not hold up the others.
       if (parsed.type === 'parsed') departures.set(key.slice(under.length), parsed.record);
@@ -111,7 +114,7 @@ export class RosterStore {
     await this.#store.txn({ success: [{ type: 'delete', key }] });
   }
 
-  /** Makes a machine absent at once, whose musterd and units have ended. */
+  /** Makes a machine absent at once. etcd renews a lease even for a user that was removed. */
   async endPresence(machine: string): Promise<void> {
     const key = keysOf(this.#prefix).machine(machine);
     const { gets } = await this.#store.txn({ success: [get(oneKey(key))] });
