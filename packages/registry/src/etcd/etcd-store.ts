@@ -65,7 +65,9 @@ export class EtcdStore implements Store {
    * answered.
    */
   #unansweredSince: number | null = null;
-  #openWatches = 0;
+  readonly #openWatches = new WeakMap<Etcd3, number>();
+  /** Clients of former options, which may still have calls or watches. */
+  readonly #retired = new Set<Etcd3>();
   #closed = false;
 
   constructor(options: EtcdOptions) {
@@ -89,7 +91,7 @@ export class EtcdStore implements Store {
     if (this.#closed) return;
     this.#options = options;
     this.#endpoints = options.endpoints.join(', ');
-    for (const client of this.#connectAnew()) setTimeout(() => client.close(), callLimitMs).unref();
+    for (const client of this.#connectAnew()) this.#retire(client);
   }
 
   /** Returns a store that asks only one member. The caller has to close it. */
@@ -179,15 +181,31 @@ export class EtcdStore implements Store {
       translate: (error) => translateEtcdError(error, this.#endpoints, 'keep a watch open'),
       // gRPC does not notice a connection that was accepted but never answers.
       onOpenTimeout: () => this.#replace(client),
-      onOpenChange: (isOpen) => (this.#openWatches += isOpen ? 1 : -1),
+      onOpenChange: (isOpen) =>
+        this.#openWatches.set(client, this.#watchesOf(client) + (isOpen ? 1 : -1)),
       listener,
     });
   }
 
   close(): Promise<void> {
     this.#closed = true;
-    for (const client of new Set([this.#client, ...this.#clients])) client.close();
+    for (const client of new Set([this.#client, ...this.#clients, ...this.#retired]))
+      client.close();
     return Promise.resolve();
+  }
+
+  #watchesOf(client: Etcd3): number {
+    return this.#openWatches.get(client) ?? 0;
+  }
+
+  /** Closes a client when it is no longer used. A broken watch would count as an outage. */
+  #retire(client: Etcd3): void {
+    this.#retired.add(client);
+    setTimeout(() => {
+      if (this.#watchesOf(client) > 0 && !this.#closed) return this.#retire(client);
+      this.#retired.delete(client);
+      client.close();
+    }, callLimitMs).unref();
   }
 
   #replace(hung: Etcd3): void {
@@ -240,7 +258,7 @@ export class EtcdStore implements Store {
    */
   #recordUnanswered(client: Etcd3, began: number): void {
     // While a watch is open the connection works, and etcd itself does not answer.
-    if (this.#client !== client || this.#openWatches > 0) return;
+    if (this.#client !== client || this.#watchesOf(client) > 0) return;
     this.#unansweredSince ??= began;
     if (performance.now() - this.#unansweredSince >= maxSilenceMs) this.#replace(client);
   }
