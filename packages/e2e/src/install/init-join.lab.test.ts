@@ -261,7 +261,9 @@ test('a worker leaves, even if that is killed after each step', async () => {
   expect(await ports(worker)).toBe('');
   expect(await machines.etcdctl(1, 1, 'user', 'list')).not.toContain(id);
   const keys = await machines.etcdctl(1, 1, 'get', '--prefix', '--keys-only', '/muster/');
-  expect(keys.split('\n').filter((key) => key.includes(id))).toEqual([`/muster/certificate/${id}`]);
+  // `told` ends with its lease, some seconds later.
+  const left = keys.split('\n').filter((key) => key.includes(id) && !key.includes('/told/'));
+  expect(left).toEqual([`/muster/certificate/${id}`]);
 });
 
 test('the first server leaves after a question, and its units move', async () => {
