@@ -47,7 +47,7 @@ export class Rebooter {
     }
     const { since, origin } = permission.task;
     if (this.#last?.since === since && clock.monotonic() < this.#last.retryAt) return;
-    if (!(await this.#mayReboot(permission)) || !(await state.goDown(permission.revision))) return;
+    if (!(await this.#mayReboot(permission)) || !(await this.#confirm(permission))) return;
     log.info({ by: origin.by }, 'rebooting this machine');
     const failure = await this.#request();
     this.#last = { since, retryAt: failure === null ? Infinity : clock.monotonic() + retryMs };
@@ -55,6 +55,16 @@ export class Rebooter {
     log.error({ reason: failure.text }, 'could not reboot this machine, will try again');
     if (failure.isCertain) await this.#stayUp(failure.text);
     else state.found({ staysUp: failure.text });
+  }
+
+  async #confirm({ revision }: Permission): Promise<boolean> {
+    const { state, log } = this.#options;
+    try {
+      return await state.goDown(revision);
+    } catch (error) {
+      log.debug({ reason: phrase(error) }, 'etcd has not confirmed the permission to reboot');
+      throw error;
+    }
   }
 
   async #mayReboot(permission: Permission): Promise<boolean> {

@@ -92,8 +92,9 @@ export class SystemLoop {
     const { state, clock, localMembers } = this.#options;
     const isFresh = clock.monotonic() - this.#membersReadAt < membersMaxAgeMs;
     if (isFresh && state.findings.etcdMembers !== null) return;
-    state.found({ etcdMembers: await localMembers() });
+    // If the read fails, a list that is already known serves until the next one is due.
     this.#membersReadAt = clock.monotonic();
+    state.found({ etcdMembers: await localMembers() });
   }
 
   async #failedUnits(): Promise<readonly string[]> {

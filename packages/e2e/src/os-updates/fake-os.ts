@@ -1,4 +1,4 @@
-import { dirname } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import type { Lab } from '../lab.ts';
 
 /*
@@ -7,7 +7,7 @@ import type { Lab } from '../lab.ts';
  */
 
 /** Has to be mounted in the machines. */
-export const modulesDirectory = dirname(dirname(require.resolve('dbus-next/package.json')));
+export const modulesDirectory = resolve(__dirname, '../../../../node_modules');
 
 const engine = `
 const { existsSync, readFileSync } = require('node:fs');

@@ -100,7 +100,7 @@ test('it stays up while etcd has no quorum', async () => {
   const since = `@${Math.floor(Date.now() / 1000)}`;
   const log = (): Promise<string> => lab.sh(1, `journalctl -u musterd -o cat --since ${since}`);
   await untilTrue('an attempt that fails', async () =>
-    (await log()).includes('cannot report on the system'),
+    (await log()).includes('etcd has not confirmed the permission'),
   );
   expect(await log()).not.toContain('rebooting this machine');
   expect(await downtimesOf(lab, 1)).toHaveLength(1);
