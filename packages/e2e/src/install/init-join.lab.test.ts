@@ -211,6 +211,16 @@ test('a worker hands its units over when it shuts down, and is back after the bo
   await untilText(() => pidOf(worker, 'work'), /^[1-9]/);
 });
 
+test('a server and a worker are rebooted and checked in turn', async () => {
+  const names = [2, worker].map((machine) => machines.at(machine).name);
+  await lab.sh(1, 'musterctl updates set settle=1s');
+  const { status, stdout, stderr } = await lab.try(
+    1,
+    `musterctl --timeout 100 reboot ${names.join(' ')}`,
+  );
+  expect(`${status} ${stdout}${stderr}`).toMatch(/^0 [^]*has rebooted[^]*has rebooted/);
+});
+
 test('etcd refuses a revoked worker until it joins again', async () => {
   await lab.sh(1, `musterctl certificate revoke --yes ${machines.at(worker).id}`);
   await expect(machines.etcdctl(worker, 1, 'get', '/muster/cluster')).rejects.toThrow('denied');
