@@ -4,7 +4,7 @@
 CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/muster-package
 DEBIAN_KEYS=/usr/share/keyrings/debian-archive-keyring.gpg
 # All packages have the etcd of this release, because 3.4 of Debian 12 cannot join a cluster of 3.5.
-ETCD_RELEASE=trixie
+ETCD_RELEASE=${ETCD_RELEASE:-trixie}
 
 # cached NAME COMMAND…: prints the path of the cache's directory NAME. If it is missing, COMMAND
 # fills it as its working directory. It gets its name only when it is complete.
@@ -68,4 +68,6 @@ EOT
   quietly apt-get -c "$state/apt.conf" download etcd-server
   dpkg-deb --raw-extract etcd-server_*.deb .
   rm etcd-server_*.deb
+  grep -q '^Version: 3\.5\.' DEBIAN/control || die "the etcd of $ETCD_RELEASE is not 3.5: set ETCD_RELEASE to another release"
+  grep -qF 'libc6 (>= 2.34)' DEBIAN/control || die "the etcd of $ETCD_RELEASE needs another glibc than packaging/debian/control names"
 }
