@@ -1,6 +1,6 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { labSystems } from '../lab.ts';
+import { labSystems, testLabName } from '../lab.ts';
 import { PackageLab } from './machine.ts';
 import { builds, previousVersion, recordFigure, sh, version } from './packages.ts';
 
@@ -33,7 +33,7 @@ afterAll(() => {
 });
 
 describe.each(systems)('the .deb on %s', (system) => {
-  const lab = new PackageLab();
+  const lab = new PackageLab(testLabName('deb'));
   const files = () =>
     lab.sh(1, `find /etc /usr /var/lib /root -name '*muster*' -o -name '*fleetctl*' | sort`);
   let filesBefore: string;

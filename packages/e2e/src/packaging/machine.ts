@@ -1,12 +1,8 @@
-import { Lab, testLabName, waitFor } from '../lab.ts';
+import { Lab, waitFor } from '../lab.ts';
 import type { UpOptions } from '../lab.ts';
 
 /** A lab without etcd and musterd, on whose first machine a test installs a package. */
 export class PackageLab extends Lab {
-  constructor() {
-    super(testLabName('pkg'));
-  }
-
   /** Boots machines without Node.js. They can read `directory`; the first has /root/hello.service. */
   async start(
     machines: number,

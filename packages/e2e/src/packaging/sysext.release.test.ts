@@ -1,4 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
+import { testLabName } from '../lab.ts';
 import { PackageLab } from './machine.ts';
 import { builds, recordFigure, sh, version } from './packages.ts';
 
@@ -7,7 +8,7 @@ import { builds, recordFigure, sh, version } from './packages.ts';
 
 jest.setTimeout(180_000);
 
-const lab = new PackageLab();
+const lab = new PackageLab(testLabName('ext'));
 const merge = (build: string) =>
   lab.sh(
     1,
