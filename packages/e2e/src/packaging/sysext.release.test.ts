@@ -57,7 +57,8 @@ test('musterd needs at most 90 MB at rest', async () => {
   // This is a measurement: V8 gives back the memory of the start after some idle time.
   await pause(30_000);
   const status = await lab.sh(1, `cat /proc/${await lab.pid('musterd')}/status`);
-  const megabytes = (key: string) => (Number(status.match(`${key}:\\s*(\\d+)`)?.[1]) * 1024) / 1e6;
+  // A MB of memory is 1,024 kB, as in `npm run bench`.
+  const megabytes = (key: string) => Number(status.match(`${key}:\\s*(\\d+)`)?.[1]) / 1024;
   recordFigure(
     `musterd at rest: ${megabytes('VmRSS').toFixed(1)} MB resident, ${megabytes('RssAnon').toFixed(1)} MB of it private`,
   );
