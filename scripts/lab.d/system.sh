@@ -3,7 +3,7 @@
 # shellcheck shell=bash
 
 SYSTEMS=/var/cache/muster-lab
-SYSTEM_NAMES=(trixie sid bare-bookworm bare-trixie)
+SYSTEM_NAMES=(trixie sid podman bare-bookworm bare-trixie)
 # Roots of other recipes may belong to other checkouts. They are removed after this many unused days.
 SYSTEM_UNUSED_DAYS=14
 
@@ -12,6 +12,11 @@ SYSTEM_UNUSED_DAYS=14
 system_recipe() {
   if [[ $1 == bare-* ]]; then
     printf '%s\n' --variant=minbase --include=systemd,systemd-sysv,dbus "${1#bare-}"
+    return
+  fi
+  if [[ $1 == podman ]]; then
+    printf '%s\n' --variant=minbase \
+      --include=systemd,systemd-sysv,dbus,dbus-user-session,libpam-systemd,nodejs,iproute2,procps,ca-certificates,podman,crun,netavark,aardvark-dns,catatonit,nftables,uidmap,busybox-static,docker-registry trixie
     return
   fi
   printf '%s\n' --variant=minbase \
