@@ -250,3 +250,27 @@ export { rebootFacts, updateGroupOf } from './updates/reboot-facts.ts';
 export { parseWindow } from './updates/window.ts';
 export { windowState } from './updates/window-state.ts';
 export { owedRuns } from './projects/owed-runs.ts';
+export type { Containers, QuadletSource } from './interfaces/containers.ts';
+export {
+  quadletFileName,
+  quadletTypeOf,
+  quadletUnitName,
+  quadletUnitTypes,
+  unsupportedQuadlet,
+} from './quadlet/file-names.ts';
+export {
+  generatorInput,
+  generatorPaths,
+  generatorRefusal,
+  noQuadlet,
+  withServiceNames,
+} from './quadlet/generator.ts';
+export { neededImages } from './quadlet/images.ts';
+export type { NeededImage } from './quadlet/images.ts';
+export {
+  embeddedOptions,
+  joinedUnits,
+  mayBeQuadlet,
+  placeholderOption,
+  quadletTypeIn,
+} from './quadlet/stored-text.ts';

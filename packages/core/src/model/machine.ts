@@ -54,6 +54,8 @@ export interface Machine {
   readonly metadata: Metadata;
   readonly capacity: Capacity;
   readonly version: string;
+  /** The version of its podman. Absent if it has none, or one without Quadlet. */
+  readonly podman?: string | undefined;
   /** The `recordVersion` of its musterd. Absent means 0. */
   readonly recordVersion?: number;
   /**

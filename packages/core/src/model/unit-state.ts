@@ -29,6 +29,8 @@ export interface UnitState {
    * kept up to date.
    */
   readonly flapping?: number;
+  /** The image that has to be pulled before the agent carries out the assignment. */
+  readonly pulling?: string;
   /** One sentence: why muster refused or failed to carry out the assignment. null if it did not. */
   readonly problem: string | null;
   /** When the agent first saw the present active state, in ms since the epoch. */

@@ -7,6 +7,9 @@ import { isOneshot, remainsAfterExit } from './service-type.ts';
 import { lastOption, optionProblem, optionValues, serializeUnitFile } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
+import { quadletSections } from '../quadlet/file-names.ts';
+import { declaredTypes } from '../quadlet/stored-text.ts';
+import { checkQuadlet } from './check-quadlet.ts';
 
 /**
  * etcd's limit for a transaction is 1.5 MiB. The unit file is written together with other records.
@@ -21,7 +24,8 @@ export interface UnitFileCheck {
 
 /** Checks a unit file as far as that is possible without a cluster or a machine. */
 export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
-  const { problems, warnings } = parseRequirements(file, name);
+  const { problems, warnings, requirements } = parseRequirements(file, name);
+  const quadlet = checkQuadlet(file, name, requirements);
   const install = readInstallSection(file, name, null);
   return {
     // Problems that fleet also reported come first, in fleet's wording.
@@ -30,6 +34,7 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
       ...problems,
       ...contentProblems(file, name),
       ...install.problems,
+      ...quadlet.problems,
     ],
     warnings: [
       ...warnings,
@@ -37,7 +42,7 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
       ...misreadText(file),
       ...manualJobWarnings(file),
       ...foreignSections(file, name),
-      ...missingSettings(file, name),
+      ...(requirements.needsQuadlet ? quadlet.warnings : missingSettings(file, name)),
     ],
   };
 }
@@ -74,8 +79,10 @@ const typeSections: ReadonlyMap<string, string> = new Map([
 function foreignSections(file: UnitFile, name: string): string[] {
   const { type } = parseUnitName(name);
   const own = typeSections.get(type);
+  const ofPodman = declaredTypes(file).flatMap((each) => [quadletSections[each], 'Quadlet']);
   const foreign = [...new Set(file.options.map((option) => option.section))]
     .filter((section) => section !== 'Unit' && section !== 'Install' && section !== own)
+    .filter((section) => !ofPodman.includes(section))
     .filter((section) => !section.startsWith('X-') && !isMisspelt(section));
   return firstFewSentences(
     foreign,

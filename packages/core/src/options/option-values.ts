@@ -1,6 +1,7 @@
 import { optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
+import { quadletUnitName } from '../quadlet/file-names.ts';
 
 /** The section for muster's options. systemd ignores it. */
 export const fleetSection = 'X-Fleet';
@@ -22,7 +23,7 @@ export function lastFleetValue(file: UnitFile, name: string, option: string): st
 
 /**
  * Returns the unit names or globs in these options. They contain no spaces, so that a line can list
- * several with or without quotes.
+ * several with or without quotes. The name of a Quadlet file stands for its unit.
  */
 export function readNames(
   file: UnitFile,
@@ -35,7 +36,7 @@ export function readNames(
       .flatMap((option) => optionValues(file, inSection, option))
       .flatMap((line) => line.split(/[\s"]+/))
       .filter((word) => word !== '')
-      .map((word) => expandSpecifiers(word, name))
+      .map((word) => expandSpecifiers(quadletUnitName(word) ?? word, name))
       .filter((word) => word !== ''),
   );
 }

@@ -19,6 +19,7 @@ import { readResources, resourceOptions } from './resources.ts';
 import type { Resources } from './resources.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName, withDefaultSuffix } from '../unit-file/unit-name.ts';
+import { joinedUnits, quadletTypeIn } from '../quadlet/stored-text.ts';
 
 /** What a unit file says about the machines that can run the unit. Specifiers are expanded. */
 export interface Requirements {
@@ -47,6 +48,8 @@ export interface Requirements {
   readonly preferences: Preferences | null;
   /** null: the unit reserves nothing. */
   readonly resources: Resources | null;
+  /** The unit was written as a Quadlet file, so its machine needs podman's generator. */
+  readonly needsQuadlet: boolean;
 }
 
 export interface ParsedRequirements {
@@ -71,9 +74,6 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     ['X-ConditionMachineMetadata', 'MachineMetadata'].flatMap((o) => fleetValues(file, name, o)),
   );
   const machineIds = readMachineIds(file, name);
-  const machineOf = readNames(file, name, fleetSection, ['X-ConditionMachineOf', 'MachineOf']);
-  const peers = machineOf.slice(0, maxNames).map(readPeer);
-  const isOfPeers = (unit: string): boolean => peers.some((peer) => isPeer(peer, unit));
   // Most units do not have these options. This lookup is faster than searching the file for each.
   const given = new Set(file.options.map((option) => option.name));
   const valueOf = (option: string): string | null =>
@@ -86,6 +86,13 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const unitConflicts = readNames(file, name, 'Unit', ['Conflicts']);
   const partition = readOnPartition(lastFleetValue(file, name, 'OnPartition'), name);
   const isFixed = isGlobal || machineId !== null;
+  const needsQuadlet = name.endsWith('.service') && quadletTypeIn(file) !== null;
+  const machineOf = unique([
+    ...readNames(file, name, fleetSection, ['X-ConditionMachineOf', 'MachineOf']),
+    ...(needsQuadlet && !isFixed ? joinedUnits(file) : []),
+  ]);
+  const peers = machineOf.slice(0, maxNames).map(readPeer);
+  const isOfPeers = (unit: string): boolean => peers.some((peer) => isPeer(peer, unit));
   const { preferences, ...preferenceFindings } = readPreferences(file, name, isFixed);
   const resources = readResources(file, name);
   const requirements: Requirements = {
@@ -104,6 +111,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     availability: availability.availability,
     preferences,
     resources: resources.resources,
+    needsQuadlet,
   };
   return {
     requirements,

@@ -12,6 +12,7 @@ import type { PortClaim, PortRange } from './ports.ts';
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
+import { publishedPorts } from './published-ports.ts';
 
 /** Countable resources, in bytes, thousandths of a CPU, bytes, and tasks. */
 export const resourceKinds = ['memory', 'cpu', 'disk', 'tasks'] as const;
@@ -99,6 +100,7 @@ export function readResources(file: UnitFile, name: string): ReadResources {
   if (ports.length > maxPorts) {
     problems.push(`Ports names ${ports.length} ports; the maximum is ${maxPorts}`);
   }
+  ports.push(...readPublished(file, name, warnings));
   warnings.push(...tooSmallLimits(reserved, limited));
   const allowedCpus = readAllowedCpus(file, name, warnings);
   const nonZero = needs.filter(({ amount }) => amountIn(amount) > 0);
@@ -117,6 +119,7 @@ const relevant: readonly string[] = [
   'AllowedCPUs',
   'ListenStream',
   'ListenDatagram',
+  'PublishPort',
 ];
 
 function amountIn(amount: Amount): number {
@@ -234,7 +237,7 @@ function readPorts(file: UnitFile, name: string, problems: string[]): PortClaim[
     const range = parsePorts(word);
     if (range === null) wrong.push(word);
     else if (range.last - range.port >= maxPorts) tooMany.push(word);
-    else for (const claim of claimsOf(range, word)) claims.set(keyOf(claim), claim);
+    else for (const claim of claimsOf(range, `Ports=${word}`)) claims.set(keyOf(claim), claim);
   }
   problems.push(
     ...firstFewSentences(
@@ -249,9 +252,23 @@ function readPorts(file: UnitFile, name: string, problems: string[]): PortClaim[
   return [...claims.values()];
 }
 
-function claimsOf({ last, ...first }: PortRange, word: string): PortClaim[] {
+/** What cannot be counted is only worth a warning, because podman may accept it. */
+function readPublished(file: UnitFile, name: string, warnings: string[]): PortClaim[] {
+  const claims: PortClaim[] = [];
+  const uncounted: string[] = [];
+  for (const { option, range } of publishedPorts(file, name)) {
+    if (range !== null && claims.length + range.last - range.port < maxPorts) {
+      claims.push(...claimsOf(range, option));
+    } else if (!dependsOnInstance(option, name)) uncounted.push(option);
+  }
+  const why = `does not count for placement: that takes up to ${maxPorts} ports, written like 8080:80`;
+  warnings.push(...firstFewSentences(uncounted, (option) => `${option} ${why}`));
+  return claims;
+}
+
+function claimsOf({ last, ...first }: PortRange, option: string): PortClaim[] {
   return Array.from({ length: last - first.port + 1 }, (_, i) => {
-    return { ...first, port: first.port + i, isShared: false, option: `Ports=${word}` };
+    return { ...first, port: first.port + i, isShared: false, option };
   });
 }
 

@@ -1,9 +1,11 @@
 import { lastOption } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
+import { quadletTypeIn } from '../quadlet/stored-text.ts';
 
-/** Like in systemd, a service with neither `Type=` nor `ExecStart=` is a oneshot. */
+/** Like in systemd, a service with neither `Type=` nor a command is a oneshot. */
 export function isOneshot(file: UnitFile): boolean {
-  const hasCommand = lastOption(file, 'Service', 'ExecStart') !== null;
+  const hasCommand =
+    lastOption(file, 'Service', 'ExecStart') !== null || quadletTypeIn(file) !== null;
   return (lastOption(file, 'Service', 'Type') ?? (hasCommand ? 'simple' : 'oneshot')) === 'oneshot';
 }
 

@@ -236,6 +236,7 @@ export function encodePresence(m: Omit<Machine, 'modRevision'>, token: string): 
     isShuttingDown,
     isRetiring,
     system: m.system,
+    podman: m.podman,
     at,
     token,
   });
@@ -243,6 +244,7 @@ export function encodePresence(m: Omit<Machine, 'modRevision'>, token: string): 
 
 export function parsePresence(id: string, stored: StoredKey): Parsed<PresenceRecord> {
   return parseRecord(stored.value, (f) => {
+    const podman = f.optionalText('podman');
     const machine = {
       id,
       bootId: f.text('bootId'),
@@ -256,6 +258,7 @@ export function parsePresence(id: string, stored: StoredKey): Parsed<PresenceRec
       awaySince: f.countOrNull('awaySince'),
       ...(f.isMarked('isShuttingDown') ? { isShuttingDown: true as const } : {}),
       ...(f.isMarked('isRetiring') ? { isRetiring: true as const } : {}),
+      ...(podman === undefined ? {} : { podman }),
       ...readSystem(f.optionalObject('system')),
       ...timeOf(f),
       modRevision: stored.modRevision,

@@ -14,6 +14,7 @@ export function encodeState(s: StateReport): string {
     result,
     exit: s.exit,
     flapping: s.flapping,
+    pulling: s.pulling,
     problem,
     since,
     bootId,
@@ -36,6 +37,7 @@ export function parseState(
     result: f.textOrNull('result'),
     ...readExit(f.optionalObject('exit')),
     ...readFlapping(f.optionalCount('flapping')),
+    ...readPulling(f.optionalText('pulling')),
     problem: f.textOrNull('problem'),
     since: f.amount('since'),
     bootId: f.text('bootId'),
@@ -53,4 +55,8 @@ function readExit(f: Fields | undefined): Pick<UnitState, 'exit'> {
 
 function readFlapping(flapping: number | undefined): Pick<UnitState, 'flapping'> {
   return flapping === undefined ? {} : { flapping };
+}
+
+function readPulling(pulling: string | undefined): Pick<UnitState, 'pulling'> {
+  return pulling === undefined ? {} : { pulling };
 }

@@ -22,7 +22,7 @@ export interface Constraint {
 }
 
 /** What a machine constraint may read: nothing that changes when units come and go. */
-type Machine = Pick<Host, 'id' | 'metadata' | 'isRetiring'>;
+type Machine = Pick<Host, 'id' | 'metadata' | 'isRetiring' | 'hasQuadlet'>;
 
 /**
  * A constraint that depends on the machine alone. It also evicts: a unit leaves a machine that no

@@ -26,6 +26,7 @@ export interface Host {
   readonly metadata: Metadata;
   /** `agent.enabled` is false there: every unit has to leave. */
   readonly isRetiring: boolean;
+  readonly hasQuadlet: boolean;
   /** The machine takes no new units. null: it takes them. */
   readonly maintenance: Maintenance | null;
   /** Units that belong here, by name. Some may not have arrived yet: see `incoming`. */
@@ -136,6 +137,7 @@ function setTerminating(host: Host, name: string, unit: UnitSpec | null): void {
 export type OwnHost = Host & {
   metadata: Metadata;
   isRetiring: boolean;
+  hasQuadlet: boolean;
   maintenance: Maintenance | null;
   hostResources: HostResources;
 };
@@ -151,6 +153,7 @@ export function emptyHost(
     rank: -1,
     metadata: {},
     isRetiring: false,
+    hasQuadlet: false,
     maintenance: null,
     placed: new Map(),
     withConflicts: new Map(),

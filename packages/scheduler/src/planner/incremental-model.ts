@@ -177,6 +177,7 @@ export class IncrementalModel {
     if (machine !== undefined && now !== undefined) {
       now.metadata = effectiveMetadata(machine, snapshot.settings.get(id));
       now.isRetiring = machine.isRetiring === true;
+      now.hasQuadlet = machine.podman !== undefined;
       const maintenance = snapshot.maintenance.get(id);
       now.maintenance = takesNoUnits(maintenance) ? maintenance : null;
       now.hostResources = rebuildHostResources(machine, now);

@@ -1,0 +1,135 @@
+import { quadletFileName, quadletSections, unsupportedQuadlet } from '../quadlet/file-names.ts';
+import type { QuadletUnitType } from '../quadlet/file-names.ts';
+import { splitArguments } from '../quadlet/images.ts';
+import {
+  declaredTypes,
+  followNames,
+  mountSources,
+  namedFiles,
+  splitFiles,
+  unquote,
+} from '../quadlet/stored-text.ts';
+import { firstFewSentences } from '../text/first-few.ts';
+import { lastOption, optionValues } from '../unit-file/parser.ts';
+import type { UnitFile } from '../unit-file/parser.ts';
+import { parseUnitName } from '../unit-file/unit-name.ts';
+import type { Requirements } from './requirements.ts';
+
+/**
+ * Checks what a cluster asks of a Quadlet file. Its keys are left to podman's generator, because
+ * they depend on the version. Other units have no findings.
+ */
+export function checkQuadlet(
+  file: UnitFile,
+  name: string,
+  requirements: Requirements,
+): { problems: string[]; warnings: string[] } {
+  const [type, other] = declaredTypes(file);
+  if (type === undefined) return { problems: [], warnings: [] };
+  const section = quadletSections[type];
+  const fileName = quadletFileName(name, type);
+  if (other !== undefined || fileName === null) {
+    const wrong = other ?? type;
+    const problem = `section [${quadletSections[wrong]}] belongs into a .${wrong} file of its own`;
+    return { problems: [problem], warnings: [] };
+  }
+  return {
+    problems: [...optionProblems(file, name, type), ...fileProblems(file, fileName)],
+    warnings: [
+      ...imageWarnings(file, section),
+      ...containerWarnings(file, name),
+      ...volumeWarnings(file, requirements),
+    ],
+  };
+}
+
+function optionProblems(file: UnitFile, name: string, type: QuadletUnitType): string[] {
+  const section = quadletSections[type];
+  const has = (option: string): boolean => lastOption(file, section, option) !== null;
+  const problems: string[] = [];
+  if (has('ServiceName')) {
+    problems.push('ServiceName= is not supported: the name of the file gives the name of the unit');
+  }
+  if (lastOption(file, 'Service', 'ExecStart') !== null) {
+    problems.push('ExecStart= is set by podman: write the command of a container as Exec=');
+  }
+  if (type !== 'pod' && !has('Image') && !has('Rootfs')) {
+    problems.push(`section [${section}] needs Image=${type === 'image' ? '' : ' or Rootfs='}`);
+  }
+  if (type !== 'container' && name.includes('@')) {
+    problems.push(`a .${type} file cannot be a template: give it a name without "@"`);
+  }
+  return problems;
+}
+
+function fileProblems(file: UnitFile, fileName: string): string[] {
+  const { embedded } = splitFiles(file);
+  const missing = [...followNames(file, (name) => embedded.get(name))]
+    .filter(([, part]) => part === undefined)
+    .map(([name]) => name);
+  const relative = [
+    ...mountSources(file)
+      .filter((path) => path.startsWith('.'))
+      .map((path) => `the source ${path} of a Volume or Mount`),
+    ...optionValues(file, 'Container', 'EnvironmentFile')
+      .flatMap(splitArguments)
+      .filter((path) => !/^[/%]/.test(path))
+      .map((path) => `EnvironmentFile=${path}`),
+  ];
+  return [
+    ...firstFewSentences(missing, (name) => {
+      const unsupported = unsupportedQuadlet(name);
+      const why = unsupported === null ? 'which is not beside it' : `but ${unsupported}`;
+      return `${fileName.replace(/@.*\./, '@.')} names ${name}, ${why}`;
+    }),
+    ...firstFewSentences(
+      relative,
+      (what) => `${what} is a relative path: write the full path that it has on the machines`,
+    ),
+  ];
+}
+
+function imageWarnings(file: UnitFile, section: string): string[] {
+  const given = unquote(lastOption(file, section, 'Image') ?? '');
+  const named = splitFiles(file).embedded.get(given);
+  const image = named === undefined ? given : unquote(lastOption(named, 'Image', 'Image') ?? '');
+  if (image === '' || namedFiles(file).includes(image)) return [];
+  if (/\$|%[^nNpi]/.test(image)) {
+    return [
+      `Image=${image} is known only when the container starts, so it is not pulled before the old one is stopped`,
+    ];
+  }
+  const isFixed = /[:@]|%i|^[0-9a-f]{64}$/.test(image.slice(image.lastIndexOf('/') + 1));
+  if (isFixed && !image.endsWith(':latest')) return [];
+  return [
+    `Image=${image} may be another image on the next machine: write a version, or what "podman image inspect --format '{{index .RepoDigests 0}}' ${image}" prints`,
+  ];
+}
+
+function containerWarnings(file: UnitFile, name: string): string[] {
+  const warnings: string[] = [];
+  const container = lastOption(file, 'Container', 'ContainerName');
+  if (container !== null && parseUnitName(name).isTemplate && !/%[iInN]/.test(container)) {
+    warnings.push(
+      `with ContainerName=${container} each instance removes the one before it on its machine: write ${container}-%i`,
+    );
+  }
+  if (lastOption(file, 'Container', 'AutoUpdate') !== null) {
+    warnings.push('with AutoUpdate= podman updates all machines at once: change Image= instead');
+  }
+  if (lastOption(file, 'Service', 'User') !== null) {
+    warnings.push(
+      "podman does not support User= in [Service]: for rootless containers, run a musterd for that user's systemd",
+    );
+  }
+  return warnings;
+}
+
+function volumeWarnings(file: UnitFile, { machineId, isGlobal }: Requirements): string[] {
+  if (machineId !== null || isGlobal) return [];
+  return firstFewSentences(
+    namedFiles(file).filter((name) => name.endsWith('.volume')),
+    (name) =>
+      `the data of Volume=${name} stay on the machine, and elsewhere it begins empty: MachineID= keeps the unit with them`,
+  );
+}

@@ -1,0 +1,73 @@
+import { lastOption, optionValues, serializeUnitFile } from '../unit-file/parser.ts';
+import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
+import { quadletFileName, quadletServiceName } from './file-names.ts';
+import { followNames, quadletTypeIn, splitFiles, unquote } from './stored-text.ts';
+
+export const noQuadlet = 'has no Quadlet (podman 4.4 or later)';
+
+/** Returns where podman's generator can be. As for systemd, the first one that exists counts. */
+export function generatorPaths(manager: 'system' | 'user'): string[] {
+  return ['/run', '/etc', '/usr/local/lib', '/usr/lib'].map(
+    (root) => `${root}/systemd/${manager}-generators/podman-${manager}-generator`,
+  );
+}
+
+/** Returns the files for the generator: name → text. None if the unit is not of a Quadlet file. */
+export function generatorInput(file: UnitFile, unit: string): Map<string, string> {
+  const type = quadletTypeIn(file);
+  const ownName = type === null ? null : quadletFileName(unit, type);
+  if (ownName === null) return new Map();
+  const { own, embedded } = splitFiles(file);
+  const files = followNames(own, (name) => embedded.get(name));
+  files.set(ownName, { options: [...own.options, ...addedOptions(own)] });
+  return new Map(
+    [...files].flatMap(([name, each]) =>
+      each === undefined ? [] : [[name, withServiceNames(serializeUnitFile(each))] as const],
+    ),
+  );
+}
+
+function addedOptions(file: UnitFile): UnitOption[] {
+  const type = quadletTypeIn(file);
+  if (
+    type === 'container' &&
+    unquote(lastOption(file, 'X-Fleet', 'OnPartition') ?? '') === 'stop'
+  ) {
+    return [{ section: 'Container', name: 'PodmanArgs', value: '--env=MUSTER_EPOCH' }];
+  }
+  const hasExitPolicy =
+    lastOption(file, 'Pod', 'ExitPolicy') !== null ||
+    optionValues(file, 'Pod', 'PodmanArgs').some((value) => value.includes('--exit-policy'));
+  // A launched pod would otherwise end whenever its only container is restarted.
+  return type === 'pod' && !hasExitPolicy
+    ? [{ section: 'Pod', name: 'PodmanArgs', value: '--exit-policy=continue' }]
+    : [];
+}
+
+/**
+ * Makes `After=db.service` of `After=db.container`. The generator cannot, because it does not get
+ * the files of other units.
+ */
+export function withServiceNames(text: string): string {
+  return text.replace(
+    /^((?:After|Before|Requires|Requisite|Wants|BindsTo|PartOf|Upholds|Conflicts|OnFailure|OnSuccess)=)((?:\\\n|.)*)/gm,
+    (_, option: string, names: string) =>
+      option + names.replace(/\S+/g, (name) => quadletServiceName(name) ?? name),
+  );
+}
+
+/**
+ * Returns the generator's own sentence about the first file that it refused. null: there is none.
+ * @param directory - where its input was; the path means nothing to users
+ */
+export function generatorRefusal(errorOutput: string, directory: string): string | null {
+  const line = errorOutput
+    .split('\n')
+    .map((each) => each.replace(/^quadlet-generator\[\d+\]: /, '').trim())
+    .find((each) => each !== '' && !each.startsWith('Warning:'));
+  if (line === undefined) return null;
+  const hasPath = line.includes(`${directory}/`);
+  return (hasPath ? line.replace(/^converting "[^"]*": /, '') : line)
+    .replaceAll(`${directory}/`, '')
+    .slice(0, 500);
+}

@@ -1,0 +1,117 @@
+import { lastOption, optionValues } from '../unit-file/parser.ts';
+import type { UnitFile } from '../unit-file/parser.ts';
+import { expandSpecifiers } from '../unit-file/unit-name.ts';
+import { followNames, quadletTypeIn, splitFiles, unquote } from './stored-text.ts';
+
+/** An image that has to be on the machine before a unit starts. */
+export interface NeededImage {
+  /** What is pulled. */
+  readonly source: string;
+  /** Its name on the machine. */
+  readonly name: string;
+  /** As in `Pull=`: `missing`, `always`, `newer` or `never`. */
+  readonly policy: string;
+  /** Arguments of podman before its verb. */
+  readonly globalArgs: readonly string[];
+  /** Options of `podman image pull`. */
+  readonly pullArgs: readonly string[];
+  /** Lines `Environment=…` and `EnvironmentFile=…`, which may name a proxy, for example. */
+  readonly environment: readonly string[];
+}
+
+const pullOptions = {
+  AllTags: '--all-tags',
+  Arch: '--arch',
+  AuthFile: '--authfile',
+  CertDir: '--cert-dir',
+  Creds: '--creds',
+  DecryptionKey: '--decryption-key',
+  OS: '--os',
+  Retry: '--retry',
+  RetryDelay: '--retry-delay',
+  TLSVerify: '--tls-verify',
+  Variant: '--variant',
+};
+
+/**
+ * Returns the images of a unit. Left out are those whose names only systemd can expand, and those
+ * of another user. podman pulls them when the container starts.
+ * @param specifiers - values for those that depend on the machine, such as `%h`
+ */
+export function neededImages(
+  file: UnitFile,
+  unit: string,
+  specifiers: Readonly<Record<string, string>> = {},
+): NeededImage[] {
+  if (lastOption(file, 'Service', 'User') !== null) return [];
+  const expand = (text: string): string =>
+    text.replace(/%./g, (each) => specifiers[each] ?? expandSpecifiers(each, unit));
+  const { own, embedded } = splitFiles(file);
+  const ownImage = readImage(own, expand);
+  // A pod or another container is a unit that gets its images itself.
+  const named = followNames(own, (name) =>
+    /\.(?:image|volume)$/.test(name) ? embedded.get(name) : undefined,
+  );
+  const images = named.has(ownImage.source) ? [] : [ownImage];
+  for (const [name, part] of named) {
+    if (part === undefined || !name.endsWith('.image')) continue;
+    const image = readImage(part, expand);
+    // With `Pull=never` the container leaves the pull to its .image file.
+    const isRenewed = name === ownImage.source && ['always', 'newer'].includes(ownImage.policy);
+    images.push(isRenewed ? { ...image, policy: ownImage.policy } : image);
+  }
+  return images.filter(({ source }) => source !== '' && !/[$%]/.test(source));
+}
+
+function readImage(file: UnitFile, expand: (text: string) => string): NeededImage {
+  const section = quadletTypeIn(file) === 'image' ? 'Image' : 'Container';
+  const all = (option: string): string[] => optionValues(file, section, option).map(expand);
+  const last = (option: string): string | undefined => all(option).map(unquote).at(-1);
+  const args = all('PodmanArgs').flatMap(splitArguments);
+  const source = last('Image') ?? '';
+  return {
+    source,
+    name: last('ImageTag') ?? source,
+    policy: argumentValue(args, '--pull') ?? last('Pull') ?? last('Policy') ?? 'missing',
+    globalArgs: [
+      ...all('ContainersConfModule').map((module) => `--module=${module}`),
+      ...all('GlobalArgs').flatMap(splitArguments),
+    ],
+    pullArgs: [
+      ...Object.entries(pullOptions).flatMap(([option, flag]) => {
+        const value = last(option);
+        if (value === undefined) return [];
+        return `${flag}=${isSwitch(flag) ? /^(?:1|yes|true|on)$/i.test(value) : value}`;
+      }),
+      ...(section === 'Image' ? args : pullArgumentsAmong(args)),
+    ],
+    environment: ['Environment', 'EnvironmentFile'].flatMap((option) =>
+      optionValues(file, 'Service', option).map((value) => `${option}=${expand(value)}`),
+    ),
+  };
+}
+
+/** @param args - of `podman run` */
+function pullArgumentsAmong(args: readonly string[]): string[] {
+  return [...Object.values(pullOptions), '--platform'].flatMap((flag) => {
+    const value = argumentValue(args, flag);
+    return value === undefined ? [] : `${flag}=${value}`;
+  });
+}
+
+function argumentValue(args: readonly string[], flag: string): string | undefined {
+  const at = args.findLastIndex((arg) => arg === flag || arg.startsWith(`${flag}=`));
+  if (args[at] !== flag) return args[at]?.slice(flag.length + 1);
+  return isSwitch(flag) ? 'true' : args[at + 1];
+}
+
+function isSwitch(flag: string): boolean {
+  return flag === '--tls-verify' || flag === '--all-tags';
+}
+
+/** Splits at white space outside of single or double quotes, and removes the quotes. */
+export function splitArguments(line: string): string[] {
+  return (line.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []).map((word) =>
+    word.replace(/"([^"]*)"|'([^']*)'/g, '$1$2'),
+  );
+}

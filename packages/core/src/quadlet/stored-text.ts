@@ -1,0 +1,144 @@
+import { lastOption, optionValues } from '../unit-file/parser.ts';
+import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
+import {
+  quadletSections,
+  quadletTypeOf,
+  quadletUnitName,
+  quadletUnitTypes,
+  unsupportedQuadlet,
+} from './file-names.ts';
+import type { QuadletType, QuadletUnitType } from './file-names.ts';
+
+/**
+ * A Quadlet file is stored as the content of its service. The files that it names are embedded in
+ * the same text, each of their sections as `[X-File data.volume Volume]`.
+ */
+const embeddedPrefix = 'X-File ';
+
+/** A quick test that saves parsing the text of other units. */
+export function mayBeQuadlet(text: string): boolean {
+  return /^[ \t]*\[(?:Container|Pod|Image)\]/m.test(text);
+}
+
+/** Returns the types whose sections the file has. A valid file has one at most. */
+export function declaredTypes({ options }: UnitFile): QuadletUnitType[] {
+  return quadletUnitTypes.filter((type) =>
+    options.some(({ section }) => section === quadletSections[type]),
+  );
+}
+
+/**
+ * Returns null for an ordinary unit. That includes a service with such a section and a command of
+ * its own, which older versions accepted.
+ */
+export function quadletTypeIn(file: UnitFile): QuadletUnitType | null {
+  const [type] = declaredTypes(file);
+  return type === undefined || lastOption(file, 'Service', 'ExecStart') !== null ? null : type;
+}
+
+/** Returns an option without effect. It keeps an empty section in the normalised text. */
+export function placeholderOption(type: QuadletType): UnitOption {
+  const name = type === 'volume' || type === 'network' ? 'Label' : 'PodmanArgs';
+  return { section: quadletSections[type], name, value: '' };
+}
+
+/** Returns what `Volume=` and `Mount=` mount: paths, volumes, images and names of files. */
+export function mountSources(file: UnitFile): string[] {
+  return [
+    ...valuesOf(file, 'Volume').flatMap((value) => /^([^:]*):/.exec(value)?.[1] ?? []),
+    ...valuesOf(file, 'Mount').flatMap((v) => /(?:^|,)(?:source|src)=([^,]*)/.exec(v)?.[1] ?? []),
+  ];
+}
+
+/** Returns the Quadlet files that the file names itself, also those of unsupported types. */
+export function namedFiles(file: UnitFile): string[] {
+  const names = [
+    ...valuesOf(file, 'Image')
+      .slice(-1)
+      .filter((name) => /\.(?:image|build)$/.test(name)),
+    ...valuesOf(file, 'Pod')
+      .slice(-1)
+      .filter((name) => name.endsWith('.pod')),
+    ...valuesOf(file, 'Network')
+      .map((value) => value.replace(/:.*/, ''))
+      .filter((name) => /\.(?:network|container)$/.test(name)),
+    ...mountSources(file).filter((name) => /\.(?:volume|image|artifact)$/.test(name)),
+  ];
+  // These names become paths on the machines.
+  return [...new Set(names)].filter((name) => /^[\w@%-][\w@%.:-]*$/.test(name));
+}
+
+function valuesOf(file: UnitFile, option: string): string[] {
+  return ['Container', 'Pod', 'Volume']
+    .flatMap((section) => optionValues(file, section, option))
+    .map(unquote);
+}
+
+export function unquote(value: string): string {
+  return value.replace(/^"(.*)"$/, '$1');
+}
+
+/** Returns the units whose pod or network the container joins. */
+export function joinedUnits(file: UnitFile): string[] {
+  return namedFiles(file)
+    .filter((name) => quadletTypeOf(name) !== 'image')
+    .flatMap((name) => quadletUnitName(name) ?? []);
+}
+
+/** Returns the file as it was written, and the embedded files by their names. */
+export function splitFiles(file: UnitFile): { own: UnitFile; embedded: Map<string, UnitFile> } {
+  const own: UnitOption[] = [];
+  const embedded = new Map<string, { options: UnitOption[] }>();
+  for (const option of file.options) {
+    if (!option.section.startsWith(embeddedPrefix)) {
+      own.push(option);
+      continue;
+    }
+    const [, name = '', ...section] = option.section.split(' ');
+    const part = embedded.get(name) ?? { options: [] };
+    part.options.push({ ...option, section: section.join(' ') });
+    embedded.set(name, part);
+  }
+  return { own: { options: own }, embedded };
+}
+
+/**
+ * Follows the names in a file, and in the files that it names.
+ * @returns each name once, with the result of `read`
+ */
+export function followNames<T extends UnitFile>(
+  file: UnitFile,
+  read: (name: string) => T | undefined,
+): Map<string, T | undefined> {
+  const found = new Map<string, T | undefined>();
+  const names = new Set(namedFiles(file));
+  for (const name of names) {
+    const named = unsupportedQuadlet(name) === null ? read(name) : undefined;
+    found.set(name, named);
+    for (const next of named === undefined ? [] : namedFiles(named)) names.add(next);
+  }
+  return found;
+}
+
+/**
+ * Returns the options to append to a file for the files that it names and does not contain yet.
+ * @param read - returns undefined for a missing file; `checkUnitFile` then refuses the unit
+ */
+export function embeddedOptions<T extends UnitOption>(
+  file: UnitFile,
+  read: (name: string) => { readonly options: readonly T[] } | undefined,
+): T[] {
+  const { embedded } = splitFiles(file);
+  return [...followNames(file, (name) => (embedded.has(name) ? undefined : read(name)))].flatMap(
+    ([name, named]) =>
+      (named?.options ?? [])
+        .filter(isEmbedded)
+        .map((option) => ({ ...option, section: `${embeddedPrefix}${name} ${option.section}` })),
+  );
+}
+
+/** A change of the other options must not restart the units that name the file. */
+function isEmbedded({ section, name }: UnitOption): boolean {
+  if (section === 'Unit') return name !== 'Description' && name !== 'Documentation';
+  return section !== 'Install' && !section.startsWith('X-');
+}
