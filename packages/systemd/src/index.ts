@@ -13,3 +13,6 @@ export type { CheckpointStoreOptions } from './manager/checkpoint-store.ts';
 export type { UnitScript } from './fake/unit-script.ts';
 export { BusHostSystem } from './host/host-system.ts';
 export type { HostSystem, Inhibitor } from './host/host-system.ts';
+export { podmanVersionReader } from './podman/generator.ts';
+export { Podman } from './podman/podman.ts';
+export { FakeContainers } from './fake/fake-containers.ts';

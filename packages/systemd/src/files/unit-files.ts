@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import {
   closeSync,
   lstatSync,
@@ -20,6 +19,7 @@ import { InstallLinks } from './install-links.ts';
 import { namesOfThisMachine } from './locations.ts';
 import { CannotWriteError, replaceFile } from './replace-file.ts';
 import { composeText, originalText } from './written-text.ts';
+import { matchesHash } from './generated-text.ts';
 
 const marker = /^# Written by muster, do not edit: it will be overwritten\. sha1=([0-9a-f]{40})\n/;
 const markerLine = (hash: string): string =>
@@ -38,7 +38,7 @@ interface FileState {
 /**
  * muster's own unit files, in one directory of systemd's load path. The first line marks a file as
  * muster's and contains the SHA-1 of the original text. The text follows, with the lines that
- * muster adds.
+ * muster adds. For a Quadlet file, the generated service takes the place of the text.
  */
 export class UnitFiles {
   readonly directory: string;
@@ -98,7 +98,7 @@ export class UnitFiles {
     const composed = composeText(name, text, this.#guardDirectory);
     // A unit that becomes lease-bound needs the guard first, so its file is not changed here.
     const isSameOtherwise = hasAddition(composed) === hasAddition(written);
-    if (sha1(text) !== hash || composed === written || !isSameOtherwise) return;
+    if (!matchesHash(text, hash) || composed === written || !isSameOtherwise) return;
     try {
       this.#replace(path, markerLine(hash) + composed);
       this.#links.requireReload();
@@ -128,7 +128,7 @@ export class UnitFiles {
     file: { readonly hash: string; readonly text: string },
     hostDirectories: readonly string[],
   ): FileWrite {
-    if (sha1(file.text) !== file.hash) {
+    if (!matchesHash(file.text, file.hash)) {
       return {
         type: 'refused',
         reason: `the text of ${name} does not match its hash ${file.hash}`,
@@ -277,7 +277,7 @@ export class UnitFiles {
     const text = originalText(composed);
     // An older musterd may have written the file without all lines that are added today.
     const isIntact =
-      sha1(text) === hash && composeText(name, text, this.#guardDirectory) === composed;
+      matchesHash(text, hash) && composeText(name, text, this.#guardDirectory) === composed;
     return { hash: isIntact ? hash : '', isBound: hasAddition(composed) };
   }
 
@@ -313,8 +313,4 @@ function readMarker(path: string): string | null {
     closeSync(descriptor);
   }
   return marker.exec(head.toString('latin1'))?.[1] ?? null;
-}
-
-function sha1(content: string | Buffer): string {
-  return createHash('sha1').update(content).digest('hex');
 }

@@ -1,0 +1,42 @@
+import { neededImages, parseUnitFile } from '@muster/core';
+import type { Clock, Containers, QuadletSource } from '@muster/core';
+
+/** A podman in memory. Its containers run until they are stopped. */
+export class FakeContainers implements Containers {
+  /** The images on the machine. */
+  readonly images = new Set<string>();
+  /** The images that can be pulled, and how many ms that takes. */
+  readonly registry = new Map<string, number>();
+  /** The generator refuses files with these keys. */
+  readonly unknownKeys = new Set<string>();
+  generated = 0;
+  pulls = 0;
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  async generate({ text }: QuadletSource): Promise<string> {
+    this.generated += 1;
+    const wrong = parseUnitFile(text).options.find(({ name }) => this.unknownKeys.has(name));
+    if (wrong === undefined) return `${text}\n[Service]\nExecStart=/bin/sleep infinity\n`;
+    throw new Error(`unsupported key '${wrong.name}' in group '${wrong.section}'`);
+  }
+
+  async provideImages(
+    { unit, text }: QuadletSource,
+    onPull: (image: string) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
+    for (const { source } of neededImages(parseUnitFile(text), unit)) {
+      if (this.images.has(source)) continue;
+      this.pulls += 1;
+      onPull(source);
+      await this.#clock.sleep(this.registry.get(source) ?? 100, signal);
+      signal.throwIfAborted();
+      if (!this.registry.has(source)) throw new Error(`cannot pull ${source}: manifest unknown`);
+      this.images.add(source);
+    }
+  }
+}

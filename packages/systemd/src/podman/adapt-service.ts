@@ -1,0 +1,65 @@
+import { expandSpecifiers, optionValues, parseUnitFile, serializeUnitFile } from '@muster/core';
+import type { UnitFile, UnitOption } from '@muster/core';
+
+/** Waiting for these can hold up a start for minutes, and musterd has the network already. */
+const networkWaits = ['network-online.target', 'podman-user-wait-network-online.service'];
+/** These are reached before muster starts anything, and a link would cost a daemon-reload. */
+const bootTargets = ['default.target', 'multi-user.target'];
+const dependencies = ['Requires', 'Requisite', 'BindsTo', 'Wants', 'After', 'RequiresMountsFor'];
+
+/**
+ * Makes one service of the generator's output. It creates its volumes and networks itself, so that
+ * no file is shared between units. It does not depend on the services of images, so that it starts
+ * without a registry. Pure.
+ * @param generated - service → text, including `unit`
+ */
+export function adaptService(unit: string, generated: ReadonlyMap<string, string>): string {
+  const own = parseUnitFile(generated.get(unit) ?? '');
+  const servicesWith = (section: RegExp): string[] =>
+    [...generated].filter(([, text]) => section.test(text)).map(([name]) => name);
+  const required = optionValues(own, 'Unit', 'Requires').flatMap(wordsOf);
+  const parts = servicesWith(/^\[X-(?:Volume|Network)\]$/m)
+    .filter((name) => required.includes(name))
+    .sort()
+    .map((name) => ({ name, file: parseUnitFile(generated.get(name) ?? '') }));
+  const absent = servicesWith(/^\[X-(?:Volume|Network|Image)\]$/m);
+  const commands = [...parts.flatMap(commandsOf), ...optionValues(own, 'Service', 'ExecStartPre')];
+  const options = [
+    // systemd asks for a daemon-reload if the file of `SourcePath=` is missing.
+    ...own.options.filter(({ name }) => name !== 'SourcePath' && name !== 'ExecStartPre'),
+    ...parts
+      .flatMap(({ file }) => file.options.filter(isDependency))
+      .filter(({ name, value }) => !optionValues(own, 'Unit', name).includes(value)),
+    ...commands.map((value) => ({ section: 'Service', name: 'ExecStartPre', value })),
+    // A container that ends on SIGTERM would otherwise count as failed after each stop.
+    { section: 'Service', name: 'SuccessExitStatus', value: '143' },
+  ].flatMap((option) => {
+    const { section, name } = option;
+    if (section === 'Install' && name === 'WantedBy') return without(option, bootTargets);
+    if (!isDependency(option)) return option;
+    return without(option, name === 'Wants' ? [...absent, ...networkWaits] : absent);
+  });
+  return serializeUnitFile({ options });
+}
+
+function commandsOf({ name, file }: { name: string; file: UnitFile }): string[] {
+  const expand = (each: string): string => (each === '%%' ? each : expandSpecifiers(each, name));
+  return ['ExecStartPre', 'ExecStart', 'ExecStartPost']
+    .flatMap((option) => optionValues(file, 'Service', option))
+    .map((command) => command.replace(/%[%nNp]/g, expand));
+}
+
+function isDependency({ section, name }: UnitOption): boolean {
+  return section === 'Unit' && dependencies.includes(name);
+}
+
+function without(option: UnitOption, units: readonly string[]): UnitOption[] {
+  const words = wordsOf(option.value);
+  const kept = words.filter((word) => !units.includes(word));
+  if (kept.length === words.length) return [option];
+  return kept.length === 0 ? [] : [{ ...option, value: kept.join(' ') }];
+}
+
+function wordsOf(value: string): string[] {
+  return value.replaceAll('\\\n', ' ').split(/\s+/);
+}

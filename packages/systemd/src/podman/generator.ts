@@ -1,0 +1,90 @@
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { generatorInput, generatorRefusal, noQuadlet, parseUnitFile } from '@muster/core';
+import type { QuadletSource } from '@muster/core';
+import { markGenerated } from '../files/generated-text.ts';
+import { writingTo } from '../files/replace-file.ts';
+import { adaptService } from './adapt-service.ts';
+import { PodmanError, runCommand } from './run-command.ts';
+import type { CommandOptions } from './run-command.ts';
+
+/** Returns null if there is none, or if it is masked by a link to /dev/null or an empty file. */
+function findGenerator(paths: readonly string[]): string | null {
+  const path = paths.find((each) => existsSync(each));
+  return path !== undefined && statSync(path).size > 0 ? path : null;
+}
+
+/**
+ * Returns a function that reads the version of podman, or undefined if there is no generator. It
+ * starts a process only when the generator has changed.
+ */
+export function podmanVersionReader(paths: readonly string[]): () => Promise<string | undefined> {
+  let known = { stamp: '', version: '' };
+  return async () => {
+    const generator = findGenerator(paths);
+    if (generator === null) return undefined;
+    const stamp = `${generator} ${statSync(generator).ctimeMs}`;
+    if (stamp !== known.stamp) {
+      const { stdout } = await runCommand([generator, '-version'], { env: {}, limitMs: 5_000 });
+      known = { stamp, version: /^\d\S{0,40}/.exec(stdout)?.[0] ?? 'unknown' };
+    }
+    return known.version;
+  };
+}
+
+/**
+ * Runs podman's generator for one unit, and returns the service.
+ * @param options - `directory` is emptied before and removed afterwards
+ * @throws {PodmanError}
+ */
+export async function generateService(
+  { unit, hash, text }: QuadletSource,
+  options: CommandOptions & { readonly paths: readonly string[]; readonly directory: string },
+): Promise<string> {
+  const { paths, directory } = options;
+  const generator = findGenerator(paths);
+  if (generator === null) throw new PodmanError(`this machine ${noQuadlet}`);
+  const [input, output] = [join(directory, 'in'), join(directory, 'out')];
+  const files = generatorInput(parseUnitFile(text), unit);
+  const remove = (): void => rmSync(directory, { recursive: true, force: true });
+  try {
+    writingTo(directory, () => {
+      remove();
+      for (const each of [input, output]) mkdirSync(each, { recursive: true, mode: 0o700 });
+      for (const [name, content] of files) writeFileSync(join(input, name), content);
+    });
+    const env = { ...options.env, QUADLET_UNIT_DIRS: input };
+    const ran = await runCommand([generator, '-no-kmsg-log', output], { ...options, env });
+    const services = readServices(output);
+    // A file that is left out counts as refused, whatever the exit status is.
+    if (ran.status !== 0 || !services.has(unit) || services.size < files.size) {
+      throw new PodmanError(
+        generatorRefusal(ran.stderr, input) ??
+          `podman made no service of one of ${[...files.keys()].join(', ')}: it may be too old`,
+      );
+    }
+    const service = adaptService(unit, services);
+    if (service.includes(directory)) {
+      throw new PodmanError('it names a relative path: write the full path that it has here');
+    }
+    return markGenerated(service, hash);
+  } finally {
+    remove();
+  }
+}
+
+function readServices(directory: string): Map<string, string> {
+  return new Map(
+    readdirSync(directory, { withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(({ name }) => [name, readFileSync(join(directory, name), 'utf8')]),
+  );
+}

@@ -1,0 +1,111 @@
+import { createHash } from 'node:crypto';
+import { mkdirSync } from 'node:fs';
+import { readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { NeededImage } from '@muster/core';
+import type { Environment, ManagerKind } from '../files/locations.ts';
+import { PodmanError, runCommand } from './run-command.ts';
+import type { CommandResult } from './run-command.ts';
+
+interface PullOptions {
+  readonly manager: ManagerKind;
+  readonly env: Environment;
+  /** For the error output of the pulls. */
+  readonly directory: string;
+  /** Ends the waiting, but not the pulls. */
+  readonly signal: AbortSignal;
+}
+
+interface Pull {
+  readonly ended: Promise<void>;
+  readonly canceled: AbortController;
+  waiting: number;
+}
+
+/**
+ * Pulls images in transient services, which outlive musterd. The name of a service follows from the
+ * image and its options. So all units share one pull, and the next musterd finds it.
+ */
+export class ImagePulls {
+  readonly #options: PullOptions;
+  readonly #pulls = new Map<string, Pull>();
+
+  constructor(options: PullOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * @param signal - stops the pull if nobody else waits for it
+   * @throws {PodmanError}
+   */
+  async pull(image: NeededImage, signal: AbortSignal): Promise<void> {
+    const key = JSON.stringify([image.source, image.globalArgs, image.pullArgs]);
+    const id = createHash('sha1').update(key).digest('hex').slice(0, 16);
+    const service = `muster-image-${id}.service`;
+    const earlier = this.#pulls.get(service);
+    if (earlier?.canceled.signal.aborted === true) await Promise.allSettled([earlier.ended]);
+    signal.throwIfAborted();
+    const pull = this.#pulls.get(service) ?? this.#begin(service, image);
+    const leave = (): void => {
+      pull.waiting -= 1;
+      if (pull.waiting === 0) pull.canceled.abort();
+    };
+    pull.waiting += 1;
+    signal.addEventListener('abort', leave, { once: true });
+    await pull.ended.finally(() => signal.removeEventListener('abort', leave));
+  }
+
+  #begin(service: string, image: NeededImage): Pull {
+    const canceled = new AbortController();
+    const ended = this.#run(service, image, canceled.signal).finally(() =>
+      this.#pulls.delete(service),
+    );
+    const pull = { ended, canceled, waiting: 0 };
+    this.#pulls.set(service, pull);
+    return pull;
+  }
+
+  async #run(service: string, image: NeededImage, canceled: AbortSignal): Promise<void> {
+    const { manager, env, directory, signal: closed } = this.#options;
+    const untilEnd = { env, limitMs: 0, signal: AbortSignal.any([closed, canceled]) };
+    const systemctl = (verb: string): string[] => ['systemctl', `--${manager}`, verb, service];
+    const log = join(directory, service);
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    const command = ['systemd-run', `--${manager}`, ...runArguments(service, image, log)];
+    let ran: CommandResult = await runCommand(command, untilEnd);
+    // The service exists already if an earlier musterd began it. A start then waits for its end.
+    if (ran.status !== 0) {
+      const { stdout } = await runCommand(systemctl('is-active'), untilEnd);
+      if (stdout.trim() === 'activating') ran = await runCommand(systemctl('start'), untilEnd);
+    }
+    closed.throwIfAborted();
+    if (canceled.aborted) await runCommand(systemctl('stop'), { env, signal: closed });
+    // There is no such file if systemd could not start podman.
+    const said = await readFile(log, 'utf8').catch(() => '');
+    await rm(log, { force: true });
+    if (ran.status === 0) return;
+    throw new PodmanError(`cannot pull ${image.source}: ${failureReason(said || ran.stderr)}`);
+  }
+}
+
+function runArguments(service: string, image: NeededImage, log: string): string[] {
+  const { source, globalArgs, pullArgs, environment } = image;
+  const properties = ['Type=oneshot', `StandardError=truncate:${log}`, ...environment];
+  const options = ['--quiet', '--collect', `--unit=${service}`, `--description=Pull of ${source}`];
+  const pull = ['podman', ...globalArgs, 'image', 'pull', '--quiet', ...pullArgs, '--', source];
+  return [...options, ...properties.map((property) => `--property=${property}`), ...pull];
+}
+
+/** Returns podman's error without the steps that only repeat the name of the image. */
+export function failureReason(errorOutput: string): string {
+  return errorOutput
+    .slice(Math.max(0, errorOutput.search(/^Error: /m)))
+    .replace(/^Error: /, '')
+    .replace(
+      /(?:initializing source|reading manifest \S+ in|pinging container registry) \S+: /g,
+      '',
+    )
+    .replace(/[\s\p{Cc}]+/gu, ' ')
+    .trim()
+    .slice(0, 500);
+}

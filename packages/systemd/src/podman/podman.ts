@@ -1,0 +1,103 @@
+import { join } from 'node:path';
+import { generatorPaths, neededImages, parseUnitFile } from '@muster/core';
+import type { Containers, NeededImage, QuadletSource } from '@muster/core';
+import { Semaphore } from '../dbus/semaphore.ts';
+import { defaultRuntimeDirectory, namesOfThisMachine } from '../files/locations.ts';
+import type { Environment, ManagerKind } from '../files/locations.ts';
+import { generateService } from './generator.ts';
+import { ImagePulls } from './image-pulls.ts';
+import { PodmanError, runCommand } from './run-command.ts';
+
+interface PodmanOptions {
+  readonly manager: ManagerKind;
+  readonly env: Environment;
+  /** musterd's runtime directory. */
+  readonly directory: string;
+  /** Default: systemd's directories for generators. */
+  readonly generatorPaths?: readonly string[];
+}
+
+/** The podman of this machine. It need not be installed. */
+export class Podman implements Containers {
+  readonly #options: PodmanOptions;
+  readonly #closed = new AbortController();
+  /** Short commands run one after the other, so that many new units do not crowd out musterd. */
+  readonly #turns = new Semaphore({ maxPermits: 1 });
+  readonly #pulls: ImagePulls;
+  /** Open questions whether an image is there. All units with that image share the answer. */
+  readonly #questions = new Map<string, Promise<boolean>>();
+
+  constructor(options: PodmanOptions) {
+    const { signal } = this.#closed;
+    this.#options = options;
+    this.#pulls = new ImagePulls({
+      ...options,
+      directory: join(options.directory, 'pulls'),
+      signal,
+    });
+  }
+
+  generate(source: QuadletSource): Promise<string> {
+    const { manager, env, generatorPaths: paths = generatorPaths(manager) } = this.#options;
+    const directory = join(this.#options.directory, 'quadlet');
+    const { signal } = this.#closed;
+    return this.#turns.run(() => generateService(source, { paths, directory, env, signal }));
+  }
+
+  async provideImages(
+    { unit, text }: QuadletSource,
+    onPull: (image: string) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
+    for (const image of neededImages(parseUnitFile(text), unit, specifiersOf(this.#options))) {
+      const { source, policy } = image;
+      if (policy !== 'always' && policy !== 'newer' && (await this.#has(image))) continue;
+      if (policy === 'never') {
+        throw new PodmanError(
+          `${source} is not on this machine, and Pull=never forbids to pull it`,
+        );
+      }
+      onPull(source);
+      try {
+        await this.#pulls.pull(image, signal);
+      } catch (error) {
+        if (policy === 'always' || !(await this.#has(image))) throw error;
+      }
+    }
+  }
+
+  /** Ends the child processes. Pulls go on. */
+  close(): void {
+    this.#closed.abort();
+  }
+
+  /** If podman fails, the answer is no: the pull that follows tells the user why. */
+  #has({ name, globalArgs }: NeededImage): Promise<boolean> {
+    const command = ['podman', ...globalArgs, 'image', 'exists', '--', name];
+    const options = { env: this.#options.env, signal: this.#closed.signal };
+    const key = JSON.stringify(command);
+    const answer =
+      this.#questions.get(key) ??
+      this.#turns
+        .run(async () => (await runCommand(command, options)).status === 0)
+        .finally(() => this.#questions.delete(key));
+    this.#questions.set(key, answer);
+    return answer;
+  }
+}
+
+/** systemd expands no specifiers in a transient service. These are the ones that paths have. */
+function specifiersOf({ manager, env }: PodmanOptions): Record<string, string> {
+  const home = env['HOME'] ?? '/root';
+  const isUser = manager === 'user';
+  const { hostname, machineId } = namesOfThisMachine();
+  return {
+    '%h': home,
+    '%t': defaultRuntimeDirectory(manager, env),
+    '%E': isUser ? (env['XDG_CONFIG_HOME'] ?? `${home}/.config`) : '/etc',
+    '%S': isUser ? (env['XDG_STATE_HOME'] ?? `${home}/.local/state`) : '/var/lib',
+    '%U': String(process.getuid?.()),
+    '%H': hostname,
+    '%m': machineId,
+  };
+}
