@@ -1,8 +1,8 @@
 import { isHeld, ReconcileLoop } from '@muster/core';
 import type {
   AgentRegistry,
-  AgentSnapshot,
   Clock,
+  Containers,
   JobEnd,
   LoadedUnit,
   Log,
@@ -21,10 +21,15 @@ import { Publisher } from './publisher.ts';
 import { planOffline } from './offline-start.ts';
 import type { AssignmentReader, OfflineStart } from './offline-start.ts';
 import type { AgentObserver } from './observer.ts';
+import { byName, isSame, unitInputs } from './pass-inputs.ts';
+import type { PassInputs } from './pass-inputs.ts';
+import { Preparations } from './preparations.ts';
 
 export interface AgentOptions {
   readonly registry: AgentRegistry;
   readonly systemd: Systemd;
+  /** Absent: the agent must not get units of Quadlet files. */
+  readonly containers?: Containers | undefined;
   readonly checkpoints: CheckpointStore;
   readonly clock: Clock;
   readonly log: Log;
@@ -58,27 +63,6 @@ interface AssignmentSource {
   readonly isHeld: () => boolean;
 }
 
-/** What a pass reads. If it is all the same as in the last pass, there is nothing to do. */
-interface PassInputs {
-  readonly snapshot: AgentSnapshot;
-  readonly listed: readonly LoadedUnit[];
-  readonly session: string | null;
-  readonly isHeld: boolean;
-}
-
-function isSame(a: PassInputs | null, b: PassInputs): boolean {
-  return (
-    a?.snapshot === b.snapshot &&
-    a.listed === b.listed &&
-    a.session === b.session &&
-    a.isHeld === b.isHeld
-  );
-}
-
-function byName(units: readonly LoadedUnit[]): Map<string, LoadedUnit> {
-  return new Map(units.map((unit) => [unit.name, unit]));
-}
-
 /**
  * Makes this machine's systemd run the units that are assigned to the machine, and publishes their
  * states.
@@ -91,6 +75,7 @@ export class Agent {
   readonly #options: AgentOptions;
   readonly #loop: ReconcileLoop;
   readonly #applier: Applier;
+  readonly #preparations: Preparations;
   readonly #publisher: Publisher;
   readonly #fence: SelfFencing;
   /** null: the checkpoints have not been read yet. */
@@ -131,6 +116,10 @@ export class Agent {
       },
     });
     this.#applier = new Applier(options);
+    this.#preparations = new Preparations(options.containers, () => {
+      this.#settled = null;
+      this.#loop.kick();
+    });
     this.#publisher = new Publisher(options);
     this.#healing = new Healing(log);
     this.#comparison = new FileComparison(log);
@@ -159,11 +148,17 @@ export class Agent {
     const checkpoints = this.#checkpoints;
     if (checkpoints === null) return;
     const snapshot = registry.snapshot();
-    const inputs = this.#inputs(snapshot, byName(await systemd.listUnits()), checkpoints);
+    const inputs = unitInputs(
+      snapshot,
+      byName(await systemd.listUnits()),
+      checkpoints,
+      this.#files,
+    );
     await this.#publisher.publish(inputs, {
       ended: new Set(),
       healed: new Set(),
       problems: this.#applier.problems,
+      pulling: this.#preparations.pulling(),
       awaited: new Map(),
       unreadable: new Set(snapshot.unreadable),
       unwritten: checkpoints.unwritten,
@@ -210,14 +205,16 @@ export class Agent {
     await this.#recordEnds(newEnds, loaded, checkpoints);
     this.#applier.forgetEnded((unit) => isUp(loaded.get(unit) ?? null));
     if (this.#areFilesDue()) await this.#readFiles();
-    const inputs = this.#inputs(snapshot, loaded, checkpoints);
+    const inputs = unitInputs(snapshot, loaded, checkpoints, this.#files);
     this.#applier.keepOnly(new Set(inputs.map((input) => input.unit)));
     await this.#healing.read(inputs, source.reader);
     if (source.isHeld()) await this.#comparison.read(inputs, source.reader);
+    const wasPulling = this.#preparations.pulling().size > 0;
     const isAllPublished = await this.#publisher.publish(inputs, {
       ended: new Set(ended.map((end) => end.unit)),
       healed: this.#healed,
       problems: this.#applier.problems,
+      pulling: this.#preparations.pulling(),
       unwritten: checkpoints.unwritten,
       awaited: this.#awaited,
       unreadable: new Set(snapshot.unreadable),
@@ -234,15 +231,16 @@ export class Agent {
       // Units that were up at the start of the pass may have been fenced since, so list them again.
       await clearFencedMarks(systemd, fenced, byName(await systemd.listUnits()));
     }
-    const tasks = this.#tasks(
-      latest === snapshot ? inputs : this.#inputs(latest, loaded, checkpoints),
-      facts,
-      source.plan,
-    );
-    await this.#act(tasks, source, checkpoints);
+    const present =
+      latest === snapshot ? inputs : unitInputs(latest, loaded, checkpoints, this.#files);
+    const tasks = this.#tasks(present, facts, source.plan);
+    const sorted = await this.#preparations.sort(tasks, present, source.reader);
+    if (this.#applier.postpone(sorted)) this.#loop.kick();
+    await this.#act(sorted.ready, source, checkpoints);
     const isSettled =
       isAllPublished &&
       tasks.length === 0 &&
+      !wasPulling &&
       inputs.every((input) => this.#comparison.compare(input) !== null) &&
       this.#awaited.size === 0 &&
       checkpoints.unwritten.size === 0;
@@ -262,23 +260,6 @@ export class Agent {
     }
     const reader = (await offlineStart?.reader()) ?? null;
     return reader === null ? null : { reader, plan: planOffline, isHeld: () => true };
-  }
-
-  #inputs(
-    snapshot: AgentSnapshot,
-    loaded: ReadonlyMap<string, LoadedUnit>,
-    checkpoints: Checkpoints,
-  ): UnitInput[] {
-    const assignments = new Map(snapshot.assignments.map((a) => [a.unit, a]));
-    const names = new Set([...assignments.keys(), ...checkpoints.units(), ...this.#files.keys()]);
-    for (const unit of snapshot.unreadable) names.delete(unit);
-    return [...names].sort().map((unit) => ({
-      unit,
-      assignment: assignments.get(unit) ?? null,
-      checkpoint: checkpoints.get(unit),
-      fileHash: this.#files.get(unit) ?? null,
-      loaded: loaded.get(unit) ?? null,
-    }));
   }
 
   #isHeld(): boolean {
@@ -311,7 +292,7 @@ export class Agent {
 
   async #act(
     all: readonly UnitTask[],
-    { reader, isHeld }: AssignmentSource,
+    { isHeld }: AssignmentSource,
     checkpoints: Checkpoints,
   ): Promise<void> {
     const tasks = all.slice(0, tasksPerPass);
@@ -321,7 +302,6 @@ export class Agent {
       files: this.#files,
       awaited: this.#awaited,
       marksAtRequest: this.#marksAtRequest,
-      texts: reader,
       isHeld,
     });
     this.#healed = new Set(outcome.healed);

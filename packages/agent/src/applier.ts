@@ -5,12 +5,13 @@ import {
   StoreUnavailableError,
   backoffMs,
 } from '@muster/core';
-import type { AgentRegistry, Clock, Log, Systemd } from '@muster/core';
+import type { Clock, Log, Systemd } from '@muster/core';
 import type { Checkpoints } from './checkpoints.ts';
 import type { AgentObserver } from './observer.ts';
 import { checkpointBefore } from './plan.ts';
 import type { JobType, UnitTask } from './plan.ts';
 import type { Problem } from './states.ts';
+import type { SortedTasks } from './hold-back.ts';
 
 export interface ApplierOptions {
   readonly systemd: Systemd;
@@ -42,8 +43,6 @@ export interface AgentState {
    * outlives a request that got no answer, because systemd may have accepted that job.
    */
   readonly marksAtRequest: Map<string, number | null>;
-  /** The source of the texts of unit files. */
-  readonly texts: Pick<AgentRegistry, 'unitFiles'>;
 }
 
 export interface Outcome {
@@ -136,6 +135,22 @@ export class Applier {
     return [...this.#delays.values()].some(({ until }) => until > now);
   }
 
+  /**
+   * Records why tasks are not carried out now. A unit that waits loses the problem of an earlier
+   * assignment. @returns whether there is something new to publish
+   */
+  postpone({ waiting, failed }: SortedTasks): boolean {
+    const outdated = waiting.filter(
+      ({ unit, revision }) => (this.#problems.get(unit)?.revision ?? revision) !== revision,
+    );
+    for (const { unit } of outdated) this.#problems.delete(unit);
+    for (const { task, error } of failed) {
+      this.#fail(task, error);
+      this.#options.observer?.taskEnded(task.job ?? 'none', 'failed');
+    }
+    return outdated.length + failed.length > 0;
+  }
+
   async apply(tasks: readonly UnitTask[], state: AgentState): Promise<Outcome> {
     const failed = new Set<string>();
     const attempt = async (task: UnitTask, step: () => Promise<void>): Promise<void> => {
@@ -147,14 +162,13 @@ export class Applier {
         this.#fail(task, error);
       }
     };
-    const texts = await this.#readTexts(tasks, state);
     const each = (step: (task: UnitTask) => Promise<void>): Promise<void[]> =>
       Promise.all(
         tasks.map(async (task) => {
           if (!failed.has(task.unit)) await attempt(task, () => step(task));
         }),
       );
-    await each((task) => this.#write(task, texts, state));
+    await each((task) => this.#write(task, state));
     await each((task) => this.#remove(task, state));
     await this.#reload(tasks, { state, failed, attempt });
     const isIncomplete = new Set(failed);
@@ -178,27 +192,9 @@ export class Applier {
     return { doneWithoutJob, failed: failed.size, healed };
   }
 
-  async #readTexts(
-    tasks: readonly UnitTask[],
-    { texts }: AgentState,
-  ): Promise<ReadonlyMap<string, string> | Error> {
-    const hashes = new Set(tasks.flatMap((task) => (task.write === null ? [] : [task.write])));
-    if (hashes.size === 0) return new Map();
-    try {
-      return await texts.unitFiles([...hashes]);
-    } catch (error) {
-      return new StoreUnavailableError('cannot read unit files from etcd', { cause: error });
-    }
-  }
-
-  async #write(
-    task: UnitTask,
-    texts: ReadonlyMap<string, string> | Error,
-    state: AgentState,
-  ): Promise<void> {
+  async #write(task: UnitTask, state: AgentState): Promise<void> {
     if (task.write === null) return;
-    if (texts instanceof Error) throw texts;
-    const text = texts.get(task.write);
+    const { text } = task;
     if (text === undefined) throw new RefusedHere(`its unit file ${task.write} is missing in etcd`);
     const written = await this.#options.systemd.writeFile(task.unit, {
       hash: task.write,

@@ -70,6 +70,7 @@ function isAwaited(published: StateReport, report: StateReport): boolean {
   return (
     published.answers !== report.answers ||
     published.hash !== report.hash ||
+    published.pulling !== report.pulling ||
     published.problem !== report.problem ||
     (published.flapping === undefined) !== (report.flapping === undefined) ||
     (report.activeState === 'failed' && published.activeState !== 'failed')

@@ -13,6 +13,8 @@ export interface PassEvents {
   /** Units that the agent started again without a request. */
   readonly healed: ReadonlySet<string>;
   readonly problems: ReadonlyMap<string, Problem>;
+  /** unit → the image that it waits for */
+  readonly pulling: ReadonlyMap<string, string>;
   /** Units whose checkpoint could not be written, and why. */
   readonly unwritten: ReadonlyMap<string, string>;
   readonly awaited: ReadonlyMap<string, AwaitedJob>;
@@ -67,12 +69,14 @@ export class ObservedStates {
       // The agent has not handled this unit yet, so there is nothing to report. A released
       // assignment is different: the leader waits to hear that no copy runs here.
       const isNew = checkpoint === null && before === null && !events.problems.has(unit);
-      if (isNew && input.assignment?.role !== 'released') continue;
+      const pulling = events.pulling.get(unit);
+      if (isNew && pulling === undefined && input.assignment?.role !== 'released') continue;
       const report = deriveState(input, {
         bootId: this.#bootId,
         now: this.#clock.now(),
         run: runs.get(unit) ?? null,
         problem: events.problems.get(unit) ?? null,
+        pulling,
         unwritten: events.unwritten.get(unit) ?? null,
         // A job that an earlier musterd has requested may still be queued.
         awaitsJob:

@@ -40,6 +40,8 @@ export interface UnitTask {
   readonly reason: string;
   /** Hash of the unit file to write. */
   readonly write: string | null;
+  /** The text to write, which `Preparations` adds. For a Quadlet file: the generated service. */
+  readonly text?: string;
   /** systemd has to read the unit file again before the job (daemon-reload). */
   readonly reload: boolean;
   /**

@@ -25,6 +25,8 @@ export interface Evidence {
    * Why the unit's checkpoint could not be written, although the task was carried out. Else null.
    */
   readonly unwritten: string | null;
+  /** As in `UnitState`. */
+  readonly pulling?: string | undefined;
   /** The unit has a job that has not ended yet. */
   readonly awaitsJob: boolean;
   /** As in `UnitState`. null: the unit is not flapping. */
@@ -36,7 +38,7 @@ export interface Evidence {
 /** Derives the state to publish for one unit. Pure. */
 export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
   const { unit, assignment, checkpoint, fileHash, loaded } = input;
-  const { previous, run } = evidence;
+  const { previous, run, pulling } = evidence;
   const activeState = loaded?.activeState ?? 'inactive';
   const invocationId = run === null ? (previous?.invocationId ?? null) : run.invocationId;
   const exit = deriveExit(activeState, evidence);
@@ -50,6 +52,8 @@ export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
     result: deriveResult(input, evidence),
     ...(exit === null ? {} : { exit }),
     ...(flaps ? { flapping: evidence.flapping } : {}),
+    // Further attempts after a failure are not reported, because each would cost two writes.
+    ...(pulling === undefined || evidence.problem !== null ? {} : { pulling }),
     problem: deriveProblem(input, evidence),
     since: isSame ? previous.since : evidence.now,
     bootId: evidence.bootId,
@@ -129,6 +133,7 @@ export function sameReport(a: StateReport, b: StateReport): boolean {
     a.exit?.code === b.exit?.code &&
     a.exit?.status === b.exit?.status &&
     (a.flapping === undefined) === (b.flapping === undefined) &&
+    a.pulling === b.pulling &&
     a.problem === b.problem &&
     a.since === b.since &&
     a.bootId === b.bootId &&

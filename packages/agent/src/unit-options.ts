@@ -1,4 +1,13 @@
-import { lastOption, optionValues, parseUnitFile } from '@muster/core';
+import {
+  lastOption,
+  optionValues,
+  parseUnitFile,
+  expandSpecifiers,
+  joinedUnits,
+  parseUnitName,
+  quadletUnitName,
+} from '@muster/core';
+import type { UnitFile } from '@muster/core';
 
 /** The options of a unit file that `Healing` needs. Specifiers are not expanded. */
 export interface Content {
@@ -12,11 +21,6 @@ export interface Content {
 
 export function readContent(text: string): Content {
   const file = parseUnitFile(text);
-  const namesIn = (options: readonly string[]): string[] =>
-    options
-      .flatMap((option) => optionValues(file, 'Unit', option))
-      .flatMap((value) => value.split(/\s+/))
-      .filter((name) => name !== '');
   const slice = lastOption(file, 'Service', 'Slice');
   // With these options systemd may leave the unit down, depending on how it ended. That is no
   // longer known, because systemd unloads inactive units.
@@ -26,10 +30,39 @@ export function readContent(text: string): Content {
   return {
     restartsAlways: lastOption(file, 'Service', 'Restart') === 'always' && !mayStayDown,
     boundTo: [
-      ...namesIn(['BindsTo', 'Requires', 'Requisite', 'PartOf']),
+      ...joinedUnits(file),
+      ...namesIn(file, ['BindsTo', 'Requires', 'Requisite', 'PartOf']),
       // When a slice is stopped, all units in it are stopped.
       ...(slice === null ? [] : [slice]),
     ],
-    conflicts: namesIn(['Conflicts']),
+    conflicts: namesIn(file, ['Conflicts']),
   };
+}
+
+/** Returns the units without which this one cannot start, and those that only should come first. */
+export function readDependencies(
+  text: string,
+  unit: string,
+): { needed: string[]; wanted: string[] } {
+  const file = parseUnitFile(text);
+  const { stem, type } = parseUnitName(unit);
+  const needed = [...joinedUnits(file), ...namesIn(file, ['BindsTo', 'Requires', 'Requisite'])];
+  if (['timer', 'path', 'socket'].includes(type)) {
+    needed.push(
+      lastOption(file, 'Timer', 'Unit') ??
+        lastOption(file, 'Path', 'Unit') ??
+        lastOption(file, 'Socket', 'Service') ??
+        `${stem}.service`,
+    );
+  }
+  const expand = (name: string): string => expandSpecifiers(name, unit);
+  return { needed: needed.map(expand), wanted: namesIn(file, ['Wants', 'After']).map(expand) };
+}
+
+function namesIn(file: UnitFile, options: readonly string[]): string[] {
+  return options
+    .flatMap((option) => optionValues(file, 'Unit', option))
+    .flatMap((value) => value.split(/\s+/))
+    .filter((name) => name !== '')
+    .map((name) => quadletUnitName(name) ?? name);
 }

@@ -3,7 +3,7 @@ import { Agent } from '@muster/agent';
 import type { OfflineStart } from '@muster/agent';
 import { leaveCluster, untilMayEnd } from './leave-cluster.ts';
 import type { MachineFacts, Registry } from '@muster/registry';
-import { FileCheckpointStore, openSystemd } from '@muster/systemd';
+import { FileCheckpointStore, openSystemd, Podman } from '@muster/systemd';
 import type { Config } from './config/config-model.ts';
 import type { DaemonLog } from './telemetry/log.ts';
 import { MachineEnvironment } from './machine/env-file-updater.ts';
@@ -96,7 +96,9 @@ export function createAgent(
     clock,
     log: agentLog,
   });
+  const containers = new Podman({ manager, env, directory: config.runtime });
   const agent = new Agent({
+    containers,
     registry: retirement.agentRegistry(),
     systemd,
     checkpoints,
@@ -143,6 +145,7 @@ export function createAgent(
     const end = retirement.isOver ? 'ended' : await untilMayEnd(parts, leaving);
     loops.abort();
     await work;
+    containers.close();
     unsubscribe();
     await leaveCluster(leaving, end);
     await systemd.close();

@@ -36,6 +36,7 @@ import type { MemberPart } from './create-member.ts';
 import { assertOwnMembership, knownRefusal } from './known-refusal.ts';
 import type { DaemonParts } from './daemon-parts.ts';
 import { untilAborted } from './runtime/until-aborted.ts';
+import { readPodman } from './machine/podman.ts';
 
 /** After a leader has died, another machine can lead when this time has passed. */
 const leaderTtlSeconds = 3;
@@ -99,7 +100,8 @@ export async function runDaemon(parts: DaemonParts, signal: AbortSignal): Promis
     const apiUrl = await api.listen(config.api, facts.address);
     log.info({ listen: api.bound }, 'the API listens');
     const capacity = await readCapacity(config);
-    const machine = { ...facts, apiUrl, metadata: config.machine.metadata, capacity };
+    const podman = await readPodman[config.agent.manager]();
+    const machine = { ...facts, podman, apiUrl, metadata: config.machine.metadata, capacity };
     const running: RunningConfig = { config, machine };
     const member = createMember(parts, { registry, admin, running, api, admission });
     const daemon = { running, registry, member, api, metrics, daemonStatus, admission };
@@ -146,10 +148,11 @@ async function runParts(parts: DaemonParts, daemon: Daemon, signal: AbortSignal)
     });
     const { clock } = parts;
     const urlAt = (address: string | null): string | null => daemon.api.urlAt(address);
+    const podman = readPodman[running.config.agent.manager];
     await Promise.all([
       work,
       watchCertificates(running, parts, stopSignal),
-      watchFacts({ running, clock, log, urlAt, publish: targets.publish }, stopSignal),
+      watchFacts({ running, clock, log, urlAt, podman, publish: targets.publish }, stopSignal),
     ]);
     // Otherwise a late reload would report that musterd is ready after it has reported that it
     // stops.

@@ -11,6 +11,7 @@ import {
 import type { Registry } from '@muster/registry';
 import { FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
 import { runMusterd } from './memory-musterd.ts';
+import type { FakeContainers } from '@muster/systemd';
 
 const log = {
   debug: (): void => undefined,
@@ -23,6 +24,8 @@ const log = {
 export class MemoryMachine {
   readonly id: string;
   readonly systemd: FakeSystemd;
+  /** The machine's podman, from the next start of musterd on. */
+  containers: FakeContainers | undefined;
   readonly #cluster: MemoryCluster;
   readonly #knownStore = new MemoryKnownStore();
   readonly #leaseStore = new MemoryLeaseStore();
@@ -67,6 +70,7 @@ export class MemoryMachine {
       {
         registry,
         systemd: this.systemd,
+        containers: this.containers,
         checkpoints: this.#checkpoints,
         leaseStore: this.#leaseStore,
         assignments: this.cachedAssignments,

@@ -10,6 +10,7 @@ import { DuplicateMachineError } from '@muster/core';
 import type {
   AssignmentStore,
   Clock,
+  Containers,
   LeaseStore,
   Log,
   Metadata,
@@ -29,6 +30,8 @@ export const offlineMs = 180_000;
 export interface MusterdParts {
   readonly registry: Registry;
   readonly systemd: Systemd;
+  /** Absent: the machine has no podman. */
+  readonly containers?: Containers | undefined;
   readonly checkpoints: CheckpointStore;
   readonly leaseStore: LeaseStore;
   readonly assignments: AssignmentStore;
@@ -63,6 +66,7 @@ export async function runMusterd(parts: MusterdParts, signal: AbortSignal): Prom
   const agent = new Agent({
     registry: registry.agent,
     systemd,
+    containers: parts.containers,
     checkpoints: checkpoints,
     clock,
     log,

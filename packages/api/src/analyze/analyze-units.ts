@@ -2,7 +2,13 @@ import { execFile } from 'node:child_process';
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { checkUnitName, readSystemdFindings, templateOf } from '@muster/core';
+import {
+  checkUnitName,
+  readSystemdFindings,
+  templateOf,
+  mayBeQuadlet,
+  withServiceNames,
+} from '@muster/core';
 import type { SystemdFinding } from '@muster/core';
 
 export interface AnalyzeOptions {
@@ -82,12 +88,21 @@ async function analyzeOnce(
   const own = await mkdtemp(join(directory, prefix));
   try {
     const paths = [...files.keys()].map((unit) => join(own, unit));
-    await Promise.all([...files].map(([unit, text]) => writeFile(join(own, unit), text)));
+    await Promise.all(
+      [...files].map(([unit, text]) => writeFile(join(own, unit), asService(text))),
+    );
     const output = await run(program, ['verify', '--man=no', ...paths], { path, limitMs, own });
     return readSystemdFindings(output, files.keys());
   } finally {
     await rm(own, { recursive: true, force: true });
   }
+}
+
+/** Hides podman's sections of a Quadlet file from systemd. All lines keep their numbers. */
+function asService(text: string): string {
+  if (!mayBeQuadlet(text)) return text;
+  const hidden = text.replace(/^[ \t]*\[(Container|Pod|Image|Quadlet)\]/gm, '[X-$1]');
+  return `${withServiceNames(hidden)}\n\n[Service]\nExecStart=/bin/true\n`;
 }
 
 /** @returns the program's error output; '' when it is missing or was killed */

@@ -12,7 +12,7 @@ import { mergedMetadata } from '../v1/metadata.ts';
  */
 export type GlobalConstraints = Pick<
   Requirements,
-  'machineId' | 'metadata' | 'metadataTests'
+  'machineId' | 'metadata' | 'metadataTests' | 'needsQuadlet'
 > | null;
 
 /**
@@ -74,6 +74,7 @@ export function hasMatchingMachine(
 ): boolean {
   for (const machine of snapshot.machines.values()) {
     if (machine.awaySince !== null) continue;
+    if (constraints.needsQuadlet && machine.podman === undefined) continue;
     const { machineId } = constraints;
     if (machineId !== null && machineId !== machine.id && machineId !== machine.id.slice(0, 8)) {
       continue;

@@ -164,6 +164,7 @@ function renderState(
     result,
     exit: exit === undefined ? null : { ...exit, text: exitText(exit) },
     flapping,
+    ...(state.pulling === undefined ? {} : { pulling: state.pulling }),
     problem,
     failure: failurePhrase(state, failures),
     since,

@@ -153,6 +153,7 @@ function onMachine(
   }
   if (!isUpToDate) return pending('the scheduler has not seen the change yet');
   const state = states.get(assignment.machine);
+  if (state?.pulling !== undefined) return pending(`pulling ${state.pulling} on ${state.machine}`);
   if (!doesAnswer(state, assignment)) {
     return pending(`${assignment.machine} has not carried it out yet`);
   }

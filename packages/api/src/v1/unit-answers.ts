@@ -80,6 +80,7 @@ export const stateAnswer = Type.Object(
       description:
         'Restarts within 10 minutes that nobody asked for, if there were at least 5 at the last report.',
     }),
+    pulling: Type.Optional(Type.String({ description: 'The image that the unit waits for.' })),
     problem: nullable(Type.String(), {
       description: 'Why muster could not carry out the assignment. null: it could.',
     }),

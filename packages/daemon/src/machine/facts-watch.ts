@@ -20,6 +20,8 @@ export interface FactsWatchOptions {
   readonly urlAt: (address: string | null) => string | null;
   /** Publishes the machine's record to the cluster and to its units. Never rejects. */
   readonly publish: (machine: MachineFacts) => Promise<void>;
+  /** Returns `Machine.podman`. */
+  readonly podman?: () => Promise<string | undefined>;
   readonly sources?: FactsSources;
 }
 
@@ -44,9 +46,9 @@ const checkEveryMs = 30_000;
 const searchEveryMs = 3_000;
 
 /**
- * Publishes the address and the host name of this machine when they change. The network may start
- * after musterd, and DHCP may assign another address later.
- * Nothing is written while both stay the same. A failed read changes nothing and is repeated. Ends
+ * Publishes the address, host name and podman of this machine when they change. The network may
+ * start after musterd, and DHCP may assign another address later.
+ * Nothing is written while they stay the same. A failed read changes nothing and is repeated. Ends
  * with the signal and never rejects.
  */
 export async function watchFacts(options: FactsWatchOptions, signal: AbortSignal): Promise<void> {
@@ -67,8 +69,10 @@ async function publishChanges({
   log,
   urlAt,
   publish,
+  podman: readPodman,
   sources = system,
 }: FactsWatchOptions): Promise<void> {
+  const podman = await readPodman?.();
   const found = await sources.address(running.config.machine.address);
   // There must be no `await` between here and the assignment below, because a reload may replace
   // `machine`.
@@ -78,9 +82,9 @@ async function publishChanges({
   const isKept = found === null && before !== null && sources.hasAddress(before);
   const address = isKept ? before : found;
   const name = sources.hostname();
-  if (address === before && name === machine.hostname) return;
-  const changed = { ...machine, address, hostname: name, apiUrl: urlAt(address) };
+  if (address === before && name === machine.hostname && podman === machine.podman) return;
+  const changed = { ...machine, address, hostname: name, podman, apiUrl: urlAt(address) };
   running.machine = changed;
-  log.info({ address, hostname: name }, 'this machine has another address or name');
+  log.info({ address, hostname: name, podman }, 'this machine has another address, name or podman');
   await publish(changed);
 }

@@ -1,0 +1,85 @@
+import { StoreUnavailableError } from '@muster/core';
+import { isUp } from './plan.ts';
+import type { UnitInput, UnitTask } from './plan.ts';
+import { readDependencies } from './unit-options.ts';
+
+/** Why the task of a unit cannot be carried out yet. */
+export interface Obstacle {
+  /** null: nothing has failed so far. */
+  readonly error: Error | null;
+  /** The error has not been reported yet. */
+  readonly isNew: boolean;
+}
+
+export interface SortedTasks {
+  readonly ready: readonly UnitTask[];
+  readonly waiting: readonly UnitTask[];
+  readonly failed: readonly { readonly task: UnitTask; readonly error: Error }[];
+}
+
+/**
+ * Holds back the tasks of units with an obstacle, and the starts of units that depend on them. A
+ * stop never waits. Pure.
+ * @param texts - hash → unit file
+ */
+export function holdBack(
+  tasks: readonly UnitTask[],
+  ownObstacles: ReadonlyMap<string, Obstacle>,
+  inputs: ReadonlyMap<string, UnitInput>,
+  texts: ReadonlyMap<string, string>,
+): SortedTasks {
+  const obstacles = withDependents(tasks, ownObstacles, inputs, texts);
+  const ready: UnitTask[] = [];
+  const waiting: UnitTask[] = [];
+  const failed: SortedTasks['failed'][number][] = [];
+  for (const task of tasks) {
+    const obstacle = obstacles.get(task.unit);
+    const input = inputs.get(task.unit);
+    if (obstacle === undefined || input === undefined) ready.push(task);
+    else if (task.job === 'stop') ready.push(onlyStop(task, input));
+    else if (obstacle.error === null || !obstacle.isNew) waiting.push(task);
+    else failed.push({ task, error: withOutcome(obstacle.error, input) });
+  }
+  return { ready, waiting, failed };
+}
+
+/** systemd would refuse to start a unit that needs one without a file, such as its timer. */
+function withDependents(
+  tasks: readonly UnitTask[],
+  ownObstacles: ReadonlyMap<string, Obstacle>,
+  inputs: ReadonlyMap<string, UnitInput>,
+  texts: ReadonlyMap<string, string>,
+): ReadonlyMap<string, Obstacle> {
+  if (ownObstacles.size === 0) return ownObstacles;
+  const obstacles = new Map(ownObstacles);
+  const starts = tasks.flatMap(({ unit, job, checkpoint }) => {
+    const text = texts.get(checkpoint?.hash ?? '');
+    if (text === undefined || job === null || job === 'stop' || obstacles.has(unit)) return [];
+    return { unit, ...readDependencies(text, unit) };
+  });
+  // The loop also visits the entries that it adds.
+  for (const [missing, { error }] of obstacles) {
+    if (inputs.get(missing)?.fileHash !== null) continue;
+    for (const { unit, needed, wanted } of starts) {
+      const waits = needed.includes(missing) || (error === null && wanted.includes(missing));
+      if (!waits || obstacles.has(unit)) continue;
+      const own = error === null ? null : new Error(`it needs ${missing}: ${error.message}`);
+      obstacles.set(unit, { error: own, isNew: true });
+    }
+  }
+  return obstacles;
+}
+
+/** The checkpoint records the stop, but neither the new file nor an answer to the assignment. */
+function onlyStop(task: UnitTask, { checkpoint: before }: UnitInput): UnitTask {
+  const checkpoint =
+    task.checkpoint === null || before === null
+      ? null
+      : { ...task.checkpoint, hash: before.hash, answers: before.answers };
+  return { ...task, write: null, reload: false, checkpoint };
+}
+
+function withOutcome(error: Error, { loaded, fileHash }: UnitInput): Error {
+  if (error instanceof StoreUnavailableError || fileHash === null || !isUp(loaded)) return error;
+  return new Error(`${error.message}. It runs on as it was`);
+}
