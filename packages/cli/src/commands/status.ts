@@ -178,6 +178,8 @@ async function clusterNotes(client: ApiClient, name: string, machine: string): P
     ...reservationNotes(unit?.file ?? null, name),
     // systemctl(1) does not say why systemd refuses a type of unit.
     ...(state?.result === 'unsupported' && state.failure !== null ? [state.failure] : []),
+    ...(state?.pulling === undefined ? [] : [`pulling ${state.pulling}`]),
+    ...(state?.problem == null ? [] : [state.problem]),
     ...(flapping === null ? [] : [`flapping, restarted ${flapping} times in 10 min`]),
     ...(unit?.failures == null ? [] : [failureNote(unit.failures)]),
   ];
@@ -205,6 +207,8 @@ function failureNote({ attempts, limit, isExhausted, machines }: FailuresBody): 
 
 /** Adds the notes after the line `Active:` of systemctl(1). */
 function withNotes(text: string, notes: readonly string[]): string {
+  // systemd knows nothing of a container whose image is not there yet.
+  if (!/^ *Active: /m.test(text)) return text + notes.map((note) => `Muster: ${note}\n`).join('');
   return text.replace(/^( *)Active: .*$/m, (line, indent: string) =>
     [line, ...notes.map((note) => `${indent}Muster: ${note}`)].join('\n'),
   );

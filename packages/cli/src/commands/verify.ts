@@ -19,10 +19,12 @@ import type { DirectoryProblem } from '../directory/problems.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
 import { dataOption, printData } from '../output/print-data.ts';
 import type { DataOptions } from '../output/print-data.ts';
-import { findSources, readUnitFile, unreadDropIns } from '../units/unit-sources.ts';
+import { findSources, unreadDropIns } from '../units/unit-sources.ts';
 import type { UnitSource } from '../units/unit-sources.ts';
 import { verifyUnit } from '../units/verify-unit.ts';
 import type { Finding } from '../units/verify-unit.ts';
+import { askGenerator } from '../units/ask-generator.ts';
+import { readUnitFile } from '../units/read-unit-file.ts';
 
 /** The object that `-o json` prints for each finding. */
 interface FileFinding extends Finding {
@@ -123,13 +125,18 @@ async function verifySources(
     read.flatMap(({ name, content }) => (typeof content === 'string' ? [[name, content]] : [])),
   );
   const systemdFindings = await askSystemd(texts, path);
+  const refusals = askGenerator(texts);
   const findUnit = (name: string): KnownUnit | null => readKnownUnit(texts.get(name));
   // A line that many units share, as in a template, is reported for the first of them.
   const reportedFor = new Map<string, string>();
   return read.flatMap(({ name, file, content, merged }) => {
     const findings =
       typeof content === 'string'
-        ? verifyUnit(name, content, { systemdFindings: systemdFindings.get(name), findUnit })
+        ? verifyUnit(name, content, {
+            systemdFindings: systemdFindings.get(name),
+            findUnit,
+            podmanRefusal: refusals.get(name),
+          })
         : [content];
     return findings.flatMap((finding) => {
       if (merged === undefined) return { file, unit: name, ...finding };

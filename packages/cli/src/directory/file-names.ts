@@ -5,6 +5,7 @@ import {
   parseUnitName,
   unitTypes,
   withDefaultSuffix,
+  quadletUnitName,
 } from '@muster/core';
 
 export const settingsFileName = 'muster.yaml';
@@ -18,11 +19,22 @@ export function unitNameOf(argument: string): string {
   const base = path.basename(argument);
   const dot = base.lastIndexOf('.') + 1;
   const type = base.slice(dot).toLowerCase();
-  return withDefaultSuffix(dot > 0 && isUnitType(type) ? `${base.slice(0, dot)}${type}` : base);
+  return fullUnitName(hasType(base) ? `${base.slice(0, dot)}${type}` : base);
+}
+
+/** Returns `web.service` for `web`, `web.service` and `web.container`. */
+export function fullUnitName(name: string): string {
+  return quadletUnitName(name) ?? withDefaultSuffix(name);
 }
 
 export function hasType(fileName: string): boolean {
-  return isUnitType(parseUnitName(fileName).type.toLowerCase());
+  const name = fileName.toLowerCase();
+  return isUnitType(parseUnitName(name).type) || quadletUnitName(name) !== null;
+}
+
+/** Returns the proper name of a unit's file. Unlike `unitNameOf`, it keeps a Quadlet type. */
+export function fileNameOf(name: string): string {
+  return quadletUnitName(name) === null ? unitNameOf(name) : name;
 }
 
 /**
@@ -31,9 +43,9 @@ export function hasType(fileName: string): boolean {
  */
 export function intendedUnitName(fileName: string): string | null {
   const { stem, type } = parseUnitName(fileName);
-  if (type.toLowerCase() === 'txt' && hasType(stem)) return unitNameOf(stem);
+  if (type.toLowerCase() === 'txt' && hasType(stem)) return fileNameOf(stem);
   if (!/^[a-z ]+$/i.test(type) || hasType(stem)) return null;
-  const near = closestWithin(type, unitTypes, 2);
+  const near = closestWithin(type, [...unitTypes, 'container'], 2);
   return near === null ? null : `${stem}.${near}`;
 }
 

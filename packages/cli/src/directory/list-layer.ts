@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { isUnitType, templateOf } from '@muster/core';
+import { isUnitType, templateOf, quadletTypeOf, unsupportedQuadlet } from '@muster/core';
 import {
   compareNames,
   hasType,
@@ -9,7 +9,8 @@ import {
 } from './file-names.ts';
 import type { FileTree, LinkTarget, TreeEntry } from './file-tree.ts';
 import type { Report } from './problems.ts';
-import { readText, unreadable } from './read-text.ts';
+import { maxFileBytes, readText, unreadable } from './read-text.ts';
+import { isPartName } from './quadlet-files.ts';
 
 export interface LayerFile {
   readonly path: string;
@@ -22,7 +23,7 @@ export interface LayerFile {
 
 /** The files of one directory. */
 export interface Layer {
-  /** By the name of the unit. */
+  /** By the name of the unit. Volumes and networks are here under the names of their files. */
   readonly units: ReadonlyMap<string, LayerFile>;
   /** By the name of the directory without `.d`. */
   readonly dropIns: ReadonlyMap<string, DropInDirectory>;
@@ -53,8 +54,14 @@ export function listLayer(directory: string, reading: Reading): Layer {
   const entries = list(directory, reading);
   for (const entry of entries ?? []) {
     const { name, path } = entry;
+    if (isOfOtherProgram(entry, reading)) continue;
+    const unsupported = unsupportedQuadlet(name);
     if (name === settingsFileName) {
       if (fileOf(entry, reading).type === 'file') settings = path;
+    } else if (unsupported !== null) {
+      reading.report({ kind: 'invalid', path, line: null, message: unsupported });
+    } else if (isPartName(name)) {
+      units.set(name, fileOf(entry, reading));
     } else if (hasType(name)) {
       const unit = unitNameOf(name);
       const other = units.get(unit);
@@ -65,10 +72,21 @@ export function listLayer(directory: string, reading: Reading): Layer {
       units.set(unit, fileOf(entry, reading));
     } else if (name.endsWith('.d') && entry.type !== 'file') {
       const stem = name.slice(0, -2);
-      if (hasType(stem) || isUnitType(stem)) {
+      if (hasType(stem) || isPartName(stem) || isUnitType(stem)) {
+        const owner = hasType(stem) ? unitNameOf(stem) : stem;
         const files = listDropIns(entry, reading);
+        // A unit can have both web.container.d and web.service.d.
+        for (const [file, other] of dropIns.get(owner)?.files ?? []) {
+          if (files.has(file))
+            reportUnused(
+              entry,
+              `its ${file} is hidden by ${other.path}: rename one of them`,
+              reading,
+            );
+          files.set(file, other);
+        }
         // git does not know empty directories, so they must not make a difference.
-        if (files.size > 0) dropIns.set(hasType(stem) ? unitNameOf(stem) : stem, { path, files });
+        if (files.size > 0) dropIns.set(owner, { path, files });
       } else dropIns.set(stem, { path, files: new Map() });
     } else checkOtherFile(entry, reading);
   }
@@ -78,6 +96,23 @@ export function listLayer(directory: string, reading: Reading): Layer {
     reading.report({ kind: 'empty', path: directory, line: null, message });
   }
   return { units, dropIns, settings };
+}
+
+/** Other programs use some endings of Quadlet files too, as in `meson.build` and `manual.pod`. */
+function isOfOtherProgram({ name, type, path }: Entry, { tree }: Reading): boolean {
+  if (quadletTypeOf(name.toLowerCase()) === null && unsupportedQuadlet(name) === null) return false;
+  if (type !== 'file' || name.endsWith('.container')) return type === 'directory';
+  try {
+    // Without zero bytes, a section is also found in UTF-16.
+    const text = Buffer.from(tree.read(path, maxFileBytes))
+      .toString()
+      .replace(/[\uFEFF\uFFFD]/g, '')
+      .replaceAll('\0', '');
+    return /^[^\s#;]/m.test(text) && !/^[ \t]*\[[A-Z]/m.test(text);
+  } catch (error) {
+    // A file that the system does not let us read may be a unit. A huge one is none.
+    return Reflect.get(Object(error), 'errno') === undefined;
+  }
 }
 
 function listDropIns(directory: Entry, reading: Reading): Map<string, LayerFile> {
@@ -121,7 +156,10 @@ function hasUnitSection({ type, path }: Entry, { tree }: Reading): boolean {
   const lines = (readText(tree, path, () => {}) ?? '').split('\n');
   const first = lines.find((line) => /^\s*[^\s#;]/.test(line)) ?? '';
   const section = /^\s*\[([\w-]+)\]/.exec(first)?.[1] ?? '';
-  return ['Unit', 'Install', 'X-Fleet'].includes(section) || isUnitType(section.toLowerCase());
+  return (
+    ['Unit', 'Install', 'X-Fleet', 'Container'].includes(section) ||
+    isUnitType(section.toLowerCase())
+  );
 }
 
 function fileOf(entry: Entry, reading: Reading): LayerFile {

@@ -4,11 +4,11 @@ import {
   maxProjectUnits,
   parseUnitName,
   projectNamePattern,
-  withDefaultSuffix,
 } from '@muster/core';
 import type { DesiredState } from '@muster/core';
 import type * as Yaml from 'yaml';
 import type { Place, Report } from './problems.ts';
+import { fullUnitName } from './file-names.ts';
 
 /** What one muster.yaml says. */
 export interface Settings {
@@ -80,7 +80,7 @@ class SettingsParser {
 
   #units(node: unknown): Map<string, UnitSetting> {
     const units = new Map<string, UnitSetting>();
-    for (const { key, value, place } of this.#pairs(node, 'web@: 3', withDefaultSuffix)) {
+    for (const { key, value, place } of this.#pairs(node, 'web@: 3', fullUnitName)) {
       const setting = this.#unit(key, value, place);
       if (setting !== null) units.set(key, setting);
     }

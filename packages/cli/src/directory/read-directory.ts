@@ -5,6 +5,9 @@ import {
   serializeUnitFile,
   templateOf,
   UnitFileSyntaxError,
+  embeddedOptions,
+  quadletTypeIn,
+  quadletUnitName,
 } from '@muster/core';
 import type { DesiredState } from '@muster/core';
 import { canLoadTemplate, defaultStates } from './default-states.ts';
@@ -22,6 +25,7 @@ import type { DirectoryProblem, Report } from './problems.ts';
 import { readText } from './read-text.ts';
 import { stackLayers } from './stack-layers.ts';
 import type { StackedUnit } from './stack-layers.ts';
+import { isPartName, placeholdersFor } from './quadlet-files.ts';
 
 /** What one or more directories of unit files ask for. */
 export interface UnitDirectory {
@@ -71,7 +75,8 @@ export function inspectDirectories(
     if (path === null) continue;
     settings.push(parseSettings(path, readText(tree, path, report) ?? '', report));
   }
-  const units = describeUnits(readUnits(stackLayers(layers, settings, report), reading), report);
+  const merged = readUnits(stackLayers(layers, settings, report), reading);
+  const units = describeUnits(embedNamedFiles(merged), report);
   if (units.length === 0 && problems.length === 0) {
     const message = 'there is no unit file, or all are taken away by links to /dev/null';
     report({ kind: 'empty', path: paths.join(', '), line: null, message });
@@ -95,7 +100,7 @@ function readUnits(units: readonly StackedUnit[], reading: Reading): MergedUnit[
     parsed.delete(path);
   }
   return units.flatMap((unit) => {
-    const message = checkUnitName(unit.name);
+    const message = isPartName(unit.name) ? null : checkUnitName(unit.name);
     if (message !== null) {
       reading.report({ kind: 'invalid', path: unit.path, line: null, message });
       return [];
@@ -105,13 +110,33 @@ function readUnits(units: readonly StackedUnit[], reading: Reading): MergedUnit[
   });
 }
 
+/** Adds to each Quadlet file the files that it names. Volumes and networks are no units. */
+function embedNamedFiles(files: readonly MergedUnit[]): MergedUnit[] {
+  const byName = new Map(files.map((file) => [file.name, file]));
+  const find = (name: string): MergedUnit | undefined => {
+    const file = byName.get(quadletUnitName(name) ?? name);
+    return file === undefined || isPartName(name) || quadletTypeIn(file) !== null
+      ? file
+      : undefined;
+  };
+  return files
+    .filter(({ name }) => !isPartName(name))
+    .map((unit) =>
+      quadletTypeIn(unit) === null
+        ? unit
+        : { ...unit, options: [...unit.options, ...embeddedOptions(unit, find)] },
+    );
+}
+
 function readOptions(path: string, { tree, report }: Reading): PlacedOption[] | null {
   const text = readText(tree, path, report);
   if (text === null) return null;
   try {
-    return Array.from(locateOptions(text), ({ section, name, value, line }) => {
+    const options = Array.from(locateOptions(text), ({ section, name, value, line }) => {
       return { section, name, value, path, line };
     });
+    const added = placeholdersFor(path, text, options);
+    return [...options, ...added.map((option) => ({ ...option, path, line: 1 }))];
   } catch (error) {
     if (!(error instanceof UnitFileSyntaxError)) throw error;
     report({ kind: 'invalid', path, line: error.line, message: error.reason });
@@ -131,7 +156,10 @@ function describeUnits(units: readonly MergedUnit[], report: Report): DirectoryU
     }
     const ofTemplate = byName.get(templateOf(name) ?? '')?.options;
     const isLikeTemplate =
-      ofTemplate?.length === options.length && options.every((each, i) => each === ofTemplate[i]);
+      ofTemplate?.length === options.length &&
+      options.every(
+        (each, i) => each.path === ofTemplate[i]?.path && each.line === ofTemplate[i].line,
+      );
     return {
       name,
       text: isLikeTemplate ? null : serializeUnitFile(unit),

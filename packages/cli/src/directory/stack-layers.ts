@@ -1,8 +1,9 @@
-import { closestWithin, isUnitType, parseUnitName, templateOf } from '@muster/core';
-import { compareNames, hasType, intendedUnitName } from './file-names.ts';
+import { closestWithin, isUnitType, parseUnitName, templateOf, quadletTypeOf } from '@muster/core';
+import { compareNames, fullUnitName, hasType, intendedUnitName } from './file-names.ts';
 import type { Layer, LayerFile } from './list-layer.ts';
 import type { Settings, UnitSetting } from './parse-settings.ts';
 import type { Report } from './problems.ts';
+import { isPartName } from './quadlet-files.ts';
 
 /** A unit, and the files that make it up. */
 export interface StackedUnit {
@@ -82,12 +83,14 @@ function dropInsFor(name: string, layers: readonly Layer[]): string[] {
 
 /** Explains a directory `NAME.d` of no unit. null if it is not meant for one, like `conf.d`. */
 function whyUnused(name: string, files: Files): string | null {
-  if (isUnitType(name) || (hasType(name) && parseUnitName(name).prefix.endsWith('-'))) {
+  const isType = isUnitType(name) || (!name.includes('.') && quadletTypeOf(`.${name}`) !== null);
+  if (isType || (hasType(name) && parseUnitName(name).prefix.endsWith('-'))) {
     return 'drop-ins for several units are not supported: link the file into the directory NAME.d of each unit';
   }
+  if (isPartName(name)) return `there is no file ${name} for these drop-ins`;
   if (!hasType(name)) {
     const intended = intendedUnitName(name) ?? `${name}.service`;
-    return fileFor(intended, files) === undefined
+    return fileFor(fullUnitName(intended), files) === undefined
       ? null
       : `it is not read: rename it to ${intended}.d`;
   }

@@ -1,4 +1,4 @@
-import { compileGlob } from '@muster/core';
+import { compileGlob, quadletUnitName } from '@muster/core';
 import { expandRanges } from '../args/expand-ranges.ts';
 import { isPattern, unitNameOf } from './unit-sources.ts';
 
@@ -44,7 +44,10 @@ export function matchUnits<T extends { readonly name: string }>(
   pattern: string,
   units: readonly T[],
 ): T[] {
-  const globs = [compileGlob(pattern), compileGlob(`${pattern}.service`)];
+  const globs = [
+    compileGlob(pattern),
+    compileGlob(quadletUnitName(pattern) ?? `${pattern}.service`),
+  ];
   return units
     .filter(({ name }) => globs.some((glob) => glob.matches(name)))
     .sort((a, b) => (a.name < b.name ? -1 : 1));

@@ -14,15 +14,11 @@ import { openReporter } from '../progress/report-option.ts';
 import { printProjectNotice } from './project-notice.ts';
 import { matchUnits } from './select-units.ts';
 import { describeRefusal } from './submit-refusal.ts';
-import {
-  addTemplates,
-  findSources,
-  isPattern,
-  readUnitFile,
-  unreadDropIns,
-} from './unit-sources.ts';
+import { addTemplates, findSources, isPattern, unreadDropIns } from './unit-sources.ts';
 import type { UnitSource } from './unit-sources.ts';
 import { waitForUnits } from './wait-for-units.ts';
+import { askGenerator } from './ask-generator.ts';
+import { readUnitFile } from './read-unit-file.ts';
 
 export interface LaunchOptions extends BlockOptions {
   readonly replace?: boolean;
@@ -118,6 +114,10 @@ export async function sendUnits<
   const answer = await sendOrExplain(context, send, { requests, sources });
   for (const { name, warnings } of answer.units) {
     for (const warning of warnings) context.terminal.printError(`warning: ${name}: ${warning}`);
+  }
+  // This is only a warning, because the machines may have a newer podman.
+  for (const [name, refusal] of askGenerator(requests.map(({ name, file = '' }) => [name, file]))) {
+    context.terminal.printError(`warning: ${name}: ${refusal}`);
   }
   const storedOnly = new Set(
     sources.filter(({ isStoredOnly }) => isStoredOnly).map(({ name }) => name),

@@ -1,14 +1,21 @@
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import type { Stats } from 'node:fs';
 import path from 'node:path';
-import { decodeText, parseUnitName, templateOf, TextEncodingError } from '@muster/core';
+import {
+  parseUnitName,
+  quadletFileName,
+  quadletUnitTypes,
+  templateOf,
+  unsupportedQuadlet,
+} from '@muster/core';
 import { UsageError } from '../args/errors.ts';
 import { expandRanges } from '../args/expand-ranges.ts';
 import { fileProblem } from '../args/file-problem.ts';
-import { hasType, unitNameOf } from '../directory/file-names.ts';
+import { fileNameOf, hasType, unitNameOf } from '../directory/file-names.ts';
 import type { DirectoryProblem } from '../directory/problems.ts';
 import { inspectDirectories } from '../directory/read-directory.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
+import { isPartName } from '../directory/quadlet-files.ts';
 
 export { unitNameOf };
 
@@ -52,7 +59,7 @@ export function isPattern(argument: string): boolean {
  * @throws {UsageError} if a path does not exist, or if two files are for the same unit
  */
 export function findSources(args: readonly string[]): FoundSources {
-  const given = args.flatMap(expandRanges).map(sourceOrDirectory);
+  const given = withoutParts(args.flatMap(expandRanges)).map(sourceOrDirectory);
   const directories = given.filter((each) => typeof each === 'string');
   const { units, problems, project } =
     directories.length === 0
@@ -76,7 +83,10 @@ export function unreadDropIns(sources: readonly UnitSource[]): string[] {
   const files = sources.flatMap(({ name, path: file, template }) => {
     if (file !== null) return merged.has(file) ? [] : [file];
     if (template?.path == null) return [];
-    const ofInstance = path.join(path.dirname(template.path), name);
+    const ofInstance = path.join(
+      path.dirname(template.path),
+      parseUnitName(name).stem + path.extname(template.path),
+    );
     return merged.has(template.path) ? [ofInstance] : [template.path, ofInstance];
   });
   return [...new Set(files)]
@@ -127,37 +137,49 @@ function refuseTwoFiles(known: UnitSource, { name, path: file }: UnitSource): vo
   throw new UsageError(`${before} and ${file} are both the unit ${name}`);
 }
 
-/** @throws {UsageError} if the file is not readable text; its cause may be a TextEncodingError */
-export function readUnitFile(file: string): string {
-  try {
-    return decodeText(readFileSync(file));
-  } catch (cause) {
-    const message =
-      cause instanceof TextEncodingError
-        ? `${file}:${cause.line}: ${cause.reason}`
-        : `cannot read ${file}: ${fileProblem(cause).text}`;
-    throw new UsageError(message, { cause });
+/** Leaves out volumes and networks, which `shop/*` names together with their containers. */
+function withoutParts(args: readonly string[]): string[] {
+  for (const argument of args) {
+    const unsupported = unsupportedQuadlet(argument);
+    if (unsupported !== null && isFile(argument))
+      throw new UsageError(`${argument}: ${unsupported}`);
   }
+  const units = args.filter((argument) => !(isPartName(argument) && isFile(argument)));
+  if (units.length > 0 || args.length === 0) return units;
+  throw new UsageError(
+    `${args[0]} is not a unit: it is made where a container that names it starts`,
+  );
+}
+
+/** Returns the path of a file. For the name of a service, that may be a Quadlet file. */
+function findFile(directory: string, name: string): string | null {
+  const others = quadletUnitTypes.flatMap((type) => quadletFileName(name, type) ?? []);
+  const [file = null, second] = [name, ...others]
+    .map((each) => path.join(directory, each))
+    .filter(isFile);
+  if (second === undefined) return file;
+  throw new UsageError(`${file} and ${second} are both the unit ${name}`);
 }
 
 /** Returns the argument itself if it is a directory. */
 function sourceOrDirectory(argument: string): UnitSource | string {
   const directory = path.dirname(argument);
   const name = unitNameOf(argument);
-  const file = path.join(directory, name);
+  const fileName = fileNameOf(path.basename(argument));
   if (hasType(argument) && isFile(argument)) {
     return { name, path: path.normalize(argument), template: null, isStoredOnly: false };
   }
-  if (isFile(file)) return { name, path: file, template: null, isStoredOnly: false };
+  const file = findFile(directory, fileName);
+  if (file !== null) return { name, path: file, template: null, isStoredOnly: false };
   if (isDirectory(argument)) return argument;
   refuseMisnamed(argument);
   const template = templateOf(name);
   if (template === null) {
-    if (argument.includes('/')) throw new UsageError(`there is no file ${file}`);
+    if (argument.includes('/'))
+      throw new UsageError(`there is no file ${path.join(directory, fileName)}`);
     return { name, path: null, template: null, isStoredOnly: false };
   }
-  const templateFile = path.join(directory, template);
-  const templatePath = isFile(templateFile) ? templateFile : null;
+  const templatePath = findFile(directory, templateOf(fileName) ?? template);
   return {
     name,
     path: null,
@@ -174,7 +196,7 @@ function refuseMisnamed(argument: string): void {
   const [, unitFileName] = /^(.+\.([a-z]+))\.[^.]+$/i.exec(path.basename(argument)) ?? [];
   if (unitFileName === undefined || !hasType(unitFileName) || !isFile(argument)) return;
   throw new UsageError(
-    `the name of the file ${argument} does not end in the type of a unit: rename it to ${unitNameOf(unitFileName)}`,
+    `the name of the file ${argument} does not end in the type of a unit: rename it to ${fileNameOf(unitFileName)}`,
   );
 }
 

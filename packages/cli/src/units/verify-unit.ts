@@ -23,6 +23,8 @@ export interface Finding {
 /** Information from outside the unit file. */
 interface KnownOthers {
   readonly systemdFindings?: readonly SystemdFinding[] | undefined;
+  /** Why the local podman refuses a Quadlet file. */
+  readonly podmanRefusal?: string | undefined;
   readonly findUnit?: (name: string) => KnownUnit | null;
 }
 
@@ -38,7 +40,7 @@ type Located = UnitOption & { readonly line: number };
 export function verifyUnit(
   name: string,
   text: string,
-  { systemdFindings = [], findUnit = () => null }: KnownOthers = {},
+  { systemdFindings = [], findUnit = () => null, podmanRefusal }: KnownOthers = {},
 ): Finding[] {
   const nameProblem = checkUnitName(name) ?? reservedNameProblem(name);
   const nameErrors = nameProblem === null ? [] : [error(null, nameProblem)];
@@ -48,7 +50,9 @@ export function verifyUnit(
     const { problems, warnings } = checkUnitFile(file, name);
     const unknown = new Set(unknownFleetOptions(file));
     const lineFor = (message: string): number | null => lineOf(message, located);
-    const errors = [...problems, ...unknown].map((message) => error(lineFor(message), message));
+    const refusals =
+      problems.length > 0 || podmanRefusal === undefined ? problems : [podmanRefusal];
+    const errors = [...refusals, ...unknown].map((message) => error(lineFor(message), message));
     const ownWarnings = [...warnings, ...companionWarnings(file, name, findUnit)]
       .filter((message) => !unknown.has(message))
       .map((message) => warning(lineFor(message), message));

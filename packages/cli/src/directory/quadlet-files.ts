@@ -1,0 +1,22 @@
+import { placeholderOption, quadletTypeOf, quadletUnitName } from '@muster/core';
+import type { UnitOption } from '@muster/core';
+
+/** Tells whether the file is a volume or a network, which is a part of the units that name it. */
+export function isPartName(fileName: string): boolean {
+  return quadletTypeOf(fileName) !== null && quadletUnitName(fileName) === null;
+}
+
+/**
+ * Returns the option that a Quadlet file needs if its main section is empty, as it often is for a
+ * volume. A file without any section gets none, so that a truncated file is still refused.
+ */
+export function placeholdersFor(
+  path: string,
+  text: string,
+  options: readonly UnitOption[],
+): UnitOption[] {
+  const type = quadletTypeOf(path.toLowerCase());
+  if (type === null || !/^[ \t]*\[/m.test(text)) return [];
+  const placeholder = placeholderOption(type);
+  return options.some(({ section }) => section === placeholder.section) ? [] : [placeholder];
+}

@@ -1,0 +1,67 @@
+import { existsSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import {
+  decodeText,
+  embeddedOptions,
+  mayBeQuadlet,
+  parseUnitFile,
+  quadletTypeOf,
+  serializeUnitFile,
+  TextEncodingError,
+  UnitFileSyntaxError,
+} from '@muster/core';
+import type { UnitFile } from '@muster/core';
+import { UsageError } from '../args/errors.ts';
+import { fileProblem } from '../args/file-problem.ts';
+import { placeholdersFor } from '../directory/quadlet-files.ts';
+
+/**
+ * Returns the text of a unit file. The files that a Quadlet file names are appended, so that its
+ * own lines keep their numbers.
+ * @throws {UsageError} if the file is not readable text; its cause may be a TextEncodingError
+ */
+export function readUnitFile(file: string): string {
+  const text = readText(file);
+  if (quadletTypeOf(file) === null && !mayBeQuadlet(text)) return text;
+  const own = parse(text);
+  // Whoever checks the text reports this error.
+  if (own instanceof UnitFileSyntaxError) return text;
+  const options = [
+    ...placeholdersFor(file, text, own.options),
+    ...embeddedOptions(own, (name) => readNamed(path.join(path.dirname(file), name))),
+  ];
+  return `${text}\n\n${serializeUnitFile({ options })}`;
+}
+
+function readNamed(file: string): UnitFile | undefined {
+  if (!existsSync(file)) return undefined;
+  const text = readText(file);
+  const parsed = parse(text);
+  if (parsed instanceof UnitFileSyntaxError) {
+    throw new UsageError(`${file}:${parsed.line}: ${parsed.reason}`);
+  }
+  const options = [...parsed.options, ...placeholdersFor(file, text, parsed.options)];
+  if (options.length === 0) throw new UsageError(`${file} is empty: it needs at least its section`);
+  return { options };
+}
+
+function parse(text: string): UnitFile | UnitFileSyntaxError {
+  try {
+    return parseUnitFile(text);
+  } catch (error) {
+    if (error instanceof UnitFileSyntaxError) return error;
+    throw error;
+  }
+}
+
+function readText(file: string): string {
+  try {
+    return decodeText(readFileSync(file));
+  } catch (cause) {
+    const message =
+      cause instanceof TextEncodingError
+        ? `${file}:${cause.line}: ${cause.reason}`
+        : `cannot read ${file}: ${fileProblem(cause).text}`;
+    throw new UsageError(message, { cause });
+  }
+}
