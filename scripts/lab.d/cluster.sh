@@ -60,6 +60,15 @@ apply_units() {
     die "the cluster runs, but the examples could not be applied; see ${SAME_LAB}scripts/musterctl status"
 }
 
+# Starts the example of a container if a machine has podman.
+start_container() {
+  if [[ $(ctl list-machines -o json) != *'"podman":'* ]]; then
+    say 'hello@.container is left out: no machine has podman 4.4 or later (as root, LAB_SYSTEM=podman boots such machines)'
+  elif ! ctl start --timeout 30 hello@1.container; then
+    say "the example of a container does not run here; see ${SAME_LAB}scripts/musterctl journal hello@1"
+  fi
+}
+
 show() {
   printf '\n'
   ctl list-machines

@@ -70,6 +70,13 @@ machine_boot() {
   if [[ -n $SYSTEM ]]; then
     environment+=(SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1)
   elif [[ $NODE != "$NODE_INSIDE" ]]; then binds+=(--bind-ro="$NODE:$NODE_INSIDE"); fi
+  # podman needs these system calls, a file system that is not an overlay, and the settings of the
+  # machine's own network namespace.
+  if system_has_podman; then
+    mkdir -p "$M/containers"
+    environment+=(SYSTEMD_NSPAWN_API_VFS_WRITABLE=network)
+    binds+=(--bind="$M/containers:/var/lib/containers" --system-call-filter='bpf keyctl add_key')
+  fi
   (
     cgroup_enter "m$I"
     proc_record "$BASHPID" >"$M/nspawn"

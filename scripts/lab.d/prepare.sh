@@ -72,6 +72,8 @@ fill_machine() {
   } >"$root/etc/hosts"
   printf '[Journal]\nStorage=volatile\nRuntimeMaxUse=64M\n' \
     >"$root/etc/systemd/journald.conf.d/50-lab.conf"
+  # With hybrid cgroups the machines have no controller for this limit.
+  if system_has_podman; then printf '[containers]\npids_limit=0\n' >"$root/etc/containers/containers.conf"; fi
   if ((MUSTERD)); then fill_musterd "$root"; fi
 }
 

@@ -36,6 +36,7 @@ system_is_known() {
 }
 
 system_title() { if [[ -n $1 ]]; then printf '%s' "$1"; else printf "this system's own files"; fi; }
+system_has_podman() { [[ -n $SYSTEM && -x $SYSTEM_ROOT/usr/bin/podman ]]; }
 system_is_made() { system_is_known "$1" && [[ -d $(system_root "$1") ]]; }
 
 # Prints the Debian mirror that apt uses here.

@@ -4,13 +4,15 @@ import { checkUnitFile } from './options/check-unit-file.ts';
 import { reservedNameProblem } from './unit-file/reserved-names.ts';
 import { parseUnitFile } from './unit-file/parser.ts';
 import { checkUnitName } from './unit-file/unit-name.ts';
+import { quadletUnitName } from './quadlet/file-names.ts';
 
 const directory = join(__dirname, '../../../units');
 const names = readdirSync(directory).filter((name) => !/\.(?:md|yaml|d)$/.test(name));
 
 test.each(names)('the example %s has no problems or warnings, also as an instance', (name) => {
   const text = readFileSync(join(directory, name), 'utf8');
-  for (const unit of [name, name.replace('@.', '@1.')]) {
+  for (const file of [name, name.replace('@.', '@1.')]) {
+    const unit = quadletUnitName(file) ?? file;
     expect([checkUnitName(unit), reservedNameProblem(unit)]).toEqual([null, null]);
     expect(checkUnitFile(parseUnitFile(text), unit)).toEqual({ problems: [], warnings: [] });
   }

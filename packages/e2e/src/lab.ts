@@ -27,7 +27,7 @@ export const labSystems: readonly LabSystem[] = (
 
 export interface UpOptions {
   /** Default: `host`. Bare systems have neither Node.js nor etcd. */
-  readonly system?: LabSystem | 'bare-bookworm' | 'bare-trixie';
+  readonly system?: LabSystem | 'podman' | 'bare-bookworm' | 'bare-trixie';
   /** Directories of this system that are mounted in the machines, read-only. */
   readonly binds?: readonly string[];
   /**

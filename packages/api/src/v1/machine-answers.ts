@@ -56,6 +56,9 @@ export const machineAnswer = Type.Object(
       { description: 'What the units that are assigned to the machine take of its capacity.' },
     ),
     version: Type.String({ description: 'Version of its musterd.' }),
+    podman: Type.Optional(
+      Type.String({ description: 'Version of its podman, if that has Quadlet.' }),
+    ),
     bootId: Type.String({ description: 'Changes with each boot.' }),
     awaySince: nullable(Type.Number(), {
       description:
