@@ -21,6 +21,7 @@ const start: UnitTask = {
   unit: 'a.service',
   reason: 'launched here',
   write: 'h',
+  text: '[Service]\nExecStart=/bin/true\n',
   reload: false,
   resetsFailed: false,
   job: 'start',
@@ -31,7 +32,7 @@ const start: UnitTask = {
   revision: 10,
 };
 
-type Step = 'begin' | 'text' | 'write' | 'save' | 'end';
+type Step = 'begin' | 'write' | 'save' | 'end';
 
 /**
  * Carries out a task, and loses the lease at the given step. Returns the jobs that were requested.
@@ -63,12 +64,6 @@ async function apply(task: UnitTask, lostWith: Step): Promise<string[]> {
     files: new Map(),
     awaited: new Map(),
     marksAtRequest: new Map(),
-    texts: {
-      unitFiles: () => {
-        take('text');
-        return Promise.resolve(new Map([['h', '[Service]\nExecStart=/bin/true\n']]));
-      },
-    },
     isHeld: () => isHeld,
   });
   expect(applier.problems).toEqual(new Map());
@@ -77,7 +72,6 @@ async function apply(task: UnitTask, lostWith: Step): Promise<string[]> {
 
 test.each<[Step, string[]]>([
   ['begin', []],
-  ['text', []],
   ['write', []],
   ['save', []],
   ['end', ['start']],

@@ -145,7 +145,7 @@ function observerOf(planned: (isRight: boolean) => void): SchedulerObserver {
   };
 }
 
-function register({ registry, leaseStore, machine }: MusterdParts): Promise<void> {
+function register({ registry, leaseStore, machine, containers }: MusterdParts): Promise<void> {
   const facts = {
     id: machine.id,
     bootId: machine.bootId,
@@ -155,6 +155,7 @@ function register({ registry, leaseStore, machine }: MusterdParts): Promise<void
     metadata: machine.metadata,
     capacity: { cpus: 1, memoryBytes: 1 },
     version: 'test',
+    ...(containers === undefined ? {} : { podman: 'test' }),
   };
   return registry.presence.register(facts, { ttlSeconds, leaseStore });
 }

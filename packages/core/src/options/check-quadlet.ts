@@ -12,7 +12,7 @@ import {
 import { firstFewSentences } from '../text/first-few.ts';
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
-import { parseUnitName } from '../unit-file/unit-name.ts';
+import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
 import type { Requirements } from './requirements.ts';
 
 /**
@@ -35,11 +35,15 @@ export function checkQuadlet(
   }
   return {
     problems: [...optionProblems(file, name, type), ...fileProblems(file, fileName)],
-    warnings: [
-      ...imageWarnings(file, section),
-      ...containerWarnings(file, name),
-      ...volumeWarnings(file, requirements),
-    ],
+    // The template has these warnings, so that they are not repeated for each instance.
+    warnings:
+      templateOf(name) !== null
+        ? []
+        : [
+            ...imageWarnings(file, section),
+            ...containerWarnings(file, name),
+            ...volumeWarnings(file, requirements),
+          ],
   };
 }
 

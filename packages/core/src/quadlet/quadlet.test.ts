@@ -1,0 +1,102 @@
+import { checkUnitFile } from '../options/check-unit-file.ts';
+import { describePort } from '../options/ports.ts';
+import { parseRequirements } from '../options/requirements.ts';
+import { endsWhenDone } from '../options/service-type.ts';
+import { parseUnitFile } from '../unit-file/parser.ts';
+import { generatorInput } from './generator.ts';
+import { neededImages } from './images.ts';
+
+const web = (more = '') => parseUnitFile(`[Container]\nImage=r.test/web:1\n${more}`);
+const requirementsOf = (more: string) => parseRequirements(web(more), 'web@1.service').requirements;
+
+test.each([
+  ['Volume=data.volume:/data', 'web.container names data.volume, which is not beside it'],
+  ['Mount=type=volume,src=a.volume,dst=/a', 'names a.volume'],
+  ['Pod=a.pod\n[X-File a.pod Pod]\nNetwork=b.network', 'names b.network'],
+  ['Image=web.build', '.build files are not supported'],
+  ['Volume=./data:/data', 'relative path'],
+  ['EnvironmentFile=app.env', 'relative path'],
+  ['ServiceName=other', 'the name of the file'],
+  ['[Service]\nExecStart=/bin/true', 'Exec='],
+  ['Image=', 'needs Image= or Rootfs='],
+  ['[Pod]\nPodName=a', 'a .pod file of its own'],
+])('%j is refused', (more, why) => {
+  expect(checkUnitFile(web(more), 'web.service').problems).toEqual([expect.stringContaining(why)]);
+});
+
+test.each([
+  ['Image=r.test:5000/web', 'may be another image'],
+  ['Image=a.image\n[X-File a.image Image]\nImage=web:latest', 'may be another image'],
+  ['Image=web:${TAG}', 'not pulled before'],
+  ['ContainerName=web', 'write web-%i'],
+  ['AutoUpdate=registry', 'all machines at once'],
+  ['[Service]\nUser=web', 'does not support User='],
+  ['Volume=a.volume:/a\n[X-File a.volume Volume]\nLabel=', 'begins empty'],
+  ['PublishPort=1000-2000:1000-2000', 'does not count for placement'],
+])('%j gets a warning', (more, why) => {
+  expect(checkUnitFile(web(more), 'web@.service')).toEqual({
+    problems: [],
+    warnings: [expect.stringContaining(why)],
+  });
+});
+
+test.each([
+  ['808%i:80', ['tcp port 8081']],
+  ['127.0.0.1:53:53/udp', ['udp port 53 on 127.0.0.1']],
+  ['[::1]:80-81:90-91', ['tcp port 80 on ::1', 'tcp port 81 on ::1']],
+  ['80', []],
+  ['127.0.0.1::80', []],
+])('PublishPort=%s takes %j', (value, ports) => {
+  expect(requirementsOf(`PublishPort=${value}`).resources?.ports.map(describePort) ?? []).toEqual(
+    ports,
+  );
+});
+
+test('a container follows its pod and the container whose network it joins', () => {
+  expect(
+    requirementsOf('Pod=shop.pod\nNetwork=db.container\n[X-Fleet]\nConflicts=web@*.container'),
+  ).toMatchObject({
+    needsQuadlet: true,
+    machineOf: ['shop-pod.service', 'db.service'],
+    conflicts: ['web@*.service'],
+  });
+  expect(requirementsOf('Pod=shop.pod\n[X-Fleet]\nGlobal=true').machineOf).toEqual([]);
+});
+
+test('a stored service with a command of its own stays an ordinary one', () => {
+  expect(requirementsOf('[Service]\nExecStart=/bin/true').needsQuadlet).toBe(false);
+});
+
+test('only a container with Type=oneshot is a job', () => {
+  expect(endsWhenDone(web('[Service]\nRestart=always'))).toBe(false);
+  expect(endsWhenDone(web('[Service]\nType=oneshot'))).toBe(true);
+});
+
+test('the generator gets the named files, and none whose name is a path', () => {
+  const file = web(
+    'Network=a.network\nNetwork=../b.network\n[Unit]\nAfter=db.container\n[X-File a.network Network]\nLabel=\n[X-File ../b.network Network]\nLabel=',
+  );
+  expect(Object.fromEntries(generatorInput(file, 'web@1.service'))).toEqual({
+    'a.network': '[Network]\nLabel=\n',
+    'web@1.container': expect.stringMatching(/\[Unit\]\nAfter=db.service\n$/),
+  });
+});
+
+test.each([
+  ['Image=web:%i', [{ source: 'web:2', policy: 'missing', pullArgs: [] }]],
+  [
+    'PodmanArgs=--init --authfile "/a b" --pull=never',
+    [{ policy: 'never', pullArgs: ['--authfile=/a b'] }],
+  ],
+  [
+    'Image=a.image\nPull=newer\n[X-File a.image Image]\nImage=a:1\nAuthFile=%h/a\nTLSVerify=no',
+    [{ source: 'a:1', policy: 'newer', pullArgs: ['--authfile=/root/a', '--tls-verify=false'] }],
+  ],
+  [
+    'Network=db.container\n[X-File db.container Container]\nImage=db:1',
+    [{ source: 'r.test/web:1' }],
+  ],
+  ['Image=web:${TAG}', []],
+])('the images of %j', (more, images) => {
+  expect(neededImages(web(more), 'web@2.service', { '%h': '/root' })).toMatchObject(images);
+});

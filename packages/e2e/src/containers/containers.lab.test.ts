@@ -1,0 +1,191 @@
+import { readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import type { Cluster } from '../cluster.ts';
+import { Lab, testLabName } from '../lab.ts';
+import {
+  container,
+  countReloads,
+  podmanCluster,
+  pushImage,
+  putFiles,
+  registry,
+  startRegistry,
+  untilPrinted,
+} from './podman-cluster.ts';
+
+jest.setTimeout(90_000);
+
+const lab = new Lab(testLabName('pod'));
+let cluster: Cluster;
+beforeAll(async () => {
+  cluster = await podmanCluster(2, lab, { MUSTER_MACHINE_TTL: '4s' });
+});
+afterAll(() => lab.down());
+
+const onFirst = '[X-Fleet]\nMachineMetadata=region=a';
+const onSecond = '[X-Fleet]\nMachineMetadata=region=b';
+const ctl = (args: string): Promise<string> => lab.sh(1, `cd /srv && musterctl ${args} 2>&1`);
+const put = (files: Record<string, string>): Promise<void> =>
+  putFiles(
+    lab,
+    1,
+    Object.fromEntries(Object.entries(files).map(([name, text]) => [`/srv/${name}`, text])),
+  );
+const answers = (machine: number, port: number, text: string): Promise<void> =>
+  untilPrinted(lab, machine, `timeout 2 busybox wget -qO- "http://$(hostname):${port}/"`, text);
+const noContainers = (machine: number): Promise<void> =>
+  untilPrinted(lab, machine, 'podman ps -aq; pgrep -l "busybox|conmon" || true', '');
+const pulls = 'systemctl list-units --all --no-legend "muster-image-*" | wc -l';
+
+afterEach(async () => {
+  const names = (await (await cluster.api()).units()).map(({ name }) => name);
+  if (names.length > 0) await cluster.destroy(names);
+  for (const machine of [1, 2]) {
+    await noContainers(machine);
+    await untilPrinted(lab, machine, pulls, '0');
+    const files =
+      'grep -rl Quadlet /run/systemd/system; find /run/muster -path "*/quadlet*" -o -path "*/pulls/*"';
+    await untilPrinted(lab, machine, files, '');
+  }
+});
+
+test('a template with a volume and a network starts without a daemon-reload', async () => {
+  await put({
+    'web@.container': container(
+      '1',
+      'PublishPort=8080:80',
+      'Network=shop.network',
+      'Volume=data.volume:/data',
+      '[Install]',
+      'WantedBy=default.target',
+    ),
+    'shop.network': '[Network]\nSubnet=10.99.0.0/24\n',
+    'data.volume': '[Volume]\n',
+    'hello@.container':
+      readFileSync(resolve(__dirname, '../../../../units/hello@.container'), 'utf8') + onFirst,
+  });
+  const said = await ctl('start web@{1..2}.container hello@1');
+  expect(
+    said.split('\n').filter((line) => !/launched on|inactive|stay on the machine/.test(line)),
+  ).toEqual([]);
+  await answers(1, 8090, 'container 1');
+  for (const machine of [1, 2]) {
+    await answers(machine, 8080, '1');
+    expect(await countReloads(lab, machine)).toBe(0);
+  }
+  expect(await lab.sh(2, 'podman volume ls -q; podman exec -l busybox ip -o a')).toMatch(
+    /^systemd-data\n.*10\.99\.0\./s,
+  );
+  expect(await ctl('explain web@1.container')).toContain(
+    'PublishPort=8080:80 wants tcp port 8080, web@2.service has it',
+  );
+  await ctl('stop web@1.container');
+  expect(await ctl('list-units --no-legend --fields=active web@1')).toBe('inactive');
+});
+
+test('a wrong key, a missing tag and a missing registry stop nothing', async () => {
+  const replace = async (tag: string, line = ''): Promise<string> => {
+    await put({ 'app.container': container(tag, 'PublishPort=8080:80', line, onSecond) });
+    return ctl('start --replace app.container');
+  };
+  await replace('1');
+  const before = await cluster.running(['app.service']);
+  const wrongKey = "unsupported key 'Imagee' in group 'Container' in app.container";
+  await expect(replace('1', 'Imagee=x')).rejects.toThrow(`${wrongKey}. It runs on as it was`);
+  await expect(ctl('verify app.container')).rejects.toThrow(`app.container:5: ${wrongKey}`);
+  await expect(replace('9')).rejects.toThrow(
+    `cannot pull ${registry}/web:9: manifest unknown. It runs on as it was`,
+  );
+  await lab.sh(1, 'systemctl stop docker-registry');
+  await expect(replace('2')).rejects.toThrow(/cannot pull .*web:2: .*connection refused/);
+  expect(await cluster.running(['app.service'])).toEqual(before);
+  await lab.sh(2, 'systemctl restart app');
+  await answers(2, 8080, '1');
+  await startRegistry(lab);
+  await answers(2, 8080, '2');
+  expect(await countReloads(lab, 2)).toBe(1);
+});
+
+test('a long pull is shown, outlives musterd, and ends with its unit', async () => {
+  await pushImage(lab, '3');
+  await put({
+    'slow.container': container('3', 'PublishPort=8080:80', onSecond),
+    'gone.container': container('4', onSecond),
+  });
+  await lab.sh(1, 'systemctl kill -s STOP docker-registry');
+  try {
+    await ctl('start --no-block slow gone');
+    await untilPrinted(lab, 2, pulls, '2');
+    await ctl('destroy gone');
+    await untilPrinted(lab, 2, pulls, '1');
+    const pid = 'systemctl show -P MainPID "muster-image-*"';
+    const before = await lab.sh(2, pid);
+    await lab.sh(2, 'systemctl restart musterd');
+    await untilPrinted(lab, 2, 'pgrep -cf "^systemctl --system start muster-image"', '1');
+    await untilPrinted(
+      lab,
+      1,
+      'musterctl status slow | grep -o "pulling.*"',
+      `pulling ${registry}/web:3`,
+    );
+    expect(await lab.sh(2, pid)).toBe(before);
+  } finally {
+    await lab.sh(1, 'systemctl kill -s CONT docker-registry');
+  }
+  await answers(2, 8080, '3');
+});
+
+test('a directory with a pod and drop-ins is applied and changed', async () => {
+  await put({
+    'shop/muster.yaml': 'project: shop\n',
+    'shop/shop.pod': `[Pod]\nPublishPort=8080:80\nNetwork=pod.network\n${onSecond}\n`,
+    'shop/pod.network': '[Network]\n',
+    'shop/pod.network.d/subnet.conf': '[Network]\nSubnet=10.98.0.0/24\n',
+    'shop/front.container': container('1', 'Pod=shop.pod'),
+    'shop/check.service':
+      '[Unit]\nRequires=front.service\nAfter=front.service\n[Service]\nExecStart=sleep infinity\n[X-Fleet]\nMachineOf=front.container\n',
+  });
+  const apply = (): Promise<string> => ctl('apply --yes --timeout 40 shop');
+  await apply();
+  await answers(2, 8080, '1');
+  expect(await lab.sh(2, 'podman exec systemd-front busybox ip -o a')).toContain('10.98.0.');
+  const pod = await cluster.running(['shop-pod.service']);
+  await put({ 'shop/front.container.d/image.conf': container('2') });
+  await apply();
+  await answers(2, 8080, '2');
+  expect(await cluster.running(['shop-pod.service'])).toEqual(pod);
+  await put({ 'shop/shop.pod.d/port.conf': '[Pod]\nPublishPort=8081:80\n' });
+  await apply();
+  await answers(2, 8081, '2');
+  await ctl('destroy --yes --project shop');
+});
+
+test('a container ends with SIGKILL for its unit, and with the lease', async () => {
+  await put({ 'one.container': container('1', onSecond, 'OnPartition=stop') });
+  await ctl('start one');
+  expect(await lab.sh(2, 'podman exec systemd-one busybox env')).toMatch(/^MUSTER_EPOCH=[1-9]/m);
+  await lab.sh(2, 'systemctl kill -s KILL one');
+  await noContainers(2);
+  await ctl('restart one');
+  await lab.cut(2);
+  await noContainers(2).finally(() => lab.mend(2));
+  await untilPrinted(lab, 2, 'podman ps --format {{.Names}}', 'systemd-one');
+});
+
+test('with a global image, failover and a reboot need no registry', async () => {
+  await pushImage(lab, '5');
+  const web = '[Container]\nImage=web.image\nRunInit=true\n';
+  await put({
+    'web.image': `[Image]\nImage=${registry}/web:5\n[X-Fleet]\nGlobal=true\n`,
+    'moves.container': `${web}PublishPort=8080:80\n`,
+    'stays.container': `${web}PublishPort=8081:80\n${onSecond}\n`,
+  });
+  const { id } = await lab.machine(1);
+  await ctl('start web.image');
+  await lab.sh(1, 'systemctl stop docker-registry');
+  await ctl(`cordon ${id} && musterctl start moves stays && musterctl uncordon ${id}`);
+  await answers(2, 8080, '5');
+  await lab.kill(2);
+  await answers(1, 8080, '5').finally(() => lab.boot(2));
+  await answers(2, 8081, '5');
+});

@@ -1,0 +1,124 @@
+import { FakeContainers } from '@muster/systemd';
+import { MemoryCluster } from '../in-memory.ts';
+
+const web = (tag: string): string => `[Container]\nImage=web:${tag}\n`;
+const sleeper = '[Service]\nExecStart=/bin/sleep infinity\n';
+
+let cluster: MemoryCluster;
+let podman: FakeContainers;
+async function begin(machines = 1): Promise<void> {
+  cluster = new MemoryCluster(machines);
+  podman = new FakeContainers(cluster.clock);
+  podman.registry.set('web:1', 10).set('web:slow', 60_000);
+  podman.unknownKeys.add('Imagee');
+  cluster.machine(machines).containers = podman;
+  await cluster.start();
+}
+afterEach(() => cluster.stop());
+
+const jobs = (): string[] =>
+  cluster.machine(1).systemd.asked.map(({ type, unit }) => `${type} ${unit}`);
+const state = async (unit = 'web.service') => (await cluster.states(unit))[0];
+
+test('containers go only to machines with Quadlet', async () => {
+  await begin(3);
+  await cluster.write('a.service', web('1'));
+  await cluster.write('b.service', `${web('1')}[X-Fleet]\nGlobal=true\n`);
+  expect([await cluster.where('a.service'), await cluster.where('b.service')]).toEqual([[3], [3]]);
+});
+
+describe('a new container', () => {
+  beforeEach(() => begin());
+
+  test('is answered as loaded only with its image, and holds up no other unit', async () => {
+    await cluster.write('web.service', web('slow'), 'loaded');
+    await cluster.write('other.service', sleeper);
+    expect(await state()).toMatchObject({ pulling: 'web:slow', answers: 0, problem: null });
+    expect(jobs()).toEqual(['start other.service']);
+    await cluster.clock.advance(60_000);
+    expect(await state()).not.toHaveProperty('pulling');
+    expect((await state())?.answers).toBeGreaterThan(0);
+  });
+
+  test('gets its image again at the start, but is generated only once', async () => {
+    await cluster.write('web.service', web('1'), 'loaded');
+    podman.images.clear();
+    await cluster.write('web.service', web('1'));
+    expect([jobs(), podman.pulls, podman.generated]).toEqual([['start web.service'], 2, 1]);
+  });
+
+  test('holds up the units that need it', async () => {
+    await cluster.write('web.service', web('slow'), 'loaded');
+    await cluster.write('web.timer', '[Timer]\nOnCalendar=daily\n');
+    await cluster.write('a.service', `[Unit]\nRequires=web.timer\n${sleeper}`);
+    expect(jobs()).toEqual([]);
+    await cluster.clock.advance(60_000);
+    expect(jobs()).toEqual(['start web.timer', 'start a.service']);
+  });
+
+  test('passes its failure on to a unit that needs it, but not to one that comes after it', async () => {
+    await cluster.write('web.service', web('9'));
+    await cluster.write('a.service', `[Unit]\nBindsTo=web.service\n${sleeper}`);
+    await cluster.write('b.service', `[Unit]\nAfter=web.service\n${sleeper}`);
+    expect((await state('a.service'))?.problem).toBe(
+      'it needs web.service: cannot pull web:9: manifest unknown',
+    );
+    expect(jobs()).toEqual(['start b.service']);
+  });
+
+  test('leaves nothing if it is destroyed during the pull', async () => {
+    await cluster.write('web.service', web('slow'));
+    await cluster.destroy('web.service');
+    await cluster.clock.advance(90_000);
+    expect([await state(), jobs(), podman.images.size]).toEqual([undefined, [], 0]);
+  });
+});
+
+describe('new content for a running container', () => {
+  beforeEach(async () => {
+    await begin();
+    await cluster.write('web.service', web('1'));
+  });
+
+  test.each([
+    [web('9'), 'cannot pull web:9: manifest unknown'],
+    [`${web('1')}Imagee=x\n`, "unsupported key 'Imagee' in group 'Container'"],
+  ])('stops nothing if it cannot be had, nor when it is taken back: %j', async (text, why) => {
+    const before = await state();
+    await cluster.write('web.service', text);
+    await cluster.clock.advance(5_000);
+    const failed = await state();
+    expect(failed).toMatchObject({
+      activeState: 'active',
+      hash: before?.hash,
+      problem: `${why}. It runs on as it was`,
+    });
+    await cluster.clock.advance(300_000);
+    expect(await state()).toEqual(failed);
+    expect(podman.pulls + podman.generated).toBeLessThan(25);
+    await cluster.write('web.service', web('1'));
+    expect([(await state())?.problem, jobs()]).toEqual([null, ['start web.service']]);
+  });
+
+  test('restarts it once after the pull, even if musterd dies meanwhile', async () => {
+    await cluster.write('web.service', web('9'));
+    await cluster.write('web.service', web('slow'));
+    await cluster.clock.advance(3_000);
+    expect(await state()).toMatchObject({ pulling: 'web:slow', problem: null });
+    await cluster.machine(1).kill();
+    cluster.machine(1).start();
+    await cluster.clock.advance(20_000);
+    expect(jobs()).toEqual(['start web.service']);
+    await cluster.clock.advance(90_000);
+    expect(jobs()).toEqual(['start web.service', 'restart web.service']);
+  });
+
+  test.each(['slow', '9'])('does not keep it from being stopped: tag %s', async (tag) => {
+    await cluster.write('web.service', web(tag));
+    await cluster.write('web.service', web(tag), 'loaded');
+    expect(await cluster.where('web.service')).toEqual([]);
+    await cluster.clock.advance(90_000);
+    expect(jobs()).toEqual(['start web.service', 'stop web.service']);
+    expect((await state())?.problem ?? '').not.toContain('runs on');
+  });
+});

@@ -1,0 +1,109 @@
+import {
+  appendFileSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { optionValues, parseUnitFile } from '@muster/core';
+import { UnitFiles } from '../files/unit-files.ts';
+import { podmanVersionReader } from './generator.ts';
+import { Podman } from './podman.ts';
+
+const source = { unit: 'web@1.service', hash: 'a'.repeat(40), text: '[Container]\nImage=web:1\n' };
+const recorded = `cp '${join(__dirname, '../testing/quadlet-output')}'/* "$2"`;
+
+let directory: string;
+let podman: Podman;
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'muster-podman-'));
+  const env = { PATH: `${directory}:/usr/bin:/bin` };
+  podman = new Podman({
+    manager: 'system',
+    env,
+    directory,
+    generatorPaths: [join(directory, 'generator')],
+  });
+  for (const name of ['podman', 'systemd-run', 'systemctl']) fake(name, 'exit 1');
+});
+afterEach(() => rmSync(directory, { recursive: true }));
+
+function fake(name: string, script: string): void {
+  writeFileSync(
+    join(directory, name),
+    `#!/bin/sh\necho ${name} >>'${directory}/calls'\n${script}\n`,
+    { mode: 0o755 },
+  );
+}
+const calls = (): string[] => readFileSync(join(directory, 'calls'), 'utf8').trim().split('\n');
+const provide = (policy: string): Promise<void> =>
+  podman.provideImages(
+    { ...source, text: `${source.text}Pull=${policy}\n` },
+    () => {},
+    new AbortController().signal,
+  );
+
+test('the service makes its volume and network itself, and needs no other file', async () => {
+  fake('generator', recorded);
+  const file = parseUnitFile(await podman.generate(source));
+  expect(file.options.filter(({ section }) => section === 'Unit')).toMatchObject([
+    { name: 'After', value: 'network-online.target' },
+    { name: 'RequiresMountsFor' },
+  ]);
+  expect(optionValues(file, 'Service', 'ExecStartPre')).toEqual([
+    expect.stringContaining('podman volume create'),
+    expect.stringContaining('podman network create'),
+    '/bin/true',
+  ]);
+});
+
+test('its file has no links, and has the hash of the source until it is edited', async () => {
+  fake('generator', recorded);
+  const units = join(directory, 'units');
+  const files = new UnitFiles(units, directory);
+  files.prepare();
+  files.write(source.unit, { hash: source.hash, text: await podman.generate(source) }, []);
+  expect([readdirSync(units), [...files.bound]]).toEqual([[source.unit], [source.unit]]);
+  expect(new UnitFiles(units, directory).list().get(source.unit)).toBe(source.hash);
+  appendFileSync(join(units, source.unit), 'Nice=1\n');
+  expect(files.list().get(source.unit)).toBe('');
+});
+
+test.each([
+  [
+    `echo "quadlet-generator[7]: converting \\"a\\": wrong key in $QUADLET_UNIT_DIRS/a" >&2; exit 1`,
+    /^wrong key in a$/,
+  ],
+  ['exit 0', /no service of one of web@1.container/],
+  ['printf "[Service]\\nExecStart=a $QUADLET_UNIT_DIRS/b" >"$2/web@1.service"', /relative path/],
+])('a refusal leaves no files: %s', async (script, why) => {
+  fake('generator', script);
+  await expect(podman.generate(source)).rejects.toThrow(why);
+  expect(existsSync(join(directory, 'quadlet'))).toBe(false);
+});
+
+test('podman is found when it is installed, and asked for its version once', async () => {
+  const read = podmanVersionReader([join(directory, 'generator')]);
+  expect(await read()).toBeUndefined();
+  await expect(podman.generate(source)).rejects.toThrow('has no Quadlet');
+  fake('generator', 'echo 5.4.2');
+  expect([await read(), await read(), calls()]).toEqual(['5.4.2', '5.4.2', ['generator']]);
+});
+
+test('units with the same image share the question and the pull', async () => {
+  fake('systemd-run', 'exit 0');
+  await Promise.all([provide('missing'), provide('missing'), provide('missing')]);
+  expect(calls()).toEqual(['podman', 'systemd-run']);
+});
+
+test('Pull= decides whether an image on the machine is enough when pulls fail', async () => {
+  await expect(provide('never')).rejects.toThrow('Pull=never');
+  await expect(provide('newer')).rejects.toThrow('cannot pull web:1');
+  fake('podman', 'exit 0');
+  for (const policy of ['never', 'missing', 'newer']) await provide(policy);
+  await expect(provide('always')).rejects.toThrow('cannot pull web:1');
+});
