@@ -11,7 +11,7 @@ const project = Type.Optional(
 );
 const role = words(roles, {
   description:
-    '`holder` runs the unit. `released` keeps an old copy until another machine has taken over.',
+    '`holder` runs the unit. `successor` pulls its image before it moves there. `released` keeps an old copy until another machine has taken over.',
 });
 
 const failures = Type.Object(

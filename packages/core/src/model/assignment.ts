@@ -3,7 +3,7 @@ import type { DesiredState, Revision } from './unit.ts';
 /**
  * What a machine may do with a unit that is assigned to it:
  * - `holder`: it runs the unit.
- * - `successor`: reserved. No version writes it yet, and agents treat it as `holder`.
+ * - `successor`: the unit is about to move here. The machine loads it, and so pulls its image.
  * - `released`: another machine takes the unit over. A copy that runs here may run on, but the
  *   agent never starts it again.
  */

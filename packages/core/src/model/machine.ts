@@ -30,8 +30,9 @@ export interface Capacity {
  * - 1: `maintenance/<machine>`, `moves`, and `rolling` in `unit/<name>`
  * - 2: `project/<name>`, its revisions, and `project` in `unit/<name>`
  * - 3: `updates/<group>`, and reboots in `maintenance/<machine>`
+ * - 4: assignments with the role `successor`
  */
-export const recordVersion = 3;
+export const recordVersion = 4;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so

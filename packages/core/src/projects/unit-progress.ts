@@ -61,7 +61,7 @@ function hasAgent({ machines }: ClusterSnapshot, id: string): boolean {
 
 function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): UnitProgress {
   const here = [copy.machine];
-  if (copy.role === 'released' || copy.isLeaving === true) {
+  if (copy.role !== 'holder' || copy.isLeaving === true) {
     return progress('changing', here, 'it moves to another machine');
   }
   if (waitsForTurn(unit, copy)) return progress('waiting', here, 'it waits for its turn');
@@ -76,7 +76,8 @@ function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
     state.answers >= copy.modRevision &&
     state.bootId === snapshot.machines.get(copy.machine)?.bootId;
   if (state?.pulling !== undefined) return progress('changing', here, `pulling ${state.pulling}`);
-  if (!isAssigned || !isAnswered) return progress('changing', here, 'its machine is at work');
+  const work = state?.pulling === undefined ? 'its machine is at work' : `pulling ${state.pulling}`;
+  if (!isAssigned || !isAnswered) return progress('changing', here, work);
   if (state.problem !== null) return progress('failed', here, state.problem);
   if (['error', 'bad-setting', 'masked'].includes(state.loadState)) {
     return progress('failed', here, `systemd says of its file: ${state.loadState}`);

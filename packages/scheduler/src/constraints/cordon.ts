@@ -23,7 +23,7 @@ export const cordon: Constraint = {
 
 function hasPlace({ assignments }: ClusterSnapshot, name: string, machine: string): boolean {
   const stored = assignments.get(name)?.get(machine);
-  return stored !== undefined && stored.isLeaving !== true;
+  return stored !== undefined && stored.isLeaving !== true && stored.role !== 'successor';
 }
 
 /** A user has moved the unit away, but it did not run where it came to. */

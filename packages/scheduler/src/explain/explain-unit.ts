@@ -105,6 +105,8 @@ export function storedPlaces(
     const leaving = isThere(model, machine) ? leavingReason(stored, change) : null;
     if (leaving !== null) return { machine, verdict: 'leaves', reason: leaving };
     const isAbsent = model.absent.has(machine);
+    if (role === 'successor')
+      return { machine, verdict: 'takes', reason: `${stored.reason}: it gets the image first` };
     if (role === 'released') {
       const reason = `${stored.reason}: a copy runs on until it is up elsewhere`;
       return { machine, verdict: 'released', reason };
@@ -114,7 +116,7 @@ export function storedPlaces(
   for (const { machine, role, reason, isLeaving } of change?.assign ?? []) {
     const held = current.get(machine);
     const isNew = role === 'holder' && isLeaving !== true;
-    if (isNew && (held === undefined || !isHolder(held))) {
+    if (isNew && held?.role !== 'successor' && (held === undefined || !isHolder(held))) {
       places.push({ machine, verdict: 'takes', reason });
     }
   }

@@ -20,11 +20,11 @@ export function isWanted({ name, desiredState }: Unit): boolean {
 }
 
 /**
- * Whether the unit belongs on the machine of this assignment. It does not if it is leaving, or if
- * only a released copy may run on there.
+ * Whether the unit belongs on the machine of this assignment. It does not if it is leaving, if only
+ * a released copy may run on there, or if the machine only prepares for it.
  */
 export function isHolder({ role, isLeaving }: Assignment): boolean {
-  return role !== 'released' && isLeaving !== true;
+  return role === 'holder' && isLeaving !== true;
 }
 
 /**
@@ -67,6 +67,7 @@ const runningStates = ['active', 'reloading', 'refreshing'];
 export function hasArrived(model: WithSpecs, name: string, machine: string): boolean {
   const state = answeringState(model, name, machine);
   if (state === null || state.problem !== null) return false;
+  if (model.snapshot.assignments.get(name)?.get(machine)?.role === 'successor') return false;
   const desired = model.snapshot.assignments.get(name)?.get(machine)?.desiredState;
   if (desired === 'loaded' || runningStates.includes(state.activeState)) return true;
   return hasEndedWell(model, name, machine);

@@ -34,7 +34,9 @@ export function isAnyWaiting(unit: Unit, records: Records): boolean {
  * any others.
  */
 function copiesOf({ name }: Unit, { assignments, machines }: Records): readonly Assignment[] {
-  const stored = [...(assignments.get(name)?.values() ?? [])];
+  const stored = [...(assignments.get(name)?.values() ?? [])].filter(
+    ({ role }) => role !== 'successor',
+  );
   const holders = stored.filter(isHolder);
   const present = holders.filter(({ machine }) => machines.has(machine));
   return [present, holders, stored].find((each) => each.length > 0) ?? [];

@@ -163,7 +163,8 @@ function standingOf(
     return { type: 'waits', reason: `${name} is being changed or moved` };
   }
   const { activeState, subState } = state;
-  if (state.problem !== null || activeState === 'failed') return { type: 'down' };
+  if ((state.problem !== null && activeState !== 'active') || activeState === 'failed')
+    return { type: 'down' };
   if (activeState === 'active' && subState === 'exited') return { type: 'finished' };
   if (hasEndedWell(model, name, host.id) && holder.desiredState === 'launched') {
     return { type: 'finished' };

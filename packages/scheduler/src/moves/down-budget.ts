@@ -128,7 +128,10 @@ export function isDownOn(model: Model, name: string, machine: string): boolean {
   if (state === null || hasEndedWell(model, name, machine)) return false;
   const { activeState, subState, problem } = state;
   const isOver = activeState === 'inactive' || activeState === 'failed';
-  return isOver || problem !== null || subState.startsWith('auto-restart');
+  // After a failed pull there is a problem, but the old container runs on.
+  return (
+    isOver || (problem !== null && activeState !== 'active') || subState.startsWith('auto-restart')
+  );
 }
 
 /** Whether any copy of the unit runs, or the unit has finished its work. */

@@ -19,6 +19,7 @@ import type { Model } from '../model/model.ts';
 import { specOn } from '../model/rolling-units.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
 import type { MoveProgress, MoveState, Plan } from '../placement/plan.ts';
+import { keepSuccessors, prepareSuccessors } from './successors.ts';
 
 /** Continues the moves that are stored. It has to run before their units are decided. */
 export function continueMoves(plan: PlanState): Pick<Plan, 'moves' | 'requestedMoves'> {
@@ -32,7 +33,9 @@ export function continueMoves(plan: PlanState): Pick<Plan, 'moves' | 'requestedM
   );
   const budget = new DownBudget(model, new Set(stopped));
   const continued = <Move extends StartedMove>(move: Move): MoveState<Move> => {
-    return { move, progress: continueMove(plan, move, budget) };
+    const progress = continueMove(plan, move, budget);
+    keepSuccessors(plan, move, progress);
+    return { move, progress };
   };
   return { moves: rebalance.map(continued), requestedMoves: requested.map(continued) };
 }
@@ -75,6 +78,9 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
     };
   }
   if (at('waits').length > 0) {
+    const isUntouched = at('leaves', 'arrives', 'there').length === 0;
+    const preparing = isUntouched ? prepareSuccessors(plan, move, at('waits')) : null;
+    if (preparing !== null) return preparing;
     const refusal = isExempt(plan, move) ? null : stopRefusal(plan, at('waits'), { move, budget });
     if (refusal?.isFinal === false) return { type: 'moves' };
     if (refusal === null && begin(plan, move, at('waits'))) return { type: 'begins' };
@@ -121,7 +127,7 @@ function isExempt({ model }: PlanState, move: StartedMove): boolean {
   const { asker, failedOn } = move as RequestedMove;
   if (asker.type === 'rolling') return false;
   // A unit that has failed on its new machine is down already.
-  if (asker.type === 'user' || failedOn.length > 0) return true;
+  if (asker.type === 'user' || failedOn.includes(move.from)) return true;
   return model.snapshot.maintenance.get(asker.machine)?.task?.isForced === true;
 }
 
@@ -190,10 +196,12 @@ function isOnlyThere({ model }: PlanState, name: string): boolean {
   return presentAssignments(model, name).length === 1;
 }
 
-/** Leaves out old copies on absent machines. They change nothing for a move. */
+/** Leaves out successors, and old copies on absent machines. They change nothing for a move. */
 export function presentAssignments({ snapshot, hosts }: Model, name: string): Assignment[] {
   const stored = [...(snapshot.assignments.get(name)?.values() ?? [])];
-  return stored.filter(({ role, machine }) => role !== 'released' || hosts.has(machine));
+  return stored.filter(
+    ({ role, machine }) => role === 'holder' || (role === 'released' && hosts.has(machine)),
+  );
 }
 
 /** The new place of a unit, besides old copies that may still run on absent machines. */

@@ -26,7 +26,8 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
   const assign: PlacementChange['assign'][number][] = [];
   for (const place of wanted.values()) {
     const stored = current?.get(place.machine);
-    const isRenewed = stored === undefined && plan.renewing.has(name);
+    const isRenewed =
+      (stored === undefined || stored.role === 'successor') && plan.renewing.has(name);
     const hasTurn = isRenewed || plan.turns.has(`${name} on ${place.machine}`);
     const next =
       unit === undefined ? stored : assignmentFor(plan.model, unit, { place, stored, hasTurn });
@@ -53,7 +54,10 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
   if (assign.length === 0 && withdraw.length === 0 && isSame) return;
   const isNewSomewhere = assign.some(({ machine, isLeaving }) => {
     const stored = current?.get(machine);
-    return isLeaving !== true && (stored === undefined || stored.isLeaving === true);
+    return (
+      isLeaving !== true &&
+      (stored === undefined || stored.isLeaving === true || stored.role === 'successor')
+    );
   });
   plan.changes.push({
     unit: name,
@@ -143,6 +147,7 @@ function withdrawalReason(
   const why = withdrawalReasons.get(`${stored.unit} on ${stored.machine}`);
   if (why !== undefined) return why;
   if (stored.isLeaving === true) return stored.reason;
+  if (stored.role === 'successor') return 'it does not move there after all';
   const holder = [...wanted.values()].find(({ role }) => role === 'holder');
   if (holder === undefined) return 'a template does not run';
   const where = `on ${holder.machine}`;
@@ -178,7 +183,7 @@ export function assignmentFor(
     unit: unit.name,
     machine: place.machine,
     hash,
-    desiredState: desiredState === 'launched' ? 'launched' : 'loaded',
+    desiredState: desiredState === 'launched' && place.role !== 'successor' ? 'launched' : 'loaded',
     restarts,
     ...(starts === 0 ? {} : { starts }),
     incarnation: isKept ? stored.incarnation : unit.createRevision,

@@ -22,7 +22,7 @@ export function evictUnfit(plan: PlanState, units: readonly Unit[]): void {
     for (const stored of assignmentsOf(plan, unit.name)) {
       const { machine, role, isLeaving } = stored;
       const host = plan.model.hosts.get(machine);
-      if (host === undefined || role === 'released' || isLeaving === true) continue;
+      if (host === undefined || role !== 'holder' || isLeaving === true) continue;
       // `relocateResized` may have moved the unit together with one that it follows.
       if (!host.placed.has(unit.name)) continue;
       if (unit.desiredState === 'inactive') {

@@ -12,7 +12,7 @@ import { answeringState } from '../hosts/unit-status.ts';
 export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
   const { model } = plan;
   const { unit, machine, role, isLeaving } = stored;
-  if (role === 'released' || model.specs.get(unit)?.requirements.isGlobal === true) {
+  if (role !== 'holder' || model.specs.get(unit)?.requirements.isGlobal === true) {
     return false;
   }
   const isBound = stored.onPartition === 'stop';

@@ -21,7 +21,8 @@ export function placeUnit(plan: PlanState, unplacedUnit: UnplacedUnit): void {
   }
   const moveReason = absentHolder === null ? null : abandonMachine(plan, wanted, absentHolder);
   releaseReservations(plan, unit.name);
-  const endingOn = stillEndingOn(plan, unit.name, (machine) => wanted.has(machine));
+  const successor = plan.successors.get(unit.name)?.to;
+  const endingOn = stillEndingOn(plan, unit.name, (id) => wanted.has(id) || id === successor);
   recordWithdrawalReason(plan, unit, endingOn);
   if (absentHolder === null) recordFailureReason(plan, unit);
   const {

@@ -32,6 +32,8 @@ export interface PlanState {
   readonly activeMoves: Map<string, StartedMove>;
   /** unit → the placements that its move requires now. */
   readonly movePlacements: Map<string, DesiredPlacements>;
+  /** unit → the move whose next machine has it as a successor, until it is the holder. */
+  readonly successors: Map<string, StartedMove>;
   /** Units whose old copy may not end yet, because their move is not complete. */
   readonly retainedCopies: Set<string>;
   /**

@@ -42,6 +42,7 @@ export function planPlacements(model: Model, options: PlanOptions): Plan {
     groupReservations: new Map(),
     activeMoves: new Map(),
     movePlacements: new Map(),
+    successors: new Map(),
     retainedCopies: new Set(),
     turns: new Set(),
     renewing: new Map(),
@@ -90,7 +91,7 @@ function hasHolder({ snapshot }: Model, name: string): boolean {
 /** Whether a present machine has an assignment of the unit, other than for a released copy. */
 function isHeld({ snapshot, hosts }: Model, name: string): boolean {
   const assignments = [...(snapshot.assignments.get(name)?.values() ?? [])];
-  return assignments.some((a) => a.role !== 'released' && hosts.has(a.machine));
+  return assignments.some((a) => a.role === 'holder' && hosts.has(a.machine));
 }
 
 /** Units of the previous plan that are still between two machines. */
@@ -199,7 +200,7 @@ function decideSingle(plan: PlanState, unit: UnitSpec): void {
   const current = assignmentsOf(plan, unit.name);
   let absentHolder: Assignment | null = null;
   for (const assignment of current) {
-    if (assignment.isLeaving === true) continue;
+    if (assignment.isLeaving === true || assignment.role === 'successor') continue;
     const host = model.hosts.get(assignment.machine);
     if (assignment.role === 'released') keepReleased(plan, wanted, assignment);
     else if (host?.placed.has(unit.name) === true) wanted.set(assignment.machine, assignment);
@@ -213,6 +214,10 @@ function decideSingle(plan: PlanState, unit: UnitSpec): void {
     placeUnit(plan, { unit, wanted, absentHolder });
   } else {
     decideReleased(plan, { unit, wanted, holder: holder.machine });
+  }
+  const move = plan.successors.get(unit.name);
+  if (move !== undefined && !wanted.has(move.to)) {
+    wanted.set(move.to, { machine: move.to, role: 'successor', reason: move.reason });
   }
   recordChange(plan, unit.name, wanted);
 }
