@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 
 /** The cases that can be measured alone. */
-const cases = ['apply', 'join', 'sync'] as const;
+const cases = ['apply', 'containers', 'join', 'sync'] as const;
 
 export interface Arguments {
   /** Fewer samples and a shorter idle time. The results are not saved. */

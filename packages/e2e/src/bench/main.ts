@@ -6,6 +6,7 @@ import { Lab } from '../lab.ts';
 import { measureApply } from './apply.ts';
 import { readArguments, usage } from './arguments.ts';
 import type { Arguments } from './arguments.ts';
+import { containerRows } from './containers.ts';
 import { drainRow } from './drain.ts';
 import { failoverRow, shutdownRow } from './failover.ts';
 import { latencyRows } from './latency.ts';
@@ -22,7 +23,7 @@ const present = 2500;
 const few = 10;
 const rounds = 2;
 /** Cases that boot the machines that they need. */
-const withOwnMachines = { join: setupRows, sync: syncRows };
+const withOwnMachines = { containers: containerRows, join: setupRows, sync: syncRows };
 
 function say(text: string): void {
   process.stderr.write(`bench: ${text}\n`);
