@@ -36,7 +36,7 @@ export function holdBack(
     const obstacle = obstacles.get(task.unit);
     const input = inputs.get(task.unit);
     if (obstacle === undefined || input === undefined) ready.push(task);
-    else if (task.job === 'stop') ready.push(onlyStop(task, input));
+    else if (task.job === 'stop' || runsDestroyed(input)) ready.push(onlyStop(task, input));
     else if (obstacle.error === null || !obstacle.isNew) waiting.push(task);
     else failed.push({ task, error: withOutcome(obstacle.error, input) });
   }
@@ -70,13 +70,23 @@ function withDependents(
   return obstacles;
 }
 
+/** What runs belongs to a unit that was destroyed and submitted again. */
+function runsDestroyed({ assignment, checkpoint, loaded }: UnitInput): boolean {
+  return isUp(loaded) && checkpoint !== null && checkpoint.incarnation !== assignment?.incarnation;
+}
+
 /** The checkpoint records the stop, but neither the new file nor an answer to the assignment. */
 function onlyStop(task: UnitTask, { checkpoint: before }: UnitInput): UnitTask {
   const checkpoint =
     task.checkpoint === null || before === null
       ? null
-      : { ...task.checkpoint, hash: before.hash, answers: before.answers };
-  return { ...task, write: null, reload: false, checkpoint };
+      : {
+          ...task.checkpoint,
+          desiredState: 'loaded' as const,
+          hash: before.hash,
+          answers: before.answers,
+        };
+  return { ...task, job: 'stop', write: null, reload: false, checkpoint };
 }
 
 function withOutcome(error: Error, { loaded, fileHash }: UnitInput): Error {

@@ -59,7 +59,8 @@ export class Preparations {
       const hash = hashToPrepare(task) ?? '';
       const text = texts.get(hash);
       if (text === undefined) {
-        if (write !== null && outage !== null) obstacles.set(unit, { error: outage, isNew: true });
+        if ((write !== null || task.job === 'restart') && outage !== null)
+          obstacles.set(unit, { error: outage, isNew: true });
         return task;
       }
       if (containers === undefined || !isQuadlet(unit, text)) return { ...task, text };

@@ -34,7 +34,11 @@ export function checkQuadlet(
     return { problems: [problem], warnings: [] };
   }
   return {
-    problems: [...optionProblems(file, name, type), ...fileProblems(file, fileName)],
+    problems: [
+      ...optionProblems(file, name, type),
+      ...fileProblems(file, fileName),
+      ...(requirements.onPartition === 'stop' ? cgroupProblems(file) : []),
+    ],
     // The template has these warnings, so that they are not repeated for each instance.
     warnings:
       templateOf(name) !== null
@@ -43,6 +47,9 @@ export function checkQuadlet(
             ...imageWarnings(file, section),
             ...containerWarnings(file, name),
             ...volumeWarnings(file, requirements),
+            ...(type === 'pod' && requirements.onPartition === 'stop'
+              ? ['OnPartition=stop of a pod does not kill its containers: each needs it as well']
+              : []),
           ],
   };
 }
@@ -64,6 +71,14 @@ function optionProblems(file: UnitFile, name: string, type: QuadletUnitType): st
     problems.push(`a .${type} file cannot be a template: give it a name without "@"`);
   }
   return problems;
+}
+
+/** A container outside of the cgroup of its unit survives a SIGKILL for the unit. */
+function cgroupProblems(file: UnitFile): string[] {
+  const args = optionValues(file, 'Container', 'PodmanArgs').flatMap(splitArguments).join(' ');
+  const mode = unquote(lastOption(file, 'Container', 'CgroupsMode') ?? 'split');
+  if (mode === 'split' && !/--cgroups[= ](?!split)/.test(args)) return [];
+  return ['OnPartition=stop cannot kill a container outside of its unit: use CgroupsMode=split'];
 }
 
 function fileProblems(file: UnitFile, fileName: string): string[] {

@@ -76,8 +76,7 @@ function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
     state.answers >= copy.modRevision &&
     state.bootId === snapshot.machines.get(copy.machine)?.bootId;
   if (state?.pulling !== undefined) return progress('changing', here, `pulling ${state.pulling}`);
-  const work = state?.pulling === undefined ? 'its machine is at work' : `pulling ${state.pulling}`;
-  if (!isAssigned || !isAnswered) return progress('changing', here, work);
+  if (!isAssigned || !isAnswered) return progress('changing', here, 'its machine is at work');
   if (state.problem !== null) return progress('failed', here, state.problem);
   if (['error', 'bad-setting', 'masked'].includes(state.loadState)) {
     return progress('failed', here, `systemd says of its file: ${state.loadState}`);

@@ -16,6 +16,7 @@ test.each([
   ['Image=web.build', '.build files are not supported'],
   ['Volume=./data:/data', 'relative path'],
   ['EnvironmentFile=app.env', 'relative path'],
+  ['CgroupsMode=enabled\n[X-Fleet]\nOnPartition=stop', 'CgroupsMode=split'],
   ['ServiceName=other', 'the name of the file'],
   ['[Service]\nExecStart=/bin/true', 'Exec='],
   ['Image=', 'needs Image= or Rootfs='],

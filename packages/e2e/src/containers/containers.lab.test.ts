@@ -172,6 +172,24 @@ test('a container ends with SIGKILL for its unit, and with the lease', async () 
   await untilPrinted(lab, 2, 'podman ps --format {{.Names}}', 'systemd-one');
 });
 
+test('a stop-first move stops the old copy only when the next machine has the image', async () => {
+  await pushImage(lab, '6');
+  await put({
+    'db.container': container('6', 'PublishPort=8080:80', '[X-Fleet]\nOnPartition=stop'),
+  });
+  await ctl('start db');
+  const before = await cluster.running(['db.service']);
+  const next = await lab.machine(before[0]?.machine === 1 ? 2 : 1);
+  await lab.sh(1, 'systemctl stop docker-registry');
+  await expect(ctl(`move db ${next.id}`).finally(() => startRegistry(lab))).rejects.toThrow(
+    'has not moved',
+  );
+  expect(await cluster.running(['db.service'])).toEqual(before);
+  await untilPrinted(lab, 1, 'musterctl list-units --no-legend db | wc -l', '1');
+  await ctl(`move db ${next.id}`);
+  await answers(next.machine, 8080, '6');
+});
+
 test('with a global image, failover and a reboot need no registry', async () => {
   await pushImage(lab, '5');
   const web = '[Container]\nImage=web.image\nRunInit=true\n';

@@ -100,6 +100,20 @@ describe('new content for a running container', () => {
     expect([(await state())?.problem, jobs()]).toEqual([null, ['start web.service']]);
   });
 
+  test('does not stop it when podman is missing for a time', async () => {
+    await cluster.machine(1).kill(1_000);
+    cluster.machine(1).containers = undefined;
+    cluster.machine(1).start();
+    await cluster.clock.advance(30_000);
+    expect(jobs()).toEqual(['start web.service']);
+  });
+
+  test('does not count as a failure for Reschedule=', async () => {
+    await cluster.write('web.service', `${web('9')}[X-Fleet]\nReschedule=on-failure\n`);
+    await cluster.clock.advance(300_000);
+    expect(jobs()).toEqual(['start web.service']);
+  });
+
   test('restarts it once after the pull, even if musterd dies meanwhile', async () => {
     await cluster.write('web.service', web('9'));
     await cluster.write('web.service', web('slow'));

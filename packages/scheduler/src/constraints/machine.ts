@@ -1,3 +1,4 @@
+import { noQuadlet } from '@muster/core';
 import type { Requirements } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -28,4 +29,11 @@ export function machineKeyOf(requirements: Requirements): string {
   return JSON.stringify(read, (_, value: unknown) => (value instanceof Map ? [...value] : value));
 }
 
-export const machine: Constraint = { reject: machineMismatch, evict: machineMismatch };
+export const machine: Constraint = {
+  reject: machineMismatch,
+  // What runs is not stopped for a missing generator. The agent reports that as its problem.
+  evict: (unit, host) => {
+    const reason = machineMismatch(unit, host);
+    return reason === noQuadlet ? null : reason;
+  },
+};

@@ -159,6 +159,10 @@ function standingOf(
     return { type: 'waits', reason: `${name} is being changed or moved` };
   }
   const state = presentState(model, name, host.id);
+  if (state?.pulling !== undefined) {
+    if (state.activeState === 'inactive') return { type: 'down' };
+    return { type: 'waits', reason: `${name} is pulling ${state.pulling}` };
+  }
   if (state === null || state.answers < holder.modRevision) {
     return { type: 'waits', reason: `${name} is being changed or moved` };
   }

@@ -60,6 +60,8 @@ function isCalledOff({ snapshot }: Model, move: StartedMove): boolean {
 function isWorthWaiting(model: Model, { units, from, to }: StartedMove): boolean {
   const target = model.hosts.get(to);
   if (target === undefined || target.rank < 0 || target.maintenance !== null) return false;
+  // A forced drain must not depend on a registry.
+  if (model.snapshot.maintenance.get(from)?.task?.isForced === true) return false;
   return (
     units.some((name) => isRunning(model, name, from)) &&
     olderMachines(model.snapshot, 'successors').length === 0

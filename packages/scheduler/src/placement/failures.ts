@@ -117,6 +117,8 @@ const failedJobs = ['dependency', 'failed', 'timeout', 'assert', 'unsupported'];
 /** null: neither up nor failed, or not known yet. */
 function conditionOf(state: UnitState): ObservedCondition['condition'] | null {
   const { activeState, result, problem, flapping } = state;
+  // The old copy runs on, as after a failed pull. Another machine might not start it at all.
+  if (problem !== null && activeState === 'active') return null;
   if (problem !== null || activeState === 'failed') return 'failed';
   if (activeState === 'active') return flapping === undefined ? 'up' : null;
   if (activeState !== 'inactive' || result === null) return null;

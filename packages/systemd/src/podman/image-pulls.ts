@@ -90,7 +90,9 @@ export class ImagePulls {
 
 function runArguments(service: string, image: NeededImage, log: string): string[] {
   const { source, globalArgs, pullArgs, environment } = image;
-  const properties = ['Type=oneshot', `StandardError=truncate:${log}`, ...environment];
+  // Such a file may be made only when the unit starts.
+  const optional = environment.map((line) => line.replace(/^(EnvironmentFile=)-?/, '$1-'));
+  const properties = ['Type=oneshot', `StandardError=truncate:${log}`, ...optional];
   const options = ['--quiet', '--collect', `--unit=${service}`, `--description=Pull of ${source}`];
   const pull = ['podman', ...globalArgs, 'image', 'pull', '--quiet', ...pullArgs, '--', source];
   return [...options, ...properties.map((property) => `--property=${property}`), ...pull];
