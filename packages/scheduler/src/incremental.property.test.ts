@@ -319,6 +319,7 @@ const plain = {
     onPartition: 'keep' as const,
     preferences: null,
     resources: null,
+    needsQuadlet: false,
     availability: defaultAvailability,
   },
   conflicts: [],

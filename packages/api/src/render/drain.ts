@@ -41,8 +41,8 @@ function whyWaiting(
 }
 
 export function renderMoves({ revision, moves }: ClusterSnapshot): MovesBody {
-  const shown = movesUnderWay(moves).map(({ units, from, to, order, reason }) => {
-    return { units, from, to, order, reason };
+  const shown = movesUnderWay(moves).map(({ units, from, to, order, reason, failure }) => {
+    return { units, from, to, order, reason, ...(failure === undefined ? {} : { failure }) };
   });
   return { revision, moves: shown };
 }

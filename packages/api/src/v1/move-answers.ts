@@ -18,7 +18,13 @@ const moveFields = {
   reason,
 };
 
-export const move = Type.Object(moveFields, { title: 'Move' });
+export const move = Type.Object(
+  {
+    ...moveFields,
+    failure: Type.Optional(Type.String({ description: 'Why the move is being given up.' })),
+  },
+  { title: 'Move' },
+);
 
 export const movesAnswer = Type.Object(
   {

@@ -51,19 +51,24 @@ async function move(
   const along = others.length === 0 ? '' : `, with ${others.join(', ')}`;
   if (!request.block) return print(`${name} goes to ${nameOf(machine)}${along}.`);
   const limitMs = request.timeout === undefined ? null : request.timeout * 1000;
-  const isInterrupted = await untilInterrupted((signal) =>
-    untilOver(client, name, { revision, limitMs, signal }),
-  );
+  let failure: string | undefined;
+  const isInterrupted = await untilInterrupted(async (signal) => {
+    failure = await untilOver(client, name, { revision, limitMs, signal });
+  });
   if (isInterrupted) throw new InterruptedError('interrupted; the move goes on');
   const holder = await holderOf(client, name);
   if (holder?.machine === machine && holder.isUp) {
     return print(`${name} is on ${nameOf(machine)}${along}.`);
   }
-  const why = holder === null ? 'it is on no machine' : holder.reason;
+  const why =
+    holder === null ? 'it is on no machine' : ((holder.isUp ? failure : null) ?? holder.reason);
   throw new OperationError(withMachineLabels(`${name} has not moved: ${why}`, nameOf));
 }
 
-/** Resolves when the unit has no move any more. @throws {OperationError} after the limit */
+/**
+ * Resolves when the unit has no move any more, with the failure of the move if one was seen.
+ * @throws {OperationError} after the limit
+ */
 async function untilOver(
   client: ApiClient,
   name: string,
@@ -72,14 +77,16 @@ async function untilOver(
     limitMs,
     signal,
   }: { readonly revision: number; readonly limitMs: number | null; readonly signal: AbortSignal },
-): Promise<void> {
+): Promise<string | undefined> {
+  let failure: string | undefined;
   const limit = limitMs === null ? null : AbortSignal.timeout(limitMs);
   const either = limit === null ? signal : AbortSignal.any([signal, limit]);
   try {
     for (let last = begun - 1; ;) {
       const { revision, moves } = await client.movesAfter(last, either);
-      const isMoving = moves.some(({ units }) => units.includes(name));
-      if (revision >= begun && !isMoving) return;
+      const own = moves.find(({ units }) => units.includes(name));
+      if (revision >= begun && own === undefined) return failure;
+      if (revision >= begun) failure ??= own?.failure;
       last = revision;
     }
   } catch (error) {

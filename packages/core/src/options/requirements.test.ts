@@ -16,6 +16,7 @@ const none: Requirements = {
   onPartition: 'keep',
   preferences: null,
   resources: null,
+  needsQuadlet: false,
   availability: defaultAvailability,
 };
 

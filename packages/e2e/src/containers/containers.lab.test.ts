@@ -168,7 +168,8 @@ test('a container ends with SIGKILL for its unit, and with the lease', async () 
   await noContainers(2);
   await ctl('restart one');
   await lab.cut(2);
-  await noContainers(2).finally(() => lab.mend(2));
+  await noContainers(2);
+  await lab.mend(2);
   await untilPrinted(lab, 2, 'podman ps --format {{.Names}}', 'systemd-one');
 });
 
@@ -181,10 +182,9 @@ test('a stop-first move stops the old copy only when the next machine has the im
   const before = await cluster.running(['db.service']);
   const next = await lab.machine(before[0]?.machine === 1 ? 2 : 1);
   await lab.sh(1, 'systemctl stop docker-registry');
-  await expect(ctl(`move db ${next.id}`).finally(() => startRegistry(lab))).rejects.toThrow(
-    'has not moved',
-  );
+  await expect(ctl(`move db ${next.id}`)).rejects.toThrow('has not moved');
   expect(await cluster.running(['db.service'])).toEqual(before);
+  await startRegistry(lab);
   await untilPrinted(lab, 1, 'musterctl list-units --no-legend db | wc -l', '1');
   await ctl(`move db ${next.id}`);
   await answers(next.machine, 8080, '6');
@@ -204,6 +204,7 @@ test('with a global image, failover and a reboot need no registry', async () => 
   await ctl(`cordon ${id} && musterctl start moves stays && musterctl uncordon ${id}`);
   await answers(2, 8080, '5');
   await lab.kill(2);
-  await answers(1, 8080, '5').finally(() => lab.boot(2));
+  await answers(1, 8080, '5');
+  await lab.boot(2);
   await answers(2, 8081, '5');
 });
