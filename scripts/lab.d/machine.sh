@@ -75,7 +75,7 @@ machine_boot() {
   if system_has_podman; then
     mkdir -p "$M/containers"
     environment+=(SYSTEMD_NSPAWN_API_VFS_WRITABLE=network)
-    binds+=(--bind="$M/containers:/var/lib/containers" --system-call-filter='bpf keyctl add_key')
+    binds+=(--bind="$M/containers:/var/lib/containers" --capability=CAP_NET_ADMIN --system-call-filter='bpf keyctl add_key')
   fi
   (
     cgroup_enter "m$I"

@@ -72,8 +72,10 @@ fill_machine() {
   } >"$root/etc/hosts"
   printf '[Journal]\nStorage=volatile\nRuntimeMaxUse=64M\n' \
     >"$root/etc/systemd/journald.conf.d/50-lab.conf"
-  # With hybrid cgroups the machines have no controller for this limit.
-  if system_has_podman; then printf '[containers]\npids_limit=0\n' >"$root/etc/containers/containers.conf"; fi
+  # With hybrid cgroups there is no controller for the limit. podman's usual subnet may be the lab's.
+  if system_has_podman; then
+    printf '[containers]\npids_limit=0\n[network]\ndefault_subnet="172.20.0.0/16"\n' >"$root/etc/containers/containers.conf"
+  fi
   if ((MUSTERD)); then fill_musterd "$root"; fi
 }
 

@@ -59,7 +59,7 @@ test('a template with a volume and a network starts without a daemon-reload', as
       '[Install]',
       'WantedBy=default.target',
     ),
-    'shop.network': '[Network]\nSubnet=10.99.0.0/24\n',
+    'shop.network': '[Network]\nSubnet=172.21.0.0/24\n',
     'data.volume': '[Volume]\n',
     'hello@.container':
       readFileSync(resolve(__dirname, '../../../../units/hello@.container'), 'utf8') + onFirst,
@@ -74,7 +74,7 @@ test('a template with a volume and a network starts without a daemon-reload', as
     expect(await countReloads(lab, machine)).toBe(0);
   }
   expect(await lab.sh(2, 'podman volume ls -q; podman exec -l busybox ip -o a')).toMatch(
-    /^systemd-data\n.*10\.99\.0\./s,
+    /^systemd-data\n.*172\.21\.0\./s,
   );
   expect(await ctl('explain web@1.container')).toContain(
     'PublishPort=8080:80 wants tcp port 8080, web@2.service has it',
@@ -140,7 +140,7 @@ test('a directory with a pod and drop-ins is applied and changed', async () => {
     'shop/muster.yaml': 'project: shop\n',
     'shop/shop.pod': `[Pod]\nPublishPort=8080:80\nNetwork=pod.network\n${onSecond}\n`,
     'shop/pod.network': '[Network]\n',
-    'shop/pod.network.d/subnet.conf': '[Network]\nSubnet=10.98.0.0/24\n',
+    'shop/pod.network.d/subnet.conf': '[Network]\nSubnet=172.22.0.0/24\n',
     'shop/front.container': container('1', 'Pod=shop.pod'),
     'shop/check.service':
       '[Unit]\nRequires=front.service\nAfter=front.service\n[Service]\nExecStart=sleep infinity\n[X-Fleet]\nMachineOf=front.container\n',
@@ -148,7 +148,7 @@ test('a directory with a pod and drop-ins is applied and changed', async () => {
   const apply = (): Promise<string> => ctl('apply --yes --timeout 40 shop');
   await apply();
   await answers(2, 8080, '1');
-  expect(await lab.sh(2, 'podman exec systemd-front busybox ip -o a')).toContain('10.98.0.');
+  expect(await lab.sh(2, 'podman exec systemd-front busybox ip -o a')).toContain('172.22.0.');
   const pod = await cluster.running(['shop-pod.service']);
   await put({ 'shop/front.container.d/image.conf': container('2') });
   await apply();
