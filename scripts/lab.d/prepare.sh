@@ -74,6 +74,7 @@ fill_machine() {
     >"$root/etc/systemd/journald.conf.d/50-lab.conf"
   # With hybrid cgroups there is no controller for the limit. podman's usual subnet may be the lab's.
   if system_has_podman; then
+    : >"$root/etc/resolv.conf" # networks with DNS need the file
     printf '[containers]\npids_limit=0\n[network]\ndefault_subnet="172.20.0.0/16"\n' >"$root/etc/containers/containers.conf"
   fi
   if ((MUSTERD)); then fill_musterd "$root"; fi

@@ -5,6 +5,7 @@ import type { UnitFile, UnitOption } from '@muster/core';
 const networkWaits = ['network-online.target', 'podman-user-wait-network-online.service'];
 /** These are reached before muster starts anything, and a link would cost a daemon-reload. */
 const bootTargets = ['default.target', 'multi-user.target'];
+const removal = /^-\S*podman .*\brm /;
 const dependencies = ['Requires', 'Requisite', 'BindsTo', 'Wants', 'After', 'RequiresMountsFor'];
 
 /**
@@ -31,6 +32,8 @@ export function adaptService(unit: string, generated: ReadonlyMap<string, string
       .flatMap(({ file }) => file.options.filter(isDependency))
       .filter(({ name, value }) => !optionValues(own, 'Unit', name).includes(value)),
     ...commands.map((value) => ({ section: 'Service', name: 'ExecStartPre', value })),
+    // After a SIGKILL, the first `podman rm` only notices that the container has ended, and fails.
+    ...own.options.filter(({ name, value }) => name === 'ExecStopPost' && removal.test(value)),
     // A container that ends on SIGTERM would otherwise count as failed after each stop.
     { section: 'Service', name: 'SuccessExitStatus', value: '143' },
   ].flatMap((option) => {
