@@ -7,7 +7,7 @@ import * as cluster from './v1/cluster-answers.ts';
 import * as moves from './v1/move-answers.ts';
 import * as machines from './v1/machine-answers.ts';
 import type { Operations } from './v1/openapi.ts';
-import { drainQuery, inspectQuery, journalQuery, listQuery } from './v1/queries.ts';
+import { drainQuery, inspectQuery, journalQuery, listQuery, longListQuery } from './v1/queries.ts';
 import * as requests from './v1/requests.ts';
 import * as units from './v1/unit-answers.ts';
 import { waitLine } from './v1/wait-line.ts';
@@ -73,7 +73,7 @@ export const operations = {
     GET: {
       roles: ['reader'],
       summary: 'Present machines, and absent ones that have units.',
-      query: listQuery,
+      query: longListQuery,
       answers: { 200: machines.machinesAnswer },
     },
   },
@@ -131,7 +131,7 @@ export const operations = {
     GET: {
       roles: ['reader'],
       summary: 'All units.',
-      query: listQuery,
+      query: longListQuery,
       answers: { 200: units.unitsAnswer },
     },
     POST: {
@@ -202,7 +202,7 @@ export const operations = {
     GET: {
       roles: ['reader'],
       summary: 'What systemd says of all units, and which units wait for a machine.',
-      query: listQuery,
+      query: longListQuery,
       answers: { 200: units.statesAnswer },
     },
   },

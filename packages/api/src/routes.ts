@@ -23,7 +23,9 @@ import type { Forwarder } from './http/forwarder.ts';
 import { inspectHere, inspectUnit } from './machines/inspect.ts';
 import { getMachineUse, getOwnUse } from './machines/machine-use.ts';
 import type { UseOptions } from './machines/machine-use.ts';
-import { answersFrom } from './v1/answer-list.ts';
+import { answersFrom, longList } from './v1/answer-list.ts';
+import { rowKeys } from './v1/list-changes.ts';
+import { renderRolling } from './render/rolling-changes.ts';
 import { originOf } from './http/origin.ts';
 import {
   readCordonRequest,
@@ -156,7 +158,7 @@ function metricsRoute({ contentType, render }: MetricsPage): Route {
 /** To add a route, describe it in `operations.ts` and handle it here. The first match counts. */
 function createHandlers(context: Context): HandlersOf<typeof operations> {
   const { self, globals, needs, events, explainer, inspect } = context;
-  const { list, longList } = answersFrom(context);
+  const { list } = answersFrom(context);
   return {
     '/v1/version': { GET: async (exchange) => getVersion(exchange, context) },
     '/v1/openapi.json': {
@@ -164,11 +166,11 @@ function createHandlers(context: Context): HandlersOf<typeof operations> {
     },
     ...accessHandlers(context),
     '/v1/cluster': {
-      GET: list(renderCluster),
+      GET: list((s) => ({ ...renderCluster(s), ...renderRolling(s, explainer) })),
       PATCH: (exchange) => patchCluster(exchange, context),
     },
     '/v1/machines': {
-      GET: longList((s): MachinesBody => {
+      GET: longList(context, 'machines', rowKeys.machines, (s): MachinesBody => {
         const { revision } = s;
         return { revision, machines: renderMachines(s, needs), absent: renderAbsent(s) };
       }),
@@ -189,7 +191,7 @@ function createHandlers(context: Context): HandlersOf<typeof operations> {
     },
     '/v1/machines/{id}/use': { GET: (exchange) => getMachineUse(exchange, inspect) },
     '/v1/units': {
-      GET: longList((s): UnitsBody => {
+      GET: longList(context, 'units', rowKeys.units, (s): UnitsBody => {
         return { revision: s.revision, units: renderUnits(s, globals) };
       }),
       POST: (exchange) => postUnits(exchange, context),
@@ -205,7 +207,7 @@ function createHandlers(context: Context): HandlersOf<typeof operations> {
     '/v1/units/{name}/status': { GET: (exchange) => inspectUnit('status', exchange, inspect) },
     '/v1/units/{name}/journal': { GET: (exchange) => inspectUnit('journal', exchange, inspect) },
     '/v1/states': {
-      GET: longList((s): StatesBody => {
+      GET: longList(context, 'states', rowKeys.states, (s): StatesBody => {
         return { revision: s.revision, states: renderStates(s), pending: explainer.pending(s) };
       }),
     },

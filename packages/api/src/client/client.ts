@@ -4,6 +4,10 @@ import type { AccessClient } from './access-client.ts';
 import { ApiError } from './api-error.ts';
 import { eventsSearch, readEvents } from './read-events.ts';
 import type { EventsLine, EventsQuery } from './read-events.ts';
+import { listClient } from './list-client.ts';
+import type { ListClient } from './list-client.ts';
+import { relayOver } from './relay.ts';
+import type { Relay } from './relay.ts';
 import { maintenanceClient } from './maintenance-client.ts';
 import type { MaintenanceClient } from './maintenance-client.ts';
 import { projectClient } from './project-client.ts';
@@ -27,14 +31,12 @@ import type {
   ExplanationBody,
   ForgottenBody,
   LossesAcceptedBody,
-  MachineBody,
   MachinesBody,
   MachineUseBody,
   MetadataBody,
   PlanRequest,
   PolicyBody,
   StatesBody,
-  UnitBody,
   UnitDetailBody,
   UnitRequest,
   UnitsDestroyedBody,
@@ -77,6 +79,7 @@ export type {
   UnitDetailBody,
   UnitRequest,
   UnitResultBody,
+  UnitsBody,
   UnitsDestroyedBody,
   UnitsPlannedBody,
   UnitStateBody,
@@ -123,7 +126,7 @@ export interface JournalOptions {
  * A typed client for the API of one musterd. Every method throws {UnreachableError} when there is
  * no response, and {ApiError} when the response is an error.
  */
-export interface ApiClient extends AccessClient, MaintenanceClient, ProjectClient {
+export interface ApiClient extends ListClient, AccessClient, MaintenanceClient, ProjectClient {
   /**
    * Returns since when musterd has had no contact with etcd, in ms since the epoch, and forgets it.
    * Responses since the last call then show the cluster as it was at that time. null: none of these
@@ -132,9 +135,9 @@ export interface ApiClient extends AccessClient, MaintenanceClient, ProjectClien
   takeSilence(): number | null;
   version(): Promise<VersionBody>;
   cluster(): Promise<ClusterBody>;
-  machines(): Promise<readonly MachineBody[]>;
-  /** Also returns absent machines to which units are assigned. */
-  allMachines(): Promise<MachinesBody>;
+  /** Returns lists that ask only for changed rows when they are read again, one call at a time. */
+  followLists(): ListClient;
+  readonly relay: Relay;
   /** Returns what the units of a machine use now. That machine measures it. */
   machineUse(machine: string): Promise<MachineUseBody>;
   /**
@@ -145,13 +148,7 @@ export interface ApiClient extends AccessClient, MaintenanceClient, ProjectClien
   acceptLosses(machines: readonly string[]): Promise<LossesAcceptedBody>;
   /** Removes everything that is stored about an absent machine. Waits up to about 10 s for it. */
   forgetMachine(machine: string): Promise<ForgottenBody>;
-  units(): Promise<readonly UnitBody[]>;
   states(): Promise<readonly UnitStateBody[]>;
-  /**
-   * Long poll: resolves when the cluster has changed since `revision`, or after about 20 s. With 0
-   * it resolves at once.
-   */
-  statesAfter(revision: number, signal?: AbortSignal): Promise<StatesBody>;
   /** Returns null when there is no such unit. */
   unit(name: string): Promise<UnitDetailBody | null>;
   /** Explains why a unit is on its machine, or why no machine can take it. The unit must exist. */
@@ -188,13 +185,6 @@ export interface ApiClient extends AccessClient, MaintenanceClient, ProjectClien
   ): Promise<MetadataBody>;
 }
 
-type MachinesOfAnyVersion = Omit<MachinesBody, 'machines'> & {
-  readonly machines: readonly (Omit<MachineBody, 'promised' | 'cordon' | 'task'> &
-    Partial<MachineBody>)[];
-};
-
-const noResources: MachineBody['promised'] = { cpus: 0, memoryBytes: 0, diskBytes: 0, tasks: 0 };
-
 /** During a wait the server sends a line every few seconds, so longer silence is an error. */
 const waitSilenceMs = 20_000;
 
@@ -217,21 +207,9 @@ export function createApiClient(options: ApiClientOptions): ApiClient {
   };
   const longPoll = async <T>(path: string, revision: number, signal?: AbortSignal): Promise<T> => {
     const silenceMs = timeoutMs + (revision === 0 ? 0 : changeHoldMs);
-    const call = { method: 'GET', path: `${path}?newerThan=${revision}`, silenceMs, signal };
+    const query = `${path.includes('?') ? '&' : '?'}newerThan=${revision}`;
+    const call = { method: 'GET', path: `${path}${query}`, silenceMs, signal };
     return readAnswer<T>(await textOf(transport, call));
-  };
-  const allMachines = async (): Promise<MachinesBody> => {
-    // Older versions of musterd do not send these two.
-    const body = await json<MachinesOfAnyVersion>('GET', '/v1/machines');
-    return {
-      ...body,
-      machines: body.machines.map((each) => ({
-        ...each,
-        promised: each.promised ?? noResources,
-        cordon: each.cordon ?? null,
-        task: each.task ?? null,
-      })),
-    };
   };
   const unitPath = (name: string): string => `/v1/units/${encodeURIComponent(name)}`;
   return {
@@ -250,8 +228,9 @@ export function createApiClient(options: ApiClientOptions): ApiClient {
       // Older versions of musterd do not send `rebalance`.
       return { ...body, rebalance: body.rebalance ?? null };
     },
-    machines: async () => (await allMachines()).machines,
-    allMachines,
+    ...listClient({ json, longPoll }, false),
+    followLists: () => listClient({ json, longPoll }, true),
+    relay: relayOver(transport, timeoutMs),
     machineUse: (machine) =>
       json<MachineUseBody>('GET', `/v1/machines/${encodeURIComponent(machine)}/use`),
     brake: () => json<BrakeBody & Pick<MachinesBody, 'absent'>>('GET', '/v1/brake'),
@@ -262,14 +241,7 @@ export function createApiClient(options: ApiClientOptions): ApiClient {
     acceptLosses: (machines) => json<LossesAcceptedBody>('POST', '/v1/brake/release', { machines }),
     forgetMachine: (machine) =>
       json<ForgottenBody>('DELETE', `/v1/machines/${encodeURIComponent(machine)}`),
-    units: async () => (await json<{ units: UnitBody[] }>('GET', '/v1/units')).units,
     states: async () => (await json<StatesBody>('GET', '/v1/states')).states,
-    statesAfter: async (revision, signal) => {
-      type StatesOfAnyVersion = Omit<StatesBody, 'pending'>;
-      const body = await longPoll<StatesOfAnyVersion>('/v1/states', revision, signal);
-      // Older versions of musterd do not send `pending`.
-      return { pending: [], ...body };
-    },
     unit: (name) => nullWhenMissing(() => json<UnitDetailBody>('GET', unitPath(name))),
     explain: (name) => json<ExplanationBody>('GET', `${unitPath(name)}/explanation`),
     planUnits: (request) => json<UnitsPlannedBody>('POST', '/v1/plan', request),

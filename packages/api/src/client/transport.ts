@@ -57,6 +57,8 @@ export interface Call {
   readonly silenceMs: number | null;
   /** Replaces `silenceMs` until the response begins; absent: `silenceMs` applies from the start. */
   readonly answerMs?: number;
+  /** The header `Accept-Encoding`, for a caller that passes the body on without reading it. */
+  readonly acceptEncoding?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -215,7 +217,7 @@ function open(
 
 function requestOptions(
   { endpoint, user, tls, agent }: TransportOptions,
-  { method, path, signal }: Call,
+  { method, path, signal, acceptEncoding }: Call,
   body: Buffer | null,
 ): RequestOptions & { servername?: string } {
   const target =
@@ -232,6 +234,7 @@ function requestOptions(
     ...(signal === undefined ? {} : { signal }),
     headers: {
       'User-Agent': 'musterctl',
+      ...(acceptEncoding === undefined ? {} : { 'Accept-Encoding': acceptEncoding }),
       ...(user === null ? {} : { 'Muster-User': user }),
       ...(body === null
         ? {}

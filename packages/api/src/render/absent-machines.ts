@@ -19,11 +19,17 @@ export function renderAbsent(snapshot: ClusterSnapshot): AbsentMachineBody[] {
       const isHeldBack = brake?.isOn === true && brake.machines.includes(id) && loss === null;
       return {
         id,
+        hostname: lastHostname(snapshot, id),
         units,
         isHeldBack,
         loss: loss && renderLoss(loss),
       };
     });
+}
+
+function lastHostname({ hostnames, maintenance }: ClusterSnapshot, id: string): string | null {
+  const task = maintenance.get(id)?.task;
+  return hostnames?.get(id) ?? (task?.type === 'reboot' ? task.hostname : null) ?? null;
 }
 
 function renderLoss({ isForgotten, hasShutDown, origin }: Loss): AbsentMachineBody['loss'] {

@@ -1,14 +1,15 @@
 import type { Clock, UnitRegistry } from '@muster/core';
 import type { Exchange } from '../http/exchange.ts';
-import { answersFrom } from './answer-list.ts';
+import { longList } from './answer-list.ts';
+import { rowKeys } from './list-changes.ts';
 
 test('a long list is written once for a snapshot, also while the store is silent', async () => {
-  const snapshot = { revision: 7 };
+  const snapshot = { revision: 7, units: new Map() };
   let silentSince: number | null = null;
   const view = { snapshot: () => snapshot, silentSince: () => silentSince };
   const units = { cluster: async () => view } as unknown as UnitRegistry;
   let renders = 0;
-  const answer = answersFrom({ units, clock: {} as Clock }).longList(({ revision }) => {
+  const answer = longList({ units, clock: {} as Clock }, 'units', rowKeys.units, ({ revision }) => {
     renders += 1;
     return { revision, units: [{ name: 'a}.service' }] };
   });

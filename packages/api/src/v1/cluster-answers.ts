@@ -125,6 +125,17 @@ export const clusterAnswer = Type.Object(
     problems: Type.Array(Type.Object({ unit: Type.String(), machine, problem: Type.String() }), {
       description: 'What muster could not carry out, by unit and machine.',
     }),
+    rolling: Type.Optional(
+      Type.Array(
+        Type.Object({
+          group: Type.String({ description: 'A template, or a unit that is no instance.' }),
+          waiting: count({ description: 'How many copies wait for their turn.' }),
+          of: count({ description: 'How many copies are changed in turns.' }),
+          why: nullable(reason, { description: 'What the first of them waits for.' }),
+        }),
+        { description: 'Rolling changes in which copies wait, if there are any. Sorted.' },
+      ),
+    ),
     olderMachines: Type.Optional(
       Type.Array(machine, {
         description:

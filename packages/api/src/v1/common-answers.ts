@@ -27,3 +27,16 @@ export const origin = Type.Object(
   },
   { title: 'Origin', description: 'Who made the latest change.' },
 );
+
+/** The fields of a long list that has only changed rows. @param key - what identifies a row */
+export const changeFields = (key: string) => ({
+  since: Type.Optional(
+    count({
+      description:
+        'The list has only rows that have changed since this revision. Absent: it has all.',
+    }),
+  ),
+  gone: Type.Optional(
+    Type.Array(Type.String(), { description: `With \`since\`: ${key} of each removed row.` }),
+  ),
+});

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { machine, origin, revision, silentSince } from './common-answers.ts';
+import { changeFields, machine, origin, revision, silentSince } from './common-answers.ts';
 import { task } from './move-answers.ts';
 import { count, nullable, words } from './schema.ts';
 
@@ -74,6 +74,9 @@ export const machineAnswer = Type.Object(
 export const absentMachine = Type.Object(
   {
     id: machine,
+    hostname: Type.Optional(
+      nullable(Type.String(), { description: 'null: this musterd does not know it.' }),
+    ),
     units: count({ description: 'How many units are still assigned to it.' }),
     isHeldBack: Type.Boolean({ description: 'The brake keeps its units where they are.' }),
     loss: nullable(
@@ -94,6 +97,7 @@ export const machinesAnswer = Type.Object(
   {
     revision,
     machines: Type.Array(machineAnswer, { description: 'Sorted by id.' }),
+    ...changeFields('the id'),
     absent: Type.Array(absentMachine, { description: 'Sorted by id.' }),
     silentSince,
   },

@@ -82,3 +82,13 @@ export const listQuery = Type.Object({
     }),
   ),
 });
+
+export const longListQuery = Type.Object({
+  ...listQuery.properties,
+  since: Type.Optional(
+    count({
+      description:
+        'The `revision` of an earlier answer. Only changes are sent, if musterd still knows them.',
+    }),
+  ),
+});

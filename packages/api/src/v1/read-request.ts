@@ -2,7 +2,7 @@ import { InvalidInputError, reservedNameProblem } from '@muster/core';
 import type { JournalQuery } from '@muster/core';
 import { quoted } from '../http/quoted.ts';
 import { checkBody, checkQuery, fits } from './check-body.ts';
-import { drainQuery, journalQuery, listQuery } from './queries.ts';
+import { drainQuery, journalQuery, longListQuery } from './queries.ts';
 import {
   cordonRequest,
   destroyRequest,
@@ -128,10 +128,14 @@ export function readJournalQuery(query: URLSearchParams): JournalQuery {
 /** 0 when it is absent. */
 export function readRevisionQuery(
   query: URLSearchParams,
-  name: 'afterRevision' | 'newerThan',
+  name: 'afterRevision' | 'newerThan' | 'since',
 ): number {
   const text = query.get(name) ?? '0';
-  return checkBody(listQuery.properties[name], /^\d{1,16}$/.test(text) ? Number(text) : text, name);
+  return checkBody(
+    longListQuery.properties[name],
+    /^\d{1,16}$/.test(text) ? Number(text) : text,
+    name,
+  );
 }
 
 function readUnits(units: readonly UnitRequest[]): readonly UnitRequest[] {

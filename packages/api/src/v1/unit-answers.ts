@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { desiredStates, exitCodes, roles, verdicts } from '@muster/core';
-import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
+import { changeFields, machine, origin, reason, revision, silentSince } from './common-answers.ts';
 import { count, nullable, words } from './schema.ts';
 
 const unit = Type.String({ description: 'Name of the unit.' });
@@ -53,7 +53,12 @@ export const unitAnswer = Type.Object(
 );
 
 export const unitsAnswer = Type.Object(
-  { revision, units: Type.Array(unitAnswer, { description: 'Sorted by name.' }), silentSince },
+  {
+    revision,
+    units: Type.Array(unitAnswer, { description: 'Sorted by name.' }),
+    ...changeFields('the name'),
+    silentSince,
+  },
   { title: 'Units' },
 );
 
@@ -100,6 +105,7 @@ export const statesAnswer = Type.Object(
   {
     revision,
     states: Type.Array(stateAnswer, { description: 'Sorted by unit and machine.' }),
+    ...changeFields('`UNIT MACHINE`'),
     pending: Type.Array(
       Type.Object({
         unit,

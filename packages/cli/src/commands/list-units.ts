@@ -56,11 +56,12 @@ async function watch<T>(
 ): Promise<void> {
   // Loaded on demand, because few users need it.
   const { watchList } = await import('../lists/watch-list.ts');
+  const following = { ...client, ...client.followLists() };
   await watchList(context, {
     options,
     read: async (newerThan, signal) => {
-      const states = await client.statesAfter(newerThan, signal);
-      const selected = list.select(states, await list.others(client));
+      const states = await following.statesAfter(newerThan, signal);
+      const selected = list.select(states, await list.others(following));
       return { revision: states.revision, ...selected, silentSince: client.takeSilence() };
     },
     keyOf: list.keyOf,

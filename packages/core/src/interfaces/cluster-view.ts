@@ -25,6 +25,8 @@ export interface ClusterSnapshot {
   /** Mod revision of each `file/` key, by hash. */
   readonly fileRevisions: ReadonlyMap<string, Revision>;
   readonly machines: ReadonlyMap<string, Machine>;
+  /** The last host names of machines that this view has seen leave, by id. They are not stored. */
+  readonly hostnames?: ReadonlyMap<string, string>;
   readonly settings: ReadonlyMap<string, MachineSettings>;
   readonly placements: ReadonlyMap<string, Placement>;
   readonly assignments: ByUnitAndMachine<Assignment>;

@@ -40,6 +40,8 @@ import type { KeyPath, Keys } from '../records/keys.ts';
 import type { Change } from './diff.ts';
 import type { StoredKey } from '../store/store.ts';
 
+const maxHostnames = 10_000;
+
 type Nested<T, Key = string> = Map<string, Map<Key, T>>;
 
 /**
@@ -52,6 +54,7 @@ export class ClusterModel {
   readonly #files = new Map<string, string>();
   readonly #fileRevisions = new Map<string, Revision>();
   readonly #machines = new Map<string, Machine>();
+  readonly #hostnames = new Map<string, string>();
   readonly #settings = new Map<string, MachineSettings>();
   readonly #placements = new Map<string, Placement>();
   readonly #assignments: Nested<Assignment> = new Map();
@@ -82,6 +85,7 @@ export class ClusterModel {
       files: this.#files,
       fileRevisions: this.#fileRevisions,
       machines: this.#machines,
+      hostnames: this.#hostnames,
       settings: this.#settings,
       placements: this.#placements,
       assignments: this.#assignments,
@@ -127,6 +131,7 @@ export class ClusterModel {
       case 'placement':
         return put(this.#placements, path.unit, stored && parsePlacement(path.unit, stored));
       case 'machine':
+        if (stored === null) this.#keepHostname(path.machine);
         return put(this.#machines, path.machine, stored && parseMachine(path.machine, stored));
       case 'settings':
         return put(this.#settings, path.machine, stored && parseSettings(path.machine, stored));
@@ -183,6 +188,13 @@ export class ClusterModel {
       case 'unknown':
         return null;
     }
+  }
+
+  #keepHostname(id: string): void {
+    const machine = this.#machines.get(id);
+    if (machine !== undefined) this.#hostnames.set(id, machine.hostname);
+    const [oldest = ''] = this.#hostnames.keys();
+    if (this.#hostnames.size > maxHostnames) this.#hostnames.delete(oldest);
   }
 
   #putFile(hash: string, stored: StoredKey | null): void {
