@@ -42,6 +42,7 @@ import { addUnload } from './commands/unload.ts';
 import { addUpdates } from './commands/updates.ts';
 import { addVerify } from './commands/verify.ts';
 import { addVersion } from './commands/version.ts';
+import { addWeb } from './commands/web.ts';
 import type { Context } from './connection/context.ts';
 import { defaultEndpoints } from './connection/endpoint-option.ts';
 import {
@@ -132,6 +133,7 @@ export const verbs: Readonly<Record<string, (program: Command, context: Context)
   explain: addExplain,
   journal: addJournal,
   events: addEvents,
+  web: addWeb,
   'list-units': addListUnits,
   'list-unit-files': addListUnitFiles,
   'list-machines': addListMachines,

@@ -17,7 +17,8 @@ const order: Readonly<Record<string, string>> = {
   api: 'analyze http v1 trust access listen render units projects machines updates cluster events fleet client',
   daemon:
     'runtime config state-files telemetry service-manager membership machine updates reload dev-etcd servers setup',
-  cli: 'args directory output connection help progress units projects sync updates lists completion commands',
+  cli: 'args directory output connection help progress units projects sync updates lists web completion commands',
+  web: 'model live parts views',
 };
 
 /** Tests and their helpers may import from everywhere. */
@@ -32,7 +33,7 @@ interface Source {
 function sourcesOf(name: string): Source[] {
   const src = join(packages, name, 'src');
   return readdirSync(src, { recursive: true, encoding: 'utf8' })
-    .filter((path) => path.endsWith('.ts') && !path.endsWith('.test.ts'))
+    .filter((path) => /\.tsx?$/.test(path) && !path.endsWith('.test.ts'))
     .map((path) => ({ folder: dirname(path).replace(/^\.$/, ''), path: join(src, path) }))
     .filter(({ folder }) => !forTests.includes(folder));
 }

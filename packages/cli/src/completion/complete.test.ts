@@ -264,6 +264,7 @@ describe('requests to the cluster', () => {
 
 test('every operand and every option value has a source or is listed as free text', () => {
   const free =
+    '--port --listen ' +
     '--address --etcd --wait --branch --path ' +
     '--endpoint --timeout --tunnel --ssh-username --ssh-timeout --ssh-port --block-attempts ' +
     '--lines --since --until --grep --after --driver --etcd-key-prefix --request-timeout ' +

@@ -144,6 +144,14 @@ export const verbHelp: Readonly<Record<string, VerbHelp>> = {
       ['events --type unit-state --machine 1a2b3c4d', 'shows what units of a machine did'],
     ],
   },
+  web: {
+    group: looking,
+    details: 'It prints a link, and serves the page with your rights until Ctrl-C.',
+    examples: [
+      ['web', 'shows whether all is well, what runs where, and what happened'],
+      ['web --read-only --port 8400', 'has no buttons, and a fixed port for ssh -L'],
+    ],
+  },
   'list-units': {
     group: looking,
     details:

@@ -1,0 +1,41 @@
+import { InvalidArgumentError, Option } from 'commander';
+import type { Command } from 'commander';
+import type { Context } from '../connection/context.ts';
+import type { WebOptions } from '../web/run-web.ts';
+
+/** The size of `sun_path` on macOS, less its final zero. Node would cut a longer path short. */
+const maxSocketPathBytes = 103;
+
+export function addWeb(program: Command, context: Context): void {
+  program
+    .command('web')
+    .description('show the cluster in a browser')
+    .option('--read-only', 'no buttons: the page can only look')
+    .option('--port <number>', 'on 127.0.0.1, for ssh -L (default: any free one)', parsePort)
+    .addOption(
+      new Option('--listen <unix:path>', 'for a reverse proxy: read-only, and without a link')
+        .argParser(parseSocket)
+        .conflicts('port'),
+    )
+    .action(async (options: WebOptions, command: Command) => {
+      // Loaded on demand, so that other verbs start no slower.
+      const { runWeb } = await import('../web/run-web.ts');
+      await runWeb(context, context.connect(command), options);
+    });
+}
+
+function parsePort(text: string): number {
+  if (/^[1-9]\d{0,4}$/.test(text) && Number(text) <= 65_535) return Number(text);
+  throw new InvalidArgumentError('It must be a number from 1 to 65535.');
+}
+
+function parseSocket(text: string): string {
+  const path = /^unix:(?:\/\/)?(\/.+)$/.exec(text)?.[1];
+  if (path === undefined) {
+    throw new InvalidArgumentError(
+      'It must be unix:/PATH, because the page has no login: put a reverse proxy in front of it.',
+    );
+  }
+  if (Buffer.byteLength(path) <= maxSocketPathBytes) return path;
+  throw new InvalidArgumentError(`The path must be at most ${maxSocketPathBytes} bytes long.`);
+}

@@ -1,0 +1,50 @@
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import { peerUser } from './peer-user.ts';
+import { refusal } from './refusal.ts';
+
+/** Sees every request first. @throws {ApiError} to refuse it */
+export type Guard = (req: IncomingMessage, path: string) => Promise<void>;
+
+/** Sent with every answer. With this policy a browser refuses to turn any text into code. */
+export const safetyHeaders = {
+  'Content-Security-Policy':
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'",
+  'Cache-Control': 'no-store',
+  'Cross-Origin-Resource-Policy': 'same-origin',
+  'Referrer-Policy': 'no-referrer',
+  'X-Content-Type-Options': 'nosniff',
+};
+
+/** Guards a port of 127.0.0.1 against other users, DNS rebinding and other web pages. */
+export function personalGuard(users: ReadonlySet<number>): Guard {
+  const admitted = new WeakSet<Socket>();
+  return async (req) => {
+    const { socket, headers } = req;
+    const port = socket.localPort === 80 ? '' : `:${socket.localPort}`;
+    if (headers.host !== `127.0.0.1${port}` && headers.host !== `localhost${port}`) {
+      throw refusal(
+        403,
+        `the address must be 127.0.0.1${port}; with ssh -L, use this port at both ends`,
+      );
+    }
+    refuseOtherSites(req);
+    if (process.platform !== 'linux' || admitted.has(socket)) return;
+    const user = await peerUser(socket);
+    if (user === null || !users.has(user)) {
+      throw refusal(403, 'this page is only for the user who started musterctl web');
+    }
+    admitted.add(socket);
+  };
+}
+
+/** The proxy decides who may look. Other sites may link to the page, but not read through it. */
+export const teamGuard: Guard = async (req, path) => {
+  if (path !== '/' || req.headers['sec-fetch-mode'] !== 'navigate') refuseOtherSites(req);
+};
+
+function refuseOtherSites({ headers }: IncomingMessage): void {
+  const site = headers['sec-fetch-site'] ?? 'none';
+  if (site === 'none' || site === 'same-origin') return;
+  throw refusal(403, 'other web pages may not call this one; paste the link into the address bar');
+}

@@ -1,0 +1,63 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { ApiClient } from '@muster/api/client';
+import type { Context } from '../connection/context.ts';
+import { untilInterrupted } from '../progress/until-interrupted.ts';
+import { answerRequest } from './answer-request.ts';
+import { personalGuard, teamGuard } from './guards.ts';
+import { Links } from './links.ts';
+import { listenOnPort, listenOnSocket } from './listen.ts';
+import { pageFiles } from './page-files.ts';
+import { trustedUsers } from './peer-user.ts';
+
+export interface WebOptions {
+  readonly readOnly?: boolean;
+  readonly port?: number;
+  /** The path of a unix socket. */
+  readonly listen?: string;
+}
+
+/** Serves the page until Ctrl-C. Nothing listens before the cluster has answered once. */
+export async function runWeb(
+  { terminal, environment }: Context,
+  client: ApiClient,
+  { readOnly = false, port = 0, listen }: WebOptions,
+): Promise<void> {
+  const files = pageFiles();
+  // An older musterd has no roles, and lets every caller do everything.
+  const { role = 'admin' } = await client.version();
+  const canInspect = role === 'admin';
+  const isForTeam = listen !== undefined;
+  const links = new Links(Date.now);
+  const site = {
+    client,
+    files,
+    rights: { canInspect, canWrite: canInspect && !readOnly && !isForTeam },
+    links: isForTeam ? null : links,
+    guard: isForTeam ? teamGuard : personalGuard(trustedUsers(environment)),
+  };
+  const server = createServer((req, res) => void answerRequest(site, req, res));
+  await untilInterrupted(async (signal) => {
+    if (isForTeam) {
+      await listenOnSocket(server, listen);
+      terminal.print(`unix:${listen}`);
+      if (canInspect)
+        terminal.printError('Whoever reaches this socket can read unit files and journals.');
+    } else {
+      const bound = await listenOnPort(server, port);
+      const printLink = (): void =>
+        terminal.print(`http://127.0.0.1:${bound}/#link=${links.create()}`);
+      printLink();
+      terminal.printError('The link works once. Enter: another one. Ctrl-C: the end.');
+      process.stdin.on('data', (typed) => {
+        if (typed.includes('\n')) printLink();
+      });
+      // Under nohup(1), standard input cannot be read. The page is served all the same.
+      process.stdin.on('error', () => {});
+    }
+    if (!signal.aborted) await once(signal, 'abort');
+  });
+  process.stdin.destroy();
+  server.close();
+  server.closeAllConnections();
+}

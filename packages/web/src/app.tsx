@@ -1,0 +1,93 @@
+import { useLayoutEffect, useMemo } from 'preact/hooks';
+import type { LiveCluster } from './live/live-cluster.ts';
+import { causesOf, verdictOf } from './model/causes.ts';
+import type { Cause } from './model/causes.ts';
+import { clock } from './model/text.ts';
+import { address } from './parts/address.ts';
+import { Header } from './parts/header.tsx';
+import { PageContext } from './parts/hooks.ts';
+import { KeyHelp } from './parts/keys.tsx';
+import { Age, Text } from './parts/text.tsx';
+import { EventsView } from './views/events.tsx';
+import { MachineView } from './views/machine.tsx';
+import { NowView } from './views/now.tsx';
+import { UnitView } from './views/unit.tsx';
+import { UnitsView } from './views/units.tsx';
+
+export function App({ live }: { live: LiveCluster }) {
+  const { cluster, log, rights, problem, isLockedOut } = live;
+  const page = cluster && log && rights && !isLockedOut ? { cluster, log, rights } : null;
+  const causes = useMemo(() => (cluster ? causesOf(cluster) : []), [cluster]);
+  const silentSince = cluster?.answers.summary.silentSince;
+  const oldSince = page && (silentSince ?? (live.isOld ? live.answeredAt : null));
+  const verdict = oldSince === null ? verdictOf(causes) : 'The picture is old.';
+  useTab(
+    page ? `${verdict} · muster` : 'muster',
+    page ? causes.length === 0 && oldSince === null : problem === null,
+  );
+  const { view, name } = address();
+  useLayoutEffect(() => void scrollTo(0, 0), [view, name]);
+  const contact = log?.isFollowing ? 'live' : 'asking';
+  return (
+    <>
+      <Header contact={problem === null && oldSince === null ? contact : 'offline'} />
+      {oldSince !== null && (
+        <p class="old" role="alert">
+          This picture is from {clock(oldSince)}, <Age since={oldSince} /> ago:{' '}
+          <Text of={problem ?? (silentSince ? 'etcd does not answer' : 'there is no answer')} />.
+        </p>
+      )}
+      <main key={`${view}/${name}`}>
+        {page ? (
+          <PageContext.Provider value={page}>{viewOf(view, name, causes)}</PageContext.Provider>
+        ) : (
+          <NoPicture live={live} />
+        )}
+      </main>
+      <KeyHelp />
+    </>
+  );
+}
+
+function viewOf(view: string, name: string, causes: readonly Cause[]) {
+  switch (view) {
+    case 'units':
+      return <UnitsView />;
+    case 'events':
+      return <EventsView />;
+    case 'unit':
+      return <UnitView name={name} />;
+    case 'machine':
+      return <MachineView id={name} />;
+    default:
+      return <NowView causes={causes} />;
+  }
+}
+
+function NoPicture({ live: { problem, isLockedOut } }: { live: LiveCluster }) {
+  if (problem === null) return <p class="lead">Reading the cluster …</p>;
+  return (
+    <>
+      <h1>{isLockedOut ? 'This page needs a new link.' : 'The cluster cannot be read.'}</h1>
+      <p class="lead">
+        The reason: <Text of={problem} />.
+      </p>
+      <p>
+        {isLockedOut
+          ? 'Press Enter where musterctl web runs, and open the link that it prints.'
+          : 'The page keeps trying.'}
+      </p>
+    </>
+  );
+}
+
+function useTab(title: string, isWell: boolean): void {
+  useLayoutEffect(() => {
+    document.title = title;
+  }, [title]);
+  useLayoutEffect(() => {
+    document
+      .querySelector('link[rel=icon]')
+      ?.setAttribute('href', isWell ? 'well.svg' : 'wrong.svg');
+  }, [isWell]);
+}

@@ -1,0 +1,117 @@
+import type { EventBody } from '@muster/api/client';
+import { entryOf, fillTimes } from '../model/events.ts';
+import type { Entry } from '../model/events.ts';
+import { hasStatus, messageOf } from './calls.ts';
+import { readEvents } from './read-events.ts';
+import { sleep } from './waiting.ts';
+
+/** How many revisions of the history are read at a time. */
+const pageRevisions = 1500;
+export const maxEntries = 50_000;
+const retryMs = 5000;
+/** Events that arrive this soon after connecting can be from the history. */
+const catchUpMs = 2000;
+
+/** The events that this tab has read: all from some revision up to now. */
+export class EventLog {
+  /** Oldest first. Each change makes a new array. */
+  entries: readonly Entry[] = [];
+  isFollowing = false;
+  isReading = false;
+  /** Why earlier events could not be read. */
+  problem: string | null = null;
+  /** All events after this revision were read. 0: etcd has no earlier ones. */
+  #floor: number;
+  #position: string;
+  readonly #openedAt: number;
+  readonly #onChange: (events: readonly EventBody[]) => void;
+
+  /** @param onChange - gets the events that the stream has brought, if any */
+  constructor(revision: number, onChange: (events: readonly EventBody[]) => void) {
+    this.#openedAt = revision;
+    this.#floor = Math.max(0, revision - pageRevisions);
+    this.#position = String(this.#floor);
+    this.#onChange = onChange;
+  }
+
+  get hasEarlier(): boolean {
+    return this.#floor > 0;
+  }
+
+  /** Events before this time, in ms since the epoch, have not been read. */
+  get readSince(): number {
+    return this.hasEarlier ? (this.entries[0]?.at ?? Date.now()) : 0;
+  }
+
+  /** Follows the stream until the signal aborts. A later call continues after the last event. */
+  async follow(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      try {
+        const liveFrom = Date.now() + catchUpMs;
+        for await (const { events, position } of readEvents(`after=${this.#position}`, signal)) {
+          if (signal.aborted) break;
+          this.isFollowing = true;
+          this.#position = position ?? this.#position;
+          const arrival = Date.now() > liveFrom ? Date.now() : null;
+          const added = events.map((event) =>
+            entryOf(event, event.revision > this.#openedAt ? arrival : null),
+          );
+          if (added.length > 0) this.#keep(this.entries.concat(added));
+          this.#onChange(events);
+        }
+      } catch (error) {
+        if (hasStatus(error, 410) && this.#position !== '0') {
+          // etcd has compacted its history. Begin anew with what it has, so that no gap is hidden.
+          this.entries = [];
+          this.#floor = 0;
+          this.#position = '0';
+          continue;
+        }
+      }
+      this.isFollowing = false;
+      this.#onChange([]);
+      await sleep(retryMs, signal);
+    }
+  }
+
+  /** Reads one more page of the history, or as many as it takes to get back to a time. */
+  async readEarlier(until = Infinity): Promise<void> {
+    const canGoOn = (): boolean => this.hasEarlier && this.entries.length < maxEntries;
+    if (this.isReading || !canGoOn()) return;
+    this.isReading = true;
+    this.problem = null;
+    try {
+      do {
+        this.#onChange([]);
+        await this.#readPage(Math.max(0, this.#floor - pageRevisions));
+      } while (canGoOn() && this.readSince > until);
+    } catch (error) {
+      this.problem = messageOf(error);
+    }
+    this.isReading = false;
+    this.#onChange([]);
+  }
+
+  async #readPage(after: number): Promise<void> {
+    const floor = this.#floor;
+    const page: Entry[] = [];
+    try {
+      for await (const { events } of readEvents(`after=${after}&follow=false`)) {
+        for (const event of events) if (event.revision <= floor) page.push(entryOf(event, null));
+        if ((events.at(-1)?.revision ?? 0) > floor) break;
+      }
+    } catch (error) {
+      if (hasStatus(error, 410) && after > 0) return this.#readPage(0);
+      throw error;
+    }
+    if (this.#floor !== floor) return;
+    this.#floor = after;
+    this.#keep(page.concat(this.entries));
+  }
+
+  #keep(entries: readonly Entry[]): void {
+    this.#floor = entries.at(-maxEntries - 1)?.revision ?? this.#floor;
+    this.entries = entries.slice(-maxEntries);
+    fillTimes(this.entries);
+  }
+}

@@ -1,0 +1,39 @@
+import { parseJournalLine } from '../model/journal-line.ts';
+import type { JournalLine } from '../model/journal-line.ts';
+import { maxTextLength } from '../model/text.ts';
+import { readLines, unitPath } from './calls.ts';
+
+export interface JournalSource {
+  readonly unit: string;
+  readonly machine: string;
+}
+
+/** @param query - further parameters of the route */
+export async function* readJournal(
+  { unit, machine }: JournalSource,
+  query: string,
+  signal: AbortSignal,
+): AsyncGenerator<JournalLine[]> {
+  const path = `${unitPath(unit)}/journal?machine=${machine}&output=short-unix&${query}`;
+  for await (const lines of readLines(path, signal, 2 * maxTextLength))
+    yield lines.map(parseJournalLine);
+}
+
+let queue: Promise<unknown> = Promise.resolve();
+
+/**
+ * Returns the last line that the unit itself wrote; null: there is none. These requests run one after
+ * the other, so that they leave connections for the lists.
+ */
+export function lastOwnLine(source: JournalSource, unwanted: AbortSignal): Promise<string | null> {
+  const mine = queue.then(async () => {
+    let last: string | null = null;
+    if (unwanted.aborted) return last;
+    for await (const lines of readJournal(source, 'lines=30', AbortSignal.timeout(10_000))) {
+      last = lines.findLast(({ isOwn, text }) => isOwn && text !== '')?.text ?? last;
+    }
+    return last;
+  });
+  queue = mine.catch(() => {});
+  return mine;
+}

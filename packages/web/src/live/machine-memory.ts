@@ -1,0 +1,58 @@
+import type { EventBody } from '@muster/api/client';
+import type { Answers, KnownMachine } from '../model/cluster.ts';
+import { readEvents } from './read-events.ts';
+
+/** How long a machine keeps its place after the cluster has ceased to miss it. */
+const keepMs = 3_600_000;
+
+/** Remembers names and metadata, so that a machine keeps its place when its record is gone. */
+export class MachineMemory {
+  readonly known = new Map<string, KnownMachine>();
+  readonly #seenAt = new Map<string, number>();
+  readonly #searched = new Set<string>();
+
+  takeAnswers({ machines, summary }: Answers): void {
+    const now = Date.now();
+    for (const machine of machines) this.known.set(machine.id, machine);
+    for (const { id } of [...machines, ...summary.absent]) this.#seenAt.set(id, now);
+    for (const [id, at] of this.#seenAt) if (now - at > keepMs) this.#forget(id);
+  }
+
+  /** @returns whether the event has changed what is known */
+  takeEvent(event: EventBody): boolean {
+    const id = event.machine ?? '';
+    if (event.type === 'machine-forgotten') return this.#forget(id);
+    if (event.type !== 'machine-left' || event.details.from === null || this.known.has(id))
+      return false;
+    this.known.set(id, event.details.from);
+    this.#seenAt.set(id, Date.now());
+    return true;
+  }
+
+  /** Searches the history once for the end of each unknown machine. @returns whether it found one */
+  async search({ summary, updates }: Answers): Promise<boolean> {
+    const missed = [
+      ...summary.absent.map(({ id }) => id),
+      ...updates.machines.map(({ machine }) => machine),
+    ];
+    const unknown = missed.filter((id) => !this.known.has(id) && !this.#searched.has(id));
+    if (unknown.length === 0) return false;
+    for (const id of unknown) this.#searched.add(id);
+    const ends: EventBody[] = [];
+    try {
+      for await (const { events } of readEvents('follow=false&type=machine-left'))
+        ends.push(...events);
+    } catch {
+      // Such a machine is shown without its metadata.
+    }
+    return (
+      ends.reverse().filter((end) => unknown.includes(end.machine ?? '') && this.takeEvent(end))
+        .length > 0
+    );
+  }
+
+  #forget(id: string): boolean {
+    this.#seenAt.delete(id);
+    return this.known.delete(id);
+  }
+}

@@ -1,0 +1,144 @@
+import type {
+  ClusterBody,
+  DrainBody,
+  MachineBody,
+  ProjectsBody,
+  StatesBody,
+  UnitBody,
+  UnitStateBody,
+  UpdatesBody,
+} from '@muster/api/client';
+import { statusOf, worse } from './status.ts';
+import type { Status } from './status.ts';
+import { naturally } from './text.ts';
+
+/** What was last known of a machine, from the list or from the event of its end. */
+export type KnownMachine = Pick<MachineBody, 'hostname' | 'metadata' | 'address' | 'version'>;
+
+/** The answers of the API from which the page is made. */
+export interface Answers
+  extends Pick<StatesBody, 'states' | 'pending'>, Pick<ProjectsBody, 'projects'> {
+  readonly summary: ClusterBody;
+  readonly machines: readonly MachineBody[];
+  readonly units: readonly UnitBody[];
+  readonly updates: Pick<UpdatesBody, 'groups' | 'machines'>;
+  readonly drains: readonly DrainBody[];
+}
+
+/** A unit on one machine, or a unit that waits for a machine. */
+export interface Copy {
+  readonly unit: string;
+  readonly machine: string | null;
+  readonly status: Status;
+  /** null: no systemd has reported on it. */
+  readonly state: UnitStateBody | null;
+  /** Why it has failed or waits. */
+  readonly reason: string | null;
+}
+
+export interface Unit {
+  readonly body: UnitBody;
+  readonly copies: Copy[];
+  /** The worst status of its copies. */
+  status: Status;
+}
+
+export interface Machine {
+  readonly id: string;
+  readonly name: string;
+  /** `absent`: it still has units. `gone`: it has none, and the cluster does not miss it. */
+  readonly presence: 'present' | 'rebooting' | 'absent' | 'gone';
+  /** null unless it is present. */
+  readonly body: MachineBody | null;
+  readonly known: KnownMachine | null;
+  readonly update: UpdatesBody['machines'][number] | null;
+  readonly copies: Copy[];
+}
+
+export interface Cluster {
+  readonly answers: Answers;
+  /** By id, in the order of their names. */
+  readonly machines: ReadonlyMap<string, Machine>;
+  /** By the first 8 digits of their ids, as events write them. */
+  readonly shortIds: ReadonlyMap<string, Machine>;
+  readonly units: ReadonlyMap<string, Unit>;
+  readonly copies: readonly Copy[];
+}
+
+/** The reasons that every new unit has for a moment. */
+const isBeingPlaced = /^the leader (is about to|has not decided)/;
+
+/** Joins the lists. They can be from different revisions, so each can lack what another names. */
+export function buildCluster(answers: Answers, known: ReadonlyMap<string, KnownMachine>): Cluster {
+  const machines = buildMachines(answers, known);
+  const units = new Map<string, Unit>();
+  for (const body of answers.units) units.set(body.name, { body, copies: [], status: 'idle' });
+  const copies: Copy[] = [];
+  const add = (copy: Copy): void => {
+    copies.push(copy);
+    machines.get(copy.machine ?? '')?.copies.push(copy);
+    const unit = units.get(copy.unit);
+    if (unit === undefined) return;
+    unit.copies.push(copy);
+    unit.status = worse(unit.status, copy.status);
+  };
+  for (const state of answers.states) {
+    add({
+      unit: state.unit,
+      machine: state.machine,
+      status: statusOf(state),
+      state,
+      reason: state.failure,
+    });
+  }
+  for (const { unit, machine, reason } of answers.pending) {
+    const isExpected =
+      isBeingPlaced.test(reason) || machines.get(machine ?? '')?.presence === 'rebooting';
+    add({ unit, machine, status: isExpected ? 'changing' : 'pending', state: null, reason });
+  }
+  for (const { body, copies: reported } of units.values()) {
+    if (reported.length >= body.machines.length) continue;
+    const places = new Set(reported.map(({ machine }) => machine));
+    for (const { machine, role } of body.machines) {
+      if (role === 'released' || places.has(machine) || !machines.get(machine)?.body) continue;
+      add({ unit: body.name, machine, status: 'changing', state: null, reason: null });
+    }
+  }
+  const shortIds = new Map([...machines].map(([id, machine]) => [id.slice(0, 8), machine]));
+  return { answers, machines, shortIds, units, copies };
+}
+
+function buildMachines(
+  answers: Answers,
+  earlier: ReadonlyMap<string, KnownMachine>,
+): Map<string, Machine> {
+  const present = new Map(answers.machines.map((body) => [body.id, body]));
+  const absent = new Map(answers.summary.absent.map((body) => [body.id, body]));
+  const updates = new Map(answers.updates.machines.map((row) => [row.machine, row]));
+  const ids = new Set([...present.keys(), ...absent.keys(), ...updates.keys(), ...earlier.keys()]);
+  const machines = [...ids].map((id): Machine => {
+    const body = present.get(id) ?? null;
+    const known = body ?? earlier.get(id) ?? null;
+    const update = updates.get(id) ?? null;
+    const name = known?.hostname ?? absent.get(id)?.hostname ?? update?.hostname ?? id.slice(0, 8);
+    const common = { id, name, body, known, update, copies: [] };
+    if (body !== null) return { ...common, presence: 'present' };
+    if (update?.state === 'rebooting' && !update.problem)
+      return { ...common, presence: 'rebooting' };
+    return { ...common, presence: absent.has(id) || update?.task === 'reboot' ? 'absent' : 'gone' };
+  });
+  machines.sort((a, b) => naturally(a.name, b.name) || naturally(a.id, b.id));
+  return new Map(machines.map((machine) => [machine.id, machine]));
+}
+
+export function machineName({ machines }: Cluster, id: string | null): string {
+  return machines.get(id ?? '')?.name ?? id?.slice(0, 8) ?? '';
+}
+
+/** Says in a word what is special about a machine; null: nothing is. */
+export function noteOf({ presence, body }: Machine): string | null {
+  if (body === null) return presence;
+  if (body.task && body.task.state !== 'waiting') return body.task.state;
+  if (body.awaySince !== null) return 'away';
+  return body.cordon ? 'cordoned' : null;
+}

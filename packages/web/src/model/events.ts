@@ -1,0 +1,115 @@
+import type { EventBody } from '@muster/api/client';
+import { groupOf, number } from './text.ts';
+
+/** What the page keeps of an event. */
+export interface Entry extends Pick<
+  EventBody,
+  'id' | 'revision' | 'time' | 'unit' | 'machine' | 'text'
+> {
+  /** `routine`: a step that went well, and follows from another event. */
+  readonly kind: 'wrong' | 'people' | 'decided' | 'routine';
+  /** What happened, without unit and machine. Events that agree in this can share a line. */
+  readonly what: string;
+  /** Its time. For an event without one: when it arrived, or the time of the events around it. */
+  at: number | null;
+}
+
+export const minuteMs = 60_000;
+export const minuteOf = (time: number | null): number => Math.floor((time ?? 0) / minuteMs);
+
+const wrongTypes = ['brake-on', 'rebalance-failed', 'reboot-problem', 'record-corrupt'];
+
+/** @param arrival - null for an event from the history */
+export function entryOf(event: EventBody, arrival: number | null): Entry {
+  const { id, revision, time, unit, machine } = event;
+  // The id of a machine is shown as its name, which need not be repeated.
+  const text = event.text
+    .replace(/(machine [0-9a-f]{8}) \([^)]*\)/, '$1')
+    .replace('failed (failed)', 'failed');
+  return {
+    id,
+    revision,
+    time,
+    unit,
+    machine,
+    text,
+    kind: kindOf(event),
+    what: whatOf(event),
+    at: time ?? arrival,
+  };
+}
+
+function kindOf(event: EventBody): Entry['kind'] {
+  const { type, by, reason } = event;
+  if (event.type === 'unit-state') {
+    const { to } = event.details;
+    const isDown =
+      to?.activeState === 'failed' ||
+      to?.result === 'dependency' ||
+      (to?.subState === 'auto-restart' && reason);
+    return isDown || to?.problem || to?.flapping ? 'wrong' : 'routine';
+  }
+  if (wrongTypes.includes(type) || (type === 'machine-left' && reason !== 'it was shut down'))
+    return 'wrong';
+  if (by !== null) return 'people';
+  return type === 'unit-reassigned' || type === 'unit-withdrawn' ? 'routine' : 'decided';
+}
+
+function whatOf(event: EventBody): string {
+  const why = event.reason === null ? '' : `: ${event.reason}`;
+  if (event.type === 'unit-state')
+    return `${event.details.to?.activeState ?? 'no longer there'}${why}`;
+  if (event.type === 'unit-assigned') return `placed${why.replace(/@[^ ]+(\.[a-z]+)/g, '@$1')}`;
+  if (event.type === 'unit-withdrawn') return `taken off their machines${why}`;
+  if (event.type === 'machine-joined') return 'joined';
+  return event.unit === null ? event.id : event.text.replace(/^\S+ (on \w+: |was )?/, '');
+}
+
+/** Gives each event without a time that of the next one, which is mostly its consequence. */
+export function fillTimes(entries: readonly Entry[]): void {
+  let next: number | null = null;
+  for (const entry of entries.toReversed()) next = entry.at ??= next;
+}
+
+export interface Line {
+  /** The newest event of the line. */
+  readonly entry: Entry;
+  readonly text: string;
+}
+
+/** Returns lines, newest first. Instances that do the same within a minute share one. */
+export function foldEvents(entries: readonly Entry[], limit: number): Line[] {
+  const folds: { entry: Entry; units: Set<string | null>; copies: Set<string> }[] = [];
+  const open = new Map<string, (typeof folds)[number]>();
+  for (const entry of entries.toReversed()) {
+    const key = `${groupOf(entry.unit ?? '')} ${entry.what}`;
+    const copy = `${entry.unit} ${entry.machine}`;
+    let fold = open.get(key);
+    if (fold === undefined || fold.copies.has(copy) || !isNear(fold.entry, entry)) {
+      const last = folds[limit - 1];
+      if (last !== undefined && !isNear(last.entry, entry)) break;
+      if (last !== undefined) continue;
+      fold = { entry, units: new Set(), copies: new Set() };
+      folds.push(fold);
+      open.set(key, fold);
+    }
+    fold.units.add(entry.unit);
+    fold.copies.add(copy);
+  }
+  return folds.map(({ entry, units, copies }) => ({
+    entry,
+    text: foldedText(entry, units.size, copies.size),
+  }));
+}
+
+function isNear(a: Entry, b: Entry): boolean {
+  return Math.abs((a.at ?? 0) - (b.at ?? 0)) < minuteMs;
+}
+
+function foldedText({ unit, text, what }: Entry, units: number, copies: number): string {
+  if (copies === 1) return text;
+  if (unit === null) return `${number(copies)} machines ${what}`;
+  return units === 1
+    ? `${unit} on ${number(copies)} machines: ${what}`
+    : `${number(units)} instances of ${groupOf(unit)}: ${what}`;
+}

@@ -1,0 +1,84 @@
+/* How names, numbers, times and the text of users are written. */
+
+export const maxTextLength = 2000;
+
+// oxlint-disable-next-line no-control-regex -- These are the escape codes of terminals.
+const escapeCodes = /\u001b\[[0-?]*[ -/]*[@-~]/g;
+const invisible = /(?![\t\n])[\p{Cc}\p{Bidi_Control}]/gu;
+
+/** Shortens a text, and replaces characters that would hide or reorder others. */
+export function plain(text: string, limit = maxTextLength): string {
+  const cut = text.length > limit ? `${text.slice(0, limit)}…` : text;
+  return cut.replace(escapeCodes, '').replace(invisible, '\ufffd');
+}
+
+export function shortName(unit: string): string {
+  return unit.replace(/\.service$/, '');
+}
+
+/** Returns the template of an instance. Any other unit is a group of its own. */
+export function groupOf(unit: string): string {
+  const at = unit.indexOf('@');
+  return at === -1 ? unit : unit.slice(0, at + 1) + unit.slice(unit.lastIndexOf('.'));
+}
+
+export function instanceOf(unit: string): string {
+  return unit.slice(unit.indexOf('@') + 1, unit.lastIndexOf('.'));
+}
+
+export function isTemplate(unit: string): boolean {
+  return /^[^@]+@\.[a-z]+$/.test(unit);
+}
+
+const numbers = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });
+const collator = new Intl.Collator('en', { numeric: true });
+
+/** Sorts `web@2` before `web@10`. */
+export const naturally = (a: string, b: string): number => collator.compare(a, b);
+
+export const number = (value: number): string => numbers.format(value);
+
+export function count(value: number, one: string, many = `${one}s`): string {
+  return `${number(value)} ${value === 1 ? one : many}`;
+}
+
+/** Returns `a, b, c and 24 more`. */
+export function some(names: readonly string[], shown = 3): string {
+  if (names.length <= shown + 1) return names.join(', ');
+  return `${names.slice(0, shown).join(', ')} and ${number(names.length - shown)} more`;
+}
+
+/** Joins the parts that are there with dots. */
+export function dotted(...parts: readonly (string | false | null | undefined)[]): string {
+  return parts.filter(Boolean).join(' · ');
+}
+
+export function bytes(value: number): string {
+  const mebibytes = Math.round(value / 2 ** 20);
+  return mebibytes < 1024
+    ? `${mebibytes} MiB`
+    : `${number(Math.round(mebibytes / 102.4) / 10)} GiB`;
+}
+
+export function duration(ms: number): string {
+  const seconds = Math.max(0, Math.floor(ms / 1000));
+  if (seconds < 60) return `${seconds} s`;
+  if (seconds < 7200) return `${Math.floor(seconds / 60)} min`;
+  return seconds < 172_800
+    ? `${Math.floor(seconds / 3600)} h`
+    : `${Math.floor(seconds / 86_400)} days`;
+}
+
+/** Returns `HH:MM:SS` in the local time zone. */
+export function clock(time: number): string {
+  return new Date(time).toTimeString().slice(0, 8);
+}
+
+export function wordsOf(query: string): string[] {
+  return query.toLowerCase().split(/\s+/).filter(Boolean);
+}
+
+export function hasWords(text: string, words: readonly string[]): boolean {
+  const lower = text.toLowerCase();
+  return words.every((word) => lower.includes(word));
+}

@@ -1,0 +1,140 @@
+import type { UpdatesBody } from '@muster/api/client';
+import type { Answers, Cluster } from './cluster.ts';
+import { groupBy } from './group-by.ts';
+import { count, dotted, number, some } from './text.ts';
+
+/** A machine or a group of units that is being worked on, or is next. */
+export interface Step {
+  readonly subject: string;
+  readonly state: string;
+  readonly why?: string | null;
+  readonly since?: number | null;
+  readonly progress?: { readonly moved: number; readonly of: number };
+  readonly isWaiting?: boolean;
+}
+
+interface Work {
+  readonly title: string;
+  readonly counts: string;
+  readonly steps: readonly Step[];
+}
+
+type UpdateRow = UpdatesBody['machines'][number];
+
+const inHand = ['checking', 'rebooting', 'draining'] as const;
+
+/** Lists the updates, drains, rebalances and rolling changes that have not ended. */
+export function workUnderWay(cluster: Cluster): Work[] {
+  const { answers } = cluster;
+  return [...updates(cluster), ...drains(answers), ...rebalance(answers), ...rollouts(answers)];
+}
+
+function* updates(cluster: Cluster): Generator<Work> {
+  const { groups, machines } = cluster.answers.updates;
+  for (const [name, rows] of groupBy(machines, ({ group }) => group)) {
+    const group = groups.find((each) => each.name === name);
+    // Without a group, a machine that needs a reboot gets one only on request.
+    const managed = rows.filter(({ task }) => group !== undefined || task === 'reboot');
+    const byState = groupBy(managed, ({ state }) => state);
+    const busy = inHand.flatMap((state) => byState.get(state) ?? []);
+    const waiting = inTurn(byState.get('waiting') ?? [], group?.zone ?? '', cluster);
+    const open = [...busy, ...waiting];
+    if (open.length === 0) continue;
+    const version = open.find(({ nextVersion }) => nextVersion !== null)?.nextVersion;
+    const counts = (['updated', ...inHand, 'waiting'] as const).map((state) => {
+      const there = byState.get(state);
+      return there && `${number(there.length)} ${state}`;
+    });
+    yield {
+      title: `${group ? 'OS update' : 'Reboot'}${name === 'default' ? '' : ` of ${name}`}${version ? ` to ${version}` : ''}`,
+      counts: dotted(
+        ...counts,
+        group?.paused && `paused by ${group.paused.by}`,
+        group?.window && group.windowState,
+      ),
+      steps: [
+        ...busy.map(updateStep),
+        ...waiting
+          .slice(0, 1)
+          .map((row) => ({ ...updateStep(row), state: 'is next', since: null })),
+      ],
+    };
+  }
+}
+
+/** Sorts as the leader does: reboots on request first, and then by zone and name. */
+function inTurn(rows: readonly UpdateRow[], zone: string, { machines }: Cluster): UpdateRow[] {
+  const keyOf = ({ task, machine, hostname }: UpdateRow): string =>
+    [task === 'reboot' ? 0 : 1, machines.get(machine)?.known?.metadata[zone], hostname].join(' ');
+  return rows.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
+}
+
+export function updateStep(row: UpdateRow): Step {
+  const { machine, state, since, why, problem } = row;
+  const step = {
+    subject: machine,
+    state,
+    since,
+    why: problem ?? why,
+    isWaiting: state === 'waiting',
+  };
+  return state === 'draining' ? { ...step, progress: row } : step;
+}
+
+export function drainSteps(answers: Answers): Step[] {
+  return answers.machines.flatMap(({ id, task }) => {
+    if (task?.type !== 'drain' || task.state !== 'draining') return [];
+    const drain = answers.drains.find(({ machine }) => machine === id);
+    return {
+      subject: id,
+      state: 'draining',
+      since: task.since,
+      ...(drain && { progress: drain, why: drain.why }),
+    };
+  });
+}
+
+function* drains(answers: Answers): Generator<Work> {
+  const steps = drainSteps(answers);
+  if (steps.length > 0) yield { title: 'Drain', counts: count(steps.length, 'machine'), steps };
+}
+
+function* rebalance({ summary }: Answers): Generator<Work> {
+  if (!summary.rebalance || summary.rebalance.end?.type === 'failed') return;
+  const { moved, moves, end, origin } = summary.rebalance;
+  yield {
+    title: 'Rebalance',
+    counts: dotted(
+      `${number(moved)} moved`,
+      `${number(moves.length)} moving`,
+      `by ${origin.by}`,
+      end?.reason,
+    ),
+    steps: moves.map(({ units, from, to }) => ({
+      subject: some(units),
+      state: `from ${from} to ${to}`,
+    })),
+  };
+}
+
+function* rollouts({ projects, summary: { rolling = [] } }: Answers): Generator<Work> {
+  for (const { project, number: revision, state, subject, origin, why } of projects) {
+    if (state !== 'rolling') continue;
+    yield {
+      title: `Rollout of ${project}, revision ${revision}`,
+      counts: dotted(subject, `by ${origin.by}`, why),
+      steps: [],
+    };
+  }
+  if (rolling.length === 0) return;
+  yield {
+    title: 'Rolling change',
+    counts: `${number(rolling.reduce((sum, { waiting }) => sum + waiting, 0))} waiting`,
+    steps: rolling.map(({ group, waiting, of, why }) => ({
+      subject: group,
+      state: 'turn',
+      why,
+      progress: { moved: of - waiting, of },
+    })),
+  };
+}

@@ -1,0 +1,18 @@
+import { render } from 'preact';
+import { App } from './app.tsx';
+import { LiveCluster } from './live/live-cluster.ts';
+import { onKey } from './parts/keys.tsx';
+
+const live = new LiveCluster(draw);
+
+function draw(): void {
+  render(<App live={live} />, document.body);
+}
+
+// A link that is pasted into an open tab differs only behind the #, which loads nothing by itself.
+addEventListener('hashchange', () =>
+  location.hash.startsWith('#link=') ? location.reload() : draw(),
+);
+addEventListener('keydown', onKey);
+void live.run();
+draw();

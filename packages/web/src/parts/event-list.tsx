@@ -1,0 +1,73 @@
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { maxEntries } from '../live/event-log.ts';
+import { foldEvents } from '../model/events.ts';
+import type { Entry, Line } from '../model/events.ts';
+import { clock, number } from '../model/text.ts';
+import { usePage } from './hooks.ts';
+import { Problem, Sentence } from './text.tsx';
+
+export function EventLines({ lines }: { lines: readonly Line[] }) {
+  return (
+    <ol class="events">
+      {lines.map(({ entry: { id, time, kind }, text }) => (
+        <li key={id} data-row>
+          <time title={time === null ? 'Its time was not recorded.' : new Date(time).toString()}>
+            {time === null ? '' : clock(time)}
+          </time>
+          <i class={`mark ${kind}`} role="img" aria-label={kind} />
+          <Sentence of={text} />
+        </li>
+      ))}
+    </ol>
+  );
+}
+
+/** Shows the `first` lines. Its button, or with `isEndless` scrolling, goes further back. */
+export function EventList({
+  entries,
+  first,
+  isEndless = false,
+}: {
+  entries: readonly Entry[];
+  first: number;
+  isEndless?: boolean;
+}) {
+  const { log } = usePage();
+  const [limit, setLimit] = useState(first);
+  const lines = useMemo(() => foldEvents(entries, limit + 1), [entries, limit]);
+  const button = useRef<HTMLButtonElement>(null);
+  useEffect(() => {
+    const atEnd = (): void => {
+      if (isEndless && button.current && button.current.getBoundingClientRect().top < innerHeight)
+        button.current.click();
+    };
+    addEventListener('scroll', atEnd);
+    return () => removeEventListener('scroll', atEnd);
+  }, [isEndless]);
+  const hasMore = lines.length > limit;
+  const isFull = log.entries.length >= maxEntries;
+  return (
+    <>
+      <EventLines lines={lines.slice(0, limit)} />
+      {lines.length === 0 && (
+        <p class="quiet">There are none{log.hasEarlier && ' among those that have been read'}.</p>
+      )}
+      <Problem of={log.problem} />
+      {(hasMore || (log.hasEarlier && !isFull)) && (
+        <button
+          class="more"
+          data-row
+          ref={button}
+          onClick={() => (hasMore ? setLimit(limit + 100) : void log.readEarlier())}
+        >
+          {log.isReading ? 'Reading …' : 'Earlier events'}
+        </button>
+      )}
+      {isFull && !hasMore && (
+        <p class="quiet">
+          The page keeps {number(maxEntries)} events. musterctl events shows earlier ones.
+        </p>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,72 @@
+import { useLayoutEffect, useState } from 'preact/hooks';
+import { recall, remember } from '../live/storage.ts';
+import type { Status } from '../model/status.ts';
+import { address, param, searchHref, setParam } from './address.ts';
+import { showKeys } from './keys.tsx';
+
+const tabs = [
+  ['', 'Now'],
+  ['units', 'Units'],
+  ['events', 'Events'],
+] as const;
+
+const marks = { live: 'up', asking: 'changing', offline: 'failed' } satisfies Record<
+  string,
+  Status
+>;
+
+export function Header({ contact }: { contact: keyof typeof marks }) {
+  const { view } = address();
+  return (
+    <header>
+      <a class="brand" href="#/">
+        muster
+      </a>
+      <nav>
+        {tabs.map(([name, label]) => (
+          <a href={`#/${name}`} aria-current={view === name && 'page'}>
+            {label}
+          </a>
+        ))}
+      </nav>
+      <input
+        type="search"
+        aria-label="Find"
+        placeholder="Find a unit or machine   /"
+        spellcheck={false}
+        value={view === 'units' ? param('q') : ''}
+        onFocus={(event) => event.currentTarget.select()}
+        onInput={({ currentTarget: { value } }) =>
+          address().view === 'units' ? setParam('q', value) : location.assign(searchHref(value))
+        }
+      />
+      <SchemeButton />
+      <button class="keys" aria-label="Keys" title="Keys" onClick={showKeys}>
+        ?
+      </button>
+      <small class="contact">
+        <i class={`mark ${marks[contact]}`} />
+        {contact}
+      </small>
+    </header>
+  );
+}
+
+/** Switches between the system's colours and the other ones. */
+function SchemeButton() {
+  const [scheme, setScheme] = useState(recall('scheme') ?? '');
+  useLayoutEffect(() => {
+    document.documentElement.style.colorScheme = scheme;
+  }, [scheme]);
+  const change = (): void => {
+    const other = matchMedia('(prefers-color-scheme: dark)').matches ? 'light' : 'dark';
+    const next = scheme === other ? '' : other;
+    remember('scheme', next);
+    setScheme(next);
+  };
+  return (
+    <button aria-label="Dark or light" title="Dark or light" onClick={change}>
+      ◐
+    </button>
+  );
+}

@@ -1,0 +1,45 @@
+import { createContext } from 'preact';
+import { useContext, useEffect, useState } from 'preact/hooks';
+import { messageOf } from '../live/calls.ts';
+import type { Rights } from '../live/calls.ts';
+import type { EventLog } from '../live/event-log.ts';
+import { sleep, whileVisible } from '../live/waiting.ts';
+import type { Cluster } from '../model/cluster.ts';
+
+interface Page {
+  readonly cluster: Cluster;
+  readonly log: EventLog;
+  readonly rights: Rights;
+}
+
+export const PageContext = createContext<Page | null>(null);
+
+export function usePage(): Page {
+  const page = useContext(PageContext);
+  if (page === null) throw new Error('a view is drawn before the cluster has been read');
+  return page;
+}
+
+/** Reads something while the tab is visible: again whenever `key` changes, and every `everyMs`. */
+export function useAnswer<T>(
+  read: (unwanted: AbortSignal) => Promise<T>,
+  key: string,
+  everyMs: number,
+): { readonly value?: T; readonly problem?: string } {
+  const [answer, setAnswer] = useState<{ value?: T; problem?: string }>({});
+  useEffect(
+    () =>
+      whileVisible(async (signal) => {
+        while (!signal.aborted) {
+          const next = await read(signal).then(
+            (value) => ({ value }),
+            (error: unknown) => ({ problem: messageOf(error) }),
+          );
+          if (!signal.aborted) setAnswer(next);
+          await sleep(everyMs, signal);
+        }
+      }),
+    [key],
+  );
+  return answer;
+}

@@ -1,0 +1,88 @@
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { messageOf } from '../live/calls.ts';
+import { readJournal } from '../live/journal.ts';
+import type { JournalSource } from '../live/journal.ts';
+import { sleep, whileVisible } from '../live/waiting.ts';
+import type { JournalLine } from '../model/journal-line.ts';
+import { clock, hasWords, wordsOf } from '../model/text.ts';
+import { Problem, Text } from './text.tsx';
+
+/** The filter searches all lines that are kept. */
+const keptLines = 2000;
+const shownLines = 300;
+const retryMs = 5000;
+const drawMs = 150;
+
+type NumberedLine = JournalLine & { readonly key: number };
+
+/** Follows a journal. It scrolls with new lines, unless somebody has scrolled up. */
+export function Journal({ source, filter }: { source: JournalSource; filter: string }) {
+  const { lines, problem } = useJournal(source);
+  const box = useRef<HTMLDivElement>(null);
+  const isAtEnd = useRef(true);
+  useLayoutEffect(() => {
+    if (isAtEnd.current) box.current?.scrollTo(0, box.current.scrollHeight);
+  }, [lines, filter]);
+  const words = wordsOf(filter);
+  const shown = lines?.filter(({ text }) => hasWords(text, words)).slice(-shownLines);
+  return (
+    <>
+      <Problem of={problem} />
+      <div
+        class="journal"
+        role="log"
+        aria-label="Journal"
+        tabIndex={0}
+        ref={box}
+        onScroll={({ currentTarget: { scrollTop, scrollHeight, clientHeight } }) => {
+          isAtEnd.current = scrollHeight - scrollTop - clientHeight < 24;
+        }}
+      >
+        {shown?.map(({ key, time, text, isOwn }) => (
+          <p key={key} class={isOwn ? '' : 'quiet'}>
+            <time title={time === null ? '' : new Date(time).toString()}>
+              {time !== null && clock(time)}
+            </time>
+            <Text of={text} />
+          </p>
+        ))}
+        {shown?.length === 0 && (
+          <span class="quiet">
+            {filter ? 'No recent line has these words.' : 'There are no lines yet.'}
+          </span>
+        )}
+      </div>
+    </>
+  );
+}
+
+/** Each connection reads the latest lines again, so that none is missing or doubled. */
+function useJournal(source: JournalSource) {
+  const [lines, setLines] = useState<readonly NumberedLine[]>();
+  const [problem, setProblem] = useState<string | null>(null);
+  const follow = async (signal: AbortSignal): Promise<void> => {
+    let kept: NumberedLine[] = [];
+    let key = 0;
+    let drawing: Promise<void> | null = null;
+    for await (const more of readJournal(source, `follow=true&lines=${keptLines}`, signal)) {
+      kept = kept.concat(more.map((line) => ({ ...line, key: key++ }))).slice(-keptLines);
+      setProblem(null);
+      drawing ??= sleep(drawMs).then(() => {
+        drawing = null;
+        setLines(kept);
+      });
+    }
+  };
+  useEffect(
+    () =>
+      whileVisible(async (signal) => {
+        while (!signal.aborted) {
+          const why = await follow(signal).then(() => 'it has ended', messageOf);
+          if (!signal.aborted) setProblem(`The journal cannot be followed: ${why}. Trying again.`);
+          await sleep(retryMs, signal);
+        }
+      }),
+    [source.unit, source.machine],
+  );
+  return { lines, problem };
+}

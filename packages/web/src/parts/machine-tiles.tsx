@@ -1,0 +1,164 @@
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import { noteOf } from '../model/cluster.ts';
+import type { Copy, Machine } from '../model/cluster.ts';
+import { groupBy } from '../model/group-by.ts';
+import { isWrong, labelOf } from '../model/status.ts';
+import type { Status } from '../model/status.ts';
+import {
+  count,
+  dotted,
+  groupOf,
+  instanceOf,
+  isTemplate,
+  naturally,
+  plain,
+  shortName,
+} from '../model/text.ts';
+import { machineHref, unitHref } from './address.ts';
+import { Mark, Text } from './text.tsx';
+
+/* A machine in each of the three densities of the picture. */
+
+interface Props {
+  readonly machine: Machine;
+  /** What has one of these words in its name is lit up. Without words, everything is. */
+  readonly words: readonly string[];
+}
+
+function isLit({ machine, words }: Props, unit = ''): boolean {
+  return (
+    words.length === 0 ||
+    words.some((word) => `${machine.name} ${unit}`.toLowerCase().includes(word))
+  );
+}
+
+function classesOf(props: Props): string {
+  const { presence, copies } = props.machine;
+  const isDim = !isLit(props) && !copies.some(({ unit }) => isLit(props, unit));
+  return `${presence}${noteOf(props.machine) === null ? '' : ' noted'}${isDim ? ' dim' : ''}`;
+}
+
+function Tile({ children, ...props }: Props & { children: ComponentChildren }) {
+  const { id, name, copies } = props.machine;
+  return (
+    <div class={`tile ${classesOf(props)}`} data-row>
+      <a class="head" href={machineHref(id)} title={plain(name, 256)}>
+        <Text of={name} limit={64} />
+        <small>{noteOf(props.machine) ?? copies.length}</small>
+      </a>
+      {children}
+    </div>
+  );
+}
+
+export function NamesTile(props: Props) {
+  const copies = props.machine.copies.toSorted((a, b) => naturally(a.unit, b.unit));
+  const link = ({ unit, machine, status }: Copy, text: string) => (
+    <a
+      key={unit}
+      class={`copy ${status}${isLit(props, unit) ? '' : ' dim'}`}
+      href={unitHref(unit, machine)}
+      title={`${unit}: ${labelOf(status)}`}
+    >
+      <Mark of={status} />
+      {plain(text)}
+    </a>
+  );
+  return (
+    <Tile {...props}>
+      {[...groupBy(copies, ({ unit }) => groupOf(unit))].map(([group, members]) =>
+        isTemplate(group) ? (
+          <p key={group} class="instances">
+            <span class={members.some(({ unit }) => isLit(props, unit)) ? '' : 'dim'}>
+              {shortName(group)}
+            </span>
+            {members.map((copy) => link(copy, instanceOf(copy.unit)))}
+          </p>
+        ) : (
+          <p key={group}>{link(members[0], shortName(group))}</p>
+        ),
+      )}
+    </Tile>
+  );
+}
+
+/** SVG paths within a box of 10 by 10. The marks in base.css have the same shapes. */
+const shapes: Readonly<Record<Status, string>> = {
+  up: 'm1 1h8v8h-8z',
+  idle: 'm1 4h8v2h-8z',
+  changing: 'm1 1h8v8h-8zm2 2v4h4v-4z',
+  pending: 'm5 0 5 5-5 5-5-5z',
+  flapping: 'm5 0 5 9h-10z',
+  failed: 'm2 0 3 3 3-3 2 2-3 3 3 3-2 2-3-3-3 3-2-2 3-3-3-3z',
+};
+
+/** All squares of one status are one path, so that thousands of units need few elements. */
+export function SquaresTile({ columns, ...props }: Props & { columns: number }) {
+  const { copies } = props.machine;
+  const [pointed, setPointed] = useState<Copy>();
+  const paths = new Map<string, string>();
+  for (const [index, { unit, status }] of copies.entries()) {
+    const kind = isLit(props, unit) ? status : `${status} dim`;
+    paths.set(
+      kind,
+      `${paths.get(kind) ?? ''}M${(index % columns) * 10} ${Math.floor(index / columns) * 10}${shapes[status]}`,
+    );
+  }
+  const copyAt = ({ clientX, clientY, currentTarget }: MouseEvent & { currentTarget: Element }) => {
+    const { left, top, width } = currentTarget.getBoundingClientRect();
+    const size = width / columns;
+    return copies[
+      Math.floor((clientY - top) / size) * columns + Math.floor((clientX - left) / size)
+    ];
+  };
+  return (
+    <Tile {...props}>
+      <svg
+        viewBox={`0 0 ${columns * 10} ${Math.max(1, Math.ceil(copies.length / columns)) * 10}`}
+        role="img"
+        onMouseMove={(event) => setPointed(copyAt(event))}
+        onMouseLeave={() => setPointed(undefined)}
+        onClick={(event) => {
+          const copy = copyAt(event);
+          location.hash = copy ? unitHref(copy.unit, copy.machine) : machineHref(props.machine.id);
+        }}
+      >
+        <title>
+          {pointed ? `${pointed.unit}: ${labelOf(pointed.status)}` : count(copies.length, 'unit')}
+        </title>
+        {[...paths].map(([kind, path]) => (
+          <path key={kind} class={kind} d={path} />
+        ))}
+      </svg>
+    </Tile>
+  );
+}
+
+export function Cell(props: Props) {
+  const { id, name, body, copies } = props.machine;
+  const wrong = copies.filter(({ status }) => isWrong(status)).length;
+  const share = body?.promised
+    ? Math.round((100 * body.promised.memoryBytes) / (body.capacity.memoryBytes || 1))
+    : 0;
+  const label = dotted(
+    plain(name, 64),
+    noteOf(props.machine),
+    count(copies.length, 'unit'),
+    wrong > 0 && `${wrong} wrong`,
+    body && `${share} % of memory promised`,
+  );
+  return (
+    <a
+      class={`cell ${classesOf(props)}${wrong > 0 ? ' troubled' : ''}`}
+      href={machineHref(id)}
+      title={label}
+      aria-label={label}
+      tabIndex={-1}
+      data-row
+      style={{ '--share': `${share}%` }}
+    >
+      {wrong > 0 && wrong}
+    </a>
+  );
+}

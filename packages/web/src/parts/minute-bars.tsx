@@ -1,0 +1,72 @@
+import { useMemo } from 'preact/hooks';
+import { minuteMs, minuteOf } from '../model/events.ts';
+import type { Entry } from '../model/events.ts';
+import { clock, count } from '../model/text.ts';
+import { usePage } from './hooks.ts';
+
+export const minuteLabel = (minute: number): string => clock(minute * minuteMs).slice(0, 5);
+
+/** A bar for each minute of the last hour. The arrow keys move between them. */
+export function MinuteBars({
+  entries,
+  chosen,
+  onChoose,
+}: {
+  entries: readonly Entry[];
+  chosen?: number;
+  onChoose: (minute: number) => void;
+}) {
+  const { readSince } = usePage().log;
+  const now = minuteOf(Date.now());
+  const bars = useMemo(() => countByMinute(entries, now), [entries, now]);
+  const most = Math.max(1, ...bars.map(({ all }) => all));
+  return (
+    <div class="minutes">
+      <div class="bars" role="group" aria-label="Events by minute" onKeyDown={moveFocus}>
+        {bars.map(({ minute, all, wrong }) => {
+          const isUnread = minute * minuteMs < readSince;
+          // The root and the least heights keep single events visible beside a busy minute.
+          const height = all && Math.max(8, Math.sqrt(all / most) * 100);
+          return (
+            <button
+              key={minute}
+              class={isUnread ? 'unread' : ''}
+              tabIndex={minute === now ? 0 : -1}
+              aria-pressed={minute === chosen}
+              title={`${minuteLabel(minute)}: ${isUnread ? 'not read yet' : `${count(all, 'event')}, ${wrong} wrong`}`}
+              style={{
+                '--all': `${height}%`,
+                '--wrong': `${wrong && Math.max(8, (height * wrong) / all)}%`,
+              }}
+              onClick={() => onChoose(minute)}
+            />
+          );
+        })}
+      </div>
+      <small>{minuteLabel(now - 59)}</small>
+      <small>now</small>
+    </div>
+  );
+}
+
+function countByMinute(entries: readonly Entry[], now: number) {
+  const bars = Array.from({ length: 60 }, (_, index) => ({
+    minute: now - 59 + index,
+    all: 0,
+    wrong: 0,
+  }));
+  for (const { at, kind } of entries) {
+    // The clock of a machine can be ahead of the browser's.
+    const bar = bars[59 - Math.max(0, now - minuteOf(at))];
+    if (bar === undefined) continue;
+    bar.all += 1;
+    if (kind === 'wrong') bar.wrong += 1;
+  }
+  return bars;
+}
+
+function moveFocus({ key }: KeyboardEvent): void {
+  const bar = document.activeElement;
+  const next = { ArrowLeft: bar?.previousSibling, ArrowRight: bar?.nextSibling }[key];
+  if (next instanceof HTMLElement) next.focus();
+}

@@ -1,0 +1,78 @@
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import type { Machine } from '../model/cluster.ts';
+import { areasOf, densityOf, fitCells } from '../model/layout.ts';
+import { labelOf, statuses } from '../model/status.ts';
+import { number, wordsOf } from '../model/text.ts';
+import { usePage } from './hooks.ts';
+import { Cell, NamesTile, SquaresTile } from './machine-tiles.tsx';
+import { Mark, Text } from './text.tsx';
+
+/** In pixels: the legend, and the least room above the picture, which has a row of cards in it. */
+const legendHeight = 36;
+const leastTop = 350;
+
+/** All machines with their units. */
+export function Picture({ light }: { light: string }) {
+  const { cluster } = usePage();
+  const frame = useRef<HTMLDivElement>(null);
+  const [room, setRoom] = useState({ width: 0, height: 0 });
+  // The room is not measured again when a card appears, because the machines would then move.
+  useLayoutEffect(() => {
+    const measure = (): void => {
+      const { width = 0, top = 0 } = frame.current?.getBoundingClientRect() ?? {};
+      setRoom({ width, height: innerHeight - Math.max(leastTop, top + scrollY) - legendHeight });
+    };
+    measure();
+    addEventListener('resize', measure);
+    return () => removeEventListener('resize', measure);
+  }, []);
+  const density = densityOf(cluster);
+  const picture = useMemo(() => {
+    if (room.width === 0) return null;
+    const words = wordsOf(light);
+    const areas = areasOf([...cluster.machines.values()]);
+    const { cell, across } = fitCells(areas, room.width, room.height);
+    const columns = Math.max(
+      12,
+      Math.ceil(Math.sqrt((2 * cluster.units.size) / cluster.machines.size)),
+    );
+    const tile = (machine: Machine) => {
+      if (density === 'names')
+        return <NamesTile key={machine.id} machine={machine} words={words} />;
+      if (density === 'cells') return <Cell key={machine.id} machine={machine} words={words} />;
+      return <SquaresTile key={machine.id} machine={machine} words={words} columns={columns} />;
+    };
+    return (
+      <div
+        class={`picture ${density}`}
+        style={{ '--cell': `${cell}px`, '--across': across, '--columns': columns }}
+      >
+        {areas.map(({ label, machines }) => (
+          <section key={label} style={{ '--machines': machines.length }}>
+            {label && (
+              <h2>
+                <Text of={label} limit={64} /> <small>{number(machines.length)}</small>
+              </h2>
+            )}
+            <div>{machines.map(tile)}</div>
+          </section>
+        ))}
+      </div>
+    );
+  }, [cluster, light, room]);
+  return (
+    <div ref={frame}>
+      {picture}
+      <p class="legend">
+        {density === 'cells'
+          ? 'A square is a machine, filled by the memory that it has promised. Its number counts the units that are wrong.'
+          : statuses.toReversed().map((status) => (
+              <span>
+                <Mark of={status} />
+                {labelOf(status)}
+              </span>
+            ))}
+      </p>
+    </div>
+  );
+}

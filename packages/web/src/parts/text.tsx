@@ -1,0 +1,59 @@
+import { useEffect, useState } from 'preact/hooks';
+import { labelOf } from '../model/status.ts';
+import type { Status } from '../model/status.ts';
+import { duration, isTemplate, plain, shortName } from '../model/text.ts';
+import { groupHref, machineHref } from './address.ts';
+import { usePage } from './hooks.ts';
+
+/** Shows text that comes from the cluster. */
+export function Text({ of, limit }: { of: string; limit?: number }) {
+  return <bdi>{plain(of, limit)}</bdi>;
+}
+
+const namesAndIds = /([\w:@\\.-]{1,255}\.[a-z]{4,9}\b|\b[0-9a-f]{32}\b|\b[0-9a-f]{8}\b)/;
+
+/** Shows a sentence in which units are links, and ids of machines are links with their names. */
+export function Sentence({ of }: { of: string }) {
+  const { machines, shortIds, units } = usePage().cluster;
+  const parts = plain(of)
+    .split(namesAndIds)
+    .map((part, index) => {
+      if (index % 2 === 0) return part;
+      const machine = machines.get(part) ?? shortIds.get(part);
+      if (machine)
+        return (
+          <a href={machineHref(machine.id)}>
+            <Text of={machine.name} limit={64} />
+          </a>
+        );
+      return units.has(part) || isTemplate(part) ? (
+        <a href={groupHref(part)}>{shortName(part)}</a>
+      ) : (
+        part
+      );
+    });
+  return <bdi>{parts}</bdi>;
+}
+
+/** Each status has a shape of its own, so that it can be told without its colour. */
+export function Mark({ of }: { of: Status }) {
+  return <i class={`mark ${of}`} role="img" aria-label={labelOf(of)} />;
+}
+
+export function Age({ since }: { since: number }) {
+  const [, setNow] = useState(0);
+  const ms = Date.now() - since;
+  useEffect(() => {
+    const timer = setTimeout(() => setNow(Date.now()), ms < 60_000 ? 1000 : 20_000);
+    return () => clearTimeout(timer);
+  });
+  return <time title={new Date(since).toString()}>{duration(ms)}</time>;
+}
+
+export function Problem({ of }: { of: string | null | undefined }) {
+  return of ? (
+    <p class="problem" role="alert">
+      <Sentence of={of} />
+    </p>
+  ) : null;
+}

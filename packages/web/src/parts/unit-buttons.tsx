@@ -1,0 +1,61 @@
+import type { UnitRequest, UnitsWrittenBody } from '@muster/api/client';
+import { useEffect, useState } from 'preact/hooks';
+import { ask, messageOf } from '../live/calls.ts';
+import type { Unit } from '../model/cluster.ts';
+import { clock, count } from '../model/text.ts';
+import { Problem } from './text.tsx';
+
+type Verb = 'Restart' | 'Start' | 'Stop';
+
+const changes: Readonly<Record<Verb, Omit<UnitRequest, 'name'>>> = {
+  Restart: { restart: true },
+  Start: { desiredState: 'launched', startFailed: true },
+  Stop: { desiredState: 'loaded' },
+};
+
+/** The buttons only ask. What the page shows of the unit changes when systemd reports it. */
+export function UnitButtons({ unit: { body, copies } }: { unit: Unit }) {
+  const [unconfirmed, setUnconfirmed] = useState<Verb | null>(null);
+  const [outcome, setOutcome] = useState<{ note?: string; problem?: string; isBusy?: true }>({});
+  useEffect(() => setUnconfirmed(null), [body.desiredState]);
+  const send = async (verb: Verb): Promise<void> => {
+    setUnconfirmed(null);
+    setOutcome({ note: 'Asking …', isBusy: true });
+    try {
+      const { units } = await ask<UnitsWrittenBody>('v1/units', {
+        units: [{ name: body.name, ...changes[verb] }],
+      });
+      if (units[0]?.result === 'conflict')
+        throw new Error('others keep changing the unit; try again');
+      setOutcome({ note: `${verb} asked for at ${clock(Date.now())}.` });
+    } catch (error) {
+      setOutcome({ problem: `${verb}: ${messageOf(error)}` });
+    }
+  };
+  const press = (verb: Verb): void => {
+    if (outcome.isBusy) return;
+    if (verb === unconfirmed) setUnconfirmed(null);
+    else if (verb === 'Stop' || (verb === 'Restart' && copies.length > 1)) setUnconfirmed(verb);
+    else void send(verb);
+  };
+  // The pressed button becomes Cancel, so that a double click or a repeated key changes nothing.
+  const button = (verb: Verb) => (
+    <button onClick={() => press(verb)}>{verb === unconfirmed ? 'Cancel' : verb}</button>
+  );
+  return (
+    <div class="buttons">
+      {body.desiredState !== 'inactive' && button('Restart')}
+      {button(body.desiredState === 'launched' ? 'Stop' : 'Start')}
+      {unconfirmed && (
+        <button class="danger" onClick={() => void send(unconfirmed)}>
+          Yes, {unconfirmed.toLowerCase()} it
+          {copies.length > 1 && ` on ${count(copies.length, 'machine')} at once`}
+        </button>
+      )}
+      <span class="quiet" role="status">
+        {unconfirmed === 'Stop' ? 'It stays loaded.' : outcome.note}
+      </span>
+      <Problem of={outcome.problem} />
+    </div>
+  );
+}
