@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { request } from 'node:http';
 import type { IncomingHttpHeaders } from 'node:http';
@@ -58,6 +59,14 @@ export class ApiFixture {
   /** Starts another API server on the same cluster. */
   async serve(socketPath: string, options: Partial<ApiServerOptions> = {}): Promise<void> {
     await this.#server(options).listen([`unix:${socketPath}`]);
+  }
+
+  /** Starts another API server, whose clients are readers. @returns its endpoint */
+  async serveReaders(): Promise<string> {
+    const group = execFileSync('id', ['-gn'], { encoding: 'utf8' }).trim();
+    const readSocket = { path: path.join(this.#dir, 'read.sock'), group };
+    await this.#server({}).listen([`unix:${readSocket.path}.admin`], { readSocket });
+    return `unix:${readSocket.path}`;
   }
 
   /** Starts another API server on TCP. @returns its URL, as `apiUrl` of a machine */

@@ -3,12 +3,14 @@ import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { originOf } from '../http/origin.ts';
 import { readJson } from '../http/request-body.ts';
+import { toJson } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
 import type { MaintenanceWriter } from '../machines/write-maintenance.ts';
 import type { ExplainOptions } from '../units/explain-units.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { silenceOf, snapshotFor } from '../v1/list-snapshot.ts';
 import { readDrainRequest, readMachineId } from '../v1/read-request.ts';
+import { sendList } from '../v1/send-list.ts';
 import { groupName, groupPatch } from '../v1/update-schemas.ts';
 import type { GroupPatch } from '../v1/update-schemas.ts';
 import type { updateOperations } from './operations.ts';
@@ -48,7 +50,7 @@ export function updateHandlers(
           at: clock.now(),
           members: members ?? null,
         });
-        sendJson(exchange.res, 200, { ...body, ...silence });
+        await sendList(exchange, toJson({ ...body, ...silence }));
       },
     },
     '/v1/updates/{group}': {

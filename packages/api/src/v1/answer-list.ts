@@ -31,7 +31,7 @@ export function answersFrom(context: Context): { readonly list: (render: RenderF
 export function longList<Field extends string, Row>(
   context: Context,
   field: Field,
-  keyOf: (row: NoInfer<Row>) => string,
+  keyOf: (row: Row) => string,
   render: (snapshot: ClusterSnapshot) => Readonly<Record<NoInfer<Field>, readonly Row[]>>,
 ): Answer {
   const texts = new ResponseCache<object>();
