@@ -26,7 +26,11 @@ export function App({ live }: { live: LiveCluster }) {
     page ? causes.length === 0 && oldSince === null : problem === null,
   );
   const { view, name } = address();
-  useLayoutEffect(() => void scrollTo(0, 0), [view, name]);
+  useLayoutEffect(() => {
+    // Tab goes on at the top of a new view, unless somebody is typing in the header.
+    if (document.activeElement === document.body) document.querySelector('main')?.focus();
+    scrollTo(0, 0);
+  }, [view, name]);
   const contact = log?.isFollowing ? 'live' : 'asking';
   return (
     <>
@@ -37,7 +41,7 @@ export function App({ live }: { live: LiveCluster }) {
           <Text of={problem ?? (silentSince ? 'etcd does not answer' : 'there is no answer')} />.
         </p>
       )}
-      <main key={`${view}/${name}`}>
+      <main tabIndex={-1} key={`${view}/${name}`}>
         {page ? (
           <PageContext.Provider value={page}>{viewOf(view, name, causes)}</PageContext.Provider>
         ) : (

@@ -88,10 +88,12 @@ function whoWaits({ copies }: Machine): string {
     ({ reason }) => !/it goes to|no leader|is absent$/.test(reason ?? ''),
   );
   const names = (of: Copy[]): string => some(of.map(({ unit }) => unit).sort(naturally));
-  if (staying.length > 0) return `no other machine can take ${names(staying)}`;
-  return waiting.length > 0
-    ? `waiting for another machine: ${names(waiting)}`
-    : 'no unit waits for it';
+  const moving = waiting.filter((copy) => !staying.includes(copy));
+  const lines = [
+    staying.length > 0 && `no other machine can take ${names(staying)}`,
+    moving.length > 0 && `waiting for another machine: ${names(moving)}`,
+  ];
+  return lines.filter(Boolean).join('\n') || 'no unit waits for it';
 }
 
 function unitCauses({ copies, answers }: Cluster): Cause[] {

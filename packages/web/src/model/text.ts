@@ -48,9 +48,12 @@ export function some(names: readonly string[], shown = 3): string {
   return `${names.slice(0, shown).join(', ')} and ${number(names.length - shown)} more`;
 }
 
-/** Joins the parts that are there with dots. */
+/** Joins the parts that are there with dots. No line breaks before a dot, or after a count. */
 export function dotted(...parts: readonly (string | false | null | undefined)[]): string {
-  return parts.filter(Boolean).join(' · ');
+  return parts
+    .filter(Boolean)
+    .join('\u00a0· ')
+    .replace(/(· [\d,]+) /g, '$1\u00a0');
 }
 
 export function bytes(value: number): string {

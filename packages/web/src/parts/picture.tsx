@@ -3,6 +3,7 @@ import type { Machine } from '../model/cluster.ts';
 import { areasOf, densityOf, fitCells } from '../model/layout.ts';
 import { labelOf, statuses } from '../model/status.ts';
 import { number, wordsOf } from '../model/text.ts';
+import { workUnderWay } from '../model/under-way.ts';
 import { usePage } from './hooks.ts';
 import { Cell, NamesTile, SquaresTile } from './machine-tiles.tsx';
 import { Mark, Text } from './text.tsx';
@@ -14,6 +15,7 @@ const leastTop = 350;
 /** All machines with their units. */
 export function Picture({ light }: { light: string }) {
   const { cluster } = usePage();
+  const hasWork = workUnderWay(cluster).length > 0;
   const frame = useRef<HTMLDivElement>(null);
   const [room, setRoom] = useState({ width: 0, height: 0 });
   // The room is not measured again when a card appears, because the machines would then move.
@@ -25,7 +27,7 @@ export function Picture({ light }: { light: string }) {
     measure();
     addEventListener('resize', measure);
     return () => removeEventListener('resize', measure);
-  }, []);
+  }, [hasWork]);
   const density = densityOf(cluster);
   const picture = useMemo(() => {
     if (room.width === 0) return null;
@@ -36,6 +38,10 @@ export function Picture({ light }: { light: string }) {
       12,
       Math.ceil(Math.sqrt((2 * cluster.units.size) / cluster.machines.size)),
     );
+    const letters = Math.min(
+      20,
+      Math.max(...[...cluster.machines.values()].map(({ name }) => name.length)),
+    );
     const tile = (machine: Machine) => {
       if (density === 'names')
         return <NamesTile key={machine.id} machine={machine} words={words} />;
@@ -45,7 +51,12 @@ export function Picture({ light }: { light: string }) {
     return (
       <div
         class={`picture ${density}`}
-        style={{ '--cell': `${cell}px`, '--across': across, '--columns': columns }}
+        style={{
+          '--cell': `${cell}px`,
+          '--across': across,
+          '--columns': columns,
+          '--letters': letters,
+        }}
       >
         {areas.map(({ label, machines }) => (
           <section key={label} style={{ '--machines': machines.length }}>

@@ -73,3 +73,14 @@ export async function go(page: Page, hash: string): Promise<void> {
     await new Promise((resolve) => addEventListener('hashchange', resolve, { once: true }));
   }, hash);
 }
+
+/** Returns the bytes of all lists that the page has read since the last call. */
+export function takeListBytes(page: Page): Promise<number> {
+  return page.evaluate(() => {
+    const entries = performance.getEntriesByType('resource') as PerformanceResourceTiming[];
+    performance.clearResourceTimings();
+    return entries
+      .filter(({ name }) => /\/v1\/(?!events)\w+\?/.test(name))
+      .reduce((sum, entry) => sum + entry.encodedBodySize, 0);
+  });
+}

@@ -43,6 +43,8 @@ export class MadeUpCluster {
     const inspector = new Journals();
     const api = await ApiFixture.open({ inspector });
     const cluster = new MadeUpCluster(api, inspector, await api.serveTcp({ inspector }));
+    // The store in memory is slow to list many keys, so the view gets them through its watch.
+    const view = await api.cluster.units.cluster();
     const begin = Date.now() - 3_000_000;
     for (let machine = 0; machine < machines; machine++) cluster.setMachine(machine, { at: begin });
     api.cluster.store.put(
@@ -54,7 +56,7 @@ export class MadeUpCluster {
       const machine = parseInt(digest(name).slice(0, 8), 16) % machines;
       cluster.addUnit(name, machine, { at: begin + Math.round(2_800_000 * (index / units)) });
     }
-    await api.cluster.units.cluster();
+    await view.atLeast(api.cluster.store.revision, 30_000);
     return cluster;
   }
 

@@ -1,0 +1,266 @@
+// needs: chromium
+import type { Browser, Page } from 'playwright-core';
+import { go, launchBrowser, openTab, sees, takeListBytes, until } from './testing/browser.ts';
+import { idOf, MadeUpCluster } from './testing/made-up-cluster.ts';
+import { startProxy } from './testing/proxy.ts';
+import { startWeb } from './testing/web-process.ts';
+import type { WebProcess } from './testing/web-process.ts';
+
+jest.setTimeout(90_000);
+
+const unit = 'api@1.service';
+const views = [
+  '#/units',
+  '#/units?q=api',
+  `#/unit/${unit}`,
+  `#/machine/${idOf(1)}`,
+  '#/events',
+  '#/',
+];
+let browser: Browser;
+let cluster: MadeUpCluster;
+let web: WebProcess;
+let page: Page;
+let errors: string[];
+
+beforeAll(async () => {
+  browser = await launchBrowser();
+});
+afterAll(() => browser.close());
+
+beforeEach(async () => {
+  ({ page, errors } = await openTab(browser));
+});
+
+afterEach(async () => {
+  const seen = errors.join('\n');
+  await page.context().close();
+  await web.stop();
+  await cluster.api.close();
+  if (seen !== '') throw new Error(`the console has errors:\n${seen}`);
+});
+
+async function show(machines: number, units: number): Promise<void> {
+  cluster = await MadeUpCluster.open(machines, units);
+  web = await startWeb(cluster.endpoint);
+  await page.goto(web.link);
+  await sees(page, 'h1', 'All is well.');
+}
+
+/** Chromium logs each failed request, also one that the test has brought about. */
+function allowFailedRequests(): void {
+  errors = errors.filter((error) => !error.startsWith('Failed to load resource'));
+}
+
+const press = (name: string): Promise<void> => page.getByRole('button', { name }).click();
+
+async function expectNoSidewaysScroll(): Promise<void> {
+  const width = await page.evaluate(() => document.documentElement.scrollWidth);
+  expect([page.url(), Math.max(width, 360)]).toEqual([page.url(), 360]);
+}
+
+test('the verdict follows the cluster, with one card for each cause', async () => {
+  await show(3, 21);
+  expect(page.url()).toMatch(/\/#\/$/);
+  for (const instance of [1, 2, 3]) cluster.fail(`thumbs@${instance}.service`, 203, 'no such file');
+  await sees(
+    page,
+    'article',
+    /^3 instances of thumbs@ have failed on .*203\/EXEC: its program cannot be run no such file$/,
+  );
+  expect(await page.title()).toBe('One thing is wrong. · muster');
+  expect(await page.getAttribute('[rel=icon]', 'href')).toBe('wrong.svg');
+  await sees(page, 'aside', '3 instances of thumbs@: failed');
+  await page.getByLabel('Light up').fill('web@');
+  expect(await page.locator('.copy:not(.dim)').count()).toBe(3);
+  for (const instance of [1, 2, 3]) cluster.report(`thumbs@${instance}.service`);
+  await sees(page, 'h1', 'All is well.');
+});
+
+test('keys find and open a unit; Stop asks again, and its state waits for systemd', async () => {
+  await show(3, 21);
+  await page.keyboard.press('?');
+  await page.getByRole('dialog').waitFor();
+  await page.keyboard.press('Escape');
+  await page.keyboard.type('/api@1');
+  await sees(page, '.name', /^api@1$/);
+  await page.keyboard.type('\n\n');
+  await sees(page, '.explanation', 'least loaded');
+  await page.getByRole('button', { name: 'Stop' }).dblclick();
+  await press('Stop');
+  expect(await cluster.api.cluster.unit(unit)).toMatchObject({ desiredState: 'launched' });
+  await press('Yes, stop it');
+  await sees(page, '.buttons', /Start Stop asked for/);
+  await sees(page, '.rows', 'active (running)');
+  cluster.report(unit, { activeState: 'inactive', subState: 'dead' });
+  await sees(page, '.rows', 'inactive (dead)');
+  await press('Start');
+  await sees(page, '.lead', 'meant to run');
+  await page.goBack();
+  await sees(page, '.name', /^api@1$/);
+});
+
+test('names, descriptions and log lines stay text', async () => {
+  await show(3, 0);
+  await page.setViewportSize({ width: 360, height: 740 });
+  const hostile = `<img src=x onerror=alert(1)><script>alert(2)</script>\u001b[31m\u202e${'x'.repeat(2 ** 20)}`;
+  cluster.setMachine(1, { hostname: hostile, metadata: { region: hostile } });
+  cluster.addUnit(unit, 1, { description: hostile.slice(0, 1500) });
+  cluster.addUnit(`a\\x2d${'b'.repeat(230)}.service`, 1);
+  cluster.fail(unit, 1, hostile);
+  const check = async (selector: string): Promise<void> => {
+    await sees(page, selector, '<img src=x');
+    expect(await page.locator('body :is(img, script)').count()).toBe(0);
+    const text = await page.innerText('body');
+    expect(['\u001b', '\u202e'].filter((code) => text.includes(code))).toEqual([]);
+    expect(text.length).toBeLessThan(20_000);
+    await expectNoSidewaysScroll();
+  };
+  await check('samp');
+  for (const view of [...views, '#/unit/<img src=x>%zz', `#/unit/${unit}`]) {
+    await go(page, view);
+    await check('main');
+  }
+  await check('.journal');
+  await page.click('summary');
+  await check('pre');
+});
+
+test('an update at 360 px and in grey: nothing scrolls sideways, and states differ in shape', async () => {
+  await page.setViewportSize({ width: 360, height: 740 });
+  await show(60, 300);
+  cluster.stir(60);
+  await sees(
+    page,
+    '.under-way',
+    /OS update to 12.9 .*1 checking · 1 draining · 4 waiting.*fra-02 draining \d+ of 40.*ams-03 is next/,
+  );
+  for (const view of views) {
+    await go(page, view);
+    await expectNoSidewaysScroll();
+  }
+  const shapes = await page
+    .locator('.legend .mark')
+    .evaluateAll((marks) => marks.map((mark) => getComputedStyle(mark).clipPath));
+  expect(new Set(shapes).size).toBe(6);
+  await press('Dark or light');
+  await page.reload();
+  expect(await page.evaluate(() => getComputedStyle(document.documentElement).colorScheme)).toBe(
+    'dark',
+  );
+  await page
+    .locator('.tile svg')
+    .first()
+    .click({ position: { x: 3, y: 3 } });
+  await sees(page, '.name', /^ams-01$/);
+});
+
+test('unread minutes are hatched, and are read when somebody goes there', async () => {
+  await show(3, 1000);
+  await go(page, '#/events');
+  await sees(page, '.events', 'instances of');
+  await page.locator('.unread').nth(12).click();
+  await until(
+    'no unread minutes',
+    () => page.locator('.unread').count(),
+    (unread) => unread === 0,
+  );
+  await sees(page, '.events', 'instances of');
+  await go(page, '#/events');
+  await sees(page, '.choices', 'all 3,004 wrong 0 people 1,000 machines 4');
+});
+
+test('a hidden tab closes its streams, and misses nothing', async () => {
+  const hide = (value: boolean) =>
+    page.evaluate((isHidden) => {
+      Object.defineProperty(document, 'hidden', { value: isHidden, configurable: true });
+      document.dispatchEvent(new Event('visibilitychange'));
+    }, value);
+  await show(3, 3);
+  await go(page, `#/unit/${unit}`);
+  cluster.log(unit, 'first');
+  await sees(page, '.journal', 'first');
+  await Promise.all([
+    page.waitForEvent('requestfailed', (request) => request.url().includes('/events')),
+    hide(true),
+  ]);
+  await until(
+    'the journal to close',
+    () => cluster.followers,
+    (followers) => followers === 0,
+  );
+  cluster.fail(unit, 1, 'second');
+  await hide(false);
+  await sees(page, '.journal bdi', /^first \| second \| api/);
+  await sees(page, '.events', 'failed');
+  expect(await page.locator('.events li').count()).toBe(4);
+  await page.getByLabel('Filter').fill('SEC');
+  await sees(page, '.journal bdi', /^second$/);
+  cluster.api.cluster.store.compact(cluster.api.cluster.store.revision);
+  cluster.report(unit);
+  await page.reload();
+  await sees(page, '.events', 'active (running), was failed');
+});
+
+test('without a stream it keeps asking, and without answers it says that the picture is old', async () => {
+  await page.clock.install();
+  await page.route('**/v1/events?*', (route) =>
+    route.fulfill({
+      status: 429,
+      json: { error: { code: 'too-many-streams', message: 'too many' } },
+    }),
+  );
+  await show(3, 3);
+  cluster.fail(unit, 1);
+  await page.clock.fastForward(5000);
+  await sees(page, 'h1', 'One thing is wrong.');
+  await web.stop();
+  await page.clock.fastForward(40_000);
+  await sees(page, '.old', /This picture is from .* musterctl web does not answer/);
+  expect(await page.title()).toBe('The picture is old. · muster');
+  web = await startWeb(cluster.endpoint, ['--port', new URL(web.link).port]);
+  await page.clock.fastForward(5000);
+  await sees(page, 'h1', 'This page needs a new link.');
+  await page.goto(web.link);
+  await sees(page, 'h1', 'One thing is wrong.');
+  allowFailedRequests();
+});
+
+test.each([
+  ['an admin', 2],
+  ['a reader', 0],
+])('behind a proxy under a path, started by %s', async (role, secrets) => {
+  cluster = await MadeUpCluster.open(3, 3);
+  const socket = `${cluster.api.socketPath}.page`;
+  web = await startWeb(role === 'a reader' ? await cluster.api.serveReaders() : cluster.endpoint, [
+    '--listen',
+    `unix:${socket}`,
+  ]);
+  const proxy = await startProxy(socket);
+  page.context().on('close', proxy.close);
+  await page.goto(proxy.url);
+  await sees(page, '.contact', 'live');
+  cluster.fail(unit, 1, 'a secret');
+  await page.locator('article a').first().click();
+  await sees(page, '.explanation', 'least loaded');
+  expect(await page.locator('.buttons').count()).toBe(0);
+  expect(await page.locator('.journal, details').count()).toBe(secrets);
+});
+
+test('1,000 machines fit the window with few elements, and a change costs few bytes', async () => {
+  await show(1000, 20_000);
+  expect(await takeListBytes(page)).toBeLessThan(1_500_000);
+  cluster.fail(unit, 1);
+  await sees(page, '.cell.troubled', /^1$/);
+  expect(await takeListBytes(page)).toBeLessThan(5000);
+  const visible = await page
+    .locator('.cell')
+    .evaluateAll(
+      (cells) => cells.filter((cell) => cell.getBoundingClientRect().bottom <= innerHeight).length,
+    );
+  expect(visible).toBe(1000);
+  for (const view of views) {
+    await go(page, view);
+    expect(await page.locator('*').count()).toBeLessThan(3000);
+  }
+});
