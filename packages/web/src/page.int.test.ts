@@ -1,5 +1,6 @@
-// needs: chromium
+// needs: chromium sshd
 import type { Browser, Page } from 'playwright-core';
+import { TestSshd } from '../../cli/src/testing/sshd.ts';
 import { go, launchBrowser, openTab, sees, takeListBytes, until } from './testing/browser.ts';
 import { idOf, MadeUpCluster } from './testing/made-up-cluster.ts';
 import { startProxy } from './testing/proxy.ts';
@@ -52,7 +53,8 @@ function allowFailedRequests(): void {
   errors = errors.filter((error) => !error.startsWith('Failed to load resource'));
 }
 
-const press = (name: string): Promise<void> => page.getByRole('button', { name }).click();
+const press = (name: string): Promise<void> =>
+  page.getByRole('button', { name, exact: true }).click();
 
 async function expectNoSidewaysScroll(): Promise<void> {
   const width = await page.evaluate(() => document.documentElement.scrollWidth);
@@ -167,7 +169,7 @@ test('unread minutes are hatched, and are read when somebody goes there', async 
   );
   await sees(page, '.events', 'instances of');
   await go(page, '#/events');
-  await sees(page, '.choices', 'all 3,004 wrong 0 people 1,000 machines 4');
+  await sees(page, '.choices', 'all 3,005 wrong 0 people 1,000 machines 5');
 });
 
 test('a hidden tab closes its streams, and misses nothing', async () => {
@@ -245,6 +247,31 @@ test.each([
   await sees(page, '.explanation', 'least loaded');
   expect(await page.locator('.buttons').count()).toBe(0);
   expect(await page.locator('.journal, details').count()).toBe(secrets);
+});
+
+test('through an ssh tunnel, open streams do not hold up the lists', async () => {
+  const sshd = new TestSshd();
+  await sshd.start();
+  page.context().on('close', () => sshd.stop());
+  sshd.program(
+    'remote-bin/musterctl',
+    `exec ${process.execPath} ${process.cwd()}/dist/musterctl.cjs "$@"`,
+  );
+  cluster = await MadeUpCluster.open(3, 3);
+  web = await startWeb(cluster.endpoint, ['--tunnel', 'bastion'], { PATH: sshd.path });
+  await page.goto(web.link);
+  await page.getByTitle(unit).click();
+  cluster.log(unit, 'a line');
+  await sees(page, '.journal', 'a line');
+  cluster.fail(unit, 1);
+  await sees(page, '.rows', '1/FAILURE');
+  await go(page, '#/');
+  await sees(page, 'samp', 'a line');
+  await until(
+    'the journal to close',
+    () => cluster.followers,
+    (followers) => followers === 0,
+  );
 });
 
 test('1,000 machines fit the window with few elements, and a change costs few bytes', async () => {

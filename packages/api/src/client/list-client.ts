@@ -26,12 +26,17 @@ interface Calls {
   readonly longPoll: <T>(path: string, revision: number, signal?: AbortSignal) => Promise<T>;
 }
 
-/** Older versions of musterd do not send these fields of a machine. */
-const machineDefaults = {
-  promised: { cpus: 0, memoryBytes: 0, diskBytes: 0, tasks: 0 },
-  cordon: null,
-  task: null,
-};
+/** Older versions of musterd do not send these fields. */
+function withDefaults(
+  machine: Omit<MachineBody, 'promised' | 'cordon' | 'task'> & Partial<MachineBody>,
+): MachineBody {
+  const {
+    promised = { cpus: 0, memoryBytes: 0, diskBytes: 0, tasks: 0 },
+    cordon = null,
+    task = null,
+  } = machine;
+  return { ...machine, promised, cordon, task };
+}
 
 /** @param keepsCopies - after its first answer, ask only for the changes of each list */
 export function listClient({ json, longPoll }: Calls, keepsCopies: boolean): ListClient {
@@ -42,9 +47,7 @@ export function listClient({ json, longPoll }: Calls, keepsCopies: boolean): Lis
     keepsCopies ? `?since=${revision}` : '';
   const allMachines = async (): Promise<MachinesBody> => {
     const body = await json<MachinesBody>('GET', `/v1/machines${since(machines)}`);
-    // The first spread keeps the fields in musterd's order.
-    const rows = body.machines.map((each) => ({ ...each, ...{ ...machineDefaults, ...each } }));
-    return { ...body, machines: machines.apply(body, rows) };
+    return { ...body, machines: machines.apply(body, body.machines.map(withDefaults)) };
   };
   return {
     allMachines,

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { send } from './transport.ts';
 import type { Call, TransportOptions } from './transport.ts';
 
-export interface RelayedRead extends Pick<Call, 'path' | 'signal' | 'acceptEncoding'> {
+interface RelayedRead extends Pick<Call, 'path' | 'signal' | 'acceptEncoding'> {
   /** The answer may take long or never end. Other requests do not wait for its connection. */
   readonly isStream: boolean;
 }
