@@ -19,12 +19,22 @@ export function renderAbsent(snapshot: ClusterSnapshot): AbsentMachineBody[] {
       const isHeldBack = brake?.isOn === true && brake.machines.includes(id) && loss === null;
       return {
         id,
-        hostname: lastHostname(snapshot, id),
         units,
         isHeldBack,
         loss: loss && renderLoss(loss),
       };
     });
+}
+
+/**
+ * The same with host names. `/v1/machines` must not have them: musterctl 0.1.0 takes each row there
+ * that has a `hostname` for a present machine.
+ */
+export function renderNamedAbsent(snapshot: ClusterSnapshot): AbsentMachineBody[] {
+  return renderAbsent(snapshot).map((each) => ({
+    ...each,
+    hostname: lastHostname(snapshot, each.id),
+  }));
 }
 
 function lastHostname({ hostnames, maintenance }: ClusterSnapshot, id: string): string | null {

@@ -10,7 +10,7 @@ import type {
   UnitFile,
   UnitState,
 } from '@muster/core';
-import { renderAbsent, renderBrake } from './absent-machines.ts';
+import { renderBrake, renderNamedAbsent } from './absent-machines.ts';
 import { renderTask } from './drain.ts';
 import { renderPolicy } from './policy.ts';
 import { renderRebalance } from './policy.ts';
@@ -246,7 +246,7 @@ export function renderCluster(snapshot: ClusterSnapshot): ClusterBody {
     policy: renderPolicy(snapshot),
     rebalance: renderRebalance(snapshot),
     brake: renderBrake(snapshot),
-    absent: renderAbsent(snapshot),
+    absent: renderNamedAbsent(snapshot),
     corrupt: snapshot.corrupt,
     problems: problems.sort((a, b) => compare(a.unit, b.unit) || compare(a.machine, b.machine)),
     ...renderOlder(snapshot),

@@ -112,11 +112,12 @@ test('a long list is compressed for clients that accept it', async () => {
   expect(gunzipSync(zipped.body).toString()).toBe(plain.body.toString());
 });
 
-test('an absent machine has the host name that it had last', async () => {
+test('an absent machine has the host name that it had last, except where older clients look', async () => {
   await client.writeUnits([launched('a.service')]);
   await client.machines();
   await api.cluster.removeMachine(here);
-  expect((await read('/v1/machines')).absent).toMatchObject([{ id: here, hostname: 'host-aa' }]);
+  expect((await read('/v1/machines')).absent[0]).not.toHaveProperty('hostname');
+  expect((await read('/v1/cluster')).absent).toMatchObject([{ id: here, hostname: 'host-aa' }]);
 });
 
 test('the cluster names rolling changes as long as copies wait for their turn', async () => {

@@ -81,8 +81,10 @@ function difference<Row>(
 function isSame(a: unknown, b: unknown): boolean {
   if (a === b) return true;
   if (!isObject(a) || !isObject(b)) return false;
-  const keys = Object.keys(a);
-  return keys.length === Object.keys(b).length && keys.every((key) => isSame(a[key], b[key]));
+  if (Array.isArray(a))
+    return a.length === b['length'] && a.every((item, index) => isSame(item, b[index]));
+  for (const key in a) if (!isSame(a[key], b[key])) return false;
+  return Object.keys(a).length === Object.keys(b).length;
 }
 
 function isObject(value: unknown): value is Record<string, unknown> {

@@ -75,7 +75,9 @@ export const absentMachine = Type.Object(
   {
     id: machine,
     hostname: Type.Optional(
-      nullable(Type.String(), { description: 'null: this musterd does not know it.' }),
+      nullable(Type.String(), {
+        description: 'Only in `/v1/cluster`. null: this musterd does not know it.',
+      }),
     ),
     units: count({ description: 'How many units are still assigned to it.' }),
     isHeldBack: Type.Boolean({ description: 'The brake keeps its units where they are.' }),
