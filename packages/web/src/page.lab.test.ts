@@ -63,6 +63,7 @@ test('after a power cut the machine is named and keeps its place; after its boot
     },
   ]);
   await go(page, '#/');
+  await sees(page, '.copy.up', 'db');
   const places = () =>
     page
       .locator('.tile bdi')

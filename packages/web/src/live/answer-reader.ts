@@ -19,6 +19,8 @@ const maxDrains = 8;
 /** The list of updates has a row for each machine, so it is not read for every change. */
 const updatesMaxAgeMs = { busy: 1500, atRest: 30_000 };
 
+const othersMaxAgeMs = 15_000;
+
 /** Reads all that the page needs. Of the long lists it asks only for what has changed. */
 export class AnswerReader {
   readonly #machines = new ListCopy<MachineBody>(rowKeys.machines);
@@ -26,6 +28,8 @@ export class AnswerReader {
   readonly #states = new ListCopy<UnitStateBody>(rowKeys.states);
   #updates: UpdatesBody = { revision: 0, groups: [], machines: [] };
   #updatesDueAt = 0;
+  #others: Pick<Answers, 'units' | 'machines'> = { units: [], machines: [] };
+  #othersDueAt = 0;
 
   /** The oldest revision among the last answers, except that of the updates. */
   revision = 0;
@@ -38,30 +42,47 @@ export class AnswerReader {
     this.#updatesDueAt = 0;
   }
 
-  /** @param revision - the answers are at least as new as this */
-  async read(revision: number): Promise<Answers> {
+  /**
+   * @param revision - the answers are at least as new as this
+   * @param isOnlyStates - no event has said that units or machines have changed. musterd then need
+   *   not go through these two lists.
+   */
+  async read(revision: number, isOnlyStates: boolean): Promise<Answers> {
     const query = `?afterRevision=${revision}`;
-    const [units, states, machines, summary, { projects }, updates] = await Promise.all([
-      ask<UnitsBody>(`v1/units${query}&since=${this.#units.revision}`),
+    const keepsOthers = isOnlyStates && performance.now() < this.#othersDueAt;
+    const [states, others, summary, { projects }, updates] = await Promise.all([
       ask<StatesBody>(`v1/states${query}&since=${this.#states.revision}`),
-      ask<MachinesBody>(`v1/machines${query}&since=${this.#machines.revision}`),
+      keepsOthers
+        ? null
+        : Promise.all([
+            ask<UnitsBody>(`v1/units${query}&since=${this.#units.revision}`),
+            ask<MachinesBody>(`v1/machines${query}&since=${this.#machines.revision}`),
+          ]),
       ask<ClusterBody>(`v1/cluster${query}`),
       askIfKnown<Pick<Answers, 'projects'>>(`v1/projects${query}`, { projects: [] }),
       this.#readUpdates(query),
     ]);
-    const lists = {
-      machines: this.#machines.apply(machines, machines.machines),
-      units: this.#units.apply(units, units.units),
+    if (others !== null) this.#takeOthers(...others);
+    this.revision = Math.min(
+      ...[this.#units, this.#machines, states, summary].map((each) => each.revision),
+    );
+    return {
+      ...this.#others,
       states: this.#states.apply(states, states.states),
+      pending: states.pending ?? [],
+      summary,
+      projects,
+      updates,
+      drains: await readDrains(this.#others.machines),
     };
-    this.revision = Math.min(...[units, states, machines, summary].map((each) => each.revision));
-    const draining = lists.machines.filter(
-      ({ task }) => task?.type === 'drain' && task.state === 'draining',
-    );
-    const drains = await Promise.all(
-      draining.slice(0, maxDrains).map(({ id }) => ask<DrainBody>(`v1/machines/${id}/drain`)),
-    );
-    return { ...lists, pending: states.pending ?? [], summary, projects, updates, drains };
+  }
+
+  #takeOthers(units: UnitsBody, machines: MachinesBody): void {
+    this.#others = {
+      units: this.#units.apply(units, units.units),
+      machines: this.#machines.apply(machines, machines.machines),
+    };
+    this.#othersDueAt = performance.now() + othersMaxAgeMs;
   }
 
   async #readUpdates(query: string): Promise<Answers['updates']> {
@@ -81,6 +102,15 @@ export class AnswerReader {
     );
     return this.#updates;
   }
+}
+
+function readDrains(machines: readonly MachineBody[]): Promise<DrainBody[]> {
+  const draining = machines.filter(
+    ({ task }) => task?.type === 'drain' && task.state === 'draining',
+  );
+  return Promise.all(
+    draining.slice(0, maxDrains).map(({ id }) => ask<DrainBody>(`v1/machines/${id}/drain`)),
+  );
 }
 
 /** Reads a route that an older musterd does not have. */

@@ -34,6 +34,8 @@ export class LiveCluster {
   #wake = new AbortController();
   /** The revision of the newest event for which no pass has begun. */
   #wanted = 0;
+  /** One of these events is about more than the state of a unit. */
+  #needsAllLists = false;
   #isDrawDue = false;
   #wasFollowing = false;
   #ageing: ReturnType<typeof setTimeout> | undefined;
@@ -73,8 +75,10 @@ export class LiveCluster {
   async #pass(): Promise<void> {
     this.rights ??= await openSession();
     const wanted = this.#wanted;
+    const isOnlyStates = wanted > 0 && !this.#needsAllLists && this.problem === null;
     this.#wanted = 0;
-    const answers = await this.#reader.read(wanted);
+    this.#needsAllLists = false;
+    const answers = await this.#reader.read(wanted, isOnlyStates);
     const before = this.cluster?.answers.summary;
     const { id, revision } = answers.summary;
     // Parsing, joining and drawing are separate tasks, so that the page stays responsive.
@@ -124,6 +128,7 @@ export class LiveCluster {
         this.#reader.expireUpdates();
       else if (event.revision <= this.#reader.revision) continue;
       this.#wanted = event.revision;
+      this.#needsAllLists ||= event.type !== 'unit-state';
       this.#wake.abort();
     }
     const isFollowing = this.log?.isFollowing ?? false;

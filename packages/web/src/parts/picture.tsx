@@ -1,4 +1,4 @@
-import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Machine } from '../model/cluster.ts';
 import { areasOf, densityOf, fitCells } from '../model/layout.ts';
 import { labelOf, statuses } from '../model/status.ts';
@@ -19,7 +19,7 @@ export function Picture({ light }: { light: string }) {
   const frame = useRef<HTMLDivElement>(null);
   const [room, setRoom] = useState({ width: 0, height: 0 });
   // The room is not measured again when a card appears, because the machines would then move.
-  useLayoutEffect(() => {
+  useEffect(() => {
     const measure = (): void => {
       const { width = 0, top = 0 } = frame.current?.getBoundingClientRect() ?? {};
       setRoom({ width, height: innerHeight - Math.max(leastTop, top + scrollY) - legendHeight });

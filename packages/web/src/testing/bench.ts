@@ -21,12 +21,15 @@ function row(what: string, value: number, most: number, unit = ''): Row {
   };
 }
 
-/** Returns the ms from an action until the browser has painted the verdict. */
+/** Returns the ms from an action until the browser has painted the verdict and the machines. */
 async function timeTo(page: Page, verdict: string, act: () => unknown): Promise<number> {
   const begun = performance.now();
   await act();
   await page.evaluate(async (text) => {
-    while (document.querySelector('h1')?.textContent !== text)
+    while (
+      document.querySelector('h1')?.textContent !== text ||
+      !document.querySelector('.picture')
+    )
       await new Promise(requestAnimationFrame);
     await new Promise(requestAnimationFrame);
   }, verdict);
