@@ -23,17 +23,19 @@ function row(what: string, value: number, most: number, unit = ''): Row {
 
 /** Returns the ms from an action until the browser has painted the verdict and the machines. */
 async function timeTo(page: Page, verdict: string, act: () => unknown): Promise<number> {
-  const begun = performance.now();
+  const begun = Date.now();
   await act();
-  await page.evaluate(async (text) => {
+  // The browser takes the time, because this process is the API server, and may be busy then.
+  const painted = await page.evaluate(async (text) => {
     while (
       document.querySelector('h1')?.textContent !== text ||
       !document.querySelector('.picture')
     )
       await new Promise(requestAnimationFrame);
     await new Promise(requestAnimationFrame);
+    return Date.now();
   }, verdict);
-  return performance.now() - begun;
+  return painted - begun;
 }
 
 async function measureChanges(page: Page, cluster: MadeUpCluster): Promise<Row[]> {
