@@ -8,6 +8,9 @@ import {
 import type { ClusterSnapshot, Machine, Need } from '@muster/core';
 import type { MachineBody } from '../v1/types.ts';
 
+/** An amount has a specifier, or goes on in the next line. Otherwise instances share an entry. */
+const mayDependOnInstance = /^[\w-]*(?:Memory|CPU|Disk|Tasks)\w*=.*(?:%[a-z]|\\$)/im;
+
 /**
  * Caches the resources that units reserve on their machines. The key is the content and the name of
  * the unit, so an entry never becomes outdated. Holds at most 50,000 entries.
@@ -19,7 +22,7 @@ export class ResourceCache {
   needsOf(name: string, hash: string, text: string | undefined): readonly Need[] {
     // Most units reserve nothing. This check avoids parsing their files.
     if (text === undefined || !/^(?:Memory|CPU|Disk|Tasks)\w+=/m.test(text)) return [];
-    const key = `${hash} ${name}`;
+    const key = `${hash} ${mayDependOnInstance.test(text) ? name : name.replace(/@.+\./, '@.')}`;
     const known = this.#needs.get(key);
     if (known !== undefined) return known;
     if (this.#needs.size >= 50_000) this.#needs.clear();
