@@ -166,7 +166,10 @@ function createHandlers(context: Context): HandlersOf<typeof operations> {
     },
     ...accessHandlers(context),
     '/v1/cluster': {
-      GET: list((s) => ({ ...renderCluster(s), ...renderRolling(s, explainer) })),
+      GET: list((s) => ({
+        ...renderCluster(s),
+        ...renderRolling(s, explainer, context.clock.monotonic()),
+      })),
       PATCH: (exchange) => patchCluster(exchange, context),
     },
     '/v1/machines': {

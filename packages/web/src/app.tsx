@@ -43,7 +43,9 @@ export function App({ live }: { live: LiveCluster }) {
       )}
       <main tabIndex={-1} key={`${view}/${name}`}>
         {page ? (
-          <PageContext.Provider value={page}>{viewOf(view, name, causes)}</PageContext.Provider>
+          <PageContext.Provider value={page}>
+            {viewOf(view, name, causes, verdict)}
+          </PageContext.Provider>
         ) : (
           <NoPicture live={live} />
         )}
@@ -53,7 +55,7 @@ export function App({ live }: { live: LiveCluster }) {
   );
 }
 
-function viewOf(view: string, name: string, causes: readonly Cause[]) {
+function viewOf(view: string, name: string, causes: readonly Cause[], verdict: string) {
   switch (view) {
     case 'units':
       return <UnitsView />;
@@ -64,7 +66,7 @@ function viewOf(view: string, name: string, causes: readonly Cause[]) {
     case 'machine':
       return <MachineView id={name} />;
     default:
-      return <NowView causes={causes} />;
+      return <NowView causes={causes} verdict={verdict} />;
   }
 }
 

@@ -219,7 +219,7 @@ test('without a stream it keeps asking, and without answers it says that the pic
   await web.stop();
   await page.clock.fastForward(40_000);
   await sees(page, '.old', /This picture is from .* musterctl web does not answer/);
-  expect(await page.title()).toBe('The picture is old. · muster');
+  await sees(page, 'h1', 'The picture is old.');
   web = await startWeb(cluster.endpoint, ['--port', new URL(web.link).port]);
   await page.clock.fastForward(5000);
   await sees(page, 'h1', 'This page needs a new link.');

@@ -2,10 +2,23 @@ import { templateOf, waitsForTurn } from '@muster/core';
 import type { ClusterSnapshot, Explainer } from '@muster/core';
 import type { ClusterBody } from '../v1/types.ts';
 
-/** Sums up the rolling changes in which copies still wait for their turn, by template or unit. */
+/** The reasons take a model of the whole cluster, so that a large one keeps them for longer. */
+const reasonsMsPerUnit = 0.5;
+
+/** By view, as all its snapshots share the map of units. */
+const keptReasons = new WeakMap<
+  ClusterSnapshot['units'],
+  { readonly until: number; readonly reasons: ReadonlyMap<string, string> }
+>();
+
+/**
+ * Sums up the rolling changes in which copies still wait for their turn, by template or unit.
+ * @param now - boot-clock ms
+ */
 export function renderRolling(
   snapshot: ClusterSnapshot,
   explainer: Explainer,
+  now: number,
 ): Pick<ClusterBody, 'rolling'> {
   const groups = new Map<string, { of: number; waiting: string[] }>();
   for (const unit of snapshot.units.values()) {
@@ -21,10 +34,16 @@ export function renderRolling(
   }
   const open = [...groups].filter(([, { waiting }]) => waiting.length > 0);
   if (open.length === 0) return {};
-  const reasons = explainer.turns(
-    snapshot,
-    open.flatMap(([, { waiting }]) => waiting.sort().slice(0, 1)),
-  );
+  const next = open.flatMap(([, { waiting }]) => waiting.sort().slice(0, 1));
+  let kept = keptReasons.get(snapshot.units);
+  if (kept === undefined || kept.until <= now) {
+    kept = {
+      until: now + snapshot.units.size * reasonsMsPerUnit,
+      reasons: explainer.turns(snapshot, next),
+    };
+    keptReasons.set(snapshot.units, kept);
+  }
+  const { reasons } = kept;
   const rolling = open.map(([group, { of, waiting }]) => {
     return { group, waiting: waiting.length, of, why: reasons.get(waiting[0] ?? '') ?? null };
   });

@@ -35,6 +35,7 @@ export function longList<Field extends string, Row>(
   render: (snapshot: ClusterSnapshot) => Readonly<Record<NoInfer<Field>, readonly Row[]>>,
 ): Answer {
   const texts = new ResponseCache<object>();
+  const plainTexts = new ResponseCache<ClusterSnapshot>();
   // All snapshots of a view share the map of units. So all this is freed with an idle view.
   const byView = new WeakMap<
     ClusterSnapshot['units'],
@@ -54,7 +55,11 @@ export function longList<Field extends string, Row>(
   };
   return async (exchange) => {
     const since = readRevisionQuery(exchange.query, 'since');
-    const text = textOf(await snapshotFor(exchange, context), since);
+    const snapshot = await snapshotFor(exchange, context);
+    // Rows are kept only for clients that follow the list.
+    const text = exchange.query.has('since')
+      ? textOf(snapshot, since)
+      : plainTexts.of(snapshot, render);
     const { silentSince } = await silenceOf(context);
     await sendList(exchange, silentSince === undefined ? text : withSilence(text, silentSince));
   };

@@ -63,7 +63,7 @@ test('after any changes, what `since` gave equals the whole lists', async () => 
 
 test('only changed rows and the keys of removed ones are sent', async () => {
   await client.writeUnits(['a.service', 'b.service'].map(launched));
-  const { revision } = await read('/v1/states');
+  const { revision } = await read('/v1/states?since=0');
   await client.writeUnits([launched('c.service')]);
   await client.destroyUnits(['a.service']);
   expect(await read(`/v1/states?since=${revision}`)).toMatchObject({

@@ -29,7 +29,7 @@ export class LiveCluster {
   answeredAt = 0;
   isOld = false;
   readonly #draw: () => void;
-  readonly #reader = new AnswerReader();
+  #reader = new AnswerReader();
   readonly #memory = new MachineMemory();
   #wake = new AbortController();
   /** The revision of the newest event for which no pass has begun. */
@@ -57,6 +57,8 @@ export class LiveCluster {
         this.problem = null;
       } catch (error) {
         this.problem = messageOf(error);
+        // After an outage the store may be a restored one, whose revisions mean other lists.
+        this.#reader = new AnswerReader();
         this.isOld ||= Date.now() - this.answeredAt > oldAfterMs;
         this.isLockedOut = hasStatus(error, 401);
       }
@@ -110,7 +112,7 @@ export class LiveCluster {
     const { machines, projects } = this.cluster.answers;
     const hasWork =
       machines.some(({ task }) => task && task.state !== 'drained') ||
-      projects.some(({ state }) => state === 'rolling');
+      projects.some(({ state }) => state !== 'done');
     return hasWork ? pollMs.duringWork : pollMs.following;
   }
 

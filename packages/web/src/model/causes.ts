@@ -23,11 +23,12 @@ export function verdictOf({ length }: readonly Cause[]): string {
 
 /** Lists what is wrong: with the whole cluster, with machines, with units, and with changes. */
 export function causesOf(cluster: Cluster): Cause[] {
+  const ofUnits = unitCauses(cluster);
   return [
     ...clusterCauses(cluster),
     ...machineCauses(cluster),
-    ...unitCauses(cluster),
-    ...changeCauses(cluster),
+    ...ofUnits.map((cause) => withRollout(cause, cluster)),
+    ...changeCauses(cluster, ofUnits),
   ];
 }
 
@@ -96,10 +97,13 @@ function whoWaits({ copies }: Machine): string {
   return lines.filter(Boolean).join('\n') || 'no unit waits for it';
 }
 
-function unitCauses({ copies, answers }: Cluster): Cause[] {
+function unitCauses({ copies, answers, machines }: Cluster): Cause[] {
   // Units that wait for their absent machine, or for a leader, belong to that cause.
   const hasOtherCause = ({ status, machine }: Copy): boolean =>
-    status === 'pending' && (machine !== null || answers.summary.leader === null);
+    status === 'pending' &&
+    (machines.get(machine ?? '')?.presence === 'absent' ||
+      Boolean(machines.get(machine ?? '')?.update?.task) ||
+      answers.summary.leader === null);
   const wrong = copies.filter((copy) => isWrong(copy.status) && !hasOtherCause(copy));
   const groups = groupBy(wrong, ({ unit, status, reason }) => {
     const kind = status === 'failed' ? reason?.split(';')[0]?.replaceAll(unit, '') : '';
@@ -128,7 +132,26 @@ function unitCause(key: string, copies: Several<Copy>): Cause {
   return { ...common, title: `${subject} ${has} failed on ${where}`, since, example };
 }
 
-function* changeCauses({ answers: { summary, projects } }: Cluster): Generator<Cause> {
+type Project = Cluster['answers']['projects'][number];
+
+function isStuckAt({ state, why }: Project, { example }: Cause): boolean {
+  return state === 'stuck' && example !== undefined && why?.startsWith(`${example.unit}:`) === true;
+}
+
+/** A failed unit and the rollout that it stops are one cause. */
+function withRollout(cause: Cause, { answers }: Cluster): Cause {
+  const stuck = answers.projects.find((project) => isStuckAt(project, cause));
+  return stuck === undefined ? cause : { ...cause, why: `${cause.why}\n${stuckText(stuck)}.` };
+}
+
+function stuckText({ project, number: revision }: Project): string {
+  return `The rollout of ${project} is stuck at revision ${revision}`;
+}
+
+function* changeCauses(
+  { answers: { summary, projects } }: Cluster,
+  ofUnits: readonly Cause[],
+): Generator<Cause> {
   if (summary.rebalance?.end?.type === 'failed') {
     yield {
       key: 'rebalance',
@@ -136,11 +159,12 @@ function* changeCauses({ answers: { summary, projects } }: Cluster): Generator<C
       why: summary.rebalance.end.reason,
     };
   }
-  for (const { project, number: revision, state, why, since } of projects) {
-    if (state !== 'stuck') continue;
+  for (const each of projects) {
+    const { project, state, why, since } = each;
+    if (state !== 'stuck' || ofUnits.some((cause) => isStuckAt(each, cause))) continue;
     yield {
       key: `project ${project}`,
-      title: `The rollout of ${project} is stuck at revision ${revision}`,
+      title: stuckText(each),
       why: why ?? '',
       since,
     };

@@ -1,6 +1,5 @@
 import { useMemo } from 'preact/hooks';
 import { lastOwnLine } from '../live/journal.ts';
-import { verdictOf } from '../model/causes.ts';
 import type { Cause } from '../model/causes.ts';
 import type { Cluster, Copy } from '../model/cluster.ts';
 import { foldEvents, minuteOf } from '../model/events.ts';
@@ -15,11 +14,11 @@ import { Picture } from '../parts/picture.tsx';
 import { StepCard } from '../parts/step-card.tsx';
 import { Age, Mark, Sentence, Text } from '../parts/text.tsx';
 
-export function NowView({ causes }: { causes: readonly Cause[] }) {
+export function NowView({ causes, verdict }: { causes: readonly Cause[]; verdict: string }) {
   const { cluster } = usePage();
   return (
     <>
-      <h1 aria-live="polite">{verdictOf(causes)}</h1>
+      <h1 aria-live="polite">{verdict}</h1>
       <p class="lead">
         <Sentence of={summaryOf(cluster)} />
       </p>
