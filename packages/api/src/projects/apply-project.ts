@@ -21,6 +21,9 @@ export interface ProjectWriter {
   readonly origin: Origin;
 }
 
+/** An apply that follows its plan need not parse and check the same files again. */
+const lastReaders = new WeakMap<ClusterSnapshot, UnitFileReader>();
+
 const keptRevisions = 10;
 const catchUpMs = 5_000;
 /** The leader changes a project twice for each revision, which makes a switch fail. */
@@ -33,7 +36,9 @@ export async function planProject(
   request: ProjectRequest,
 ): Promise<ProjectPlanBody> {
   const snapshot = await currentSnapshot(units, name);
-  const draft = draftRevision(snapshot, name, request, new UnitFileReader());
+  const reader = new UnitFileReader();
+  lastReaders.set(snapshot, reader);
+  const draft = draftRevision(snapshot, name, request, reader);
   const { project, wanted, next } = draft;
   const changes = unitChanges(draft);
   const { first } = unitsInTheWay(explainer, draft);
@@ -76,10 +81,11 @@ export async function applyProject(
   request: ProjectRequest,
 ): Promise<AppliedBody> {
   const { units } = writer;
-  const reader = new UnitFileReader();
   let asked = request;
   for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
     const snapshot = await currentSnapshot(units, name);
+    const reader = lastReaders.get(snapshot) ?? new UnitFileReader();
+    lastReaders.delete(snapshot);
     const draft = draftRevision(snapshot, name, asked, reader);
     const { project, next } = draft;
     assertAllowed(draft);

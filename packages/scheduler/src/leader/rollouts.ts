@@ -21,6 +21,8 @@ interface RolloutsOptions {
 /** A rollout needs four writes in a row at most. More are only due to conflicts. */
 const maxSteps = 6;
 const retryMs = 2_000;
+/** A decision looks at every unit of a rollout, so that a large one is not decided in each pass. */
+const restMsPerUnit = 0.25;
 
 /** Carries out the revisions of all projects, for one term of a leader. `nextStep` decides. */
 export class Rollouts {
@@ -29,6 +31,9 @@ export class Rollouts {
   readonly #upSince = new Map<string, UpSince>();
   /** Project → its last failure, and when it is tried again, in boot-clock ms. */
   readonly #failures = new Map<string, { readonly why: string; readonly retryAt: number }>();
+
+  /** Project → its record at the last decision, and until when that stands, in boot-clock ms. */
+  readonly #resting = new Map<string, { readonly modRevision: number; readonly until: number }>();
 
   constructor(options: RolloutsOptions) {
     this.#options = options;
@@ -72,14 +77,21 @@ export class Rollouts {
       const project = snapshot.projects.get(name);
       if (project === undefined || isRolledOut(project)) {
         this.#upSince.delete(name);
+        this.#resting.delete(name);
         forgetTraits(snapshot);
         return Infinity;
       }
       const now = clock.monotonic();
+      const rest = this.#resting.get(name);
+      if (rest?.modRevision === project.modRevision && now < rest.until) return rest.until;
       const options = { now, at: clock.now(), upSince: this.#upSince.get(name) ?? new Map() };
-      const { step, upSince, wakeAt } = nextStep(snapshot, project, options);
+      const { step, upSince, unproven, wakeAt } = nextStep(snapshot, project, options);
       this.#upSince.set(name, upSince);
-      if (step === null) return wakeAt;
+      if (step === null) {
+        const until = now + Math.floor(unproven.size * restMsPerUnit);
+        this.#resting.set(name, { modRevision: project.modRevision, until });
+        return wakeAt;
+      }
       await this.#write(step, signal);
     }
     return clock.monotonic() + retryMs;
