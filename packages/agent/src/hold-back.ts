@@ -37,6 +37,7 @@ export function holdBack(
     const input = inputs.get(task.unit);
     if (obstacle === undefined || input === undefined) ready.push(task);
     else if (task.job === 'stop' || runsDestroyed(input)) ready.push(onlyStop(task, input));
+    else if (task.wasFenced === true && canResume(input)) ready.push(onlyResume(task));
     else if (obstacle.error === null || !obstacle.isNew) waiting.push(task);
     else failed.push({ task, error: withOutcome(obstacle.error, input) });
   }
@@ -87,6 +88,20 @@ function onlyStop(task: UnitTask, { checkpoint: before }: UnitInput): UnitTask {
           answers: before.answers,
         };
   return { ...task, job: 'stop', write: null, reload: false, checkpoint };
+}
+
+/** The unit is inactive, and still has the file with which it ran. */
+function canResume({ assignment, checkpoint, loaded, fileHash }: UnitInput): boolean {
+  const isIntact =
+    checkpoint?.hash === fileHash && checkpoint.incarnation === assignment?.incarnation;
+  return (
+    isIntact && (loaded === null || (loaded.activeState === 'inactive' && loaded.job === null))
+  );
+}
+
+/** Starts the old content. The new one follows when it is ready. */
+function onlyResume(task: UnitTask): UnitTask {
+  return { ...task, job: 'start', write: null, reload: false, checkpoint: null, isHealing: true };
 }
 
 function withOutcome(error: Error, { loaded, fileHash }: UnitInput): Error {

@@ -1,4 +1,6 @@
+import { getsNoFile } from '@muster/core';
 import type { Assignment, JobEnd, LoadedUnit, Revision, UnitCheckpoint } from '@muster/core';
+import { isSameCheckpoint } from './same-checkpoint.ts';
 
 export type JobType = JobEnd['type'];
 
@@ -58,6 +60,8 @@ export interface UnitTask {
   readonly checkpoint: UnitCheckpoint | null;
   /** The agent starts the unit again without a request. This is repeated with growing delays. */
   readonly isHealing: boolean;
+  /** The unit was stopped for a lost lease, and has got new content since. */
+  readonly wasFenced?: true;
   /** Mod revision of the assignment that the task follows from. 0: there is none. */
   readonly revision: number;
 }
@@ -94,7 +98,8 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
   if (assignment === null) return planRemoval(input);
   if (assignment.role === 'released') return planReleased(input, assignment);
   if (assignment.isLeaving === true) return planLeaving(input, assignment, facts);
-  const needsWrite = input.fileHash !== assignment.hash;
+  const isPrepared = getsNoFile(assignment) && input.checkpoint?.answers === assignment.modRevision;
+  const needsWrite = input.fileHash !== assignment.hash && !isPrepared;
   const requested =
     assignment.desiredState === 'launched'
       ? requestForLaunched(input, assignment, facts)
@@ -121,6 +126,9 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
     remove: false,
     checkpoint,
     isHealing: requested.isHealing,
+    ...(startsUnit(requested.job) && needsWrite && facts.fenced.has(input.unit)
+      ? { wasFenced: true }
+      : {}),
     revision: assignment.modRevision,
   };
 }
@@ -353,21 +361,6 @@ function checkpointAfter({
       startsUnit(job) || checkpoint?.pending === 'start' || (checkpoint?.wasStarted ?? false),
     jobResult: job === null ? (checkpoint?.jobResult ?? null) : null,
   };
-}
-
-function isSameCheckpoint(a: UnitCheckpoint, b: UnitCheckpoint): boolean {
-  return (
-    a.answers === b.answers &&
-    a.incarnation === b.incarnation &&
-    a.stay === b.stay &&
-    a.hash === b.hash &&
-    a.runsWith === b.runsWith &&
-    a.desiredState === b.desiredState &&
-    a.restarts === b.restarts &&
-    (a.starts ?? 0) === (b.starts ?? 0) &&
-    a.pending === b.pending &&
-    a.wasStarted === b.wasStarted
-  );
 }
 
 /**

@@ -1,4 +1,4 @@
-import { mayBeQuadlet, parseUnitFile, quadletTypeIn } from '@muster/core';
+import { mayBeQuadlet, parseUnitFile, quadletTypeIn, getsNoFile } from '@muster/core';
 import type { AgentRegistry, Containers, QuadletSource } from '@muster/core';
 import { holdBack } from './hold-back.ts';
 import type { Obstacle, SortedTasks } from './hold-back.ts';
@@ -66,6 +66,9 @@ export class Preparations {
       if (containers === undefined || !isQuadlet(unit, text)) return { ...task, text };
       const preparation = this.#attemptFor(task, { unit, hash, text }, containers);
       const { state, service, error } = preparation;
+      const assignment = inputs.get(unit)?.assignment ?? null;
+      if (state === 'ready' && assignment !== null && getsNoFile(assignment))
+        return { ...task, write: null, reload: false };
       if (state === 'ready') return service === null ? task : { ...task, text: service };
       obstacles.set(unit, { error, isNew: state === 'failed' });
       if (state === 'failed') preparation.state = 'reported';

@@ -52,6 +52,7 @@ import {
 } from './help/fleetctl-options.ts';
 import { addHelp, otherVerbs } from './help/help.ts';
 import { addSshOptions } from './connection/ssh-arguments.ts';
+import { preferDottedServices } from './units/dotted-names.ts';
 import { versionLine } from './args/version.ts';
 
 const exitStatusHelp = {
@@ -105,6 +106,7 @@ export function createProgram(context: Context, first?: string): Command {
   const only = first !== undefined && Object.hasOwn(verbs, first) ? verbs[first] : undefined;
   const all = [...Object.values(verbs), addComplete];
   for (const add of only === undefined ? all : [only]) add(program, context);
+  program.hook('preAction', (_, verb) => preferDottedServices(context, verb));
   addHelp(program, context);
   if (programName === 'fleetctl') {
     addFleetctlOptions(program);

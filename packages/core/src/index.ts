@@ -58,7 +58,7 @@ export type {
 export type { LeaseAge, MachineLeases } from './interfaces/machine-leases.ts';
 export { desiredStates } from './model/unit.ts';
 export { packings } from './model/cluster.ts';
-export { roles } from './model/assignment.ts';
+export { getsNoFile, roles } from './model/assignment.ts';
 export type { Assignment, Placement, PlacementFailures, Role } from './model/assignment.ts';
 export type { Brake, CorruptRecord, Packing, Policy } from './model/cluster.ts';
 export { recordVersion } from './model/machine.ts';

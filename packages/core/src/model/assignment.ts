@@ -85,3 +85,8 @@ export interface PlacementFailures {
 export const onPartitions = ['keep', 'stop'] as const;
 
 export type OnPartition = (typeof onPartitions)[number];
+
+/** With a unit file, another unit there could start a successor that must never run twice. */
+export function getsNoFile({ role, onPartition }: Assignment): boolean {
+  return role === 'successor' && onPartition === 'stop';
+}

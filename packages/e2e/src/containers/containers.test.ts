@@ -1,3 +1,4 @@
+import { writeDrain } from '@muster/api';
 import { FakeContainers } from '@muster/systemd';
 import { MemoryCluster } from '../in-memory.ts';
 
@@ -134,5 +135,60 @@ describe('new content for a running container', () => {
     await cluster.clock.advance(90_000);
     expect(jobs()).toEqual(['start web.service', 'stop web.service']);
     expect((await state())?.problem ?? '').not.toContain('runs on');
+  });
+});
+
+describe('with OnPartition=stop', () => {
+  const bound = (tag: string): string =>
+    `${web(tag)}[Service]\nExecStop=/bin/sleep 1\n[X-Fleet]\nOnPartition=stop\n`;
+
+  test('the old content comes back with the lease while the new one cannot be pulled', async () => {
+    await begin();
+    await cluster.write('web.service', bound('1'));
+    await cluster.write('web.service', bound('9'));
+    cluster.store.outage(true);
+    await cluster.clock.advance(20_000);
+    expect(await cluster.where('web.service')).toEqual([]);
+    cluster.store.outage(false);
+    await cluster.clock.advance(90_000);
+    expect(await state()).toMatchObject({
+      activeState: 'active',
+      problem: expect.stringContaining('It runs on'),
+    });
+  });
+
+  test('the next machine pulls first, and has no unit file while the old copy runs', async () => {
+    cluster = new MemoryCluster(2);
+    for (const machine of cluster.machines) {
+      podman = new FakeContainers(cluster.clock);
+      podman.registry.set('web:1', 1_000);
+      machine.containers = podman;
+    }
+    await cluster.start();
+    await cluster.write('web.service', bound('1'));
+    const { clock } = cluster;
+    await writeDrain(
+      {
+        units: cluster.machine(1).registry.units,
+        clock,
+        origin: { by: 'test' },
+        signal: new AbortController().signal,
+      },
+      'm1',
+      {},
+    );
+    const seen = new Set<string>();
+    for (let ms = 0; ms < 8_000; ms += 100) {
+      await clock.advance(100);
+      const files = await cluster.machine(2).systemd.files();
+      seen.add(
+        `on ${(await cluster.where('web.service')).join() || 'none'}, ${podman.images.size} images, ${files.size} files`,
+      );
+    }
+    expect([...seen].filter((line) => line !== 'on 1, 1 images, 0 files')).toEqual([
+      'on 1, 0 images, 0 files',
+      'on none, 1 images, 0 files',
+      'on 2, 1 images, 1 files',
+    ]);
   });
 });

@@ -1,0 +1,31 @@
+import { existsSync } from 'node:fs';
+import path from 'node:path';
+import { quadletUnitName } from '@muster/core';
+import type { Command } from 'commander';
+import type { Context } from '../connection/context.ts';
+import { selectUnits } from './select-units.ts';
+
+const unitOperands = new Set(['unit', 'target', 'template']);
+
+/**
+ * `build.image` is the name of a Quadlet file, but also short for `build.image.service`. Where such
+ * a service or its file exists, this makes the word mean that, as it did in the first release.
+ */
+export async function preferDottedServices({ connect }: Context, command: Command): Promise<void> {
+  let units: Promise<readonly { readonly name: string }[]> | undefined;
+  const resolve = async (word: unknown): Promise<unknown> => {
+    if (typeof word !== 'string' || quadletUnitName(path.basename(word)) === null) return word;
+    const service = `${word}.service`;
+    if (existsSync(service)) return service;
+    if (existsSync(word) || command.name() === 'verify') return word;
+    units ??= connect(command).units();
+    return selectUnits([service], await units).units.length > 0 ? service : word;
+  };
+  for (const [i, operand] of command.registeredArguments.entries()) {
+    if (!unitOperands.has(operand.name()) && command.name() !== 'verify') continue;
+    const value: unknown = command.processedArgs[i];
+    command.processedArgs[i] = await (Array.isArray(value)
+      ? Promise.all(value.map(resolve))
+      : resolve(value));
+  }
+}
