@@ -96,8 +96,11 @@ async function signOff(
     }
     if (membership.role === 'server') await takeTurn(setup, connection, membership, verdict);
   }
-  await stopMusterd(setup);
   const begun = { ...membership, servers, leaving: 'begun' as const };
+  // A later run must not ask a stopped musterd for the drain. A running one also writes this file,
+  // so that it is written again after the stop.
+  await writeMembership(config.state, begun);
+  await stopMusterd(setup);
   await writeMembership(config.state, begun);
   // A socket unit may have started musterd again. From now on it refuses to start.
   await stopMusterd(setup);
