@@ -71,7 +71,7 @@ function withDependents(
   return obstacles;
 }
 
-/** What runs belongs to a unit that was destroyed and submitted again. */
+/** The running copy belongs to a unit that was destroyed and submitted again. */
 function runsDestroyed({ assignment, checkpoint, loaded }: UnitInput): boolean {
   return isUp(loaded) && checkpoint !== null && checkpoint.incarnation !== assignment?.incarnation;
 }

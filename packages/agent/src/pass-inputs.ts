@@ -2,7 +2,7 @@ import type { AgentSnapshot, LoadedUnit } from '@muster/core';
 import type { Checkpoints } from './checkpoints.ts';
 import type { UnitInput } from './plan.ts';
 
-/** What a pass reads. If it is all the same as in the last pass, there is nothing to do. */
+/** The inputs of a pass. If they are all the same as in the last pass, there is nothing to do. */
 export interface PassInputs {
   readonly snapshot: AgentSnapshot;
   readonly listed: readonly LoadedUnit[];

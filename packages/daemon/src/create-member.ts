@@ -19,7 +19,7 @@ import { writeMembership } from './state-files/membership-file.ts';
 const addressEveryMs = 10_000;
 const renewalEveryMs = 3_600_000;
 
-/** What musterd does only on a machine that `musterctl init` or `join` has set up. */
+/** The part of musterd that runs only on a machine that `musterctl init` or `join` has set up. */
 export interface MemberPart {
   readonly run: (offlineStart: OfflineStart, signal: AbortSignal) => Promise<void>;
   readonly leads: (isLeading: boolean) => void;

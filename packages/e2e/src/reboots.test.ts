@@ -10,7 +10,7 @@ interface Played {
   readonly id: string;
   readonly zone: string;
   boots: number;
-  /** What it reports after a reboot. null: it does not come back. */
+  /** The system that it reports after a reboot. null: it does not come back. */
   after: MachineSystem | null;
   /** It does not use its permission. */
   isInhibited?: true;

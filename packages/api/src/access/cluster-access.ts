@@ -2,7 +2,7 @@ import type { AccessRegistry, Holder, MachineRole } from '@muster/core';
 import { serverUrl } from '../trust/names.ts';
 import type { Applicant } from '../v1/access-types.ts';
 
-/** What the API needs in a cluster that `musterctl init` has made. */
+/** The services that the API needs in a cluster that `musterctl init` has made. */
 export interface ClusterAccess {
   /** The role of this machine. */
   readonly role: MachineRole;

@@ -9,7 +9,7 @@ import type { ClientTls, Target } from './target.ts';
 
 export interface ApiClientOptions extends Target {
   /**
-   * Who makes the changes, for their records. The name in a client certificate takes precedence.
+   * The recorded author of the changes. The name in a client certificate takes precedence.
    */
   readonly user?: string;
   readonly fallback?: Fallback;

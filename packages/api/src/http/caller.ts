@@ -5,7 +5,7 @@ import { TLSSocket } from 'node:tls';
 import { accessRoles, generationOf } from '@muster/core';
 import type { AccessRole, MachineRole } from '@muster/core';
 
-/** Who has sent a request. */
+/** The sender of a request. */
 export interface Caller {
   /** Without a certificate, this is only what the client says. */
   readonly name: string;

@@ -1,9 +1,9 @@
 import type { AccessRole, MachineRole } from '@muster/core';
 import type { Caller } from './caller.ts';
 
-/** What an operation declares about its callers. */
+/** The rules for the callers of an operation. */
 export interface Permission {
-  /** Who may call it besides admins. `anybody` needs no certificate. Absent: only admins. */
+  /** The roles allowed besides admins. `anybody` needs no certificate. Absent: only admins. */
   readonly roles?: readonly AccessRole[] | 'anybody';
   /** It changes nothing, although its method is not GET. */
   readonly isReadOnly?: true;

@@ -14,7 +14,7 @@ import type { ProjectRequest } from '../v1/project-types.ts';
 
 export type RevisionOptions = Pick<ProjectRequest, 'prune' | 'adopt' | 'reset'>;
 
-/** What a revision is decided from. */
+/** The facts that a revision is decided from. */
 interface Basis extends RevisionOptions {
   readonly snapshot: ClusterSnapshot;
   readonly project: Project;

@@ -34,7 +34,7 @@ export class TrustedCluster {
   readonly placed = new PlacedCluster();
   readonly registry = openFakeRegistry(this.placed.store, { machineId: firstId });
   readonly audit: object[] = [];
-  /** What the hooks were asked to do with users of etcd. */
+  /** The calls of the hooks that concern users of etcd. */
   readonly etcdCalls: string[] = [];
   readonly hooks: MachineHooks = {
     admit: async ({ etcdUser, details }) => {

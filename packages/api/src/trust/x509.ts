@@ -4,7 +4,7 @@ import { InvalidInputError } from '@muster/core';
 import type { Authority } from '@muster/core';
 import { createKey, createSerial, nodeCrypto, publicKeyOf } from './keys.ts';
 
-/** What a certificate says. Times are in ms since the epoch. */
+/** The fields of a certificate. Times are in ms since the epoch. */
 export interface CertificateContent {
   readonly commonName: string;
   readonly role: string;

@@ -40,7 +40,7 @@ export async function writeReboot(
     const task = { ...nextTask(before, fresh), ...(force ? { isForced: true as const } : {}) };
     const hasJoined = before?.type === 'reboot' && before.state !== 'checking';
     answer = { bootId: task.bootId, result: hasJoined ? 'joined' : 'begun' };
-    // Whoever has drained the machine does not want it to get units.
+    // A user who has drained the machine does not want it to get units.
     const cordon = stored?.cordon ?? (before?.type === 'drain' ? { origin: before.origin } : null);
     return cordon === null ? { task } : { cordon, task };
   });

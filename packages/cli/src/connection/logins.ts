@@ -16,7 +16,7 @@ import type { Context } from './context.ts';
 
 type Environment = Context['environment'];
 
-/** What `musterctl login` has written to a directory. */
+/** The credentials that `musterctl login` has written to a directory. */
 export interface Login {
   readonly directory: string;
   readonly tls: { readonly ca: string; readonly cert: string; readonly key: string };

@@ -10,7 +10,7 @@ import type * as Yaml from 'yaml';
 import type { Place, Report } from './problems.ts';
 import { fullUnitName } from './file-names.ts';
 
-/** What one muster.yaml says. */
+/** The settings of one muster.yaml. */
 export interface Settings {
   readonly project: string | null;
   readonly units: ReadonlyMap<string, UnitSetting>;

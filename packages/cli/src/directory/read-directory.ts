@@ -27,7 +27,7 @@ import { stackLayers } from './stack-layers.ts';
 import type { StackedUnit } from './stack-layers.ts';
 import { isPartName, placeholdersFor } from './quadlet-files.ts';
 
-/** What one or more directories of unit files ask for. */
+/** The desired state, as read from one or more directories of unit files. */
 export interface UnitDirectory {
   readonly project: string | null;
   /** Sorted by name. Includes templates, and the instances that are asked for. */

@@ -10,7 +10,7 @@ import type { LocatedPlan, Locator } from './located-plan.ts';
 import { planLines, warningLines } from './plan-lines.ts';
 import type { PlanOptions } from './project-options.ts';
 
-/** What a user wants a project to become. */
+/** The state that a user requests for a project. */
 export interface ProjectChange {
   readonly project: string;
   readonly request: ProjectRequest;

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
-/** What a commit was found to contain. */
+/** A summary of the content of a commit. */
 export interface CommitSummary {
   readonly commit: string;
   readonly project: string;

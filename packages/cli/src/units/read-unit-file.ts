@@ -24,7 +24,7 @@ export function readUnitFile(file: string): string {
   const text = readText(file);
   if (quadletTypeOf(file) === null && !mayBeQuadlet(text)) return text;
   const own = parse(text);
-  // Whoever checks the text reports this error.
+  // The check of the text reports this error.
   if (own instanceof UnitFileSyntaxError) return text;
   const options = [
     ...placeholdersFor(file, text, own.options),

@@ -41,7 +41,7 @@ export interface UnitSource {
 export interface FoundSources {
   /** Each unit once. */
   readonly sources: readonly UnitSource[];
-  /** What is wrong in the directories. Units that could not be read are not in `sources`. */
+  /** The problems in the directories. Units that could not be read are not in `sources`. */
   readonly problems: readonly DirectoryProblem[];
   /** The project that the directories name. */
   readonly project: string | null;

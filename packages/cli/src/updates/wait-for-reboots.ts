@@ -63,7 +63,7 @@ export async function waitForReboots(
 class Progress {
   readonly done = new Map<string, MachineUpdate>();
   readonly #waiting: Waiting;
-  /** What was last printed about each machine. */
+  /** The status that was last printed about each machine. */
   readonly #shown = new Map<
     string,
     { readonly state: string; readonly line: string; readonly at: number }

@@ -23,7 +23,7 @@ export interface Authorities {
   readonly etcd: Authority;
 }
 
-/** Whoever knows the secret of a token gets a certificate with its role. */
+/** A caller who knows the secret of a token gets a certificate with its role. */
 export interface Token {
   /** SHA-256 of the secret, in hex. The secret itself is not stored. */
   readonly hash: string;
@@ -53,7 +53,7 @@ export interface Holder {
   readonly address: string | null;
   /** The end of the newest certificate, in ms since the epoch. */
   readonly expiresAt: number;
-  /** Who asked for the newest certificate. */
+  /** The requester of the newest certificate. */
   readonly origin: Origin;
   /** The id of the token that was used for it. null: there was none, as for a renewal. */
   readonly token: string | null;

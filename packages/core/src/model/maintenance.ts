@@ -74,7 +74,7 @@ export interface RebootTask extends Omit<DrainTask, 'type' | 'state'> {
   readonly failedBefore?: readonly string[];
   /** The machine may use the permission only while its own clock is within this period. */
   readonly window?: Period;
-  /** What went wrong. No other machine of the group is rebooted until this one is through. */
+  /** The failure. No other machine of the group is rebooted until this one is through. */
   readonly problem?: string;
 }
 

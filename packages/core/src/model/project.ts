@@ -27,7 +27,7 @@ export interface Project {
   readonly modRevision: Revision;
 }
 
-/** What a directory says about one unit. */
+/** The desired state of one unit of a directory. */
 export interface WantedUnit {
   readonly hash: string;
   readonly desiredState: DesiredState;
@@ -41,7 +41,7 @@ export interface ProjectUnit extends WantedUnit {
 }
 
 /**
- * What becomes of a unit that the directory does not have any more:
+ * The policy for a unit that the directory does not have any more:
  * - `never`: it stays, until an apply is told to prune.
  * - `last`: it is destroyed when everything else is up.
  * - `first`: it is destroyed at once, because a new unit needs its place.

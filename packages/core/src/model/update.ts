@@ -3,7 +3,7 @@ import type { Origin, Revision } from './unit.ts';
 /** `unknown`: the machine has not looked twice yet, or cannot tell. It never counts as `yes`. */
 export const rebootNeeds = ['yes', 'no', 'unknown'] as const;
 
-/** What a machine says about its operating system, as a part of its presence. */
+/** A machine's report about its operating system, as a part of its presence. */
 export interface MachineSystem {
   /** The version that was booted. Absent if it is not known. */
   readonly version?: string;
@@ -24,7 +24,7 @@ export interface MachineSystem {
   readonly failedUnits?: readonly string[];
 }
 
-/** What update_engine calls a version that it has installed, but does not remember. */
+/** update_engine's name for a version that it has installed, but does not remember. */
 export const anyOtherVersion = '0.0.0';
 
 /** The key of a machine's metadata that names its group. */
@@ -45,7 +45,7 @@ export interface UpdateGroup {
   readonly window?: string;
   /** How long a machine has to be well after its reboot. */
   readonly settleMs: number;
-  /** Who has paused the updates. Absent: nobody. */
+  /** The origin of the pause. Absent: updates are not paused. */
   readonly paused?: Origin;
   readonly origin: Origin;
   readonly modRevision: Revision;

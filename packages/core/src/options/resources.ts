@@ -252,7 +252,7 @@ function readPorts(file: UnitFile, name: string, problems: string[]): PortClaim[
   return [...claims.values()];
 }
 
-/** What cannot be counted is only worth a warning, because podman may accept it. */
+/** A port that cannot be counted gets only a warning, because podman may accept it. */
 function readPublished(file: UnitFile, name: string, warnings: string[]): PortClaim[] {
   const claims: PortClaim[] = [];
   const uncounted: string[] = [];

@@ -8,7 +8,7 @@ import { optionValues, parseUnitFile } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
 
-/** What a rollout has to know of a unit's file. */
+/** The properties of a unit's file that matter to a rollout. */
 export interface UnitTraits {
   readonly isGlobal: boolean;
   readonly isOneshot: boolean;

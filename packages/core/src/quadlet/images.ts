@@ -5,7 +5,7 @@ import { followNames, quadletTypeIn, splitFiles, unquote } from './stored-text.t
 
 /** An image that has to be on the machine before a unit starts. */
 export interface NeededImage {
-  /** What is pulled. */
+  /** The image that is pulled. */
   readonly source: string;
   /** Its name on the machine. */
   readonly name: string;

@@ -7,7 +7,7 @@ import type { Membership } from '../config/membership.ts';
 import { endpointAddresses } from './plan-members.ts';
 import { seatServer, stillServerError } from './seat-server.ts';
 
-/** What a server does in etcd when a machine joins, or its certificates are revoked. */
+/** The changes that a server makes in etcd when a machine joins, or its certificates are revoked. */
 export function machineHooks(
   { prefix, etcd, machine: self }: Membership,
   { roster, users }: EtcdAdmin,

@@ -11,7 +11,7 @@ export class SetupError extends MusterError {
   readonly code = 'setup';
 }
 
-/** What `init`, `join` and `leave` work with. */
+/** The dependencies of `init`, `join` and `leave`. */
 export interface Setup {
   /** The operator's configuration, without what follows from the membership. */
   readonly config: Config;

@@ -3,7 +3,7 @@ import { rebootNeeds } from '@muster/core';
 import { isRecord, StateFile } from '../state-files/state-file.ts';
 import type { Need } from './reboot-need.ts';
 
-/** What the next musterd of the same boot has to know about the system. */
+/** Facts about the system, saved for the next musterd of the same boot. */
 export interface BootNotes {
   readonly bootId: string;
   /** As the first musterd of this boot has read it. An update may change os-release later. */

@@ -19,7 +19,7 @@ export interface NeedSources {
 
 export interface NeedWatch extends NeedSources {
   readonly clock: Clock;
-  /** What an earlier musterd has found in this boot. null: nothing. */
+  /** The need that an earlier musterd has found in this boot. null: nothing. */
   readonly known: Need | null;
   readonly onChange: (need: Need) => void;
 }

@@ -4,7 +4,7 @@ import type { SystemReporter } from '@muster/registry';
 import type { StateFile } from '../state-files/state-file.ts';
 import type { BootNotes } from './boot-notes.ts';
 
-/** What each musterd finds out anew. null: it is not known, or does not apply. */
+/** The facts that each musterd finds out anew. null: it is not known, or does not apply. */
 interface Findings {
   readonly bootedAt: number | null;
   readonly staysUp: string | null;
@@ -20,7 +20,7 @@ export interface SystemStateOptions {
   readonly log: Log;
 }
 
-/** What the machine knows about its system. Each change is published. */
+/** The known state of the machine's system. Each change is published. */
 export class SystemState {
   readonly #options: SystemStateOptions;
   #notes: BootNotes;

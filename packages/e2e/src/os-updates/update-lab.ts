@@ -7,7 +7,7 @@ import { ServicePoller } from '../service-poller.ts';
 import { downtimesOf, installFakeOs, modulesDirectory, writing } from './fake-os.ts';
 import type { Downtime } from './fake-os.ts';
 
-/** What `musterctl updates` says about one machine. */
+/** The row of `musterctl updates` for one machine. */
 export type Row = UpdatesBody['machines'][number];
 
 export function isOut({ state }: Row): boolean {

@@ -31,7 +31,7 @@ export function machineKeyOf(requirements: Requirements): string {
 
 export const machine: Constraint = {
   reject: machineMismatch,
-  // What runs is not stopped for a missing generator. The agent reports that as its problem.
+  // A running unit is not stopped for a missing generator. The agent reports that as its problem.
   evict: (unit, host) => {
     const reason = machineMismatch(unit, host);
     return reason === noQuadlet ? null : reason;

@@ -113,7 +113,7 @@ class Mover {
       this.#moves.push(failure === undefined ? rest : { ...rest, failure });
       return;
     }
-    // What has failed says nothing about a later change, which may need no move at all.
+    // A failure says nothing about a later change, which may need no move at all.
     const isOutdated =
       move.asker.type === 'rolling' && !isForPresentChange(this.#model.snapshot, move);
     if (failure !== undefined && !isOutdated) this.#tryAgain({ ...rest, failure });

@@ -4,7 +4,7 @@ import { answeringState, arrivalFailure, isHolder } from '../hosts/unit-status.t
 import type { Model } from '../model/model.ts';
 
 /**
- * What keeps a unit from its turn in a rolling change:
+ * The obstacle that keeps a unit from its turn in a rolling change:
  * - `failed`: `unit` has failed with the new content.
  * - `down`: `units` have to be up first.
  * - `move`: `unit` has to get its new content on another machine first.
@@ -18,7 +18,7 @@ export type Obstacle = { readonly reason: string } & (
   | { readonly type: 'busy' | 'held' | 'away' }
 );
 
-/** What turns are decided from, by the leader and for explanations. */
+/** The facts that turns are decided from, by the leader and for explanations. */
 export interface TurnContext {
   readonly model: Model;
   /** Units that are between two machines. */

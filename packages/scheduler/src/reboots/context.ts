@@ -1,7 +1,7 @@
 import type { EtcdMember, RebootTask } from '@muster/core';
 import type { Model } from '../model/model.ts';
 
-/** What the steps of reboots are decided from. */
+/** The facts that the steps of reboots are decided from. */
 export interface RebootContext {
   readonly model: Model;
   /** ms since the epoch. Only windows are compared with it. */
@@ -29,6 +29,6 @@ export interface Reboot {
 export interface RebootDecision {
   /** The task to store. null: it ends. Absent: it stays as it is. */
   readonly next?: RebootTask | null;
-  /** What the machine waits for, or why the step is made. */
+  /** The reason for the wait or for the step. */
   readonly why: string;
 }

@@ -63,7 +63,7 @@ function rebootsOf({ model: { snapshot }, at }: RebootContext): Reboot[] {
   return [...tasks].map(([id, task]) => ({ id, task }));
 }
 
-/** What users have asked for comes first, and what was given up last. The rest is by zone and name. */
+/** Reboots that users asked for come first, and abandoned ones last. The rest is by zone and name. */
 function inOrder({ model, givenUp }: RebootContext, reboots: readonly Reboot[]): Reboot[] {
   const keyed = reboots.map((reboot) => {
     const { id, task } = reboot;

@@ -12,7 +12,7 @@ import { statusOf, worse } from './status.ts';
 import type { Status } from './status.ts';
 import { naturally } from './text.ts';
 
-/** What was last known of a machine, from the list or from the event of its end. */
+/** The last known details of a machine, from the list or from the event of its end. */
 export type KnownMachine = Pick<MachineBody, 'hostname' | 'metadata' | 'address' | 'version'>;
 
 /** The answers of the API from which the page is made. */

@@ -1,14 +1,14 @@
 import type { EventBody } from '@muster/api/client';
 import { groupOf, number } from './text.ts';
 
-/** What the page keeps of an event. */
+/** The fields of an event that the page keeps. */
 export interface Entry extends Pick<
   EventBody,
   'id' | 'revision' | 'time' | 'unit' | 'machine' | 'text'
 > {
   /** `routine`: a step that went well, and follows from another event. */
   readonly kind: 'wrong' | 'people' | 'decided' | 'routine';
-  /** What happened, without unit and machine. Events that agree in this can share a line. */
+  /** The description, without unit and machine. Events that agree in this can share a line. */
   readonly what: string;
   /** Its time. For an event without one: when it arrived, or the time of the events around it. */
   at: number | null;

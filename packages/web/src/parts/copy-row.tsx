@@ -2,7 +2,7 @@ import type { Copy } from '../model/cluster.ts';
 import { explained, isWrong } from '../model/status.ts';
 import { Age, Mark, Sentence, Text } from './text.tsx';
 
-/** What systemd says of a copy, since when, and why. */
+/** Shows systemd's state of a copy, with its time and reason. */
 export function CopyState({ of: { state, status, reason } }: { of: Copy }) {
   if (state === null)
     return (

@@ -22,7 +22,7 @@ import { Mark, Text } from './text.tsx';
 
 interface Props {
   readonly machine: Machine;
-  /** What has one of these words in its name is lit up. Without words, everything is. */
+  /** Names with one of these words are highlighted. Without words, all are. */
   readonly words: readonly string[];
 }
 
