@@ -28,6 +28,17 @@ test('containers go only to machines with Quadlet', async () => {
   expect([await cluster.where('a.service'), await cluster.where('b.service')]).toEqual([[3], [3]]);
 });
 
+test('a container destroyed while musterd is down stops, even if its replacement has no image', async () => {
+  await begin(2);
+  await cluster.write('web.service', web('1'));
+  await cluster.machine(2).kill(1_000);
+  await cluster.destroy('web.service');
+  await cluster.write('web.service', web('9'));
+  cluster.machine(2).start();
+  await cluster.clock.advance(30_000);
+  expect(cluster.machine(2).systemd.asked.map(({ type }) => type)).toEqual(['start', 'stop']);
+});
+
 describe('a new container', () => {
   beforeEach(() => begin());
 
