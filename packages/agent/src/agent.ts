@@ -9,21 +9,21 @@ import type {
   CheckpointStore,
   Systemd,
 } from '@muster/core';
-import { Applier } from './applier.ts';
-import type { AgentState, AwaitedJob } from './applier.ts';
-import { Checkpoints } from './checkpoints.ts';
-import { FileComparison } from './file-comparison.ts';
-import { Healing } from './healing.ts';
-import { SelfFencing, clearFencedMarks } from './self-fencing.ts';
-import { isUp, planUnit } from './plan.ts';
-import type { JobType, MachineFacts, UnitInput, UnitTask } from './plan.ts';
-import { Publisher } from './publisher.ts';
-import { planOffline } from './offline-start.ts';
-import type { AssignmentReader, OfflineStart } from './offline-start.ts';
-import type { AgentObserver } from './observer.ts';
-import { byName, isSame, unitInputs } from './pass-inputs.ts';
-import type { PassInputs } from './pass-inputs.ts';
-import { Preparations } from './preparations.ts';
+import { Applier } from './act/applier.ts';
+import type { AgentState, AwaitedJob } from './act/applier.ts';
+import { Checkpoints } from './act/checkpoints.ts';
+import { FileComparison } from './act/file-comparison.ts';
+import { Healing } from './decide/healing.ts';
+import { SelfFencing, clearFencedMarks } from './outages/self-fencing.ts';
+import { isUp, planUnit } from './decide/plan.ts';
+import type { JobType, MachineFacts, UnitInput, UnitTask } from './decide/plan.ts';
+import { Publisher } from './report/publisher.ts';
+import { planOffline } from './outages/offline-start.ts';
+import type { AssignmentReader, OfflineStart } from './outages/offline-start.ts';
+import type { AgentObserver } from './act/observer.ts';
+import { byName, isSame, unitInputs } from './act/pass-inputs.ts';
+import type { PassInputs } from './act/pass-inputs.ts';
+import { Preparations } from './act/preparations.ts';
 
 export interface AgentOptions {
   readonly registry: AgentRegistry;

@@ -6,10 +6,10 @@ import type { eventAnswer } from './events/event-schemas.ts';
 import type { ErrorBody } from './http/http-error.ts';
 import { operations } from './operations.ts';
 import { ApiFixture } from './testing/fixture.ts';
-import { errorCodes } from './v1/error-codes.ts';
-import type { errorAnswer } from './v1/error-codes.ts';
+import { errorCodes } from './schemas/error-codes.ts';
+import type { errorAnswer } from './schemas/error-codes.ts';
 import { buildOpenApi } from './v1/openapi.ts';
-import type { Body } from './v1/schema.ts';
+import type { Body } from './schemas/schema.ts';
 
 test('the document is valid OpenAPI 3.1', () => {
   const program = `

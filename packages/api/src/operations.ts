@@ -3,14 +3,20 @@ import { accessOperations } from './access/operations.ts';
 import { eventAnswer, eventsHeaders, eventsQuery } from './events/event-schemas.ts';
 import { projectOperations } from './projects/operations.ts';
 import { updateOperations } from './updates/operations.ts';
-import * as cluster from './v1/cluster-answers.ts';
-import * as moves from './v1/move-answers.ts';
-import * as machines from './v1/machine-answers.ts';
+import * as cluster from './schemas/cluster-answers.ts';
+import * as moves from './schemas/move-answers.ts';
+import * as machines from './schemas/machine-answers.ts';
 import type { Operations } from './v1/openapi.ts';
-import { drainQuery, inspectQuery, journalQuery, listQuery, longListQuery } from './v1/queries.ts';
-import * as requests from './v1/requests.ts';
-import * as units from './v1/unit-answers.ts';
-import { waitLine } from './v1/wait-line.ts';
+import {
+  drainQuery,
+  inspectQuery,
+  journalQuery,
+  listQuery,
+  longListQuery,
+} from './schemas/queries.ts';
+import * as requests from './schemas/requests.ts';
+import * as units from './schemas/unit-answers.ts';
+import { waitLine } from './schemas/wait-line.ts';
 
 const remote = ['machine-absent', 'machine-unreachable', 'systemd-unavailable'] as const;
 const inspection = {

@@ -23,8 +23,8 @@ import type { Forwarder } from './http/forwarder.ts';
 import { inspectHere, inspectUnit } from './machines/inspect.ts';
 import { getMachineUse, getOwnUse } from './machines/machine-use.ts';
 import type { UseOptions } from './machines/machine-use.ts';
-import { answersFrom, longList } from './v1/answer-list.ts';
-import { rowKeys } from './v1/list-changes.ts';
+import { answersFrom, longList } from './lists/answer-list.ts';
+import { rowKeys } from './lists/list-changes.ts';
 import { renderRolling } from './render/rolling-changes.ts';
 import { originOf } from './http/origin.ts';
 import {

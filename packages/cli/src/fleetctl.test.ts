@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { makeTls } from '../../api/src/testing/make-tls.ts';
-import { unitStatusOf } from './commands/status.ts';
+import { unitStatusOf } from './commands/units/status.ts';
 import { m1, m2, simple, useCliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';
 

@@ -11,13 +11,13 @@ const order: Readonly<Record<string, string>> = {
   core: 'runtime text model unit-file quadlet interfaces options projects updates',
   registry: 'store etcd memory records view history presence leader members',
   systemd: 'dbus files lease-guard fake manager podman host',
-  agent: '',
+  agent: 'decide act report outages',
   scheduler:
     'collections hosts constraints model selection placement moves liveness rollouts reboots planner explain leader',
-  api: 'analyze http v1 trust access listen render units projects machines updates cluster events fleet client',
+  api: 'analyze http schemas v1 lists trust access listen render units projects machines updates cluster events fleet client',
   daemon:
     'runtime config state-files telemetry service-manager membership machine updates reload dev-etcd servers setup',
-  cli: 'args directory output connection help progress units projects sync updates lists web completion commands',
+  cli: 'args directory output connection help progress units projects sync updates lists web completion commands/units commands/machines commands/projects commands/access commands',
   web: 'model live parts views',
 };
 

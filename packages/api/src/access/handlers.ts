@@ -10,7 +10,7 @@ import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import type { TimedOrigin } from '../trust/certificates.ts';
 import { createToken, renderToken, tokenId } from '../trust/tokens.ts';
-import * as schemas from '../v1/access-schemas.ts';
+import * as schemas from '../schemas/access-schemas.ts';
 import type { HolderBody, NewTokenBody, TokenBody } from '../v1/access-types.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { serverUrls } from './cluster-access.ts';

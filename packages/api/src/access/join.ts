@@ -10,7 +10,7 @@ import { sha256 } from '../trust/keys.ts';
 import { etcdUserOf } from '../trust/names.ts';
 import { readAuthorities, tokenId } from '../trust/tokens.ts';
 import { readSigningRequest } from '../trust/x509.ts';
-import { joinRequest } from '../v1/access-schemas.ts';
+import { joinRequest } from '../schemas/access-schemas.ts';
 import type { Credentials, JoinRequest } from '../v1/access-types.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { serverUrls } from './cluster-access.ts';

@@ -100,7 +100,7 @@ export type {
   RolloutBody,
   UnitChangeBody,
 } from '../v1/project-types.ts';
-export type { GroupPatch, RebootBegunBody, UpdatesBody } from '../v1/update-schemas.ts';
+export type { GroupPatch, RebootBegunBody, UpdatesBody } from '../schemas/update-schemas.ts';
 export type { DrainBody } from '../v1/move-types.ts';
 export type {
   RebalanceBegunBody,

@@ -1,4 +1,4 @@
-import { ListCopy, rowKeys } from '../v1/list-changes.ts';
+import { ListCopy, rowKeys } from '../lists/list-changes.ts';
 import type {
   MachineBody,
   MachinesBody,

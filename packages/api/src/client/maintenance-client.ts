@@ -11,7 +11,7 @@ import type {
   GroupWrittenBody,
   RebootBegunBody,
   UpdatesBody,
-} from '../v1/update-schemas.ts';
+} from '../schemas/update-schemas.ts';
 
 /** The part of `ApiClient` that takes machines out of service. */
 export interface MaintenanceClient {

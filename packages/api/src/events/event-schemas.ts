@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
-import { machineId } from '../v1/requests.ts';
-import { count, nullable, words } from '../v1/schema.ts';
+import { machineId } from '../schemas/requests.ts';
+import { count, nullable, words } from '../schemas/schema.ts';
 import { eventTypes } from './event.ts';
 
 const position = 'A revision, or the `id` of an event.';

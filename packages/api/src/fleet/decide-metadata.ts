@@ -1,4 +1,4 @@
-import { isMetadataKey, isMetadataValue } from '../v1/metadata.ts';
+import { isMetadataKey, isMetadataValue } from '../schemas/metadata.ts';
 import { isMachineId } from '../v1/read-request.ts';
 import type { MetadataOpBody } from './read-body.ts';
 

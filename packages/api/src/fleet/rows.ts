@@ -10,7 +10,7 @@ import type {
 } from '@muster/core';
 import { doesAnswer, holders } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
-import { mergedMetadata } from '../v1/metadata.ts';
+import { mergedMetadata } from '../schemas/metadata.ts';
 import type { GlobalUnits } from '../render/global-units.ts';
 import { fleetCurrentState } from './current-state.ts';
 import type { FleetMachine, FleetOption, FleetUnit, FleetUnitState } from './entities.ts';

@@ -1,7 +1,7 @@
 import { InvalidInputError } from '@muster/core';
 import type { ClusterSnapshot, Clock, Origin, Revision, UnitRegistry } from '@muster/core';
 import { HttpError } from '../http/http-error.ts';
-import { patchMetadata } from '../v1/metadata.ts';
+import { patchMetadata } from '../schemas/metadata.ts';
 
 export interface MetadataWriter {
   readonly units: UnitRegistry;

@@ -1,6 +1,6 @@
 import type { Operations } from '../v1/openapi.ts';
-import * as projects from '../v1/project-schemas.ts';
-import { listQuery } from '../v1/queries.ts';
+import * as projects from '../schemas/project-schemas.ts';
+import { listQuery } from '../schemas/queries.ts';
 
 const planErrors = [
   'content-missing',

@@ -16,7 +16,7 @@ import { renderPolicy } from './policy.ts';
 import { renderRebalance } from './policy.ts';
 import { deriveCurrentState, doesAnswer } from './current-state.ts';
 import type { UnitRecords } from './current-state.ts';
-import { mergedMetadata } from '../v1/metadata.ts';
+import { mergedMetadata } from '../schemas/metadata.ts';
 import { allocatedByMachine } from './allocated-resources.ts';
 import type { ResourceCache } from './allocated-resources.ts';
 import type { GlobalUnits } from './global-units.ts';

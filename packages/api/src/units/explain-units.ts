@@ -2,7 +2,7 @@ import { closestWithin, NotFoundError } from '@muster/core';
 import type { Clock, ClusterSnapshot, Explainer, Explanation, UnitRegistry } from '@muster/core';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { silenceOf, snapshotFor } from '../v1/list-snapshot.ts';
+import { silenceOf, snapshotFor } from '../lists/list-snapshot.ts';
 import { originOf } from '../http/origin.ts';
 import { readPlanRequest, readUnitName } from '../v1/read-request.ts';
 import { readJson } from '../http/request-body.ts';

@@ -1,7 +1,7 @@
 import type { Operations } from '../v1/openapi.ts';
-import { listQuery } from '../v1/queries.ts';
-import { drainRequest } from '../v1/requests.ts';
-import * as updates from '../v1/update-schemas.ts';
+import { listQuery } from '../schemas/queries.ts';
+import { drainRequest } from '../schemas/requests.ts';
+import * as updates from '../schemas/update-schemas.ts';
 
 /** The routes about reboots. `handlers.ts` answers them. */
 export const updateOperations = {

@@ -4,7 +4,7 @@ import { HttpError } from '../http/http-error.ts';
 import { quoted } from '../http/quoted.ts';
 import type { MaintenanceWriter } from '../machines/write-maintenance.ts';
 import { assertHeeded } from '../units/assert-heeded.ts';
-import type { GroupPatch, GroupWrittenBody } from '../v1/update-schemas.ts';
+import type { GroupPatch, GroupWrittenBody } from '../schemas/update-schemas.ts';
 import { renderGroup } from './render-updates.ts';
 
 const maxAttempts = 5;

@@ -5,7 +5,7 @@ import { writeMaintenance } from '../machines/write-maintenance.ts';
 import type { MaintenanceWriter } from '../machines/write-maintenance.ts';
 import { assertHeeded } from '../units/assert-heeded.ts';
 import type { DrainRequest } from '../v1/move-types.ts';
-import type { RebootBegunBody } from '../v1/update-schemas.ts';
+import type { RebootBegunBody } from '../schemas/update-schemas.ts';
 
 /**
  * Asks the leader to reboot a machine. A second request before the reboot joins the first one.

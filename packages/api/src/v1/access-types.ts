@@ -1,5 +1,5 @@
-import type * as schemas from './access-schemas.ts';
-import type { Body } from './schema.ts';
+import type * as schemas from '../schemas/access-schemas.ts';
+import type { Body } from '../schemas/schema.ts';
 
 /** A machine that asks to join. */
 export type Applicant = Body<typeof schemas.applicant>;

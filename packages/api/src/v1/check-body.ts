@@ -4,7 +4,7 @@ import type { ValueError } from '@sinclair/typebox/errors';
 import { Check } from '@sinclair/typebox/value';
 import { InvalidInputError } from '@muster/core';
 import { quoted } from '../http/quoted.ts';
-import type { Body, Faults } from './schema.ts';
+import type { Body, Faults } from '../schemas/schema.ts';
 
 /**
  * Returns the body with its type.

@@ -1,6 +1,6 @@
-import type * as moves from './move-answers.ts';
-import type { drainRequest } from './requests.ts';
-import type { Body } from './schema.ts';
+import type * as moves from '../schemas/move-answers.ts';
+import type { drainRequest } from '../schemas/requests.ts';
+import type { Body } from '../schemas/schema.ts';
 
 /** The types of the bodies about moves and drains, made from their schemas. */
 

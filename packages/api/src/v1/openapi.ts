@@ -1,11 +1,11 @@
 import type { TObject, TSchema } from '@sinclair/typebox';
 import type { Permission } from '../http/permission.ts';
-import { holderName, tokenId } from './access-schemas.ts';
-import { errorAnswer, errorCodes } from './error-codes.ts';
-import type { ErrorCode } from './error-codes.ts';
-import { projectName } from './project-schemas.ts';
-import { machineId, unitName } from './requests.ts';
-import { groupName } from './update-schemas.ts';
+import { holderName, tokenId } from '../schemas/access-schemas.ts';
+import { errorAnswer, errorCodes } from '../schemas/error-codes.ts';
+import type { ErrorCode } from '../schemas/error-codes.ts';
+import { projectName } from '../schemas/project-schemas.ts';
+import { machineId, unitName } from '../schemas/requests.ts';
+import { groupName } from '../schemas/update-schemas.ts';
 
 /** One method of one route. */
 interface Operation extends Permission {

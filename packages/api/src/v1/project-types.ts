@@ -1,5 +1,5 @@
-import type * as projects from './project-schemas.ts';
-import type { Body } from './schema.ts';
+import type * as projects from '../schemas/project-schemas.ts';
+import type { Body } from '../schemas/schema.ts';
 
 /** The types of the bodies about projects, made from their schemas. */
 

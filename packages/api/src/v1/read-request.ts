@@ -2,7 +2,7 @@ import { InvalidInputError, reservedNameProblem } from '@muster/core';
 import type { JournalQuery } from '@muster/core';
 import { quoted } from '../http/quoted.ts';
 import { checkBody, checkQuery, fits } from './check-body.ts';
-import { drainQuery, journalQuery, longListQuery } from './queries.ts';
+import { drainQuery, journalQuery, longListQuery } from '../schemas/queries.ts';
 import {
   cordonRequest,
   destroyRequest,
@@ -18,7 +18,7 @@ import {
   unitName,
   unitsRequest,
   waitRequest,
-} from './requests.ts';
+} from '../schemas/requests.ts';
 import type { DrainRequest } from './move-types.ts';
 import type { RebalanceRequest } from './rebalance-types.ts';
 import type { CordonRequest, PlanRequest, PolicyPatch, UnitRequest, WaitRequest } from './types.ts';

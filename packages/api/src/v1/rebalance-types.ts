@@ -1,6 +1,6 @@
-import type * as cluster from './cluster-answers.ts';
-import type { rebalanceRequest } from './requests.ts';
-import type { Body } from './schema.ts';
+import type * as cluster from '../schemas/cluster-answers.ts';
+import type { rebalanceRequest } from '../schemas/requests.ts';
+import type { Body } from '../schemas/schema.ts';
 
 /** The types of the bodies of /v1/rebalance, made from their schemas. */
 

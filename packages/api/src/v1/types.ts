@@ -1,9 +1,9 @@
-import type * as cluster from './cluster-answers.ts';
-import type * as machines from './machine-answers.ts';
-import type * as requests from './requests.ts';
-import type { Body } from './schema.ts';
-import type * as units from './unit-answers.ts';
-import type * as wait from './wait-line.ts';
+import type * as cluster from '../schemas/cluster-answers.ts';
+import type * as machines from '../schemas/machine-answers.ts';
+import type * as requests from '../schemas/requests.ts';
+import type { Body } from '../schemas/schema.ts';
+import type * as units from '../schemas/unit-answers.ts';
+import type * as wait from '../schemas/wait-line.ts';
 
 /*
  * The types of all bodies. They are made from the schemas, which describe each field. This file

@@ -1,0 +1,346 @@
+import {
+  HostUnitError,
+  MusterError,
+  SystemdUnavailableError,
+  StoreUnavailableError,
+  backoffMs,
+} from '@muster/core';
+import type { Clock, Log, Systemd } from '@muster/core';
+import type { Checkpoints } from './checkpoints.ts';
+import type { AgentObserver } from './observer.ts';
+import { checkpointBefore } from '../decide/plan.ts';
+import type { JobType, UnitTask } from '../decide/plan.ts';
+import type { Problem } from '../decide/states.ts';
+import type { SortedTasks } from '../decide/hold-back.ts';
+
+export interface ApplierOptions {
+  readonly systemd: Systemd;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly observer?: Pick<AgentObserver, 'taskEnded'>;
+}
+
+/** A job that this process has requested and that has not ended yet, as far as it knows. */
+export interface AwaitedJob {
+  readonly type: JobType;
+  /** Boot-clock ms of the request. */
+  readonly since: number;
+  /** Mod revision of the assignment that the job follows from. 0: there was none. */
+  readonly revision: number;
+}
+
+/** The agent's knowledge. The applier updates it while it carries out tasks. */
+export interface AgentState {
+  readonly checkpoints: Checkpoints;
+  /** unit → hash of muster's unit file on disk */
+  readonly files: Map<string, string>;
+  /** Returns whether the assignments behind the tasks are still valid. */
+  readonly isHeld: () => boolean;
+  /** unit → its latest job, until that has ended */
+  readonly awaited: Map<string, AwaitedJob>;
+  /**
+   * unit → its mark in `Systemd.fenced` when its latest job was requested. null: it had none. It
+   * outlives a request that got no answer, because systemd may have accepted that job.
+   */
+  readonly marksAtRequest: Map<string, number | null>;
+}
+
+export interface Outcome {
+  /** The number of tasks that were done without a job. No event will report their effect. */
+  readonly doneWithoutJob: number;
+  readonly failed: number;
+  /** Units that the agent started again without a request. */
+  readonly healed: readonly string[];
+}
+
+/** If nothing has failed for this long, delays begin with the shortest again. */
+const forgetMs = 10 * 60_000;
+
+/** Keeps the agent from repeating a failed task at once. */
+interface Delay {
+  readonly failures: number;
+  /** Boot-clock ms. */
+  readonly until: number;
+  /**
+   * Mod revision of the assignment that could not be carried out. 0: there was none. A newer
+   * assignment is tried at once.
+   */
+  readonly revision: number;
+}
+
+/** The task cannot be carried out on this machine. `message` is shown to the user. */
+class RefusedHere extends MusterError {
+  readonly code = 'refused-here';
+}
+
+/**
+ * Carries out tasks: first it writes and removes unit files, then it reloads systemd at most once,
+ * then it requests all jobs.
+ *
+ * If a step of a task fails, the rest of that task waits for the next attempt. Other units are not
+ * affected. A stop is requested even if other steps have failed, because the unit to stop may be the
+ * one that has filled the disk.
+ */
+export class Applier {
+  readonly #options: ApplierOptions;
+  readonly #delays = new Map<string, Delay>();
+  readonly #problems = new Map<string, Problem>();
+  /** Units that systemd could not stop. Their problem is solved when they are down. */
+  readonly #unstopped = new Set<string>();
+
+  constructor(options: ApplierOptions) {
+    this.#options = options;
+  }
+
+  /** Returns the units for which an assignment could not be carried out, and why. */
+  get problems(): ReadonlyMap<string, Problem> {
+    return this.#problems;
+  }
+
+  /** Returns whether the agent still has to wait before it tries this assignment again. */
+  isDelayed(unit: string, revision: number): boolean {
+    const delay = this.#delays.get(unit);
+    return delay?.revision === revision && this.#options.clock.monotonic() < delay.until;
+  }
+
+  /** Forgets the failures of all other units, because they have left this machine. */
+  keepOnly(units: ReadonlySet<string>): void {
+    for (const unit of this.#delays.keys()) if (!units.has(unit)) this.#delays.delete(unit);
+    for (const unit of this.#problems.keys()) if (!units.has(unit)) this.#problems.delete(unit);
+  }
+
+  /**
+   * Records that systemd accepted a stop but could not stop the unit, like a mount that is in use.
+   * If the unit still has to end, the agent requests the stop again after a delay.
+   */
+  couldNotStop(unit: string, revision: number, result: string): void {
+    this.#delay({ unit, revision }, 500, 30_000);
+    const text = `systemd could not stop it (${result})`;
+    this.#problems.set(unit, { text, revision, isUnstopped: true });
+    this.#unstopped.add(unit);
+  }
+
+  /** Removes the problems of units that could not be stopped and have ended since. */
+  forgetEnded(isUnitUp: (unit: string) => boolean): void {
+    for (const unit of this.#unstopped) {
+      if (isUnitUp(unit)) continue;
+      this.#unstopped.delete(unit);
+      this.#problems.delete(unit);
+    }
+  }
+
+  /** Returns whether any task waits for its next attempt. */
+  hasDelays(): boolean {
+    const now = this.#options.clock.monotonic();
+    return [...this.#delays.values()].some(({ until }) => until > now);
+  }
+
+  /**
+   * Records why tasks are not carried out now. A unit that waits loses the problem of an earlier
+   * assignment. @returns whether there is something new to publish
+   */
+  postpone({ waiting, failed }: SortedTasks): boolean {
+    const outdated = waiting.filter(
+      ({ unit, revision }) => (this.#problems.get(unit)?.revision ?? revision) !== revision,
+    );
+    for (const { unit } of outdated) this.#problems.delete(unit);
+    for (const { task, error } of failed) {
+      this.#fail(task, error);
+      this.#options.observer?.taskEnded(task.job ?? 'none', 'failed');
+    }
+    return outdated.length + failed.length > 0;
+  }
+
+  async apply(tasks: readonly UnitTask[], state: AgentState): Promise<Outcome> {
+    const failed = new Set<string>();
+    const attempt = async (task: UnitTask, step: () => Promise<void>): Promise<void> => {
+      try {
+        assertHeld(task, state);
+        await step();
+      } catch (error) {
+        failed.add(task.unit);
+        this.#fail(task, error);
+      }
+    };
+    const each = (step: (task: UnitTask) => Promise<void>): Promise<void[]> =>
+      Promise.all(
+        tasks.map(async (task) => {
+          if (!failed.has(task.unit)) await attempt(task, () => step(task));
+        }),
+      );
+    await each((task) => this.#write(task, state));
+    await each((task) => this.#remove(task, state));
+    await this.#reload(tasks, { state, failed, attempt });
+    const isIncomplete = new Set(failed);
+    // Read only now, because the lease may have been lost and regained during the steps before.
+    const fenced = await this.#options.systemd.fenced();
+    await each((task) => this.#job(task, state, fenced));
+    const stops = tasks.filter(({ job, unit }) => job === 'stop' && isIncomplete.has(unit));
+    // Without the checkpoint of the task, because its other steps are not done yet.
+    await Promise.all(
+      stops.map((task) =>
+        attempt(task, () => this.#job({ ...task, checkpoint: null }, state, fenced)),
+      ),
+    );
+    for (const task of tasks) {
+      const isFailed = failed.has(task.unit);
+      if (!isFailed) this.#succeed(task);
+      this.#options.observer?.taskEnded(task.job ?? 'none', isFailed ? 'failed' : 'done');
+    }
+    const doneWithoutJob = tasks.filter((t) => t.job === null && !failed.has(t.unit)).length;
+    const healed = tasks.filter((t) => t.isHealing && !failed.has(t.unit)).map((t) => t.unit);
+    return { doneWithoutJob, failed: failed.size, healed };
+  }
+
+  async #write(task: UnitTask, state: AgentState): Promise<void> {
+    if (task.write === null) return;
+    const { text } = task;
+    if (text === undefined) throw new RefusedHere(`its unit file ${task.write} is missing in etcd`);
+    const written = await this.#options.systemd.writeFile(task.unit, {
+      hash: task.write,
+      text,
+      ...(task.epoch === null ? {} : { epoch: task.epoch }),
+    });
+    if (written.type === 'refused') throw new RefusedHere(written.reason);
+    state.files.set(task.unit, task.write);
+  }
+
+  async #remove(task: UnitTask, state: AgentState): Promise<void> {
+    if (!task.remove) return;
+    await this.#options.systemd.resetFailed(task.unit);
+    await this.#forget(task.unit, state);
+  }
+
+  async #forget(unit: string, state: AgentState): Promise<void> {
+    await this.#options.systemd.removeFile(unit);
+    state.files.delete(unit);
+    await state.checkpoints.remove(unit);
+    state.awaited.delete(unit);
+    state.marksAtRequest.delete(unit);
+  }
+
+  /**
+   * Reloads systemd if it has to read changed unit files or links. After a removal this is needed
+   * only if something keeps the unit loaded.
+   */
+  async #reload(
+    tasks: readonly UnitTask[],
+    {
+      state,
+      failed,
+      attempt,
+    }: {
+      state: AgentState;
+      failed: ReadonlySet<string>;
+      attempt: (task: UnitTask, step: () => Promise<void>) => Promise<void>;
+    },
+  ): Promise<void> {
+    const { systemd } = this.#options;
+    const concerned = tasks.filter((task) => task.reload && state.files.has(task.unit));
+    const removed = tasks.filter((task) => task.remove);
+    if (removed.length > 0) {
+      const loaded = new Map((await systemd.listUnits()).map((u) => [u.name, u.loadState]));
+      concerned.push(...removed.filter((task) => loaded.get(task.unit) === 'loaded'));
+    }
+    const areLinksNew = systemd.needsReload();
+    if (areLinksNew) concerned.push(...tasks.filter((task) => task.write !== null || task.remove));
+    const toReload = [...new Set(concerned)].filter(({ unit }) => !failed.has(unit));
+    if (toReload.length === 0 && !areLinksNew) return;
+    const reloading = systemd.reload();
+    // If no task needs this reload, its failure fails the whole pass.
+    if (toReload.length === 0) await reloading;
+    await Promise.all(toReload.map((task) => attempt(task, () => reloading)));
+  }
+
+  async #job(
+    task: UnitTask,
+    state: AgentState,
+    fenced: ReadonlyMap<string, number>,
+  ): Promise<void> {
+    if (task.remove) return;
+    const { checkpoints } = state;
+    if (task.job !== null) {
+      const before = checkpointBefore(checkpoints.get(task.unit), task);
+      if (before !== null)
+        await (task.job === 'stop' ? checkpoints.keep(before) : checkpoints.save(before));
+      state.awaited.set(task.unit, {
+        type: task.job,
+        since: this.#options.clock.monotonic(),
+        revision: task.revision,
+      });
+      state.marksAtRequest.set(task.unit, fenced.get(task.unit) ?? null);
+      try {
+        assertHeld(task, state);
+        await this.#requestJob(task);
+      } catch (error) {
+        state.awaited.delete(task.unit);
+        // The unit with this name belongs to the host now. Only muster's own data is removed.
+        if (error instanceof HostUnitError && task.revision === 0)
+          return this.#forget(task.unit, state);
+        throw error;
+      }
+    }
+    if (task.checkpoint !== null) await checkpoints.keep(task.checkpoint);
+  }
+
+  async #requestJob({ job, unit, epoch, resetsFailed }: UnitTask): Promise<void> {
+    const { systemd } = this.#options;
+    if (job === 'stop') return systemd.stop(unit);
+    if (resetsFailed) await systemd.resetFailed(unit);
+    if (epoch !== null) await systemd.setEpoch(unit, epoch);
+    await (job === 'restart' ? systemd.restart(unit) : systemd.start(unit));
+  }
+
+  #succeed(task: UnitTask): void {
+    const { unit, reason, job, write, remove } = task;
+    if (task.isHealing) this.#delay(task, 1_000, 60_000);
+    // A stop keeps its delay until it is known whether the unit has ended.
+    else if ((job !== null && job !== 'stop') || write !== null || remove) {
+      this.#delays.delete(unit);
+    }
+    this.#problems.delete(unit);
+    this.#unstopped.delete(unit);
+    const details = { unit, job, reason, wrote: write !== null, removed: remove };
+    this.#options.log.info(details, 'carried out a task for a unit');
+  }
+
+  /** Doubles the delay after each failure in a row. @returns milliseconds */
+  #delay(
+    { unit, revision }: Pick<UnitTask, 'unit' | 'revision'>,
+    firstMs: number,
+    longestMs: number,
+  ): number {
+    const now = this.#options.clock.monotonic();
+    const before = this.#delays.get(unit);
+    const isInARow = before?.revision === revision && now - before.until < forgetMs;
+    const failures = isInARow ? before.failures + 1 : 1;
+    const delayMs = backoffMs(failures, firstMs, longestMs);
+    this.#delays.set(unit, { failures, revision, until: now + delayMs });
+    return delayMs;
+  }
+
+  #fail(task: UnitTask, error: unknown): void {
+    const { log } = this.#options;
+    const delayMs = this.#delay(task, 500, 30_000);
+    const isOutage =
+      error instanceof SystemdUnavailableError || error instanceof StoreUnavailableError;
+    // An outage is not a problem of the unit.
+    if (!isOutage) {
+      const text = error instanceof Error ? error.message : String(error);
+      this.#problems.set(task.unit, { text, revision: task.revision });
+    }
+    log.warn(
+      { err: error, unit: task.unit, reason: task.reason, delayMs },
+      'cannot carry out a task for a unit now',
+    );
+  }
+}
+
+/**
+ * Throws if the lease has ended since the task was decided, as after a suspend. Another machine may
+ * have the unit by now.
+ */
+function assertHeld({ isHealing }: UnitTask, { isHeld }: AgentState): void {
+  if (isHealing || isHeld()) return;
+  throw new StoreUnavailableError('the lease of this machine has ended since the task was decided');
+}

@@ -1,0 +1,66 @@
+import { parseUnitFile, runtimeHash, UnitFileSyntaxError } from '@muster/core';
+import type { AgentRegistry, Log } from '@muster/core';
+import type { UnitInput } from '../decide/plan.ts';
+
+/**
+ * Finds out which changed unit files need no restart. Both versions are read from etcd by their
+ * hashes, because the file on disk may have been replaced already by a musterd that died.
+ */
+export class FileComparison {
+  readonly #log: Pick<Log, 'warn'>;
+  /** hash → its `runtimeHash`, for units whose file changes. null: etcd has no readable text. */
+  readonly #known = new Map<string, string | null>();
+
+  constructor(log: Pick<Log, 'warn'>) {
+    this.#log = log;
+  }
+
+  /** Reads the files that `compare` needs. If that fails, the next call tries again. */
+  async read(
+    inputs: readonly UnitInput[],
+    source: Pick<AgentRegistry, 'unitFiles'>,
+  ): Promise<void> {
+    const wanted = new Set(inputs.flatMap(versionsOf));
+    for (const hash of this.#known.keys()) if (!wanted.has(hash)) this.#known.delete(hash);
+    const missing = [...wanted].filter((hash) => !this.#known.has(hash));
+    if (missing.length === 0) return;
+    try {
+      const texts = await source.unitFiles(missing);
+      for (const hash of missing) this.#known.set(hash, runtimeHashOf(texts.get(hash)));
+    } catch (err) {
+      this.#log.warn({ err }, 'cannot read changed unit files now; their units stay as they are');
+    }
+  }
+
+  /** Returns the input with its `equivalentHashes`. null: its files have not been read yet. */
+  compare(input: UnitInput): UnitInput | null {
+    const [assigned, ...older] = versionsOf(input);
+    if (assigned === undefined) return input;
+    if (![assigned, ...older].every((hash) => this.#known.has(hash))) return null;
+    const wanted = this.#known.get(assigned);
+    if (wanted === null) return input;
+    return { ...input, equivalentHashes: older.filter((hash) => this.#known.get(hash) === wanted) };
+  }
+}
+
+/**
+ * Returns the hash of the assigned file, and then those of other files with which the unit may have
+ * been started. Returns none if there is nothing to compare.
+ */
+function versionsOf({ assignment, checkpoint }: UnitInput): string[] {
+  if (assignment?.desiredState !== 'launched' || checkpoint === null) return [];
+  if (assignment.role === 'released' || assignment.isLeaving === true) return [];
+  const older = [checkpoint.hash, checkpoint.runsWith ?? '', checkpoint.begins?.hash ?? ''].filter(
+    (hash) => hash !== '' && hash !== assignment.hash,
+  );
+  return older.length === 0 ? [] : [assignment.hash, ...older];
+}
+
+function runtimeHashOf(text: string | undefined): string | null {
+  try {
+    return text === undefined ? null : runtimeHash(parseUnitFile(text));
+  } catch (error) {
+    if (error instanceof UnitFileSyntaxError) return null;
+    throw error;
+  }
+}

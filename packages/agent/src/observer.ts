@@ -1,9 +1,0 @@
-import type { PassEnd } from '@muster/core';
-import type { JobType } from './plan.ts';
-
-/** Counts what the agent does, for metrics. Must not throw. */
-export interface AgentObserver {
-  readonly passed: (pass: PassEnd) => void;
-  /** Called after each task. `none`: the task only changed files and checkpoints. */
-  readonly taskEnded: (job: JobType | 'none', result: 'done' | 'failed') => void;
-}

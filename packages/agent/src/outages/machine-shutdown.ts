@@ -1,0 +1,80 @@
+import type { Clock, LoadedUnit, Log, Systemd } from '@muster/core';
+import { isUp } from '../decide/plan.ts';
+
+export interface MachineShutdownOptions {
+  readonly systemd: Pick<Systemd, 'isStopping' | 'files' | 'listUnits' | 'stop'>;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Called every 200 ms while units are up, to ask systemd for more time. Must not throw. */
+  readonly onWait: (units: readonly string[]) => void;
+}
+
+/**
+ * - `ended`: all of muster's units have ended, and none will start again in this boot.
+ * - `cancelled`: the machine does not shut down after all.
+ * - `unknown`: systemd does not answer, or the units do not end.
+ */
+export type ShutdownEnd = 'ended' | 'cancelled' | 'unknown';
+
+const pollMs = 200;
+/**
+ * How long systemd may give no answer. A call can take 5 s, and then the connection is made again.
+ */
+const silentMs = 15_000;
+/**
+ * How long nothing may change. A unit can have to wait until other units have ended. A unit that is
+ * ordered to end after musterd would wait forever, because musterd waits for it.
+ */
+const stuckMs = 100_000;
+
+/**
+ * Waits until all of muster's units have ended while the machine shuts down. Never rejects.
+ *
+ * systemd stops most of them. This function stops the rest: units with `DefaultDependencies=no`,
+ * and units that systemd would stop only after musterd.
+ */
+export async function untilUnitsEnded(options: MachineShutdownOptions): Promise<ShutdownEnd> {
+  const { systemd, clock, log, onWait } = options;
+  const never = new AbortController().signal;
+  let ownUnits: ReadonlySet<string> | null = null;
+  let answeredAt = clock.monotonic();
+  let changedAt = answeredAt;
+  let before = '';
+  for (;;) {
+    try {
+      if (!(await systemd.isStopping())) return 'cancelled';
+      ownUnits ??= new Set((await systemd.files()).keys());
+      const up = (await systemd.listUnits()).filter(
+        (unit) => isUp(unit) && ownUnits?.has(unit.name),
+      );
+      if (up.length === 0) return 'ended';
+      answeredAt = clock.monotonic();
+      const now = JSON.stringify(up);
+      if (now !== before || up.some(isEnding)) changedAt = answeredAt;
+      before = now;
+      onWait(up.map(({ name }) => name));
+      // systemd stops sockets, paths and mounts after all services, and so after musterd.
+      const isLast = !up.some(({ name }) => name.endsWith('.service'));
+      for (const { name } of up.filter(
+        (unit) => !isEnding(unit) && (isLast || unit.job === null),
+      )) {
+        await systemd.stop(name, isLast);
+      }
+    } catch (err) {
+      log.debug({ err }, 'cannot list the units that are up');
+    }
+    const now = clock.monotonic();
+    if (now - answeredAt > silentMs || now - changedAt > stuckMs) {
+      log.warn(
+        { units: before },
+        'the machine shuts down, but its units do not end, or systemd does not answer',
+      );
+      return 'unknown';
+    }
+    await clock.sleep(pollMs, never);
+  }
+}
+
+function isEnding({ activeState }: LoadedUnit): boolean {
+  return activeState === 'deactivating';
+}

@@ -1,0 +1,200 @@
+import { StoreUnavailableError, lastOption, parseUnitFile } from '@muster/core';
+import type {
+  AgentRegistry,
+  AgentSnapshot,
+  Assignment,
+  AssignmentStore,
+  Clock,
+  LeaseRecord,
+  Log,
+  CachedAssignments,
+  StoreConnectivity,
+  Unsubscribe,
+} from '@muster/core';
+import { planUnit } from '../decide/plan.ts';
+import type { MachineFacts, UnitInput, UnitTask } from '../decide/plan.ts';
+import { OutageTimer } from './outage-timer.ts';
+
+/** A source of assignments: etcd, or the copy on disk. */
+export type AssignmentReader = Pick<AgentRegistry, 'snapshot' | 'unitFiles'>;
+
+export interface OfflineStartOptions {
+  readonly connectivity: StoreConnectivity;
+  readonly assignments: AssignmentStore;
+  readonly clock: Clock;
+  readonly log: Log;
+  /**
+   * `agent.offline`: how long etcd has to be silent. null: units are never started without etcd.
+   */
+  readonly afterMs: number | null;
+  /** See `offlineStartBarrier`. */
+  readonly barrier: string | null;
+}
+
+/** What the files of this machine say about the present boot. */
+export interface BootRecords {
+  readonly bootId: string;
+  readonly lease: LeaseRecord | null;
+  /** The boot in which this machine was refused because of a duplicate machine-id. null: none. */
+  readonly refusedIn: string | null;
+}
+
+/**
+ * Returns why this machine must not start units without etcd in this boot. null: it may. Pure.
+ *
+ * The lease is written to disk before it is used. Without a lease of this boot, the machine was
+ * therefore not registered in it, and cannot have got new assignments.
+ */
+export function offlineStartBarrier({ bootId, lease, refusedIn }: BootRecords): string | null {
+  if (refusedIn === bootId) return 'another machine with its id was seen alive';
+  if (lease?.bootId === bootId) return 'it was registered in this boot, and its units run';
+  return null;
+}
+
+/**
+ * Like `planUnit`, for a boot in which etcd has never answered. It only starts units. Stops and
+ * restarts wait until the machine has read its present assignments from etcd. Pure.
+ */
+export function planOffline(input: UnitInput, facts: MachineFacts): UnitTask | null {
+  const { assignment, checkpoint } = input;
+  if (assignment === null || !mayStartOffline(assignment)) return null;
+  const isOfAnother =
+    checkpoint !== null &&
+    checkpoint.answers !== 0 &&
+    checkpoint.answers !== assignment.modRevision;
+  if (isOfAnother) return null;
+  // `mayStartOffline` excludes units with `OnPartition=stop`, so the missing lease does not matter.
+  const task = planUnit(input, { ...facts, isHeld: true });
+  return task === null || task.job === null || task.job === 'start' ? task : null;
+}
+
+/** Returns whether the unit may be started even though another machine may have it by now. */
+function mayStartOffline({ role, isLeaving, onPartition }: Assignment): boolean {
+  return role === 'holder' && isLeaving !== true && onPartition === undefined;
+}
+
+const checkEveryMs = 1_000;
+
+/**
+ * Lets the agent start units if the machine boots while etcd cannot be reached. When etcd has been
+ * silent for long enough, this class supplies the assignments that `AssignmentCache` has copied to
+ * disk. They are valid until etcd answers.
+ *
+ * If the file cannot be read, nothing is started. docs/guarantees.md ("Booting without etcd") has
+ * the rules.
+ */
+export class OfflineStart {
+  readonly #options: OfflineStartOptions;
+  readonly #outage: OutageTimer;
+  #afterMs: number | null;
+  #barrier: string | null;
+  /** undefined: the file has not been read. null: it has no usable assignments. */
+  #reader: AssignmentReader | null | undefined;
+  #units = 0;
+  #wasDue = false;
+  readonly #listeners = new Set<() => void>();
+
+  constructor(options: OfflineStartOptions) {
+    this.#options = options;
+    this.#outage = new OutageTimer(options.connectivity, options.clock);
+    this.#afterMs = options.afterMs;
+    this.#barrier = options.barrier;
+  }
+
+  /** Changes `OfflineStartOptions.afterMs`. */
+  setAfter(ms: number | null): void {
+    this.#afterMs = ms;
+  }
+
+  /** Forbids to start units without etcd for the rest of this boot. */
+  forbid(reason: string): void {
+    this.#barrier = reason;
+    this.#reader = undefined;
+  }
+
+  /**
+   * Returns how many units run from the copy on disk. null: the agent uses the assignments in etcd.
+   */
+  units(): number | null {
+    return this.#wasDue && this.#reader != null ? this.#units : null;
+  }
+
+  /** Calls back when `reader` or `units` may return something else. */
+  onChange(listener: () => void): Unsubscribe {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Watches the connection to etcd until starts are forbidden or the signal aborts. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#options;
+    while (!signal.aborted && this.#barrier === null) {
+      if (this.#isDue() !== this.#wasDue) {
+        this.#wasDue = !this.#wasDue;
+        if (!this.#wasDue) log.info({}, 'etcd answers again: no more units are started without it');
+        this.#changed();
+      }
+      await clock.sleep(checkEveryMs, signal);
+    }
+    this.#wasDue = false;
+  }
+
+  /**
+   * Returns the assignments from disk. null: nothing may be started without etcd now. As soon as
+   * etcd answers, `snapshot` of the result throws.
+   */
+  async reader(): Promise<AssignmentReader | null> {
+    if (!this.#wasDue || !this.#isDue()) return null;
+    if (this.#reader === undefined) {
+      this.#reader = await this.#read();
+      this.#changed();
+    }
+    return this.#reader;
+  }
+
+  #changed(): void {
+    for (const listener of this.#listeners) listener();
+  }
+
+  #isDue(): boolean {
+    const silentMs = this.#outage.ms();
+    return this.#barrier === null && this.#afterMs !== null && silentMs >= this.#afterMs;
+  }
+
+  async #read(): Promise<AssignmentReader | null> {
+    const { assignments, log } = this.#options;
+    const cached = await assignments.load();
+    if (cached === null) return null;
+    const kept = startable(cached);
+    this.#units = kept.assignments.length;
+    log.warn(
+      { units: this.#units },
+      'etcd has not answered since this machine booted: the units that it had are started',
+    );
+    return this.#toReader(kept);
+  }
+
+  #toReader({ assignments, files }: CachedAssignments): AssignmentReader {
+    const revision = assignments.reduce((max, a) => Math.max(max, a.modRevision), 1);
+    const snapshot: AgentSnapshot = { revision, assignments, settings: null, unreadable: [] };
+    return {
+      snapshot: () => {
+        if (this.#isDue()) return snapshot;
+        throw new StoreUnavailableError('etcd answers again, but its records are not read yet');
+      },
+      unitFiles: async (hashes) => new Map([...files].filter(([hash]) => hashes.includes(hash))),
+    };
+  }
+}
+
+/**
+ * Returns the assignments that may be started. It also reads `OnPartition=` from the unit files,
+ * because an old version of the leader does not copy it to the assignment.
+ */
+function startable({ assignments, files }: CachedAssignments): CachedAssignments {
+  const kept = new Set<string>();
+  for (const [hash, text] of files) {
+    if (lastOption(parseUnitFile(text), 'X-Fleet', 'OnPartition') !== 'stop') kept.add(hash);
+  }
+  return { assignments: assignments.filter((a) => mayStartOffline(a) && kept.has(a.hash)), files };
+}

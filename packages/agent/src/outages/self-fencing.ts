@@ -1,0 +1,117 @@
+import { earlier, leaseDeadlines } from '@muster/core';
+import type { AgentRegistry, Clock, LeaseDeadlines, LoadedUnit, Log, Systemd } from '@muster/core';
+import { isEnding, isUp } from '../decide/plan.ts';
+
+export interface SelfFencingOptions {
+  readonly registry: AgentRegistry;
+  readonly systemd: Systemd;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+const checkEveryMs = 1_000;
+const killEveryMs = 200;
+
+/**
+ * Ends units with `OnPartition=stop` when this machine has lost its lease. It does not depend on
+ * the passes of the agent, which may have to wait for etcd.
+ *
+ * systemd does the same without musterd (see `Systemd.extendLease`), and either of the two is
+ * enough. If a call fails, it is repeated until none of these units is up.
+ */
+export class SelfFencing {
+  readonly #options: SelfFencingOptions;
+  #deadlines: LeaseDeadlines | null = null;
+
+  /** Passes each renewal on to systemd from now on, also the last one after `run` has ended. */
+  constructor(options: SelfFencingOptions) {
+    const { registry, systemd, log } = options;
+    this.#options = options;
+    registry.onLease((term) => {
+      const deadlines = leaseDeadlines(term);
+      this.#deadlines = deadlines;
+      systemd.extendLease(deadlines).catch((err: unknown) => {
+        log.warn({ err }, 'cannot tell systemd how long this machine has its lease');
+      });
+    });
+    registry.beforeLease((term) => {
+      const deadlines = leaseDeadlines(term);
+      this.#deadlines = earlier(this.#deadlines ?? deadlines, deadlines);
+      return systemd.shortenLease(deadlines);
+    });
+  }
+
+  /** Runs until the signal aborts. Units run on then. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { systemd, clock, log } = this.#options;
+    let failures = 0;
+    while (!signal.aborted) {
+      const leftMs = this.#timeLeft('stopAt');
+      try {
+        if (leftMs > 0) {
+          // Timers stop while the machine is suspended, so the deadline is checked every second.
+          const hasBoundUnits = (await systemd.leaseBoundUnits()).size > 0;
+          await clock.sleep(hasBoundUnits ? Math.min(leftMs, checkEveryMs) : leftMs, signal);
+          continue;
+        }
+        const areUp = await this.#endUnits();
+        failures = 0;
+        await clock.sleep(areUp ? killEveryMs : checkEveryMs, signal);
+      } catch (err) {
+        failures += 1;
+        if (failures === 1) log.warn({ err }, 'cannot end units with OnPartition=stop now');
+        await clock.sleep(killEveryMs, signal);
+      }
+    }
+  }
+
+  /**
+   * Returns the time until a deadline, in ms. Before the first lease of this process there is none,
+   * and systemd lets no such unit start.
+   */
+  #timeLeft(deadline: keyof LeaseDeadlines): number {
+    if (this.#deadlines === null) return checkEveryMs;
+    return this.#deadlines[deadline] - this.#options.clock.monotonic();
+  }
+
+  /** Stops or kills the units. @returns whether one of them is still up */
+  async #endUnits(): Promise<boolean> {
+    const { systemd, log } = this.#options;
+    const bound = await systemd.leaseBoundUnits();
+    if (bound.size === 0) return false;
+    const up = (await systemd.listUnits()).filter((unit) => bound.has(unit.name) && isUp(unit));
+    if (up.length === 0 || this.#timeLeft('stopAt') > 0) return false;
+    const units = up.map(({ name }) => name);
+    if (this.#timeLeft('killAt') <= 0) {
+      log.warn({ units }, 'the lease is lost: units that have not ended in time are killed');
+      await Promise.all(units.map((name) => systemd.kill(name)));
+      return true;
+    }
+    const running = up.filter((unit) => !isEnding(unit)).map(({ name }) => name);
+    if (running.length > 0) {
+      log.warn({ units: running }, 'the lease is lost: units with OnPartition=stop are stopped');
+      await systemd.markFenced(running).catch((err: unknown) => {
+        log.warn(
+          { err, units: running },
+          'cannot record that these units have to be started again',
+        );
+      });
+      await Promise.all(running.map((name) => systemd.stop(name)));
+    }
+    return true;
+  }
+}
+
+/**
+ * Removes the marks of fenced units that run again, so that the agent does not start them twice.
+ */
+export async function clearFencedMarks(
+  systemd: Pick<Systemd, 'clearFenced'>,
+  fenced: ReadonlyMap<string, number>,
+  loaded: ReadonlyMap<string, LoadedUnit>,
+): Promise<void> {
+  for (const [name, mark] of fenced) {
+    const unit = loaded.get(name) ?? null;
+    if (unit !== null && isUp(unit) && !isEnding(unit)) await systemd.clearFenced(name, mark);
+  }
+}

@@ -1,0 +1,159 @@
+import type { Clock, Log, StateReport, Systemd, UnitRun } from '@muster/core';
+import type { AwaitedJob } from '../act/applier.ts';
+import { flapping, isCounterDue, noFlaps, recordCounter, recordRestarts } from './flaps.ts';
+import type { Flaps } from './flaps.ts';
+import type { UnitInput } from '../decide/plan.ts';
+import { deriveState, sameReport } from '../decide/states.ts';
+import type { Problem } from '../decide/states.ts';
+
+/** What has happened since the last pass and is not in the inputs. */
+export interface PassEvents {
+  /** Units with a job that has ended. */
+  readonly ended: ReadonlySet<string>;
+  /** Units that the agent started again without a request. */
+  readonly healed: ReadonlySet<string>;
+  readonly problems: ReadonlyMap<string, Problem>;
+  /** unit → the image that it waits for */
+  readonly pulling: ReadonlyMap<string, string>;
+  /** Units whose checkpoint could not be written, and why. */
+  readonly unwritten: ReadonlyMap<string, string>;
+  readonly awaited: ReadonlyMap<string, AwaitedJob>;
+  /** Units whose assignment cannot be parsed. Their published states stay as they are. */
+  readonly unreadable: ReadonlySet<string>;
+}
+
+export interface Observed {
+  readonly report: StateReport;
+  /** Boot-clock ms since when the report is the same. */
+  readonly unchangedSince: number;
+}
+
+/**
+ * The present states of this machine's units. `Publisher` decides when they are written to etcd.
+ */
+export class ObservedStates {
+  readonly #systemd: Systemd;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  readonly #bootId: string;
+  readonly #flaps = new Map<string, Flaps>();
+  #states: ReadonlyMap<string, Observed> = new Map();
+
+  constructor(options: { systemd: Systemd; clock: Clock; log: Log; bootId: string }) {
+    this.#systemd = options.systemd;
+    this.#clock = options.clock;
+    this.#log = options.log;
+    this.#bootId = options.bootId;
+  }
+
+  get states(): ReadonlyMap<string, Observed> {
+    return this.#states;
+  }
+
+  /** Returns the units that are flapping. */
+  flapping(): readonly string[] {
+    const flaps = [...this.#states].filter(([, { report }]) => report.flapping !== undefined);
+    return flaps.map(([unit]) => unit);
+  }
+
+  /** Updates the states. If a call to systemd fails, all of them stay as they were. */
+  async update(inputs: readonly UnitInput[], events: PassEvents): Promise<void> {
+    const now = this.#clock.monotonic();
+    this.#forgetReplaced(inputs, events);
+    const runs = await this.#runs(inputs, events);
+    await this.#countRestarts(inputs, { runs, events, now });
+    const states = new Map<string, Observed>();
+    for (const input of inputs) {
+      const { unit, checkpoint } = input;
+      const before = this.#states.get(unit) ?? null;
+      // The agent has not handled this unit yet, so there is nothing to report. A released
+      // assignment is different: the leader waits to hear that no copy runs here.
+      const isNew = checkpoint === null && before === null && !events.problems.has(unit);
+      const pulling = events.pulling.get(unit);
+      if (isNew && pulling === undefined && input.assignment?.role !== 'released') continue;
+      const report = deriveState(input, {
+        bootId: this.#bootId,
+        now: this.#clock.now(),
+        run: runs.get(unit) ?? null,
+        problem: events.problems.get(unit) ?? null,
+        pulling,
+        unwritten: events.unwritten.get(unit) ?? null,
+        // A job that an earlier musterd has requested may still be queued.
+        awaitsJob:
+          events.awaited.has(unit) || (checkpoint?.jobResult === null && input.loaded?.job != null),
+        flapping: flapping(this.#flaps.get(unit), now),
+        previous: before?.report ?? null,
+      });
+      const isSame = before !== null && sameReport(before.report, report);
+      states.set(unit, { report, unchangedSince: isSame ? before.unchangedSince : now });
+      this.#logFlapping(before?.report ?? null, report);
+    }
+    this.#states = states;
+    for (const unit of this.#flaps.keys()) if (!states.has(unit)) this.#flaps.delete(unit);
+  }
+
+  /** A unit that was restarted with new content is not blamed for the restarts of the old one. */
+  #forgetReplaced(inputs: readonly UnitInput[], { awaited, ended }: PassEvents): void {
+    for (const { unit, checkpoint } of inputs) {
+      const hasJob = awaited.has(unit) || ended.has(unit);
+      if (hasJob && this.#states.get(unit)?.report.hash !== checkpoint?.hash)
+        this.#flaps.delete(unit);
+    }
+  }
+
+  /** Reads the runs of changed units only, because each call costs PID 1 time. */
+  async #runs(
+    inputs: readonly UnitInput[],
+    { ended, awaited }: PassEvents,
+  ): Promise<ReadonlyMap<string, UnitRun>> {
+    const isQuiet = ended.size === 0 && awaited.size === 0;
+    const now = this.#clock.monotonic();
+    const changed = inputs.flatMap(({ unit, loaded }) => {
+      if (loaded === null) return [];
+      const isWaiting = waitsForRestart(loaded.subState);
+      if (isWaiting && isCounterDue(this.#flaps.get(unit), now)) return [loaded];
+      if (loaded.activeState === 'activating') return [];
+      const previous = this.#states.get(unit)?.report;
+      const isSame =
+        previous?.activeState === loaded.activeState && previous.subState === loaded.subState;
+      // A service may have ended and started again between two passes. Only its invocation id shows
+      // that, and reading the id of an active unit is free.
+      const isUp = loaded.activeState === 'active' && unit.endsWith('.service');
+      return isSame && !ended.has(unit) && !(isUp && isQuiet) ? [] : [loaded];
+    });
+    if (changed.length === 0) return new Map();
+    return this.#systemd.runs(changed);
+  }
+
+  async #countRestarts(
+    inputs: readonly UnitInput[],
+    { runs, events, now }: { runs: ReadonlyMap<string, UnitRun>; events: PassEvents; now: number },
+  ): Promise<void> {
+    const candidates = inputs.filter(({ unit, loaded }) => {
+      if (!unit.endsWith('.service') || loaded === null || events.ended.has(unit)) return false;
+      if (!isCounterDue(this.#flaps.get(unit), now)) return false;
+      if (waitsForRestart(loaded.subState)) return true;
+      const previousId = this.#states.get(unit)?.report.invocationId ?? null;
+      const presentId = runs.get(unit)?.invocationId ?? null;
+      return previousId !== null && presentId !== null && previousId !== presentId;
+    });
+    const names = candidates.map(({ unit }) => unit);
+    const counts = names.length === 0 ? new Map() : await this.#systemd.restarts(names);
+    for (const [unit, counted] of counts) {
+      this.#flaps.set(unit, recordCounter(this.#flaps.get(unit) ?? noFlaps, counted, now));
+    }
+    for (const unit of events.healed) {
+      this.#flaps.set(unit, recordRestarts(this.#flaps.get(unit) ?? noFlaps, 1, now));
+    }
+  }
+
+  #logFlapping(before: StateReport | null, { unit, flapping: restarts }: StateReport): void {
+    if (restarts === undefined || before?.flapping !== undefined) return;
+    this.#log.warn({ unit, restarts }, 'a unit is flapping');
+  }
+}
+
+/** Returns whether a service has failed and waits for systemd to start it again. */
+function waitsForRestart(subState: string): boolean {
+  return subState.startsWith('auto-restart');
+}

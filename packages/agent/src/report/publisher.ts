@@ -1,0 +1,120 @@
+import type { AgentRegistry, Clock, Log, Systemd } from '@muster/core';
+import { allowPublish } from './damping.ts';
+import type { PublishedState } from './damping.ts';
+import { ObservedStates } from './observed-states.ts';
+import type { PassEvents } from './observed-states.ts';
+import type { UnitInput } from '../decide/plan.ts';
+import { sameReport } from '../decide/states.ts';
+
+export interface PublisherOptions {
+  readonly registry: AgentRegistry;
+  readonly systemd: Systemd;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly bootId: string;
+}
+
+/** While a job is younger than this, the unit's state is not published: the job ends soon. */
+const youngJobMs = 1_000;
+
+/**
+ * Publishes the states of this machine's units to etcd. It writes only changes, and limits those of
+ * flapping units (damping.ts). When the machine gets a new lease, it writes all states again.
+ */
+export class Publisher {
+  readonly #options: PublisherOptions;
+  /** The session in which the states were published. null: all have to be published again. */
+  #session: string | null = null;
+  /** The states in etcd. */
+  #published = new Map<string, PublishedState>();
+  /** Units with a state in etcd from an earlier musterd. They may have left this machine. */
+  #leftover = new Set<string>();
+  readonly #observed: ObservedStates;
+
+  constructor(options: PublisherOptions) {
+    this.#options = options;
+    this.#observed = new ObservedStates(options);
+  }
+
+  /**
+   * Writes what has changed. If etcd does not answer, the next call tries again.
+   * @returns false if there is more to publish, now or later
+   */
+  async publish(inputs: readonly UnitInput[], events: PassEvents): Promise<boolean> {
+    const { registry, clock, log } = this.#options;
+    await this.#observed.update(inputs, events);
+    const session = registry.session();
+    if (session === null) return false;
+    try {
+      if (session !== this.#session) await this.#beginSession(session);
+      const now = clock.monotonic();
+      const { changes, delayed } = this.#changes(events, now);
+      if (changes.size > 0) {
+        await registry.publishStates(new Map([...changes].map(([u, t]) => [u, t?.report ?? null])));
+      }
+      this.#remember(changes);
+      return delayed === 0 && this.#observed.flapping().length === 0;
+    } catch (err) {
+      // It is not known which states were written, so all are published again.
+      this.#session = null;
+      log.debug({ err }, 'cannot publish states now');
+      return false;
+    }
+  }
+
+  activeStates(): ReadonlyMap<string, number> {
+    const counts = new Map<string, number>();
+    for (const { report } of this.#observed.states.values()) {
+      counts.set(report.activeState, (counts.get(report.activeState) ?? 0) + 1);
+    }
+    return counts;
+  }
+
+  unitsUp(): readonly string[] {
+    return [...this.#observed.states].flatMap(([unit, { report }]) => {
+      return ['inactive', 'failed'].includes(report.activeState) ? [] : [unit];
+    });
+  }
+
+  /** Returns the units that are flapping. */
+  flapping(): readonly string[] {
+    return this.#observed.flapping();
+  }
+
+  /** Publishes all states again, and removes those of units that have left this machine. */
+  async #beginSession(session: string): Promise<void> {
+    this.#leftover = new Set(await this.#options.registry.publishedUnits());
+    this.#published = new Map();
+    this.#session = session;
+  }
+
+  /** Returns the states to write now, and the number of units whose change has to wait. */
+  #changes(
+    events: PassEvents,
+    now: number,
+  ): { changes: Map<string, PublishedState | null>; delayed: number } {
+    const changes = new Map<string, PublishedState | null>();
+    let delayed = 0;
+    for (const [unit, { report, unchangedSince }] of this.#observed.states) {
+      const published = this.#published.get(unit);
+      if (published !== undefined && sameReport(published.report, report)) continue;
+      const requestedAt = events.awaited.get(unit)?.since;
+      const isYoung = requestedAt !== undefined && now - requestedAt < youngJobMs;
+      const next = isYoung ? null : allowPublish(published, report, { now, unchangedSince });
+      if (next === null) delayed += 1;
+      else changes.set(unit, next);
+    }
+    for (const unit of [...this.#published.keys(), ...this.#leftover]) {
+      if (!this.#observed.states.has(unit) && !events.unreadable.has(unit)) changes.set(unit, null);
+    }
+    return { changes, delayed };
+  }
+
+  #remember(changes: ReadonlyMap<string, PublishedState | null>): void {
+    this.#leftover.clear();
+    for (const [unit, published] of changes) {
+      if (published === null) this.#published.delete(unit);
+      else this.#published.set(unit, published);
+    }
+  }
+}

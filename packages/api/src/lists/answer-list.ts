@@ -1,0 +1,74 @@
+import type { Clock, ClusterSnapshot, UnitRegistry } from '@muster/core';
+import type { Exchange } from '../http/exchange.ts';
+import { ResponseCache, toJson } from '../http/response-cache.ts';
+import { ListHistory } from './list-history.ts';
+import { silenceOf, snapshotFor } from './list-snapshot.ts';
+import { readRevisionQuery } from '../v1/read-request.ts';
+import { sendList } from './send-list.ts';
+
+type RenderFor = (snapshot: ClusterSnapshot, exchange: Exchange) => object;
+type Answer = (exchange: Exchange) => Promise<void>;
+
+interface Context {
+  readonly units: UnitRegistry;
+  readonly clock: Clock;
+}
+
+/** Creates handlers that answer from a snapshot, and say since when the store is silent. */
+export function answersFrom(context: Context): { readonly list: (render: RenderFor) => Answer } {
+  return {
+    list: (render) => async (exchange) => {
+      const body = render(await snapshotFor(exchange, context), exchange);
+      await sendList(exchange, toJson({ ...body, ...(await silenceOf(context)) }));
+    },
+  };
+}
+
+/**
+ * Like `list`, but renders only once for each snapshot, and answers `?since=`.
+ * @param field - the field of the body that has the rows. All others are always sent in full.
+ */
+export function longList<Field extends string, Row>(
+  context: Context,
+  field: Field,
+  keyOf: (row: Row) => string,
+  render: (snapshot: ClusterSnapshot) => Readonly<Record<NoInfer<Field>, readonly Row[]>>,
+): Answer {
+  const texts = new ResponseCache<object>();
+  const plainTexts = new ResponseCache<ClusterSnapshot>();
+  // All snapshots of a view share the map of units. So all this is freed with an idle view.
+  const byView = new WeakMap<
+    ClusterSnapshot['units'],
+    { snapshot: ClusterSnapshot; body: object; history: ListHistory<Row> }
+  >();
+  const textOf = (snapshot: ClusterSnapshot, since: number): Buffer => {
+    let kept = byView.get(snapshot.units);
+    if (kept?.snapshot !== snapshot) {
+      const body = render(snapshot);
+      kept = { snapshot, body, history: kept?.history ?? new ListHistory(keyOf) };
+      kept.history.add(snapshot.revision, body[field]);
+      byView.set(snapshot.units, kept);
+    }
+    const changes = kept.history.since(since);
+    if (changes === null) return texts.of(kept.body, whole);
+    return toJson({ ...kept.body, [field]: changes.rows, since, gone: changes.gone });
+  };
+  return async (exchange) => {
+    const since = readRevisionQuery(exchange.query, 'since');
+    const snapshot = await snapshotFor(exchange, context);
+    // Rows are kept only for clients that follow the list.
+    const text = exchange.query.has('since')
+      ? textOf(snapshot, since)
+      : plainTexts.of(snapshot, render);
+    const { silentSince } = await silenceOf(context);
+    await sendList(exchange, silentSince === undefined ? text : withSilence(text, silentSince));
+  };
+}
+
+const whole = (body: object): object => body;
+
+/** Adds `silentSince` as the last field of a JSON object that has other fields. */
+function withSilence(text: Buffer, silentSince: number): Buffer {
+  const others = text.subarray(0, text.lastIndexOf('}'));
+  return Buffer.concat([others, Buffer.from(`,"silentSince":${silentSince}}\n`)]);
+}

@@ -1,0 +1,65 @@
+import type { HolderBody } from '@muster/api/trust';
+import type { Command } from 'commander';
+import { OperationError } from '../../args/errors.ts';
+import { explainOldVersion } from '../../connection/assert-current.ts';
+import type { Context } from '../../connection/context.ts';
+import { matchesMachine } from '../../connection/find-machine.ts';
+import { confirm, yesOption } from '../../output/confirm.ts';
+import type { ConfirmOptions } from '../../output/confirm.ts';
+import { localDay } from '../../output/local-time.ts';
+import { dataOption, printData } from '../../output/print-data.ts';
+import type { DataOptions } from '../../output/print-data.ts';
+import { formatTable } from '../../output/table.ts';
+
+export function addCertificate(program: Command, { terminal, connect }: Context): void {
+  const certificate = program.command('certificate').description('show who has access, or end it');
+  certificate
+    .command('list')
+    .description('list the people, programs and machines that have certificates')
+    .addOption(dataOption())
+    .action(async ({ output }: DataOptions, command: Command) => {
+      const { certificates } = await connect(command).certificates().catch(explainOldVersion);
+      if (output !== 'text') return printData(terminal, output, certificates);
+      const header = ['NAME', 'ROLE', 'HOSTNAME', 'UNTIL', 'STATE'];
+      terminal.print(formatTable(header, certificates.map(cellsOf), false).join('\n'));
+    });
+  certificate
+    .command('revoke')
+    .description('end the access of a person, program or machine')
+    .argument('<name>', "a name, or a machine's host name or id (the beginning is enough)")
+    .addOption(yesOption())
+    .addOption(dataOption())
+    .action(async (text: string, options: ConfirmOptions & DataOptions, command: Command) => {
+      const client = connect(command);
+      const { certificates } = await client.certificates().catch(explainOldVersion);
+      const { name, role, hostname } = findHolder(text, certificates);
+      if (hostname !== null) {
+        await confirm(terminal, options, `Cut off ${hostname}, and place its units elsewhere?`);
+      }
+      const revoked = await client.revokeCertificates(name);
+      if (options.output !== 'text') return printData(terminal, options.output, revoked);
+      terminal.print(`The certificates of ${hostname ?? name} (${role}) are revoked.`);
+      if (hostname === null) return;
+      terminal.print('With a token it can join again: see `musterctl token list`.');
+    });
+}
+
+function cellsOf({ name, role, hostname, expiresAt, state }: HolderBody): string[] {
+  return [name, role, hostname ?? '-', localDay(expiresAt), state];
+}
+
+function findHolder(text: string, holders: readonly HolderBody[]): HolderBody {
+  const named = holders.find(({ name }) => name === text);
+  if (named !== undefined) return named;
+  const machines = holders.filter(
+    ({ name: id, hostname }) =>
+      hostname !== null && matchesMachine({ id, hostname, address: null }, text),
+  );
+  const [only, ...others] = machines;
+  if (only !== undefined && others.length === 0) return only;
+  throw new OperationError(
+    only === undefined
+      ? `${JSON.stringify(text)} has no certificate: see "musterctl certificate list", and "token list" for tokens`
+      : `several machines are "${text}": ${machines.map(({ name }) => name).join(', ')}`,
+  );
+}

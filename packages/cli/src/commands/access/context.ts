@@ -1,0 +1,79 @@
+import { expiryOf } from '@muster/api/trust';
+import type { Command } from 'commander';
+import { OperationError, UsageError } from '../../args/errors.ts';
+import type { Context } from '../../connection/context.ts';
+import { machineSocket } from '../../connection/endpoint-option.ts';
+import {
+  clusterNames,
+  readLogin,
+  selectCluster,
+  selectedCluster,
+} from '../../connection/logins.ts';
+import { localDay } from '../../output/local-time.ts';
+import { printable } from '../../output/plain-text.ts';
+import { dataOption, printData } from '../../output/print-data.ts';
+import type { DataOptions } from '../../output/print-data.ts';
+import { formatTable } from '../../output/table.ts';
+
+interface Row {
+  readonly cluster: string;
+  readonly isSelected: boolean;
+  readonly name: string;
+  readonly role: string;
+  readonly expiresAt: number;
+  readonly servers: readonly string[];
+}
+
+export function addContext(program: Command, context: Context): void {
+  program
+    .command('context')
+    .description('list the clusters that you are logged in to, or select one')
+    .argument('[cluster]', 'its name')
+    .addOption(dataOption())
+    .action(async (cluster: string | undefined, { output }: DataOptions) => {
+      const { terminal, environment } = context;
+      const names = clusterNames(environment);
+      if (cluster !== undefined && !names.includes(cluster)) {
+        throw new OperationError(
+          `you are not logged in to a cluster ${JSON.stringify(cluster)}: see "musterctl context"`,
+        );
+      }
+      if (cluster !== undefined) selectCluster(cluster, environment);
+      const rows = names.flatMap((name) => readRow(name, context) ?? []);
+      if (output !== 'text') return printData(terminal, output, rows);
+      if (rows.length === 0) {
+        return terminal.printError('You are logged in nowhere: see `musterctl help login`.');
+      }
+      terminal.print(tableOf(rows).join('\n'));
+      const first = environment['MUSTER_ENDPOINT'] ?? machineSocket();
+      if (first !== null) terminal.printError(`${first} is asked first, unless you add --cluster.`);
+    });
+}
+
+/** Returns null after a warning if the login is damaged, so that the others are still listed. */
+function readRow(cluster: string, { environment, terminal }: Context): Row | null {
+  try {
+    const { tls, servers } = readLogin(cluster, environment);
+    const { subject } = new (process.getBuiltinModule('node:crypto').X509Certificate)(tls.cert);
+    return {
+      cluster,
+      isSelected: cluster === selectedCluster(environment),
+      name: /^CN=(.*)$/m.exec(subject)?.[1] ?? '',
+      role: /^OU=(.*)$/m.exec(subject)?.[1] ?? '',
+      expiresAt: expiryOf(tls.cert),
+      servers,
+    };
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    terminal.printError(`warning: ${error.message}`);
+    return null;
+  }
+}
+
+function tableOf(rows: readonly Row[]): string[] {
+  const cells = rows.map(({ isSelected, cluster, name, role, expiresAt, servers }) => {
+    const hosts = servers.join(',').replaceAll('https://', '');
+    return [isSelected ? '*' : '', cluster, name, role, localDay(expiresAt), hosts].map(printable);
+  });
+  return formatTable(['', 'CLUSTER', 'NAME', 'ROLE', 'UNTIL', 'SERVERS'], cells, false);
+}

@@ -1,0 +1,18 @@
+import type { InitRequest } from '@muster/core';
+import type { Command } from 'commander';
+import type { Context } from '../../connection/context.ts';
+import { runSetup } from '../../connection/run-setup.ts';
+
+export function addInit(program: Command, context: Context): void {
+  program
+    .command('init')
+    .description('make this machine a cluster')
+    .option('--address <ip>', 'where other machines reach this one')
+    .option('--etcd <urls>', 'use an etcd that you operate')
+    .option('--etcd-ca <file>', 'the authority of that etcd: PEM')
+    .option('--etcd-cert <file>', "this machine's certificate for that etcd: PEM")
+    .option('--etcd-key <file>', 'the key of that certificate: PEM')
+    .action((options: Omit<InitRequest, 'verb'>, command: Command) =>
+      runSetup(context, command, { ...options, verb: 'init' }),
+    );
+}

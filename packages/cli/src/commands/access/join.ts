@@ -1,0 +1,49 @@
+import { parseTimeSpan } from '@muster/core';
+import type { InitRequest } from '@muster/core';
+import { InvalidArgumentError } from 'commander';
+import type { Command } from 'commander';
+import type { Context } from '../../connection/context.ts';
+import { runSetup } from '../../connection/run-setup.ts';
+
+interface Options extends Omit<InitRequest, 'verb' | 'etcd'> {
+  /** In ms. */
+  readonly wait?: number;
+}
+
+export function addJoin(program: Command, context: Context): void {
+  program
+    .command('join')
+    .description('add this machine to a cluster')
+    .argument('<address>', 'a server of the cluster, or several with commas')
+    .argument('<token>', 'for a server or a worker; - reads it from standard input')
+    .option('--address <ip>', 'where other machines reach this one')
+    .option('--wait <time>', 'keep trying while no server answers, such as 10m', parseWait)
+    .option('--etcd-ca <file>', 'as for init (default: the path that the server has)')
+    .option('--etcd-cert <file>', 'the same for the certificate')
+    .option('--etcd-key <file>', 'the same for its key')
+    .action(async (servers: string, token: string, options: Options, command: Command) => {
+      const { wait = 0, ...rest } = options;
+      await runSetup(context, command, {
+        ...rest,
+        verb: 'join',
+        servers: servers.split(','),
+        token: token === '-' ? await readLine() : token,
+        waitMs: wait,
+      });
+    });
+}
+
+function parseWait(text: string): number {
+  const ms = parseTimeSpan(text);
+  if (ms === null) throw new InvalidArgumentError('It must be a time such as 90s or 10m.');
+  return Math.min(ms, Number.MAX_SAFE_INTEGER);
+}
+
+async function readLine(): Promise<string> {
+  let text = '';
+  for await (const piece of process.stdin) {
+    text += String(piece);
+    if (text.includes('\n') || text.length > 1000) break;
+  }
+  return text.trim();
+}

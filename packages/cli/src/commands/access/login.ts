@@ -1,0 +1,95 @@
+import {
+  createKey,
+  joinCluster,
+  parseToken,
+  urlOfAddress,
+  WrongClusterError,
+} from '@muster/api/trust';
+import { InvalidInputError } from '@muster/core';
+import { InvalidArgumentError, Option } from 'commander';
+import type { Command } from 'commander';
+import { OperationError, UsageError } from '../../args/errors.ts';
+import type { Context } from '../../connection/context.ts';
+import { machineSocket } from '../../connection/endpoint-option.ts';
+import {
+  clusterNamePattern,
+  isTaken,
+  loginDirectory,
+  selectCluster,
+  writeLogin,
+} from '../../connection/logins.ts';
+import { localDay } from '../../output/local-time.ts';
+import { printable } from '../../output/plain-text.ts';
+
+interface LoginOptions {
+  readonly directory?: string;
+  readonly name?: string;
+  readonly timeout?: number;
+}
+
+export function addLogin(program: Command, context: Context): void {
+  program
+    .command('login')
+    .description('get a certificate for a cluster, to use it from this computer')
+    .argument('<address>', 'HOST[:PORT] of a server, or several with commas')
+    .argument('<token>', 'from "token create"; - reads it from standard input')
+    .option('--name <name>', 'what to call the cluster here', parseName)
+    .addOption(
+      new Option('--directory <dir>', 'write the files there, for a program').conflicts('name'),
+    )
+    .action(async (address: string, word: string, _: unknown, command: Command) => {
+      const token = word === '-' ? await readLine() : word;
+      try {
+        await login(context, { addresses: address.split(','), token }, command.optsWithGlobals());
+      } catch (cause) {
+        if (cause instanceof InvalidInputError) throw new UsageError(cause.message, { cause });
+        if (cause instanceof WrongClusterError) throw new OperationError(cause.message, { cause });
+        throw cause;
+      }
+    });
+}
+
+async function login(
+  { terminal, environment }: Context,
+  { addresses, token }: { readonly addresses: readonly string[]; readonly token: string },
+  { directory, name, timeout = 30 }: LoginOptions,
+): Promise<void> {
+  const { fingerprint } = parseToken(token);
+  const urls = addresses.map(urlOfAddress);
+  const place = (cluster: string): string => loginDirectory(cluster, environment);
+  const wanted = directory ?? (name === undefined ? null : place(name));
+  if (wanted !== null && isTaken(wanted, fingerprint)) {
+    throw new OperationError(`${wanted} has other certificates: remove them, or take another name`);
+  }
+  const key = createKey();
+  const credentials = await joinCluster({ addresses, token, key, timeoutMs: timeout * 1000 });
+  // The server chooses this name, and two clusters may have the same.
+  const own = clusterNamePattern.test(credentials.cluster) ? credentials.cluster : 'cluster';
+  const isFree = wanted !== null || !isTaken(place(own), fingerprint);
+  const cluster = name ?? (isFree ? own : `${own}-${fingerprint.slice(0, 8)}`);
+  writeLogin(wanted ?? place(cluster), credentials, { key, urls });
+  if (directory === undefined) selectCluster(cluster, environment);
+  const who = printable(`${credentials.name} (${credentials.role})`);
+  const until = localDay(credentials.expiresAt);
+  terminal.print(`Logged in to cluster ${cluster} as ${who}, until ${until}.`);
+  if (directory !== undefined) terminal.print(`ca.pem, cert.pem and key.pem are in ${directory}.`);
+  else if (machineSocket() !== null) {
+    terminal.printError(
+      `This machine's musterd is asked first, unless you add --cluster ${cluster}.`,
+    );
+  }
+}
+
+async function readLine(): Promise<string> {
+  let text = '';
+  for await (const piece of process.stdin) {
+    text += String(piece);
+    if (text.includes('\n') || text.length > 1000) break;
+  }
+  return text;
+}
+
+function parseName(text: string): string {
+  if (clusterNamePattern.test(text)) return text;
+  throw new InvalidArgumentError('It must be up to 100 letters, digits and _ . -');
+}

@@ -1,0 +1,98 @@
+import { apiPort, idOfToken } from '@muster/api/trust';
+import type { TokenBody } from '@muster/api/trust';
+import { accessRoles, InvalidInputError, isMachineRole, parseTimeSpan } from '@muster/core';
+import type { AccessRole } from '@muster/core';
+import { Argument, InvalidArgumentError } from 'commander';
+import type { Command } from 'commander';
+import { UsageError } from '../../args/errors.ts';
+import { explainOldVersion } from '../../connection/assert-current.ts';
+import type { Context } from '../../connection/context.ts';
+import { quote } from '../../connection/ssh-arguments.ts';
+import { localMinute } from '../../output/local-time.ts';
+import { dataOption, printData } from '../../output/print-data.ts';
+import type { DataOptions } from '../../output/print-data.ts';
+import { formatTable } from '../../output/table.ts';
+
+interface CreateOptions extends DataOptions {
+  /** In seconds. */
+  readonly valid?: number;
+}
+
+export function addToken(program: Command, context: Context): void {
+  const { terminal, connect } = context;
+  const token = program.command('token').description('let machines, people and programs in');
+  token
+    .command('create')
+    .description('create a token for join or login')
+    .addArgument(new Argument('<role>', 'what its users may do').choices(accessRoles))
+    .argument('[name]', 'of the admin or reader')
+    .option('--valid <time>', 'how long it works, such as 30min or 7d (default: 24h)', parseValid)
+    .addOption(dataOption())
+    .action((role: AccessRole, name: string | undefined, _: unknown, command: Command) =>
+      create(context, command, { role, ...(name === undefined ? {} : { name }) }),
+    );
+  token
+    .command('list')
+    .description('list the tokens that work')
+    .addOption(dataOption())
+    .action(async ({ output }: DataOptions, command: Command) => {
+      const { tokens } = await connect(command).tokens().catch(explainOldVersion);
+      if (output !== 'text') return printData(terminal, output, tokens);
+      const header = ['ID', 'ROLE', 'NAME', 'UNTIL', 'CREATED BY'];
+      terminal.print(formatTable(header, tokens.map(cellsOf), false).join('\n'));
+    });
+  token
+    .command('revoke')
+    .description('end a token before its time')
+    .argument('<token>', 'its id, or the whole token')
+    .addOption(dataOption())
+    .action(async (text: string, { output }: DataOptions, command: Command) => {
+      const revoked = await connect(command).revokeToken(idIn(text)).catch(explainOldVersion);
+      if (output !== 'text') return printData(terminal, output, revoked);
+      terminal.print(`Token ${revoked.id} is revoked. Certificates that came from it stay valid.`);
+    });
+}
+
+async function create(
+  { terminal, connect }: Context,
+  command: Command,
+  wanted: { readonly role: AccessRole; readonly name?: string },
+): Promise<void> {
+  const { valid, output } = command.opts<CreateOptions>();
+  const { role, name } = wanted;
+  if (isMachineRole(role) !== (name === undefined)) {
+    throw new UsageError(
+      name === undefined
+        ? `name the person or program that will use it: token create ${role} NAME`
+        : `a token for ${role}s takes no name: any number of machines can use it`,
+    );
+  }
+  const request = { ...wanted, ...(valid === undefined ? {} : { validSeconds: valid }) };
+  const created = await connect(command).createToken(request).catch(explainOldVersion);
+  if (output !== 'text') return printData(terminal, output, created);
+  const { token, expiresAt, servers = [] } = created;
+  const hosts = servers.map((url) => new URL(url).host.replace(new RegExp(`:${apiPort}$`), ''));
+  const [verb, who] = name === undefined ? ['join', `each new ${role}`] : ['login', name];
+  terminal.print(`Before ${localMinute(expiresAt)}, let ${who} run:`);
+  terminal.print(`  musterctl ${verb} ${quote(hosts.join(','))} ${token}`);
+}
+
+function cellsOf({ id, role, name, expiresAt, createdBy }: TokenBody): string[] {
+  return [id, role, name ?? '-', localMinute(expiresAt), createdBy];
+}
+
+/** Only an id is sent, because the path of a request ends up in the audit log. */
+function idIn(text: string): string {
+  try {
+    return /^[\da-f]{12}$/.test(text) ? text : idOfToken(text);
+  } catch (cause) {
+    if (!(cause instanceof InvalidInputError)) throw cause;
+    throw new UsageError('this is neither a whole token nor an id from "musterctl token list"');
+  }
+}
+
+function parseValid(text: string): number {
+  const seconds = Math.round((parseTimeSpan(text) ?? 0) / 1000);
+  if (seconds >= 1 && seconds <= 3653 * 24 * 3600) return seconds;
+  throw new InvalidArgumentError('It must be a time such as 30min or 7d, ten years at most.');
+}

@@ -1,0 +1,51 @@
+import { existsSync } from 'node:fs';
+import { connect } from 'node:net';
+import type { Socket } from 'node:net';
+import { unreachable } from '@muster/api/client';
+import type { Command } from 'commander';
+import type { Context } from '../../connection/context.ts';
+
+/** The default socket of fleetctl, which the client requests if the user has named no other. */
+const fleetSocket = /^(?:\/var)?\/run\/fleet\.sock$/;
+const musterSocket = '/run/muster/muster.sock';
+
+export function addFdForward(program: Command, { terminal, programName }: Context): void {
+  program
+    .command('fd-forward')
+    .description('connect standard input and output with a unix socket')
+    .argument('<socket>', 'path of the socket')
+    .action(async (requested: string) => {
+      const isFleet =
+        programName === 'fleetctl' && fleetSocket.test(requested) && !existsSync(requested);
+      await forward(isFleet ? musterSocket : requested, (piece) => terminal.write(piece));
+    });
+}
+
+/**
+ * Connects standard input and output with the socket until the server closes the connection. The
+ * server may still answer after the end of standard input.
+ * @throws {UnreachableError}
+ */
+async function forward(
+  socketPath: string,
+  write: (piece: Uint8Array) => Promise<void>,
+): Promise<void> {
+  const broken = (cause: unknown): Error =>
+    unreachable({ type: 'unix', shown: socketPath, socketPath }, cause);
+  const socket = connect({ path: socketPath, allowHalfOpen: true });
+  // The iterator handles errors of the socket also while `write` is awaited.
+  const received = piecesOf(socket);
+  process.stdin.pipe(socket);
+  try {
+    for await (const piece of received) await write(piece);
+  } catch (cause) {
+    throw broken(cause);
+  } finally {
+    process.stdin.destroy();
+    socket.destroy();
+  }
+}
+
+async function* piecesOf(socket: Socket): AsyncGenerator<Uint8Array> {
+  for await (const piece of socket) if (Buffer.isBuffer(piece)) yield piece;
+}

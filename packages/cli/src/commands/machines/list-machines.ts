@@ -1,0 +1,228 @@
+import { ApiError } from '@muster/api/client';
+import type {
+  AbsentMachineBody,
+  ApiClient,
+  MachineBody,
+  MachinesBody,
+  MachineUseBody,
+} from '@muster/api/client';
+import { formatBytes } from '@muster/core';
+import type { Command } from 'commander';
+import { assertCurrent } from '../../connection/assert-current.ts';
+import type { Context } from '../../connection/context.ts';
+import { UsageError } from '../../args/errors.ts';
+import { collect } from '../../connection/find-machine.ts';
+import { statesOf, withStates } from '../../lists/list-filters.ts';
+import type { FilterOptions } from '../../lists/list-filters.ts';
+import { chooseColumns, printList, withListOptions } from '../../lists/list.ts';
+import type { Columns, ListOptions } from '../../lists/list.ts';
+
+interface Options extends ListOptions, FilterOptions {
+  readonly metadata?: readonly string[];
+}
+
+export function addListMachines(program: Command, context: Context): void {
+  withStates(withListOptions(program.command('list-machines'), fields), states.join(' or '))
+    .description('list the machines of the cluster')
+    .option('--metadata <key=value>', 'only machines that have it; can be repeated', collect)
+    .action(async (options: Options, command: Command) => {
+      const shown = chooseColumns(columnsFor(options), options, context.programName);
+      const wanted = statesOf(options, states);
+      const metadata = readPairs(options.metadata ?? []);
+      const client = context.connect(command);
+      const all = await client.allMachines();
+      const isTable = options.output === 'table' || options.output === 'wide';
+      const showsAbsent =
+        wanted === null ? isTable && context.programName === 'musterctl' : wanted.has('absent');
+      const chosen = rowsOf(all, showsAbsent).filter(
+        (machine) =>
+          (wanted === null || statesOfMachine(machine).some((state) => wanted.has(state))) &&
+          hasPairs(machine, metadata),
+      );
+      const needsUsage = isTable && shown.some((column) => column.startsWith('used-'));
+      const usage = needsUsage ? await requestUsage(client, chosen.filter(isPresent)) : new Map();
+      const shownStates =
+        context.programName === 'musterctl'
+          ? states.filter((state) => state !== 'present' && state !== 'away')
+          : ['absent'];
+      const columns = withState(columnsFor(options, usage), chosen, shownStates);
+      await printList(context, columns, options, chosen);
+      assertCurrent(context, client);
+    });
+}
+
+/** A present or an absent machine. Little is known about an absent one. */
+type Row = MachineBody | AbsentMachineBody;
+
+function rowsOf({ machines, absent }: MachinesBody, showsAbsent: boolean): Row[] {
+  return showsAbsent
+    ? [...machines, ...absent].sort((a, b) => (a.id < b.id ? -1 : 1))
+    : [...machines];
+}
+
+type UsageById = ReadonlyMap<string, MachineUseBody>;
+
+const maxParallelRequests = 16;
+
+/** Requests the resource usage from each machine. A machine that does not answer is left out. */
+async function requestUsage(
+  client: ApiClient,
+  machines: readonly MachineBody[],
+): Promise<UsageById> {
+  const usage = new Map<string, MachineUseBody>();
+  const remaining = machines.values();
+  const requestNext = async (): Promise<void> => {
+    for (const { id } of remaining) {
+      try {
+        usage.set(id, await client.machineUse(id));
+      } catch (error) {
+        // The machine has no listener, has just gone, or runs a version without this request.
+        if (!(error instanceof ApiError)) throw error;
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: maxParallelRequests }, requestNext));
+  return usage;
+}
+
+/** Adds the column `state` if a machine has one of these states. */
+function withState(
+  columns: Columns<Row>,
+  rows: readonly Row[],
+  shownStates: readonly string[],
+): Columns<Row> {
+  const isNeeded = rows.some((machine) => shownStates.includes(stateOf(machine)));
+  return isNeeded ? { ...columns, normal: [...columns.normal, 'state'] } : columns;
+}
+
+function isPresent(machine: Row): machine is MachineBody {
+  return 'hostname' in machine;
+}
+
+const fields = Object.keys(columnsFor({ output: 'table', legend: true }).cells);
+
+const states = [
+  'present',
+  'cordoned',
+  'draining',
+  'drained',
+  'rebooting',
+  'checking',
+  'away',
+  'absent',
+] as const;
+
+function stateOf(machine: Row): (typeof states)[number] {
+  if (!isPresent(machine)) return 'absent';
+  if (machine.awaySince !== null) return 'away';
+  return taskStates(machine)[0] ?? (machine.cordon === null ? 'present' : 'cordoned');
+}
+
+/** The values of --state that match the machine. A drained machine is present as well. */
+function statesOfMachine(machine: Row): readonly (typeof states)[number][] {
+  if (!isPresent(machine)) return ['absent'];
+  const state = machine.awaySince === null ? 'present' : 'away';
+  return [
+    state,
+    ...(machine.cordon === null ? [] : (['cordoned'] as const)),
+    ...taskStates(machine),
+  ];
+}
+
+/** A machine that waits for its reboot is in service as before. */
+function taskStates({ task }: MachineBody): readonly (typeof states)[number][] {
+  return task === null || task.state === 'waiting' ? [] : [task.state];
+}
+
+const colours = {
+  present: 'green',
+  cordoned: 'yellow',
+  draining: 'yellow',
+  drained: 'yellow',
+  rebooting: 'yellow',
+  checking: 'yellow',
+  away: 'yellow',
+  absent: 'red',
+} as const;
+
+/** Returns the accepted values for each key. One of them is enough, as with MachineMetadata=. */
+function readPairs(pairs: readonly string[]): ReadonlyMap<string, ReadonlySet<string>> {
+  const values = new Map<string, Set<string>>();
+  for (const pair of pairs) {
+    const equals = pair.indexOf('=');
+    if (equals < 1) throw new UsageError(`--metadata "${pair}" must be of the form key=value`);
+    const key = pair.slice(0, equals);
+    values.set(key, (values.get(key) ?? new Set()).add(pair.slice(equals + 1)));
+  }
+  return values;
+}
+
+function hasPairs(machine: Row, wanted: ReadonlyMap<string, ReadonlySet<string>>): boolean {
+  const metadata = isPresent(machine) ? machine.metadata : {};
+  return [...wanted].every(([key, values]) => {
+    const value = Object.hasOwn(metadata, key) ? metadata[key] : undefined;
+    return value !== undefined && values.has(value);
+  });
+}
+
+function columnsFor({ full }: ListOptions, usage: UsageById = new Map()): Columns<Row> {
+  const ifPresent =
+    (show: (machine: MachineBody) => string) =>
+    (machine: Row): string =>
+      isPresent(machine) ? show(machine) : '-';
+  return {
+    cells: {
+      machine: ({ id }) => (full === true ? id : `${id.slice(0, 8)}...`),
+      ip: ifPresent(({ address }) => address ?? '-'),
+      metadata: ifPresent(({ metadata }) => metadataText(metadata)),
+      hostname: ifPresent(({ hostname }) => hostname),
+      state: (machine) => {
+        const text = stateOf(machine);
+        return { text, colour: colours[text] };
+      },
+      units: ({ units }) => String(units),
+      cpus: ifPresent(({ capacity }) => String(capacity.cpus)),
+      'promised-cpus': ifPresent(({ promised }) => cpusText(promised.cpus)),
+      'used-cpus': ifPresent(({ id }) => cpusText(usage.get(id)?.cpus)),
+      memory: ifPresent(({ capacity }) => `${(capacity.memoryBytes / 1024 ** 3).toFixed(1)}G`),
+      'promised-memory': ifPresent(({ promised }) => bytesText(promised.memoryBytes)),
+      'used-memory': ifPresent(({ id }) => bytesText(usage.get(id)?.memoryBytes)),
+      disk: ifPresent(({ capacity }) => bytesText(capacity.diskBytes)),
+      'promised-disk': ifPresent(({ promised }) => bytesText(promised.diskBytes)),
+      'used-tasks': ifPresent(({ id }) => String(usage.get(id)?.tasks ?? '-')),
+      version: ifPresent(({ version }) => version),
+    },
+    normal: ['machine', 'ip', 'metadata'],
+    wide: [
+      'machine',
+      'ip',
+      'hostname',
+      'state',
+      'units',
+      'cpus',
+      'promised-cpus',
+      'used-cpus',
+      'memory',
+      'promised-memory',
+      'used-memory',
+      'version',
+      'metadata',
+    ],
+    nameOf: ({ id }) => id,
+  };
+}
+
+/** @param cpus - null or undefined if the number is unknown */
+function cpusText(cpus: number | null | undefined): string {
+  return cpus == null ? '-' : String(Math.round(cpus * 100) / 100);
+}
+
+function bytesText(bytes: number | null | undefined): string {
+  return bytes == null ? '-' : formatBytes(bytes);
+}
+
+/** Formats metadata as `key=value`, sorted by key. */
+function metadataText(metadata: Readonly<Record<string, string>>): string {
+  const pairs = Object.entries(metadata).sort(([a], [b]) => (a < b ? -1 : 1));
+  return pairs.length === 0 ? '-' : pairs.map(([key, value]) => `${key}=${value}`).join(',');
+}

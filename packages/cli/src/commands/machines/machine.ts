@@ -1,0 +1,67 @@
+import type { ForgottenBody, MachineBody } from '@muster/api/client';
+import type { Command } from 'commander';
+import { confirm, yesOption } from '../../output/confirm.ts';
+import type { ConfirmOptions } from '../../output/confirm.ts';
+import type { Context } from '../../connection/context.ts';
+import { OperationError } from '../../args/errors.ts';
+import { chooseAbsent, machineIdWords } from '../../connection/find-machine.ts';
+import { dataOption, printData } from '../../output/print-data.ts';
+import type { DataOptions } from '../../output/print-data.ts';
+import { showLosses, linePrinter } from './brake.ts';
+
+export function addMachine(program: Command, context: Context): void {
+  const machine = program.command('machine').description('do something about machines themselves');
+  machine
+    .command('forget')
+    .description('remove the records, certificates and votes of machines that are absent for good')
+    .argument('<machine...>', machineIdWords)
+    .addOption(yesOption())
+    .addOption(dataOption())
+    .action((ids: string[], options: ConfirmOptions & DataOptions, command: Command) =>
+      forget(context, command, { ids, options }),
+    );
+}
+
+async function forget(
+  context: Context,
+  command: Command,
+  {
+    ids,
+    options,
+  }: { readonly ids: readonly string[]; readonly options: ConfirmOptions & DataOptions },
+): Promise<void> {
+  const { terminal } = context;
+  const client = context.connect(command);
+  const all = await client.allMachines();
+  const machines = chooseAbsent(ids, all);
+  const present = all.machines.find(({ id }) => machines.includes(id));
+  if (present !== undefined) throw new OperationError(refusalText(present));
+  const known = machines.filter((id) => all.absent.some((absent) => absent.id === id));
+  await showLosses(client, known, linePrinter(context, options));
+  await confirm(terminal, options, 'Forget it, and place its units elsewhere?');
+  const results: ForgottenBody[] = [];
+  for (const id of machines) {
+    const forgotten = await client.forgetMachine(id);
+    results.push(forgotten);
+    const isSaid = options.output === 'text' && forgotten.result !== 'pending';
+    if (isSaid) terminal.print(resultText(forgotten));
+  }
+  if (options.output !== 'text') await printData(terminal, options.output, results);
+  const pending = results.filter(({ result }) => result === 'pending');
+  if (pending.length > 0) {
+    throw new OperationError(
+      `${pending.map(({ machine }) => machine).join(', ')} is not forgotten yet: the leader does it as soon as there is one, and nothing that must not run twice can be up there any more`,
+    );
+  }
+}
+
+function refusalText({ id, awaySince }: MachineBody): string {
+  const how = awaySince === null ? 'is there' : 'is away after an orderly stop of its musterd';
+  return `machine ${id} ${how}: only a machine that is absent can be forgotten`;
+}
+
+function resultText({ machine, result }: ForgottenBody): string {
+  return result === 'unknown'
+    ? `Nothing is known of machine ${machine}.`
+    : `Machine ${machine} is forgotten.`;
+}

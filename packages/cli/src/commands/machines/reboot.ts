@@ -1,0 +1,80 @@
+import type { ApiClient, DrainBody, RebootBegunBody } from '@muster/api/client';
+import type { Command } from 'commander';
+import { explainOldVersion } from '../../connection/assert-current.ts';
+import type { Context } from '../../connection/context.ts';
+import { findMachines, machineWords } from '../../connection/find-machine.ts';
+import { drainPlanLines } from '../../output/drain-lines.ts';
+import { dataOption, printData } from '../../output/print-data.ts';
+import type { DataOptions } from '../../output/print-data.ts';
+import type { Terminal } from '../../output/terminal.ts';
+import { hostnamesOf } from '../../updates/update-lines.ts';
+import { waitForReboots } from '../../updates/wait-for-reboots.ts';
+
+interface Options extends DataOptions {
+  readonly dryRun?: boolean;
+  readonly force?: boolean;
+  /** false: the program does not wait. */
+  readonly block: boolean;
+  /** The global option --timeout, in seconds. */
+  readonly timeout?: number;
+}
+
+interface Request extends Options {
+  readonly machines: readonly string[];
+  readonly nameOf: (id: string) => string;
+}
+
+export function addReboot(program: Command, { connect, terminal }: Context): void {
+  program
+    .command('reboot')
+    .description('drain, reboot and check machines, one after the other')
+    .argument('<machine...>', machineWords)
+    .option('--dry-run', 'only show what would become of their units')
+    .option('--force', 'stop also running jobs, and ignore MaxUnavailable=')
+    .option('--no-block', 'do not wait until it is done')
+    .addOption(dataOption())
+    .action(async (names: string[], options: Options, command: Command) => {
+      const client = connect(command);
+      const nameOf = hostnamesOf(await client.updates().catch(explainOldVersion));
+      const machines = [...new Set(await findMachines(client, names))];
+      const request = { ...command.optsWithGlobals(), ...options, machines, nameOf };
+      await (options.dryRun === true ? showPlans : reboot)(client, terminal, request);
+    });
+}
+
+async function reboot(client: ApiClient, terminal: Terminal, request: Request): Promise<void> {
+  const { machines, nameOf, output, force = false, block, timeout } = request;
+  const begun: RebootBegunBody[] = [];
+  for (const machine of machines) {
+    begun.push(await client.reboot(machine, force ? { force } : {}));
+    if (output === 'text') terminal.print(`${nameOf(machine)} is to be rebooted.`);
+  }
+  const limitMs = timeout === undefined ? null : timeout * 1000;
+  const result = block
+    ? await waitForReboots(client, { begun, limitMs, terminal, isQuiet: output !== 'text' })
+    : begun;
+  if (output !== 'text') await printData(terminal, output, result);
+}
+
+async function showPlans(client: ApiClient, terminal: Terminal, request: Request): Promise<void> {
+  const { machines, nameOf, output, force: isForced = false } = request;
+  const plans: DrainBody[] = [];
+  for (const machine of machines) plans.push(await client.drainStatus(machine, { isForced }));
+  if (output !== 'text') return printData(terminal, output, plans);
+  const texts = plans.map((plan) => {
+    const units = plan.units.map((unit) => {
+      if (unit.type !== 'stays') return unit;
+      const { rebootRefusal } = unit;
+      const effect =
+        rebootRefusal === undefined
+          ? 'down during the reboot'
+          : `holds the reboot up (${rebootRefusal})`;
+      return { ...unit, reason: `${effect}: ${unit.reason}` };
+    });
+    return [
+      `${nameOf(plan.machine)}:`,
+      ...drainPlanLines({ ...plan, units }, nameOf, terminal.hasColour),
+    ].join('\n');
+  });
+  terminal.print(texts.join('\n\n'));
+}

@@ -1,0 +1,91 @@
+import type { ApiClient } from '@muster/api/client';
+import { InvalidArgumentError } from 'commander';
+import type { Command } from 'commander';
+import { assertCurrent, explainOldVersion } from '../../connection/assert-current.ts';
+import type { Context } from '../../connection/context.ts';
+import { machineLabels } from '../../output/machine-label.ts';
+import { dataOption, printData } from '../../output/print-data.ts';
+import type { DataOptions } from '../../output/print-data.ts';
+import type { Terminal } from '../../output/terminal.ts';
+import { applyProject } from '../../projects/apply-project.ts';
+import { withoutFiles } from '../../projects/located-plan.ts';
+import { parseProject, requestFlags, withApplyOptions } from '../../projects/project-options.ts';
+import type { ApplyOptions } from '../../projects/project-options.ts';
+import { historyLines, projectLines, rolloutLines } from '../../projects/rollout-lines.ts';
+import type { RolloutStyle } from '../../projects/rollout-lines.ts';
+
+interface ShowOptions extends DataOptions {
+  readonly full?: boolean;
+}
+
+export function addRollout(program: Command, context: Context): void {
+  const { terminal } = context;
+  const rollout = program.command('rollout').description('show or undo what was applied');
+  rollout
+    .command('show', { isDefault: true })
+    .description('show how far the projects are, or the units of one')
+    .argument('[project]', 'its name', parseProject)
+    .option('-l, --full', 'show each unit, also of a large rollout')
+    .addOption(dataOption())
+    .action(async (project: string | undefined, options: ShowOptions, command: Command) => {
+      const client = context.connect(command);
+      if (project === undefined) await showProjects(context, client, options);
+      else await showRollout(terminal, client, project, options);
+      assertCurrent(context, client);
+    });
+  rollout
+    .command('history')
+    .description('list the revisions of a project')
+    .argument('<project>', 'its name', parseProject)
+    .addOption(dataOption())
+    .action(async (project: string, { output }: DataOptions, command: Command) => {
+      const client = context.connect(command);
+      const body = await client.revisions(project).catch(explainOldVersion);
+      if (output === 'text') terminal.print(historyLines(body, styleOf(terminal)).join('\n'));
+      else await printData(terminal, output, body.revisions);
+      assertCurrent(context, client);
+    });
+  withApplyOptions(rollout.command('undo'))
+    .description('bring back the units of an earlier revision')
+    .argument('<project>', 'its name', parseProject)
+    .argument('[revision]', 'default: the last completed one before the present', parseRevision)
+    .action((project: string, revision: number | undefined, _: unknown, command: Command) => {
+      const options = command.optsWithGlobals<ApplyOptions>();
+      const request = { undo: revision ?? 0, ...requestFlags(options) };
+      const change = { project, request, locator: withoutFiles };
+      return applyProject(context, context.connect(command), change, options);
+    });
+}
+
+async function showProjects(
+  { terminal, programName }: Context,
+  client: ApiClient,
+  { output }: ShowOptions,
+): Promise<void> {
+  const { projects } = await client.projects().catch(explainOldVersion);
+  if (output !== 'text') return printData(terminal, output, projects);
+  if (projects.length > 0) terminal.print(projectLines(projects, styleOf(terminal)).join('\n'));
+  else terminal.printError(`There are no projects: \`${programName} apply DIRECTORY\` makes one.`);
+}
+
+async function showRollout(
+  terminal: Terminal,
+  client: ApiClient,
+  project: string,
+  { output, full = false }: ShowOptions,
+): Promise<void> {
+  const body = await client.rollout(project).catch(explainOldVersion);
+  if (output !== 'text') return printData(terminal, output, body);
+  const machineOf = machineLabels(await client.machines(), false);
+  terminal.print(rolloutLines(body, { ...styleOf(terminal), machineOf, isFull: full }).join('\n'));
+}
+
+function styleOf({ hasColour }: Terminal): RolloutStyle {
+  return { hasColour, now: Date.now() };
+}
+
+/** @throws {InvalidArgumentError} */
+function parseRevision(text: string): number {
+  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
+  throw new InvalidArgumentError('It must be the number of a revision: see `rollout history`.');
+}

@@ -1,0 +1,88 @@
+import type { Command } from 'commander';
+import { waitLimitMs, withBlockOptions } from '../../progress/block-options.ts';
+import type { BlockOptions } from '../../progress/block-options.ts';
+import { chooseUnits, reportConflicts, sortUnits } from '../../units/change-units.ts';
+import type { Context } from '../../connection/context.ts';
+import { failureAfterReasons, UsageError } from '../../args/errors.ts';
+import { programDefaults } from '../../args/program-defaults.ts';
+import { openReporter } from '../../progress/report-option.ts';
+import { waitForUnits } from '../../units/wait-for-units.ts';
+import { printProjectNotice } from '../../units/project-notice.ts';
+import { yesOption } from '../../output/confirm.ts';
+import type { ConfirmOptions } from '../../output/confirm.ts';
+import { applyProject } from '../../projects/apply-project.ts';
+import { withoutFiles } from '../../projects/located-plan.ts';
+import { parseProject } from '../../projects/project-options.ts';
+
+interface Options extends BlockOptions, ConfirmOptions {
+  readonly project?: string;
+}
+
+export function addDestroy(program: Command, context: Context): void {
+  withBlockOptions(program.command('destroy'))
+    .description('stop units and remove them from the cluster')
+    .argument('[unit...]', 'names of units, or patterns for them')
+    .option(
+      '--project <name>',
+      'all units of this project and its history; asks first',
+      parseProject,
+    )
+    .addOption(yesOption())
+    .action((args: string[], own: Options, command: Command) => {
+      const options = { ...command.optsWithGlobals(), ...own };
+      if (options.project !== undefined) {
+        if (args.length > 0) throw new UsageError('name either units or --project, not both');
+        return destroyProject(context, command, options.project, options);
+      }
+      if (args.length > 0) return destroyUnits(context, command, { args, options });
+      throw new UsageError("missing required argument 'unit'");
+    });
+}
+
+function destroyProject(
+  context: Context,
+  command: Command,
+  project: string,
+  options: Options,
+): Promise<void> {
+  const { output } = options;
+  if (output === 'name') throw new UsageError('with --project, -o must be text, json or yaml');
+  const limitMs = waitLimitMs(options);
+  const limit = limitMs === null ? {} : { timeout: limitMs / 1000 };
+  const change = { project, request: { destroy: true }, locator: withoutFiles };
+  return applyProject(context, context.connect(command), change, { ...options, ...limit, output });
+}
+
+async function destroyUnits(
+  context: Context,
+  command: Command,
+  { args, options }: { readonly args: readonly string[]; readonly options: BlockOptions },
+): Promise<void> {
+  const client = context.connect(command);
+  const reporter = await openReporter(context, options);
+  const { units, problems } = await chooseUnits(client, args, { context, reporter });
+  const { revision, units: results } =
+    units.length === 0
+      ? { revision: 0, units: [] }
+      : await client.destroyUnits(units.map(({ name }) => name));
+  printProjectNotice(context, results);
+  const ended = new Map(results.map(({ name, result }) => [name, result]));
+  const { waited, triggered } = sortUnits(
+    units.map((unit) => ({ ...unit, result: ended.get(unit.name) ?? 'absent' })),
+    programDefaults[context.programName],
+    () => options.block,
+  );
+  for (const unit of triggered) reporter.triggered(unit, 'destroy');
+  await waitForUnits(
+    client,
+    { terminal: context.terminal, reporter },
+    { units: waited, until: 'absent', afterRevision: revision, limitMs: waitLimitMs(options) },
+  );
+  reportConflicts(results);
+  if (problems > 0) {
+    throw failureAfterReasons(
+      context.programName,
+      `${problems} of the arguments could not be done`,
+    );
+  }
+}

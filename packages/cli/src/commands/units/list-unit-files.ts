@@ -1,0 +1,112 @@
+import type { UnitBody } from '@muster/api/client';
+import { desiredStates, expandSpecifiers, parseUnitName } from '@muster/core';
+import type { Command } from 'commander';
+import { assertCurrent } from '../../connection/assert-current.ts';
+import type { Context } from '../../connection/context.ts';
+import { machineLabels } from '../../output/machine-label.ts';
+import {
+  chosenMachines,
+  machinesFor,
+  statesOf,
+  withUnitFilters,
+} from '../../lists/list-filters.ts';
+import type { FilterOptions } from '../../lists/list-filters.ts';
+import { chooseColumns, printList, withListOptions } from '../../lists/list.ts';
+import type { Columns, ListOptions } from '../../lists/list.ts';
+import { filterByUnit } from '../../units/select-units.ts';
+
+export function addListUnitFiles(program: Command, context: Context): void {
+  withUnitFilters(
+    withListOptions(program.command('list-unit-files'), fields),
+    'desired or current state',
+  )
+    .description('list the units that the cluster has, and what is wanted of them')
+    .argument('[unit...]', 'only these: names, or patterns for them')
+    .action(async (args: string[], options: ListOptions & FilterOptions, command: Command) => {
+      const isFleetctl = context.programName === 'fleetctl';
+      const defaultColumns = columnsFor(() => '', { ...options, isFleetctl });
+      const shown = chooseColumns(defaultColumns, options, context.programName);
+      if (isFleetctl && shown.includes('tmachine')) {
+        context.terminal.printError(
+          'WARNING: The "tmachine" field is deprecated. Use "target" instead',
+        );
+      }
+      const states = statesOf(options, desiredStates);
+      const client = context.connect(command);
+      const showsMachines = shown.some((name) => name === 'target' || name === 'tmachine');
+      const [units, machines] = await Promise.all([
+        client.units(),
+        machinesFor(client, showsMachines, options),
+      ]);
+      const chosenIds = chosenMachines(options, machines);
+      const columns = columnsFor(machineLabels(machines, options.full === true), {
+        ...options,
+        isFleetctl,
+      });
+      const chosen = filterByUnit(args, units, ({ name }) => name).filter(
+        (unit) => isIn(unit, states) && isOn(unit, chosenIds),
+      );
+      await printList(context, columns, options, chosen);
+      assertCurrent(context, client);
+    });
+}
+
+const fields = Object.keys(
+  columnsFor(() => '', { output: 'table', legend: true, isFleetctl: false }).cells,
+);
+
+function isIn(unit: UnitBody, states: ReadonlySet<string> | null): boolean {
+  return states === null || states.has(unit.desiredState) || states.has(unit.currentState);
+}
+
+function isOn({ machines }: UnitBody, chosenIds: ReadonlySet<string> | null): boolean {
+  return chosenIds === null || machines.some(({ machine }) => chosenIds.has(machine));
+}
+
+/** @param isFleetctl - whether only machines with the role `holder` are shown */
+function columnsFor(
+  machineOf: (id: string) => string,
+  { full, isFleetctl }: ListOptions & { readonly isFleetctl: boolean },
+): Columns<UnitBody> {
+  const machines = (unit: UnitBody): string => {
+    const shown = unit.machines
+      .filter(({ role }) => role === 'holder' || !isFleetctl)
+      .map(({ machine, role }) =>
+        role === 'holder' ? machineOf(machine) : `${machineOf(machine)}(${role})`,
+      );
+    return shown.length === 0 ? '-' : shown.join(',');
+  };
+  return {
+    cells: {
+      unit: ({ name }) => name,
+      hash: ({ hash }) => (full === true ? hash : hash.slice(0, 7)),
+      dstate: ({ desiredState }) => desiredState,
+      state: ({ currentState, isGlobal }) => (isGlobal ? '-' : currentState),
+      target: (unit) => (unit.isGlobal ? 'global' : machines(unit)),
+      tmachine: machines,
+      desc: ({ name, description }) => descriptionText(name, description),
+      global: ({ isGlobal }) => String(isGlobal),
+      restarts: (unit) => restartsText(unit, machineOf),
+      origin: ({ origin }) => origin.by,
+    },
+    normal: ['unit', 'hash', 'dstate', 'state', 'target'],
+    wide: ['unit', 'hash', 'dstate', 'state', 'target', 'tmachine', 'restarts', 'origin', 'desc'],
+    nameOf: ({ name }) => name,
+  };
+}
+
+/** Formats restarts as `2`, or, if some machines had more, `2 (1 more on 1234abcd.../10.0.0.1)`. */
+function restartsText(
+  { restarts, perMachine }: UnitBody,
+  machineOf: (id: string) => string,
+): string {
+  const own = Object.entries(perMachine)
+    .filter(([, counts]) => counts.restarts > 0)
+    .map(([id, counts]) => `${counts.restarts} more on ${machineOf(id)}`);
+  return own.length === 0 ? String(restarts) : `${restarts} (${own.join(', ')})`;
+}
+
+function descriptionText(name: string, description: string | null): string {
+  if (description === null) return '-';
+  return parseUnitName(name).isTemplate ? description : expandSpecifiers(description, name);
+}

@@ -1,0 +1,66 @@
+import type { UnitBody } from '@muster/api/client';
+import type { Command } from 'commander';
+import { UsageError } from '../../args/errors.ts';
+import { withBlockOptions } from '../../progress/block-options.ts';
+import type { BlockOptions } from '../../progress/block-options.ts';
+import { changeUnits } from '../../units/change-units.ts';
+import type { Choice } from '../../units/change-units.ts';
+import type { Context } from '../../connection/context.ts';
+import { findMachines, withMachines } from '../../connection/find-machine.ts';
+
+interface RestartOptions extends BlockOptions {
+  readonly machine?: readonly string[];
+  readonly rolling?: boolean;
+}
+
+export function addRestart(program: Command, context: Context): void {
+  withMachines(withBlockOptions(program.command('restart')), 'only there; can be repeated')
+    .description('stop and start units where they are')
+    .argument('<unit...>', 'names of units, or patterns for them')
+    .option('--rolling', 'one after the other, as far as MaxUnavailable= allows')
+    .action(async (args: string[], options: RestartOptions, command: Command) => {
+      const { machine, rolling = false } = options;
+      if (rolling && machine !== undefined) {
+        throw new UsageError('--rolling and --machine exclude each other');
+      }
+      const machines =
+        machine === undefined ? null : await findMachines(context.connect(command), machine);
+      await changeUnits(context, command, {
+        verb: 'restart',
+        args,
+        options: { ...command.optsWithGlobals(), ...options },
+        choose: (unit, isMatched) =>
+          machines === null ? everywhere(unit, rolling) : onMachines(unit, machines, isMatched),
+        until: 'launched',
+        machines,
+      });
+    });
+}
+
+function everywhere({ desiredState }: UnitBody, rolling: boolean): Choice {
+  return desiredState === 'inactive'
+    ? { type: 'inactive' }
+    : { type: 'request', change: { restart: true, ...(rolling ? { rolling } : {}) } };
+}
+
+/**
+ * A unit that the user names has to be on all given machines. A unit that only a pattern selects is
+ * restarted on those of the machines that have it.
+ */
+function onMachines(unit: UnitBody, machines: readonly string[], isMatched: boolean): Choice {
+  const { name, desiredState } = unit;
+  if (desiredState === 'inactive') return { type: 'inactive' };
+  if (desiredState === 'loaded') {
+    const message = `Unable to restart unit ${name} in state loaded on single machines; start runs it wherever it is`;
+    return { type: 'refuse', message };
+  }
+  const holders = new Set(
+    unit.machines.filter(({ role }) => role === 'holder').map(({ machine }) => machine),
+  );
+  const there = machines.filter((id) => holders.has(id));
+  if (there.length === machines.length || (isMatched && there.length > 0)) {
+    return { type: 'request', change: { restart: { machines: there } } };
+  }
+  const missing = machines.filter((id) => !holders.has(id));
+  return { type: 'refuse', message: `Unit ${name} is not on ${missing.join(', ')}` };
+}

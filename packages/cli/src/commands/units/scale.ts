@@ -1,0 +1,120 @@
+import path from 'node:path';
+import type { ApiClient } from '@muster/api/client';
+import { parseUnitName } from '@muster/core';
+import type { Command } from 'commander';
+import { parseCount } from '../../args/number-values.ts';
+import { waitLimitMs, withBlockOptions } from '../../progress/block-options.ts';
+import { reportConflicts, sortUnits } from '../../units/change-units.ts';
+import { confirm, yesOption } from '../../output/confirm.ts';
+import type { ConfirmOptions } from '../../output/confirm.ts';
+import type { Context } from '../../connection/context.ts';
+import { UsageError } from '../../args/errors.ts';
+import { programDefaults } from '../../args/program-defaults.ts';
+import { planScale } from '../../units/plan-scale.ts';
+import type { ScalePlan } from '../../units/plan-scale.ts';
+import { planUnits } from '../../units/plan-units.ts';
+import { openReporter } from '../../progress/report-option.ts';
+import { printProjectNotice } from '../../units/project-notice.ts';
+import { submitUnits } from '../../units/submit-units.ts';
+import type { LaunchOptions } from '../../units/submit-units.ts';
+import { typedName } from '../../units/template-hint.ts';
+import { unitNameOf } from '../../units/unit-sources.ts';
+import { waitForUnits } from '../../units/wait-for-units.ts';
+
+interface Options extends LaunchOptions, ConfirmOptions {
+  readonly dryRun?: boolean;
+}
+
+export function addScale(program: Command, context: Context): void {
+  withBlockOptions(program.command('scale'))
+    .description('have so many instances of a template')
+    .argument('<template>', 'its name, such as web@, or its file')
+    .argument('<count>', 'how many; they are numbered from 1', parseCount)
+    .addOption(yesOption())
+    .option('--dry-run', 'only say what would be started and destroyed, and where it would go')
+    .action((template: string, count: number, options: Options, command: Command) =>
+      scale(context, command, {
+        template,
+        count,
+        options: { ...command.optsWithGlobals(), ...options },
+      }),
+    );
+}
+
+async function scale(
+  context: Context,
+  command: Command,
+  {
+    template,
+    count,
+    options,
+  }: { readonly template: string; readonly count: number; readonly options: Options },
+): Promise<void> {
+  const name = unitNameOf(template);
+  if (!parseUnitName(name).isTemplate) {
+    const typed = typedName(path.join(path.dirname(template), name), '');
+    throw new UsageError(
+      `"${template}" is no template; for instances of one, type: ${context.programName} scale ${typed} ${count}`,
+    );
+  }
+  const client = context.connect(command);
+  const plan = planScale(name, count, await client.units());
+  // The paths lead to the template's directory, where the instances find the template.
+  const args = plan.start.map((instance) => path.join(path.dirname(template), instance));
+  if (args.length + plan.destroy.length === 0) {
+    context.terminal.printError(`${name} has ${count} instances already`);
+    return;
+  }
+  if (options.dryRun === true) {
+    const { destroy } = plan;
+    return planUnits(context, command, { args, destroy, desiredState: 'launched', options });
+  }
+  if (plan.destroy.length > 0) {
+    const what = plan.destroy.length === 1 ? 'it' : `these ${plan.destroy.length} units`;
+    for (const each of plan.destroy) context.terminal.printError(`Unit ${each} is one too many`);
+    await confirm(context.terminal, options, `Destroy ${what}?`);
+  }
+  await carryOut(context, client, { plan, args, options });
+}
+
+/** Sends both requests before it waits: a new instance may need the resources of an old one. */
+async function carryOut(
+  context: Context,
+  client: ApiClient,
+  {
+    plan,
+    args,
+    options,
+  }: { readonly plan: ScalePlan; readonly args: readonly string[]; readonly options: Options },
+): Promise<void> {
+  const output = { terminal: context.terminal, reporter: await openReporter(context, options) };
+  const limitMs = waitLimitMs(options);
+  const started =
+    args.length === 0
+      ? { revision: 0, results: [] }
+      : await submitUnits(context, client, { args, replace: false, desiredState: 'launched' });
+  const destroyed =
+    plan.destroy.length === 0
+      ? { revision: 0, units: [] }
+      : await client.destroyUnits(plan.destroy);
+  const named = started.results.filter(({ isStoredOnly }) => !isStoredOnly);
+  printProjectNotice(context, [...named, ...destroyed.units]);
+  const up = sortUnits(named, programDefaults[context.programName], () => options.block);
+  for (const unit of up.triggered) output.reporter.triggered(unit, 'start');
+  const gone = destroyed.units.map((unit) => ({ ...unit, isGlobal: false }));
+  const down = sortUnits(gone, programDefaults[context.programName], () => options.block);
+  for (const unit of down.triggered) output.reporter.triggered(unit, 'destroy');
+  await waitForUnits(client, output, {
+    units: down.waited,
+    until: 'absent',
+    afterRevision: destroyed.revision,
+    limitMs,
+  });
+  await waitForUnits(client, output, {
+    units: up.waited,
+    until: 'launched',
+    afterRevision: started.revision,
+    limitMs,
+  });
+  reportConflicts([...started.results, ...destroyed.units]);
+}

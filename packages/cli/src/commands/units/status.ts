@@ -1,0 +1,255 @@
+import { ApiError } from '@muster/api/client';
+import type { ApiClient, FailuresBody, ProjectsBody, UnitBody } from '@muster/api/client';
+import { parseRequirements, parseUnitFile, parseUnitName, UnitFileSyntaxError } from '@muster/core';
+import type { Command } from 'commander';
+import { clusterLines } from '../../output/cluster-lines.ts';
+import { assertCurrent } from '../../connection/assert-current.ts';
+import type { Context } from '../../connection/context.ts';
+import { exitStatus, UnitStatusError } from '../../args/errors.ts';
+import { findMachine, machineWords } from '../../connection/find-machine.ts';
+import { programDefaults } from '../../args/program-defaults.ts';
+import { isUnavailable } from '../../connection/is-unavailable.ts';
+import { knownUnits } from '../../units/known-units.ts';
+import { dataOption, printData } from '../../output/print-data.ts';
+import type { DataOptions } from '../../output/print-data.ts';
+import { unfinishedLine } from '../../projects/rollout-lines.ts';
+import { rebootLines } from '../../updates/update-lines.ts';
+import { selectUnits } from '../../units/select-units.ts';
+import type { Terminal } from '../../output/terminal.ts';
+import { templateLine } from '../../lists/unit-groups.ts';
+
+interface Options extends DataOptions {
+  readonly machine?: string;
+}
+
+interface StatusRequest {
+  readonly args: readonly string[];
+  readonly options: Options;
+}
+
+export function addStatus(program: Command, context: Context): void {
+  program
+    .command('status')
+    .description('show what systemd says of units, wherever they are; without one: the cluster')
+    .argument('[unit...]', 'names of units, or patterns for them')
+    .option(
+      '--machine <machine>',
+      `ask this machine, even if another one has the unit: ${machineWords}`,
+    )
+    .addOption(dataOption())
+    .action((args: string[], options: Options, command: Command) => {
+      const client = context.connect(command);
+      if (args.length === 0) return showCluster(context, client, options);
+      return showUnits(context, client, { args, options });
+    });
+}
+
+async function showCluster(
+  context: Context,
+  client: ApiClient,
+  { output }: Options,
+): Promise<void> {
+  const { terminal } = context;
+  const cluster = await client.cluster().catch(async (error: unknown) => {
+    if (error instanceof ApiError && isUnavailable(error)) await showDaemonStatus(terminal, client);
+    throw error;
+  });
+  const rollouts = await unfinishedRollouts(client);
+  if (output !== 'text') await printData(terminal, output, { ...cluster, rollouts });
+  else {
+    const reboots = await client.updates().then(rebootLines, noneIfOlder);
+    terminal.print(
+      [...clusterLines(cluster), ...rollouts.map(unfinishedLine), ...reboots].join('\n'),
+    );
+  }
+  assertCurrent(context, client);
+}
+
+function unfinishedRollouts(client: ApiClient): Promise<ProjectsBody['projects']> {
+  return client
+    .projects()
+    .then(({ projects }) => projects.filter(({ state }) => state !== 'done'), noneIfOlder);
+}
+
+/** An older musterd knows neither projects nor reboots. */
+function noneIfOlder(error: unknown): never[] {
+  if (error instanceof ApiError && error.code === 'no-such-path') return [];
+  throw error;
+}
+
+/** Prints how the contacted musterd is, if it cannot tell anything about the cluster. */
+async function showDaemonStatus(terminal: Terminal, client: ApiClient): Promise<void> {
+  const { standing } = await client.version();
+  if (standing !== undefined) terminal.printError(standing);
+}
+
+/** Prints what the cluster knows about each unit. It sends no request to the machines. */
+async function showData(
+  context: Context,
+  client: ApiClient,
+  { args, options: { output } }: StatusRequest,
+): Promise<void> {
+  const { terminal } = context;
+  if (output === 'text') return;
+  const { units, missing } = selectUnits(args, await knownUnits(client, args));
+  const details = await Promise.all(units.map(({ name }) => client.unit(name)));
+  await printData(
+    terminal,
+    output,
+    details.filter((unit) => unit !== null),
+  );
+  for (const name of missing) terminal.printError(`Unit ${name} does not exist.`);
+  if (missing.length > 0) throw new UnitStatusError(unknownStatus(context));
+}
+
+/** @throws {UnitStatusError} if a unit is not active or, with -o json or yaml, does not exist */
+async function showUnits(
+  context: Context,
+  client: ApiClient,
+  request: StatusRequest,
+): Promise<void> {
+  const show = request.options.output === 'text' ? showStatus : showData;
+  try {
+    await show(context, client, request);
+  } catch (error) {
+    if (!isUnavailable(error)) throw error;
+    throw new UnitStatusError(unknownStatus(context), error.message, { cause: error });
+  }
+}
+
+async function showStatus(
+  context: Context,
+  client: ApiClient,
+  { args, options: { machine } }: StatusRequest,
+): Promise<void> {
+  const { terminal, programName } = context;
+  const onlyMachine = machine === undefined ? null : await findMachine(client, machine);
+  const selection = selectUnits(args, await knownUnits(client, args));
+  for (const name of selection.missing) terminal.printError(`Unit ${name} does not exist.`);
+  const statuses: number[] = selection.missing.map(() => unknownStatus(context));
+  let isFirst = true;
+  for (const unit of selection.units) {
+    if (parseUnitName(unit.name).isTemplate && programName === 'musterctl') {
+      statuses.push(await showGroup(context, client, unit.name));
+      continue;
+    }
+    const machineIds =
+      onlyMachine === null ? unit.machines.map((each) => each.machine) : [onlyMachine];
+    if (machineIds.length === 0) {
+      terminal.printError(`Unit ${unit.name} does not appear to be loaded.`);
+      statuses.push(programName === 'fleetctl' ? exitStatus.failed : notActive);
+    }
+    for (const machineId of machineIds) {
+      const text = await statusOrNull(context, client, { unit, machine: machineId });
+      statuses.push(text === null ? unknownStatus(context) : unitStatusOf(text));
+      if (text === null) continue;
+      if (!isFirst) terminal.print('');
+      isFirst = false;
+      const notes =
+        programName === 'fleetctl' ? [] : await clusterNotes(client, unit.name, machineId);
+      await terminal.write(Buffer.from(withNotes(text, notes)));
+      const status = statuses.at(-1) ?? 0;
+      if (status !== 0 && programDefaults[programName].stopsAtFirstStatus)
+        throw new UnitStatusError(status);
+    }
+  }
+  const worst = Math.max(0, ...statuses);
+  if (worst !== 0) throw new UnitStatusError(worst);
+}
+
+/** Prints the state of a template's instances. @returns 0 if all wanted ones are active, or 3 */
+async function showGroup(
+  { terminal }: Context,
+  client: ApiClient,
+  template: string,
+): Promise<number> {
+  const [units, states] = await Promise.all([client.units(), client.statesAfter(0)]);
+  const { text, areAllActive } = templateLine(template, units, states);
+  terminal.print(text);
+  return areAllActive ? 0 : notActive;
+}
+
+/** Returns what only the cluster knows about a unit, not the systemd of its machine. */
+async function clusterNotes(client: ApiClient, name: string, machine: string): Promise<string[]> {
+  const unit = await client.unit(name);
+  const state = unit?.states.find((each) => each.machine === machine);
+  const flapping = state?.flapping ?? null;
+  return [
+    ...reservationNotes(unit?.file ?? null, name),
+    // systemctl(1) does not say why systemd refuses a type of unit.
+    ...(state?.result === 'unsupported' && state.failure !== null ? [state.failure] : []),
+    ...(state?.pulling === undefined ? [] : [`pulling ${state.pulling}`]),
+    ...(state?.problem == null ? [] : [state.problem]),
+    ...(flapping === null ? [] : [`flapping, restarted ${flapping} times in 10 min`]),
+    ...(unit?.failures == null ? [] : [failureNote(unit.failures)]),
+  ];
+}
+
+/** Names the options by which the unit reserves resources. systemctl(1) shows only what it uses. */
+function reservationNotes(text: string | null, name: string): string[] {
+  if (text === null) return [];
+  try {
+    const { resources } = parseRequirements(parseUnitFile(text), name).requirements;
+    const options = (resources?.needs ?? []).map(({ option }) => option);
+    return options.length === 0 ? [] : [`its machine keeps for it: ${options.join(', ')}`];
+  } catch (error) {
+    if (error instanceof UnitFileSyntaxError) return [];
+    throw error;
+  }
+}
+
+function failureNote({ attempts, limit, isExhausted, machines }: FailuresBody): string {
+  const of = limit === null ? '' : ` of ${limit}`;
+  const where = machines.map((machine) => machine.slice(0, 8)).join(', ');
+  const end = isExhausted ? '; it is not tried again by itself' : '';
+  return `attempt ${attempts}${of} after it failed on ${where}${end}`;
+}
+
+/** Adds the notes after the line `Active:` of systemctl(1). */
+function withNotes(text: string, notes: readonly string[]): string {
+  // systemd knows nothing of a container whose image is not there yet.
+  if (!/^ *Active: /m.test(text)) return text + notes.map((note) => `Muster: ${note}\n`).join('');
+  return text.replace(/^( *)Active: .*$/m, (line, indent: string) =>
+    [line, ...notes.map((note) => `${indent}Muster: ${note}`)].join('\n'),
+  );
+}
+
+/** These are the exit statuses of systemctl(1) and of the LSB. */
+const notActive = 3;
+const noSuchUnit = 4;
+
+/**
+ * Returns the exit status for a unit that does not exist or whose state is unknown. fleetctl fails
+ * in this case before it calls systemctl.
+ */
+function unknownStatus({ programName }: Context): number {
+  return programName === 'fleetctl' ? exitStatus.failed : noSuchUnit;
+}
+
+/**
+ * Returns null and prints an error if the machine does not answer, so that the others still get a
+ * request.
+ */
+async function statusOrNull(
+  { terminal }: Context,
+  client: ApiClient,
+  { unit: { name }, machine }: { readonly unit: UnitBody; readonly machine: string },
+): Promise<string | null> {
+  try {
+    return await client.status(name, machine);
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.status !== 502) throw error;
+    terminal.printError(`Unit ${name}: ${error.message}`);
+    return null;
+  }
+}
+
+/**
+ * Derives the exit status from the output of systemctl(1) status: 0 for an active unit, 3 for one
+ * that is not active, 4 for one that systemd does not know.
+ */
+export function unitStatusOf(text: string): number {
+  const active = /^ *Active: (\S+)/m.exec(text)?.[1];
+  if (active === undefined || /^ *Loaded: not-found/m.test(text)) return noSuchUnit;
+  return ['active', 'reloading', 'refreshing'].includes(active) ? 0 : notActive;
+}

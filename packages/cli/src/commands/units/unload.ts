@@ -1,0 +1,20 @@
+import type { Command } from 'commander';
+import { withBlockOptions } from '../../progress/block-options.ts';
+import type { BlockOptions } from '../../progress/block-options.ts';
+import { changeUnits } from '../../units/change-units.ts';
+import type { Context } from '../../connection/context.ts';
+
+export function addUnload(program: Command, context: Context): void {
+  withBlockOptions(program.command('unload'))
+    .description('stop units and take them off their machines')
+    .argument('<unit...>', 'names of units, or patterns for them')
+    .action(async (args: string[], options: BlockOptions, command: Command) => {
+      await changeUnits(context, command, {
+        verb: 'unload',
+        args,
+        options: { ...command.optsWithGlobals(), ...options },
+        choose: () => ({ type: 'request', change: { desiredState: 'inactive' } }),
+        until: 'inactive',
+      });
+    });
+}

@@ -1,0 +1,198 @@
+import { existsSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import {
+  parseUnitFile,
+  serializeUnitFile,
+  TextEncodingError,
+  UnitFileSyntaxError,
+  isSystemdRefusal,
+} from '@muster/core';
+import type { KnownUnit, SystemdFinding } from '@muster/core';
+import { analyzeUnits } from '@muster/api/analyze';
+import type { Command } from 'commander';
+import type { Context } from '../../connection/context.ts';
+import { OperationError, UsageError } from '../../args/errors.ts';
+import { hasType, unitNameOf } from '../../directory/file-names.ts';
+import { placeOfLine } from '../../directory/merge-options.ts';
+import { problemLine } from '../../directory/problems.ts';
+import type { DirectoryProblem } from '../../directory/problems.ts';
+import type { DirectoryUnit } from '../../directory/read-directory.ts';
+import { dataOption, printData } from '../../output/print-data.ts';
+import type { DataOptions } from '../../output/print-data.ts';
+import { findSources, unreadDropIns } from '../../units/unit-sources.ts';
+import type { UnitSource } from '../../units/unit-sources.ts';
+import { verifyUnit } from '../../units/verify-unit.ts';
+import type { Finding } from '../../units/verify-unit.ts';
+import { askGenerator } from '../../units/ask-generator.ts';
+import { readUnitFile } from '../../units/read-unit-file.ts';
+
+/** The object that `-o json` prints for each finding. */
+interface FileFinding extends Finding {
+  readonly file: string;
+  /** '' if the file belongs to no unit, like muster.yaml. */
+  readonly unit: string;
+}
+
+export function addVerify(program: Command, { terminal, environment }: Context): void {
+  program
+    .command('verify')
+    .alias('lint')
+    .description('check unit files as the cluster would, without a cluster')
+    .argument('<file...>', 'unit files, directories of them, or instances of a template file')
+    .addOption(dataOption())
+    .action(async (args: string[], { output }: DataOptions) => {
+      const found = findSources(args);
+      const sources = found.sources.map(withFile);
+      const findings = [
+        ...found.problems.map((problem) => findingOf(problem, found.project)),
+        ...(await verifySources(sources, environment['PATH'])).map((finding) =>
+          found.project !== null && isSystemdRefusal(finding.message)
+            ? { ...finding, severity: 'error' as const }
+            : finding,
+        ),
+      ];
+      for (const warning of unreadDropIns(found.sources)) terminal.printError(warning);
+      if (!hasSystemdAnalyze(environment['PATH'])) {
+        terminal.printError(
+          "warning: systemd-analyze is missing, so systemd's own options are not checked",
+        );
+      }
+      const total = files(countFiles(sources, found.problems));
+      if (output === 'text') for (const finding of findings) terminal.print(lineText(finding));
+      else await printData(terminal, output, findings);
+      const invalidFiles = new Set(
+        findings.filter(({ severity }) => severity === 'error').map(({ file }) => file),
+      );
+      if (invalidFiles.size > 0) {
+        throw new OperationError(`problems in ${invalidFiles.size} of ${total}`);
+      }
+      if (output === 'text') terminal.print(`${total} can be submitted`);
+    });
+}
+
+interface VerifiedSource {
+  readonly name: string;
+  readonly file: string;
+  readonly merged: DirectoryUnit | undefined;
+}
+
+function findingOf(
+  { kind, path, line, message }: DirectoryProblem,
+  project: string | null,
+): FileFinding {
+  const owner = path.replace(/\.d(?:\/[^/]+\.conf)?$/, '');
+  // A directory without a project may be meant for `start`, which follows all links.
+  const severity = kind === 'outside' && project === null ? 'warning' : 'error';
+  return { file: path, unit: hasType(owner) ? unitNameOf(owner) : '', line, severity, message };
+}
+
+/** A file in a directory counts once, however many units it is a part of. */
+function countFiles(
+  sources: readonly VerifiedSource[],
+  problems: readonly DirectoryProblem[],
+): number {
+  const places = [...problems, ...sources.flatMap(({ merged }) => merged?.options ?? [])];
+  const named = sources.filter(({ merged }) => merged === undefined);
+  return named.length + new Set(places.map(({ path }) => path)).size;
+}
+
+/** @param path - the environment variable PATH */
+function hasSystemdAnalyze(path = '/usr/bin:/bin'): boolean {
+  return path.split(delimiter).some((directory) => existsSync(join(directory, 'systemd-analyze')));
+}
+
+/** @throws {UsageError} if the argument is only the name of a unit */
+function withFile({ name, path, template, merged }: UnitSource): VerifiedSource {
+  const file = path ?? template?.path ?? null;
+  if (file !== null) return { name, file, merged };
+  throw new UsageError(`there is no file ${name}`);
+}
+
+/** The time limit for systemd-analyze. Thousands of files take less, even on a busy machine. */
+const analyzeLimitMs = 20_000;
+
+/** @param path - the environment variable PATH */
+async function verifySources(
+  sources: readonly VerifiedSource[],
+  path: string | undefined,
+): Promise<FileFinding[]> {
+  const read = sources.map((source) => ({
+    ...source,
+    content:
+      source.merged === undefined ? readContent(source.file) : serializeUnitFile(source.merged),
+  }));
+  const texts = new Map(
+    read.flatMap(({ name, content }) => (typeof content === 'string' ? [[name, content]] : [])),
+  );
+  const systemdFindings = await askSystemd(texts, path);
+  const refusals = askGenerator(texts);
+  const findUnit = (name: string): KnownUnit | null => readKnownUnit(texts.get(name));
+  // A line that many units share, as in a template, is reported for the first of them.
+  const reportedFor = new Map<string, string>();
+  return read.flatMap(({ name, file, content, merged }) => {
+    const findings =
+      typeof content === 'string'
+        ? verifyUnit(name, content, {
+            systemdFindings: systemdFindings.get(name),
+            findUnit,
+            podmanRefusal: refusals.get(name),
+          })
+        : [content];
+    return findings.flatMap((finding) => {
+      if (merged === undefined) return { file, unit: name, ...finding };
+      const place = placeOfLine(merged, finding.line);
+      const key = `${place.path}:${place.line}:${finding.severity}`;
+      if ((reportedFor.get(key) ?? name) !== name) return [];
+      reportedFor.set(key, name);
+      return { file: place.path, unit: name, ...finding, line: place.line };
+    });
+  });
+}
+
+/** Units that are checked together count as wanted, as if all of them were submitted. */
+function readKnownUnit(text: string | undefined): KnownUnit | null {
+  try {
+    return text === undefined ? null : { file: parseUnitFile(text), isWanted: true };
+  } catch (error) {
+    // The check of that file reports the error.
+    if (error instanceof UnitFileSyntaxError) return null;
+    throw error;
+  }
+}
+
+/**
+ * Returns nothing if systemd is missing or temporary files cannot be written. muster's own checks
+ * still apply.
+ */
+async function askSystemd(
+  texts: ReadonlyMap<string, string>,
+  path: string | undefined,
+): Promise<ReadonlyMap<string, readonly SystemdFinding[]>> {
+  try {
+    return await analyzeUnits(texts, { path, limitMs: analyzeLimitMs });
+  } catch {
+    return new Map();
+  }
+}
+
+/** Returns the text of a file, or the reason why it cannot be read. */
+function readContent(file: string): string | Finding {
+  try {
+    return readUnitFile(file);
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    const { cause } = error;
+    return cause instanceof TextEncodingError
+      ? { line: cause.line, severity: 'error', message: cause.reason }
+      : { line: null, severity: 'error', message: error.message };
+  }
+}
+
+function lineText({ file, line, severity, message }: FileFinding): string {
+  const prefix = severity === 'warning' ? 'warning: ' : '';
+  return problemLine({ path: file, line, message: `${prefix}${message}` });
+}
+
+function files(count: number): string {
+  return count === 1 ? '1 unit file' : `${count} unit files`;
+}
