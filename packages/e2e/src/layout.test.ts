@@ -8,15 +8,15 @@ const packages = resolve(__dirname, '../..');
  * Files directly in `src` may import from all folders. A new folder needs a place here.
  */
 const order: Readonly<Record<string, string>> = {
-  core: 'runtime text model unit-file quadlet interfaces options projects updates',
-  registry: 'store etcd memory records view history presence leader members',
-  systemd: 'dbus files lease-guard fake manager podman host',
-  agent: 'decide act report outages',
+  core: 'runtime text model unit-file quadlet interfaces options names credentials projects updates',
+  registry: 'store etcd memory records view history presence leader members discovery',
+  systemd: 'dbus files lease-guard fake manager podman host credentials',
+  agent: 'decide credentials act report outages',
   scheduler:
-    'collections hosts constraints model selection placement moves liveness rollouts reboots planner explain leader',
-  api: 'analyze http schemas v1 lists trust access listen render units projects machines updates cluster events fleet client',
+    'collections hosts constraints model selection placement moves liveness rollouts reboots addresses planner explain leader',
+  api: 'analyze http schemas v1 lists trust access listen render names credentials units projects machines updates cluster events fleet client',
   daemon:
-    'runtime config state-files telemetry service-manager membership machine updates reload dev-etcd servers setup',
+    'runtime config state-files telemetry service-manager membership machine names credentials updates reload dev-etcd servers setup',
   cli: 'args directory output connection help progress units projects sync updates lists web completion commands/units commands/machines commands/projects commands/access commands',
   web: 'model live parts views',
 };
