@@ -81,6 +81,7 @@ export type {
   ClusterView,
 } from './interfaces/cluster-view.ts';
 export type {
+  AddressChange,
   Campaign,
   CommitResult,
   Leadership,
@@ -93,6 +94,7 @@ export type { Clock, Unsubscribe } from './runtime/clock.ts';
 export type { Leader } from './model/cluster.ts';
 export type { Log } from './runtime/log.ts';
 export type {
+  HomeWrite,
   LossWrite,
   UnitDetail,
   UnitRegistry,
@@ -274,3 +276,19 @@ export {
   placeholderOption,
   quadletTypeIn,
 } from './quadlet/stored-text.ts';
+export type { Address, ReachablePort } from './model/address.ts';
+export type { Home, HomeContent } from './model/home.ts';
+export { credentialNameProblem, maxCredentialBytes } from './model/credential.ts';
+export type { Credential } from './model/credential.ts';
+export type {
+  CredentialRegistry,
+  CredentialWrite,
+  WatchedRecords,
+  WatchedSnapshot,
+} from './interfaces/discovery.ts';
+export { networkNames, reachablePorts } from './options/network-name.ts';
+export { nameTable } from './names/name-table.ts';
+export type { NameEntry } from './names/name-table.ts';
+export { hostsLines } from './names/hosts-lines.ts';
+export { mayNameCredentials, namedCredentials } from './unit-file/named-credentials.ts';
+export type { NamedCredential } from './unit-file/named-credentials.ts';

@@ -1,9 +1,11 @@
 import { setMaxListeners } from 'node:events';
 import type {
   AccessRegistry,
+  Address,
   AgentRegistry,
   Campaign,
   Clock,
+  Credential,
   EtcdMembers,
   StoreIdentityStore,
   Log,
@@ -12,9 +14,11 @@ import type {
   Revision,
   StoreConnectivity,
   UnitRegistry,
+  WatchedRecords,
 } from '@muster/core';
 import { StoreAccessRegistry } from './access-registry.ts';
 import { StoreAgentRegistry } from './agent-registry.ts';
+import { DiscoveryView } from './discovery/discovery-view.ts';
 import { StoreCampaign } from './leader/campaign.ts';
 import type { Candidate } from './leader/campaign.ts';
 import { EtcdStore } from './etcd/etcd-store.ts';
@@ -40,6 +44,9 @@ export interface Registry {
   readonly agent: AgentRegistry;
   readonly units: UnitRegistry;
   readonly access: AccessRegistry;
+  readonly addresses: WatchedRecords<Address>;
+  /** The records without their values. `units.credentials` reads those. */
+  readonly credentials: WatchedRecords<Credential>;
   readonly contact: StoreConnectivity;
   readonly leases: MachineLeases;
   readonly presence: Presence;
@@ -110,10 +117,13 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   // whether this machine counts as connected.
   const history = new StoreHistory({ ...common, store: seen, closing: closing.signal });
   const access = new StoreAccessRegistry(common);
+  const discovery = new DiscoveryView(common);
   agent.start();
   return {
     access,
     agent,
+    addresses: discovery.addresses,
+    credentials: discovery.credentials,
     units: new StoreUnitRegistry({ store, identity, keys, view, history, log }),
     contact,
     leases: new StoreMachineLeases(store, keys),
@@ -128,7 +138,13 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     isTrusted: () => identity.isTrusted(),
     close: async () => {
       closing.abort();
-      await Promise.all([presence.close(), agent.close(), view.close(), access.close()]);
+      await Promise.all([
+        presence.close(),
+        agent.close(),
+        view.close(),
+        access.close(),
+        discovery.close(),
+      ]);
       await identity.close();
       await bare.close();
     },

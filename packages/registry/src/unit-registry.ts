@@ -1,6 +1,8 @@
 import type {
   ClusterView,
+  CredentialRegistry,
   History,
+  HomeWrite,
   Log,
   LossWrite,
   Machine,
@@ -30,6 +32,8 @@ import {
   parsePresence,
   parseUnit,
 } from './records/codec.ts';
+import { StoreCredentialRegistry } from './discovery/credential-registry.ts';
+import { homeOperation } from './records/discovery-codec.ts';
 import { parseState } from './records/state-codec.ts';
 import { encodeMaintenance } from './records/maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from './records/move-codec.ts';
@@ -53,12 +57,15 @@ export interface UnitRegistryOptions {
 }
 
 const getsPerTxn = 100;
+/** Each home takes up to two of the 128 compares. */
+const homesPerTxn = 60;
 /** A compaction can overtake a read at a fixed revision, but not three times in a row. */
 const maxDetailAttempts = 3;
 
 /** The API's access to the store. */
 export class StoreUnitRegistry implements UnitRegistry {
   readonly history: History;
+  readonly credentials: CredentialRegistry;
   readonly #options: UnitRegistryOptions;
   readonly projects: ProjectRegistry = {
     modRevision: async (name) => {
@@ -78,6 +85,7 @@ export class StoreUnitRegistry implements UnitRegistry {
 
   constructor(options: UnitRegistryOptions) {
     this.#options = options;
+    this.credentials = new StoreCredentialRegistry({ ...options, write: (one) => this.#one(one) });
     this.history = options.history;
   }
 
@@ -166,6 +174,12 @@ export class StoreUnitRegistry implements UnitRegistry {
     if (group === null) return this.#delete(key, expect);
     const nonce = newNonce();
     return this.#put(key, encodeUpdateGroup(group, nonce), { expect, nonce });
+  }
+
+  async writeHomes(homes: readonly HomeWrite[]): Promise<UnitWriteResult> {
+    const result = await this.#one(toHomesChange(this.#options.keys, homes.slice(0, homesPerTxn)));
+    const rest = homes.slice(homesPerTxn);
+    return result.type === 'written' && rest.length > 0 ? this.writeHomes(rest) : result;
   }
 
   async writePolicy(policy: Omit<Policy, 'modRevision'>, expect: number): Promise<UnitWriteResult> {
@@ -303,6 +317,17 @@ function toLossChange(keys: Keys, { loss, expect }: LossWrite): ConditionalWrite
     ops: [{ type: 'put', key, value: encodeLoss(loss, nonce), lease: null }],
     nonce,
   };
+}
+
+function toHomesChange(keys: Keys, homes: readonly HomeWrite[]): ConditionalWrite {
+  const nonce = newNonce();
+  const expected = new Map<string, number>();
+  for (const { unit, expect, placementRevision } of homes) {
+    expected.set(keys.home(unit), expect);
+    if (placementRevision !== undefined) expected.set(keys.placement(unit), placementRevision);
+  }
+  const ops = homes.map(({ unit, home }) => homeOperation(keys.home(unit), home, nonce));
+  return { expect: expected, ops, nonce };
 }
 
 function toResult(outcome: WriteOutcome): UnitWriteResult {

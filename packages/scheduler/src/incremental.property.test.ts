@@ -319,6 +319,7 @@ const plain = {
     onPartition: 'keep' as const,
     preferences: null,
     resources: null,
+    isSticky: false,
     needsQuadlet: false,
     availability: defaultAvailability,
   },

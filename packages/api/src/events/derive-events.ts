@@ -77,6 +77,8 @@ function contentOf(change: RecordChange, transaction: Transaction): EventContent
         details: { key, problem },
       };
     }
+    case 'credential':
+    case 'home':
     case 'audit':
       return null;
   }

@@ -80,6 +80,9 @@ class View {
       moves: null,
       losses: new Map(),
       maintenance: new Map(),
+      addresses: new Map(),
+      homes: new Map(),
+      credentials: new Map(),
       lastCordon: 0,
       updateGroups: new Map(),
       projects: new Map(),
@@ -102,6 +105,8 @@ class View {
       changed: () => {
         const changed = {
           isAll: this.#part === 'all',
+          addresses: new Set<string>(),
+          credentials: new Set<string>(),
           units: names('units'),
           files: names('files'),
           machines: names('machines'),

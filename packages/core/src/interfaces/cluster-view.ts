@@ -1,6 +1,9 @@
 import type { Rebalance, RequestedMoves } from '../model/move.ts';
 import type { Assignment, Placement } from '../model/assignment.ts';
 import type { Brake, CorruptRecord, Leader, Policy } from '../model/cluster.ts';
+import type { Address } from '../model/address.ts';
+import type { Credential } from '../model/credential.ts';
+import type { Home } from '../model/home.ts';
 import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
@@ -31,6 +34,10 @@ export interface ClusterSnapshot {
   readonly placements: ReadonlyMap<string, Placement>;
   readonly assignments: ByUnitAndMachine<Assignment>;
   readonly states: ByUnitAndMachine<UnitState>;
+  readonly addresses: ByUnitAndMachine<Address>;
+  /** By unit, also of units that do not exist. A home that cannot be parsed is only in `corrupt`. */
+  readonly homes: ReadonlyMap<string, Home>;
+  readonly credentials: ReadonlyMap<string, Credential>;
   readonly leader: Leader | null;
   /** null: the brake has never stopped failover in this cluster. */
   readonly brake: Brake | null;
@@ -91,10 +98,14 @@ export interface ClusterView {
 export interface ChangedRecords {
   /** true: any record may have changed, and the sets below say nothing. */
   readonly isAll: boolean;
-  /** Names of units whose `Unit` or `Placement` may have changed. */
+  /** Names of units whose `Unit`, `Placement` or `Home` may have changed. */
   readonly units: ReadonlySet<string>;
   /** Ids of machines whose `Machine`, `MachineSettings` or `Maintenance` may have changed. */
   readonly machines: ReadonlySet<string>;
+  /** Names of units of which an `Address` may have changed. */
+  readonly addresses: ReadonlySet<string>;
+  /** Names of credentials. */
+  readonly credentials: ReadonlySet<string>;
   /** Hashes of unit files. */
   readonly files: ReadonlySet<string>;
   /** unit → machines */

@@ -2,6 +2,8 @@ import { MusterError } from '../runtime/errors.ts';
 import type { Holder } from '../model/access.ts';
 import type { Assignment } from '../model/assignment.ts';
 import type { Brake, Policy } from '../model/cluster.ts';
+import type { Credential } from '../model/credential.ts';
+import type { Home } from '../model/home.ts';
 import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
@@ -55,6 +57,8 @@ export type RecordChange = { readonly index: number } & (
     } & Between<UnitState>)
   | ({ readonly type: 'machine'; readonly machine: string } & Between<Machine>)
   | ({ readonly type: 'settings'; readonly machine: string } & Between<MachineSettings>)
+  | ({ readonly type: 'credential'; readonly name: string } & Between<Credential>)
+  | ({ readonly type: 'home'; readonly unit: string } & Between<Home>)
   | ({ readonly type: 'holder' } & Between<Holder>)
   | ({ readonly type: 'leader' } & Between<Leader>)
   | ({ readonly type: 'brake' } & Between<Brake>)

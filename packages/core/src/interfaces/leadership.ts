@@ -1,6 +1,8 @@
 import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { Assignment, Placement } from '../model/assignment.ts';
 import type { Brake } from '../model/cluster.ts';
+import type { Address } from '../model/address.ts';
+import type { HomeContent } from '../model/home.ts';
 import type { Loss } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Project } from '../model/project.ts';
@@ -33,8 +35,20 @@ export interface PlacementChange {
    * the unit anew, because that machine may have been cordoned meanwhile.
    */
   readonly lastCordon?: Revision;
+  /** Mod revision of `home/<unit>` that this was decided from. 0: there is none. */
+  readonly homeRevision?: Revision;
+  /** The new home. null removes it. Either compares `homeRevision`, which then defaults to 0. */
+  readonly home?: HomeContent | null;
   /** The complete new record. null: it is removed, because the unit is on no machine. */
   readonly placement: Omit<Placement, 'modRevision'> | null;
+}
+
+/** New addresses of one unit. Up to 64 of them change in one transaction. */
+export interface AddressChange {
+  readonly unit: string;
+  readonly put: readonly Omit<Address, 'modRevision'>[];
+  /** Machines whose address of this unit is removed. */
+  readonly remove: readonly string[];
 }
 
 /** A step of a reboot. It is written only if none of the records behind it has changed. */
@@ -79,6 +93,13 @@ export interface Leadership {
    * @throws {StoreUnavailableError} when it is not known what was written: read again
    */
   commit(changes: readonly PlacementChange[]): Promise<readonly CommitResult[]>;
+  /**
+   * Writes in the given order, and compares only the fence. Addresses follow from other records, so
+   * the next pass corrects one that is out of date or damaged.
+   * @returns the revision of the last write; 0 without any; null if another machine leads by now
+   * @throws {StoreUnavailableError} when it is not known what was written
+   */
+  writeAddresses(changes: readonly AddressChange[]): Promise<Revision | null>;
   /** @param expect - mod revision of the record that this was decided from; 0: there is none */
   writeBrake(brake: Omit<Brake, 'modRevision'>, expect: Revision): Promise<CommitResult>;
   /**

@@ -1,7 +1,9 @@
+import type { CredentialRegistry } from './discovery.ts';
 import type { History } from './history.ts';
 import type { ProjectRegistry } from './projects.ts';
 import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { Assignment, PlacementFailures } from '../model/assignment.ts';
+import type { HomeContent } from '../model/home.ts';
 import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { DesiredState, Origin, Revision, Unit } from '../model/unit.ts';
@@ -56,6 +58,16 @@ export interface LossWrite {
   readonly expect: Revision;
 }
 
+/** `expect` is as in `UnitWrite`. */
+export interface HomeWrite {
+  readonly unit: string;
+  /** null removes the record. */
+  readonly home: HomeContent | null;
+  readonly expect: Revision;
+  /** Mod revision that `placement/<unit>` must still have. 0: the unit is on no machine. */
+  readonly placementRevision?: Revision;
+}
+
 /** The API's access to etcd. */
 export interface UnitRegistry {
   /** Reads units with the texts of their unit files. A unit that does not exist is missing. */
@@ -89,6 +101,8 @@ export interface UnitRegistry {
     group: Omit<UpdateGroup, 'name' | 'modRevision'> | null,
     expect: Revision,
   ): Promise<UnitWriteResult>;
+  /** Writes up to 60 homes in each transaction, and ends at the first one that has a conflict. */
+  writeHomes(homes: readonly HomeWrite[]): Promise<UnitWriteResult>;
   writePolicy(policy: Omit<Policy, 'modRevision'>, expect: Revision): Promise<UnitWriteResult>;
   /** @param rebalance - null removes the record */
   writeRebalance(
@@ -101,6 +115,7 @@ export interface UnitRegistry {
    * dropped from memory when nobody has used a view for a minute.
    */
   cluster(): Promise<ClusterView>;
+  readonly credentials: CredentialRegistry;
   readonly history: History;
   readonly projects: ProjectRegistry;
 }

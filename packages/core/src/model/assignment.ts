@@ -25,6 +25,11 @@ export interface Assignment {
   readonly restarts: number;
   /** When only this counter grows, the agent starts the unit if it is down. Absent means 0. */
   readonly starts?: number;
+  /**
+   * The newest `restartRevision` among the unit's credentials that this copy has to run with. The
+   * agent restarts the copy once for each increase. Absent means 0.
+   */
+  readonly credentialRevision?: Revision;
   /** The create revision of `unit/<name>`. */
   readonly incarnation: Revision;
   readonly role: Role;

@@ -31,8 +31,9 @@ export interface Capacity {
  * - 2: `project/<name>`, its revisions, and `project` in `unit/<name>`
  * - 3: `updates/<group>`, and reboots in `maintenance/<machine>`
  * - 4: assignments with the role `successor`
+ * - 5: `address/<unit>/<machine>`, `home/<unit>` and `credential/<name>`
  */
-export const recordVersion = 4;
+export const recordVersion = 5;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so
@@ -57,6 +58,8 @@ export interface Machine {
   readonly version: string;
   /** The version of its podman. Absent if it has none, or one without Quadlet. */
   readonly podman?: string | undefined;
+  /** One sentence: why musterd cannot keep the names in its hosts file. Absent if it can. */
+  readonly hostsProblem?: string | undefined;
   /** The `recordVersion` of its musterd. Absent means 0. */
   readonly recordVersion?: number;
   /**

@@ -2,7 +2,15 @@ import type { Leader } from './cluster.ts';
 import type { Machine } from './machine.ts';
 
 /** The first `recordVersion` with each feature. `moves`: cordons, drains and rolling changes. */
-const firstVersions = { moves: 1, projects: 2, reboots: 3, successors: 4 } as const;
+const firstVersions = {
+  moves: 1,
+  projects: 2,
+  reboots: 3,
+  successors: 4,
+  names: 5,
+  credentials: 5,
+  sticky: 5,
+} as const;
 
 export type Feature = keyof typeof firstVersions;
 

@@ -23,16 +23,23 @@ export const defaultAvailability: Availability = {
   minReadyMs: 2_000,
 };
 
+/** Clients need this long to follow a name: Go programs read the hosts file every 5 s. */
+const namedReadyMs = 6_000;
+
 /** A move waits for this long. A larger value would rather be a mistake. */
 const maxReadyMs = 3_600_000;
 
 /** @param valueOf - returns the last value of an option, or null without the option */
-export function readAvailability(valueOf: (option: string) => string | null): {
+export function readAvailability(
+  valueOf: (option: string) => string | null,
+  hasNetworkName = false,
+): {
   readonly availability: Availability;
   readonly problems: readonly string[];
 } {
   const problems: string[] = [];
-  let { maxUnavailable, minReadyMs } = defaultAvailability;
+  let { maxUnavailable } = defaultAvailability;
+  let minReadyMs = hasNetworkName ? namedReadyMs : defaultAvailability.minReadyMs;
   const most = valueOf('MaxUnavailable');
   const [, amount, percent] = /^(\d{1,6})(%?)$/.exec(most ?? '') ?? [];
   const isPercent = percent === '%';

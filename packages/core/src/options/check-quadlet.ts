@@ -14,6 +14,7 @@ import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
 import type { Requirements } from './requirements.ts';
+import { dataWarning, mayLeaveDataBehind } from './sticky.ts';
 
 /**
  * Checks what a cluster asks of a Quadlet file. Its keys are left to podman's generator, because
@@ -144,11 +145,10 @@ function containerWarnings(file: UnitFile, name: string): string[] {
   return warnings;
 }
 
-function volumeWarnings(file: UnitFile, { machineId, isGlobal }: Requirements): string[] {
-  if (machineId !== null || isGlobal) return [];
+function volumeWarnings(file: UnitFile, requirements: Requirements): string[] {
+  if (!mayLeaveDataBehind(file, requirements)) return [];
   return firstFewSentences(
     namedFiles(file).filter((name) => name.endsWith('.volume')),
-    (name) =>
-      `the data of Volume=${name} stay on the machine, and elsewhere it begins empty: MachineID= keeps the unit with them`,
+    (name) => dataWarning(`Volume=${name}`),
   );
 }

@@ -10,6 +10,9 @@ import { parseUnitName } from '../unit-file/unit-name.ts';
 import { quadletSections } from '../quadlet/file-names.ts';
 import { declaredTypes } from '../quadlet/stored-text.ts';
 import { checkQuadlet } from './check-quadlet.ts';
+import { networkNameWarnings } from './network-name.ts';
+import { stateDirectoryWarnings } from './sticky.ts';
+import { credentialWarnings } from '../unit-file/named-credentials.ts';
 
 /**
  * etcd's limit for a transaction is 1.5 MiB. The unit file is written together with other records.
@@ -41,6 +44,9 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
       ...install.warnings,
       ...misreadText(file),
       ...manualJobWarnings(file),
+      ...networkNameWarnings(name, requirements.resources),
+      ...stateDirectoryWarnings(file, name, requirements),
+      ...credentialWarnings(file, name),
       ...foreignSections(file, name),
       ...(requirements.needsQuadlet ? quadlet.warnings : missingSettings(file, name)),
     ],

@@ -72,6 +72,12 @@ function allAddresses(port: number): Pick<PortClaim, 'port' | 'address'> {
   return { port, address: null };
 }
 
+/** Whether the text is an IPv4 or IPv6 address, without a scope or anything else. */
+export function isIpAddress(text: string): boolean {
+  if (!text.includes(':')) return isIpv4(text) && !text.endsWith('.');
+  return !text.includes('%') && canonicalIpv6(text, undefined) !== null;
+}
+
 function isIpv4(text: string): boolean {
   return /^(?:(?:0|[1-9]\d{0,2})(?:\.|$)){4}$/.test(text) && text.split('.').every((n) => +n < 256);
 }

@@ -16,6 +16,7 @@ const none: Requirements = {
   onPartition: 'keep',
   preferences: null,
   resources: null,
+  isSticky: false,
   needsQuadlet: false,
   availability: defaultAvailability,
 };

@@ -10,6 +10,8 @@ import type { OnPartition } from '../model/assignment.ts';
 import { fleetSection, fleetValues, lastFleetValue, readNames, unique } from './option-values.ts';
 import { isPeer, readPeer } from './machine-of.ts';
 import { misspeltFleetSections } from './misread-text.ts';
+import { reachablePorts } from './network-name.ts';
+import { readSticky } from './sticky.ts';
 import { preferenceOptions, readPreferences } from './preferences.ts';
 import type { Preferences } from './preferences.ts';
 import { readReschedule, rescheduleOptions } from './reschedule.ts';
@@ -41,6 +43,8 @@ export interface Requirements {
   readonly replaces: readonly string[];
   /** `Global=`: the unit runs on every machine that meets the other requirements. */
   readonly isGlobal: boolean;
+  /** `Sticky=`: the unit stays on the machine that has its data. Never true for a global unit. */
+  readonly isSticky: boolean;
   /** null: a failed unit stays on its machine. Always null if it can run on no other machine. */
   readonly reschedule: Reschedule | null;
   readonly onPartition: OnPartition;
@@ -79,7 +83,9 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const valueOf = (option: string): string | null =>
     given.has(option) ? lastFleetValue(file, name, option) : null;
   const { reschedule, ...rescheduleFindings } = readReschedule(valueOf);
-  const availability = readAvailability(valueOf);
+  const resources = readResources(file, name);
+  const hasNetworkName = reachablePorts(name, resources.resources).length > 0;
+  const availability = readAvailability(valueOf, hasNetworkName);
   const isGlobal = isTruthy(lastFleetValue(file, name, 'Global'));
   const machineId = machineIds[0] ?? null;
   const fleetConflicts = readNames(file, name, fleetSection, ['X-Conflicts', 'Conflicts']);
@@ -94,7 +100,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const peers = machineOf.slice(0, maxNames).map(readPeer);
   const isOfPeers = (unit: string): boolean => peers.some((peer) => isPeer(peer, unit));
   const { preferences, ...preferenceFindings } = readPreferences(file, name, isFixed);
-  const resources = readResources(file, name);
+  const { isSticky, ...sticky } = readSticky(valueOf('Sticky'), isGlobal);
   const requirements: Requirements = {
     machineId,
     metadata: metadata.metadata,
@@ -106,7 +112,8 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     ]),
     replaces: readNames(file, name, fleetSection, ['Replaces']),
     isGlobal,
-    reschedule: isFixed ? null : reschedule,
+    isSticky,
+    reschedule: isFixed || isSticky ? null : reschedule,
     onPartition: partition.onPartition,
     availability: availability.availability,
     preferences,
@@ -124,9 +131,10 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
       ...preferenceFindings.problems,
       ...resources.problems,
       ...availability.problems,
+      ...sticky.problems,
       ...(machineOf.includes(name) ? [`MachineOf=${name} names the unit itself`] : []),
     ],
-    disregarded: [...resources.problems, ...availability.problems],
+    disregarded: [...resources.problems, ...availability.problems, ...sticky.problems],
     warnings: [
       ...unknownFleetOptions(file),
       ...machineIdWarnings(machineIds, name),
@@ -140,10 +148,14 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
       ...partition.warnings,
       ...availabilityWarnings(
         requirements.availability,
-        isFixed || partition.onPartition === 'stop' || parseUnitName(name).type !== 'service',
+        isFixed ||
+          isSticky ||
+          partition.onPartition === 'stop' ||
+          parseUnitName(name).type !== 'service',
       ),
       ...preferenceFindings.warnings,
       ...resources.warnings,
+      ...sticky.warnings,
       ...unitConflicts.filter(isOfPeers).map(conflictingPeerWarning),
       ...(requirements.isGlobal ? [] : dependencyWarnings(file, name, isOfPeers)),
     ],
@@ -157,6 +169,7 @@ const fleetOptions = [
   'Conflicts',
   'Replaces',
   'Global',
+  'Sticky',
   ...rescheduleOptions,
   'OnPartition',
   ...availabilityOptions,
@@ -275,8 +288,9 @@ function globalWarnings(value: string | null): string[] {
   return [`Global=${value} is neither yes nor no and counts as no`];
 }
 
-function rescheduleWarnings({ isGlobal, machineId }: Requirements): string[] {
+function rescheduleWarnings({ isGlobal, isSticky, machineId }: Requirements): string[] {
   if (isGlobal) return ['Reschedule=on-failure has no effect on a global unit'];
+  if (isSticky) return ['Reschedule=on-failure has no effect with Sticky=yes'];
   if (machineId === null) return [];
   return [
     `Reschedule=on-failure has no effect with MachineID=${machineId}, which allows no other machine`,

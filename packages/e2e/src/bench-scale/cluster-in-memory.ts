@@ -125,6 +125,9 @@ export class ClusterInMemory {
       moves: null,
       losses: new Map(),
       maintenance: new Map(),
+      addresses: new Map(),
+      homes: new Map(),
+      credentials: new Map(),
       lastCordon: 0,
       updateGroups: new Map(),
       projects: new Map(),
@@ -194,6 +197,8 @@ const noRecords: ClusterSnapshot['corrupt'] = [];
 function nothing(isAll: boolean) {
   return {
     isAll,
+    addresses: new Set<string>(),
+    credentials: new Set<string>(),
     units: new Set<string>(),
     machines: new Set<string>(),
     files: new Set<string>(),

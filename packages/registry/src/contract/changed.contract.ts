@@ -6,6 +6,8 @@ import type { StoreFixture } from '../testing/fixture.ts';
 
 const nothingChanged: ChangedRecords = {
   isAll: false,
+  addresses: new Set<string>(),
+  credentials: new Set<string>(),
   units: new Set(),
   machines: new Set(),
   files: new Set(),

@@ -337,6 +337,8 @@ function describeChange(change: ChangeBatch['changes'][number]): string {
     case 'maintenance':
       return `maintenance of ${change.machine}${what(change)}`;
     case 'updates':
+    case 'credential':
+    case 'home':
     case 'holder':
     case 'project':
     case 'revision':

@@ -10,6 +10,7 @@ import {
   parseUnit,
 } from '../records/codec.ts';
 import { parseHolder } from '../records/access-codec.ts';
+import { parseCredential, parseHome } from '../records/discovery-codec.ts';
 import { parseState } from '../records/state-codec.ts';
 import { parseLeader } from '../records/leader-codec.ts';
 import { parseMaintenance } from '../records/maintenance-codec.ts';
@@ -43,8 +44,8 @@ export function splitTransactions(events: readonly KeyEvent[]): readonly KeyEven
 }
 
 /**
- * Decodes what one transaction did to the records. Files, placements and keys of later versions are
- * left out. So is a change of a record that did not parse before.
+ * Decodes what one transaction did to the records. Files, placements, addresses and keys of later
+ * versions are left out. So is a change of a record that did not parse before.
  * @param events - with previous values
  * @throws {CompactedError} An event has no previous value, because etcd has compacted it.
  */
@@ -100,6 +101,18 @@ function decode(keys: Keys, changed: Changed): RecordChange | null {
         (stored) => parseSettings(at.machine, stored),
         (both) => ({ ...at, type: 'settings', ...both }),
       );
+    case 'credential':
+      return decodeChange(
+        changed,
+        (stored) => parseCredential(at.name, stored),
+        (both) => ({ ...at, ...both }),
+      );
+    case 'home':
+      return decodeChange(
+        changed,
+        (stored) => parseHome(at.unit, stored),
+        (both) => ({ ...at, ...both }),
+      );
     case 'holder':
       return decodeChange(changed, parseHolder, (both) => ({ ...at, ...both }));
     case 'leader':
@@ -148,6 +161,7 @@ function decode(keys: Keys, changed: Changed): RecordChange | null {
       return decodeChange(changed, parseAudit, ({ after }) =>
         after === null ? null : { ...at, type: 'audit', entries: after },
       );
+    case 'address':
     case 'placement':
     case 'file':
     case 'cluster':

@@ -1,5 +1,5 @@
 import type {
-  AuditEntry,
+  AddressChange,
   Brake,
   Clock,
   CommitResult,
@@ -16,14 +16,16 @@ import type {
 } from '@muster/core';
 import { etcdLimits, writeChanges } from '../records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
-import { encodeAssignment, encodeBrake, encodePlacement } from '../records/codec.ts';
+import { encodeBrake } from '../records/codec.ts';
 import { encodeMaintenance } from '../records/maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from '../records/move-codec.ts';
 import { rolloutChanges } from '../records/project-writes.ts';
 import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
 import type { Compare, Delete, Put, Store } from '../store/store.ts';
+import { addressWrites } from './address-writes.ts';
 import { endOfLoss, taskChange } from './machine-writes.ts';
+import { placementWrite, sizeOf, splitChange } from './placement-writes.ts';
 
 export interface LeadershipOptions {
   readonly store: Store;
@@ -80,6 +82,13 @@ export class StoreLeadership implements Leadership {
     const results = await this.#enqueue(() => this.#commit(changes));
     if (results.includes('not-leader')) this.#lose('its fence no longer holds');
     return results;
+  }
+
+  async writeAddresses(changes: readonly AddressChange[]): Promise<Revision | null> {
+    const writes = changes.flatMap((change) => addressWrites(this.#options.keys, change));
+    const last = (await this.#enqueueWrites(writes)).at(-1);
+    if (last === undefined) return 0;
+    return last.type === 'written' ? last.revision : null;
   }
 
   async writeBrake(brake: Omit<Brake, 'modRevision'>, expect: Revision): Promise<CommitResult> {
@@ -194,7 +203,7 @@ export class StoreLeadership implements Leadership {
       batch = [];
     };
     for (const change of changes) {
-      const whole = toChange(this.#options, change, at);
+      const whole = placementWrite(this.#options, change, at);
       if (sizeOf(whole) <= etcdLimits.maxOps) {
         batch.push(whole);
         continue;
@@ -284,91 +293,4 @@ function toResult(outcome: WriteOutcome): CommitResult {
     case 'fenced':
       return 'not-leader';
   }
-}
-
-function toChange(
-  { keys, fence }: Pick<LeadershipOptions, 'keys' | 'fence'>,
-  change: PlacementChange,
-  at: number,
-): ConditionalWrite {
-  const { unit, placement } = change;
-  // The nonce begins with the leader's fence, so that the history shows which leader wrote the
-  // record.
-  const nonce = `${fence}.${newNonce()}`;
-  const key = keys.placement(unit);
-  const ops: (Put | Delete)[] = [
-    ...change.assign.map((assignment): Put => {
-      const value = encodeAssignment({ ...assignment, at }, nonce);
-      return { type: 'put', key: keys.assignment(assignment.machine, unit), value, lease: null };
-    }),
-    ...change.withdraw.map(({ machine }): Delete => ({
-      type: 'delete',
-      key: keys.assignment(machine, unit),
-    })),
-    placement === null
-      ? { type: 'delete', key }
-      : { type: 'put', key, value: encodePlacement(placement, nonce), lease: null },
-  ];
-  const expect = new Map([
-    [keys.unit(unit), change.unitRevision],
-    [key, change.placementRevision],
-    ...(change.whileAbsent ?? []).map((machine): [string, number] => [keys.machine(machine), 0]),
-    ...[...(change.whileShutDown ?? [])].map(([machine, revision]): [string, number] => {
-      return [keys.loss(machine), revision];
-    }),
-    ...(change.lastCordon === undefined ? [] : [[keys.lastCordon, change.lastCordon] as const]),
-  ]);
-  const whole = { expect, ops, nonce };
-  if (change.withdraw.length === 0) return whole;
-  const audit = change.withdraw.map((withdrawal): AuditEntry => {
-    return { type: 'withdrawn', unit, ...withdrawal, at, fence };
-  });
-  return { ...whole, audit };
-}
-
-/** Returns the number of operations or of compares with the fence, whichever is larger. */
-function sizeOf({ expect, ops, audit }: ConditionalWrite): number {
-  return Math.max(ops.length + (audit === undefined ? 0 : 1), expect.size + 1);
-}
-
-/**
- * Splits a change into parts that each fit into one transaction. Each part has the audit entries
- * for what it removes.
- */
-function splitChange(
-  keys: Keys,
-  { expect, ops, nonce, audit = [] }: ConditionalWrite,
-): ConditionalWrite[] {
-  const parts: ConditionalWrite[] = [];
-  // Besides its machines, each part compares the leader, the unit, the placement and the last
-  // cordon.
-  const size = etcdLimits.maxOps - 4;
-  for (let i = 0; i < ops.length; i += size) {
-    const some = ops.slice(i, i + size);
-    const removed = new Set(some.flatMap(({ type, key }) => (type === 'delete' ? [key] : [])));
-    const ownAudit = audit.filter((entry) => {
-      return entry.type === 'withdrawn' && removed.has(keys.assignment(entry.machine, entry.unit));
-    });
-    const others = ops.filter((op) => !some.includes(op));
-    const part = { expect: expectedWithout(keys, expect, others), ops: some, nonce };
-    parts.push(ownAudit.length === 0 ? part : { ...part, audit: ownAudit });
-  }
-  return parts;
-}
-
-/**
- * Omits the compares for machines that only other parts change. All of them together may exceed the
- * limit of a transaction.
- */
-function expectedWithout(
-  keys: Keys,
-  all: ConditionalWrite['expect'],
-  others: ConditionalWrite['ops'],
-): ConditionalWrite['expect'] {
-  const expected = new Map(all);
-  for (const { key } of others) {
-    const path = keys.path(key);
-    if (path.type === 'assignment') expected.delete(keys.machine(path.machine));
-  }
-  return expected;
 }

@@ -154,6 +154,7 @@ export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: stri
     desiredState,
     restarts,
     starts,
+    credentialRevision: a.credentialRevision,
     incarnation,
     role,
     onPartition,
@@ -170,6 +171,7 @@ export function parseAssignment(
 ): Parsed<Assignment> {
   return parseRecord(stored.value, (f) => {
     const starts = f.optionalCount('starts');
+    const credentialRevision = f.optionalCount('credentialRevision');
     return {
       unit: at.unit,
       machine: at.machine,
@@ -177,6 +179,7 @@ export function parseAssignment(
       desiredState: f.oneOf('desiredState', assignedStates),
       restarts: f.count('restarts'),
       ...(starts === undefined ? {} : { starts }),
+      ...(credentialRevision === undefined ? {} : { credentialRevision }),
       incarnation: f.count('incarnation'),
       role: f.oneOf('role', roles),
       // A later version may write other words. They count as absent.
@@ -237,6 +240,7 @@ export function encodePresence(m: Omit<Machine, 'modRevision'>, token: string): 
     isRetiring,
     system: m.system,
     podman: m.podman,
+    hostsProblem: m.hostsProblem,
     at,
     token,
   });
@@ -244,7 +248,6 @@ export function encodePresence(m: Omit<Machine, 'modRevision'>, token: string): 
 
 export function parsePresence(id: string, stored: StoredKey): Parsed<PresenceRecord> {
   return parseRecord(stored.value, (f) => {
-    const podman = f.optionalText('podman');
     const machine = {
       id,
       bootId: f.text('bootId'),
@@ -258,7 +261,7 @@ export function parsePresence(id: string, stored: StoredKey): Parsed<PresenceRec
       awaySince: f.countOrNull('awaySince'),
       ...(f.isMarked('isShuttingDown') ? { isShuttingDown: true as const } : {}),
       ...(f.isMarked('isRetiring') ? { isRetiring: true as const } : {}),
-      ...(podman === undefined ? {} : { podman }),
+      ...f.optionalTexts('podman', 'hostsProblem'),
       ...readSystem(f.optionalObject('system')),
       ...timeOf(f),
       modRevision: stored.modRevision,

@@ -29,6 +29,13 @@ export interface Keys {
   state(machine: string, unit: string): string;
   statesOf(machine: string): KeyRange;
   told(machine: string): string;
+  address(unit: string, machine: string): string;
+  readonly addresses: KeyRange;
+  home(unit: string): string;
+  credential(name: string): string;
+  readonly credentials: KeyRange;
+  /** Values are outside of `all`, like the authorities. */
+  credentialValue(name: string): string;
   holder(name: string): string;
   readonly holders: KeyRange;
   /** Authorities and tokens are outside of `all`, where no list, event or worker can read them. */
@@ -56,6 +63,9 @@ export type KeyPath =
   | { readonly type: 'project'; readonly project: string }
   | { readonly type: 'revision'; readonly project: string; readonly number: number }
   | { readonly type: 'holder'; readonly name: string }
+  | { readonly type: 'credential'; readonly name: string }
+  | { readonly type: 'home'; readonly unit: string }
+  | { readonly type: 'address'; readonly unit: string; readonly machine: string }
   | { readonly type: 'file'; readonly hash: string }
   | { readonly type: 'unit' | 'placement'; readonly unit: string }
   | {
@@ -98,6 +108,12 @@ export function keysOf(prefix: string): Keys {
     state: (machine, unit) => `${under}state/${machine}/${unit}`,
     statesOf: (machine) => keysUnder(`${under}state/${machine}/`),
     told: (machine) => `${under}told/${machine}`,
+    address: (unit, machine) => `${under}address/${unit}/${machine}`,
+    addresses: keysUnder(`${under}address/`),
+    home: (unit) => `${under}home/${unit}`,
+    credential: (name) => `${under}credential/${name}`,
+    credentials: keysUnder(`${under}credential/`),
+    credentialValue: (name) => `${prefix}.credentials/${name}`,
     holder: (name) => `${under}certificate/${name}`,
     holders: keysUnder(`${under}certificate/`),
     authorities: `${prefix}.ca/authorities`,
@@ -139,6 +155,12 @@ function parsePath(path: string): KeyPath {
       return { type: 'revision', project: first, number: Number(second) };
     case 'certificate:1':
       return { type: 'holder', name: first };
+    case 'address:2':
+      return { type: 'address', unit: first, machine: second };
+    case 'home:1':
+      return { type: 'home', unit: first };
+    case 'credential:1':
+      return { type: 'credential', name: first };
     case 'file:1':
       return { type: 'file', hash: first };
     case 'unit:1':

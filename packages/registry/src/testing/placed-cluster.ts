@@ -93,6 +93,8 @@ export class PlacedCluster {
       },
       history: units.history,
       projects: units.projects,
+      credentials: units.credentials,
+      writeHomes: (homes) => units.writeHomes(homes),
     };
   }
 

@@ -9,6 +9,8 @@ export class ChangedKeys {
   #isAll = true;
   #units = new Set<string>();
   #machines = new Set<string>();
+  #addresses = new Set<string>();
+  #credentials = new Set<string>();
   #files = new Set<string>();
   #assignments = new Map<string, Set<string>>();
   #states = new Map<string, Set<string>>();
@@ -19,6 +21,8 @@ export class ChangedKeys {
       isAll: this.#isAll,
       units: this.#units,
       machines: this.#machines,
+      addresses: this.#addresses,
+      credentials: this.#credentials,
       files: this.#files,
       assignments: this.#assignments,
       states: this.#states,
@@ -36,6 +40,7 @@ export class ChangedKeys {
     if (this.#isAll) return;
     switch (path.type) {
       case 'unit':
+      case 'home':
       case 'placement':
         this.#units.add(path.unit);
         return;
@@ -43,6 +48,12 @@ export class ChangedKeys {
       case 'settings':
       case 'maintenance':
         this.#machines.add(path.machine);
+        return;
+      case 'address':
+        this.#addresses.add(path.unit);
+        return;
+      case 'credential':
+        this.#credentials.add(path.name);
         return;
       case 'file':
         this.#files.add(path.hash);
@@ -74,6 +85,8 @@ export class ChangedKeys {
     this.#isAll = isAll;
     this.#units = new Set();
     this.#machines = new Set();
+    this.#addresses = new Set();
+    this.#credentials = new Set();
     this.#files = new Set();
     this.#assignments = new Map();
     this.#states = new Map();

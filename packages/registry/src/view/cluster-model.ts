@@ -1,8 +1,11 @@
 import type {
+  Address,
   Assignment,
   Brake,
   ClusterSnapshot,
   CorruptRecord,
+  Credential,
+  Home,
   Leader,
   Loss,
   Machine,
@@ -29,6 +32,7 @@ import {
   parseSettings,
   parseUnit,
 } from '../records/codec.ts';
+import { parseAddress, parseCredential, parseHome } from '../records/discovery-codec.ts';
 import { parseState } from '../records/state-codec.ts';
 import { parseLeader } from '../records/leader-codec.ts';
 import { parseMaintenance } from '../records/maintenance-codec.ts';
@@ -59,6 +63,9 @@ export class ClusterModel {
   readonly #placements = new Map<string, Placement>();
   readonly #assignments: Nested<Assignment> = new Map();
   readonly #states: Nested<UnitState> = new Map();
+  readonly #addresses: Nested<Address> = new Map();
+  readonly #homes = new Map<string, Home>();
+  readonly #credentials = new Map<string, Credential>();
   readonly #problems = new Map<string, string>();
   readonly #losses = new Map<string, Loss>();
   readonly #maintenance = new Map<string, Maintenance>();
@@ -90,6 +97,9 @@ export class ClusterModel {
       placements: this.#placements,
       assignments: this.#assignments,
       states: this.#states,
+      addresses: this.#addresses,
+      homes: this.#homes,
+      credentials: this.#credentials,
       leader: this.#leader,
       brake: this.#brake,
       policy: this.#policy,
@@ -147,6 +157,16 @@ export class ClusterModel {
           [path.unit, path.machine],
           stored && parseState(path, stored),
         );
+      case 'address':
+        return putNested(
+          this.#addresses,
+          [path.unit, path.machine],
+          stored && parseAddress(path, stored),
+        );
+      case 'home':
+        return put(this.#homes, path.unit, stored && parseHome(path.unit, stored));
+      case 'credential':
+        return put(this.#credentials, path.name, stored && parseCredential(path.name, stored));
       case 'file':
         this.#putFile(path.hash, stored);
         return null;

@@ -33,6 +33,7 @@ async function lead(
     writeTask: () => Promise.resolve('committed' as const),
     writeMaintenance: () => Promise.resolve('committed' as const),
     endLosses: () => Promise.resolve(),
+    writeAddresses: () => Promise.resolve(0),
     removeFiles: () => Promise.resolve(0),
     compact: () => Promise.resolve(),
     resign: () => Promise.resolve(),

@@ -5,6 +5,8 @@ export function allRecordsOf(snapshot: ClusterSnapshot): ChangedRecords {
   const { units, placements, machines, settings, maintenance, assignments, states } = snapshot;
   return {
     isAll: true,
+    addresses: new Set<string>(),
+    credentials: new Set<string>(),
     units: new Set([...units.keys(), ...placements.keys()]),
     machines: new Set([...machines.keys(), ...settings.keys(), ...maintenance.keys()]),
     files: new Set(),

@@ -46,6 +46,8 @@ export class ChangeFinder {
     this.#seen = now;
     return {
       isAll,
+      addresses: new Set<string>(),
+      credentials: new Set<string>(),
       units: union(
         differing(before.units, now.units),
         differing(before.placements, now.placements),

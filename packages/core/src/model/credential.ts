@@ -1,0 +1,27 @@
+import type { Origin, Revision } from './unit.ts';
+
+/**
+ * The public facts of a secret, stored under `credential/<name>`. The API writes the value in the
+ * same transaction, outside of the prefix that workers, lists and events read.
+ */
+export interface Credential {
+  readonly name: string;
+  /** In bytes. */
+  readonly size: number;
+  readonly origin: Origin;
+  /**
+   * The mod revision of the latest value for which units are restarted. It is below `modRevision`
+   * after `--no-restart`, and 0 if no value has asked for restarts.
+   */
+  readonly restartRevision: Revision;
+  readonly modRevision: Revision;
+}
+
+/** systemd loads no larger credential. */
+export const maxCredentialBytes = 1024 * 1024;
+
+/** Returns why a credential cannot have this name, or null. The name becomes that of a file. */
+export function credentialNameProblem(name: string): string | null {
+  if (/^\w[\w.@-]{0,199}$/.test(name)) return null;
+  return `${JSON.stringify(name.slice(0, 60))} cannot be the name of a credential: use up to 200 letters, digits and "_.@-", and begin with a letter or a digit`;
+}

@@ -1,0 +1,17 @@
+import type { Origin, Revision } from './unit.ts';
+
+/**
+ * The machine that has the data of a unit with `Sticky=yes`, stored under `home/<unit>`. The record
+ * outlives the unit, so that a unit of the same name comes back to its data.
+ */
+export interface Home {
+  readonly unit: string;
+  readonly machine: string;
+  /** It is noted here, because an absent machine has no record. */
+  readonly hostname?: string;
+  /** The user who has moved the unit. Absent if the leader chose the machine. */
+  readonly origin?: Origin;
+  readonly modRevision: Revision;
+}
+
+export type HomeContent = Omit<Home, 'unit' | 'modRevision'>;

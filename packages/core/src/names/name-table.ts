@@ -1,0 +1,47 @@
+import type { Address } from '../model/address.ts';
+import { networkNames } from '../options/network-name.ts';
+import { isIpAddress } from '../options/ports.ts';
+
+/** One copy of a unit under one of its names. */
+export interface NameEntry {
+  readonly name: string;
+  /** The name is that of all instances of a template, and the copy has one of its own as well. */
+  readonly isGroup: boolean;
+  readonly address: Address;
+}
+
+/**
+ * Returns the copies that each name stands for: those that are up, or all if none is. Clients cope
+ * better with a refused connection than with an unknown name.
+ *
+ * The result is sorted by name, unit and machine. The name of a template comes before those of its
+ * instances.
+ */
+export function nameTable(addresses: Iterable<Address>): NameEntry[] {
+  const byName = new Map<string, NameEntry[]>();
+  const add = (sortKey: string, entry: NameEntry): void => {
+    const entries = byName.get(sortKey);
+    if (entries === undefined) byName.set(sortKey, [entry]);
+    else entries.push(entry);
+  };
+  for (const address of addresses) {
+    const names = networkNames(address.unit);
+    if (names === null || !isIpAddress(address.ip)) continue;
+    const { own, group } = names;
+    add(group === null ? own : `${group} ${own}`, { name: own, isGroup: false, address });
+    if (group !== null) add(group, { name: group, isGroup: true, address });
+  }
+  return [...byName.keys()].sort().flatMap((key) => {
+    // `web.service` takes the name from the instances of `web@.service`.
+    const owners = prefer(byName.get(key) ?? [], ({ isGroup }) => !isGroup);
+    return prefer(owners, ({ address }) => address.isUp).sort(byCopy);
+  });
+}
+
+function prefer(entries: NameEntry[], isBetter: (entry: NameEntry) => boolean): NameEntry[] {
+  return entries.some(isBetter) ? entries.filter(isBetter) : entries;
+}
+
+function byCopy({ address: a }: NameEntry, { address: b }: NameEntry): number {
+  return (a.unit === b.unit ? a.machine < b.machine : a.unit < b.unit) ? -1 : 1;
+}

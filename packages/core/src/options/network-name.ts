@@ -1,0 +1,51 @@
+import type { ReachablePort } from '../model/address.ts';
+import { parseUnitName } from '../unit-file/unit-name.ts';
+import type { PortClaim } from './ports.ts';
+import type { Resources } from './resources.ts';
+
+export interface NetworkNames {
+  /** `db.muster` for `db.service`, and `1.web.muster` for `web@1.service`. */
+  readonly own: string;
+  /** The name of all instances of its template: `web.muster`. null if it is no instance. */
+  readonly group: string | null;
+}
+
+/** Returns the names that a unit has if it names a port. null: its name gives no host name. */
+export function networkNames(unit: string): NetworkNames | null {
+  const { prefix, instance } = parseUnitName(unit);
+  if (!isLabel(prefix) || prefix === 'machine') return null;
+  const name = `${prefix}.muster`;
+  if (instance === null) return { own: name, group: null };
+  return isLabel(instance) ? { own: `${instance}.${name}`, group: name } : null;
+}
+
+/** Whether the text can stand between the dots of a host name. */
+export function isLabel(text: string): boolean {
+  return /^(?!-)[a-z0-9-]{1,63}(?<!-)$/.test(text);
+}
+
+/** Returns the ports behind the name of a unit, sorted. A unit without any has no name. */
+export function reachablePorts(unit: string, resources: Resources | null): ReachablePort[] {
+  if (resources === null || resources.ports.length === 0 || networkNames(unit) === null) return [];
+  const ports = new Map<string, ReachablePort>();
+  for (const { port, protocol } of resources.ports.filter(isReachable)) {
+    ports.set(`${port}/${protocol}`, { port, protocol });
+  }
+  return [...ports.values()].sort((a, b) => a.port - b.port || (a.protocol < b.protocol ? -1 : 1));
+}
+
+function isReachable({ address }: PortClaim): boolean {
+  return !/^127\.|^::1(?:%|$)/.test(address ?? '');
+}
+
+export function networkNameWarnings(unit: string, resources: Resources | null): string[] {
+  const claim = resources?.ports.find(isReachable);
+  if (claim === undefined) return [];
+  const { prefix, isTemplate } = parseUnitName(unit);
+  if (networkNames(isTemplate ? `${prefix}.service` : unit) !== null) return [];
+  const why =
+    prefix === 'machine'
+      ? 'machine.muster is reserved for the machines'
+      : 'each part of a host name has up to 63 of a-z, 0-9 and "-", with no "-" at its ends';
+  return [`in spite of ${claim.option} the unit gets no name in .muster: ${why}`];
+}

@@ -1,0 +1,104 @@
+import { credentialNameProblem } from '../model/credential.ts';
+import { firstFewSentences } from '../text/first-few.ts';
+import type { UnitFile, UnitOption } from './parser.ts';
+import { expandSpecifiers, parseUnitName } from './unit-name.ts';
+
+/** A credential of the cluster that a unit file asks for. */
+export interface NamedCredential {
+  readonly name: string;
+  /** The unit can start without it, as with `SetCredential=` or `EnvironmentFile=-`. */
+  readonly isOptional: boolean;
+  /** It has to be in /run/credstore. false: systemd searches the host's directories as well. */
+  readonly isPath: boolean;
+}
+
+/** A quick test that saves parsing the text of other units. */
+export function mayNameCredentials(text: string): boolean {
+  return text.includes('LoadCredential') || text.includes('/credstore/');
+}
+
+/**
+ * Returns the credentials in `LoadCredential=` without an absolute path, and those whose path below
+ * /run/credstore is in any option. Each comes once, sorted by name.
+ */
+export function namedCredentials(file: UnitFile, unit: string): NamedCredential[] {
+  const found = new Map<string, NamedCredential>();
+  for (const mention of mentionsIn(file, unit)) {
+    if (credentialNameProblem(mention.name) !== null) continue;
+    const known = found.get(mention.name);
+    if (known === undefined || strictness(mention) > strictness(known)) {
+      found.set(mention.name, mention);
+    }
+  }
+  return [...found.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+function strictness({ isOptional, isPath }: NamedCredential): number {
+  return (isOptional ? 0 : 2) + (isPath ? 1 : 0);
+}
+
+/** Warns of credentials that muster cannot supply. The machine may have them nevertheless. */
+export function credentialWarnings(file: UnitFile, unit: string): string[] {
+  const { isTemplate } = parseUnitName(unit);
+  const names = mentionsIn(file, unit)
+    .map(({ name }) => name)
+    .filter(
+      (name) => credentialNameProblem(isTemplate ? name.replaceAll('%i', '1') : name) !== null,
+    );
+  return firstFewSentences(
+    [...new Set(names)],
+    (name) =>
+      `muster cannot supply the credential ${name}: its name may contain only letters, digits, "_.@-" and the specifiers %i, %p, %n and %N`,
+  );
+}
+
+const execSections: readonly string[] = ['Service', 'Socket', 'Mount', 'Swap'];
+/** The path begins a word or follows a short flag. After `:` it is a path inside a container. */
+const pathPattern =
+  /(?<=^|[\s"'=<,(|!@]|file:|file:\/\/)(-[a-zA-Z]?)?(?:\/run|%t)\/credstore\/([^\s"'`:,;|&<>()\\]+)/g;
+/** These options test for the file, or may create or remove it. */
+const tolerantOptions = /^(?:Condition|Path|ExecCondition$|ExecStartPre$|ExecStop)/;
+
+function mentionsIn(file: UnitFile, unit: string): NamedCredential[] {
+  if (!file.options.some((o) => o.name === 'LoadCredential' || mayNameCredentials(o.value))) {
+    return [];
+  }
+  const options = effectiveOptions(file, unit);
+  const defaults = new Set(
+    options.filter((o) => o.name.startsWith('SetCredential')).map((o) => o.value.split(':')[0]),
+  );
+  return options.flatMap(({ section, name, value }) => {
+    if (!name.startsWith('LoadCredential')) return pathsIn(value, tolerantOptions.test(name));
+    if (!execSections.includes(section)) return [];
+    const [id = '', ...rest] = value.split(':');
+    const source = rest.join(':') || id;
+    const isOptional = defaults.has(id);
+    if (source.includes('/')) return pathsIn(source, isOptional);
+    return name === 'LoadCredential' ? [{ name: source, isOptional, isPath: false }] : [];
+  });
+}
+
+function pathsIn(value: string, isOptional: boolean): NamedCredential[] {
+  return [...value.matchAll(pathPattern)].map(([, flag, name = '']) => {
+    return { name, isOptional: isOptional || flag === '-', isPath: true };
+  });
+}
+
+/** Applies empty assignments, which remove the values before them, and expands specifiers. */
+function effectiveOptions(file: UnitFile, unit: string): UnitOption[] {
+  const lists = new Map<string, UnitOption[]>();
+  for (const option of file.options.filter(hasEffect)) {
+    const key = `${option.section}]${option.name}`;
+    const value = expandSpecifiers(option.value.replaceAll('\\\n', ' ').trim(), unit);
+    const list = lists.get(key) ?? [];
+    list.push({ ...option, value });
+    lists.set(key, value === '' ? [] : list);
+  }
+  return [...lists.values()].flat();
+}
+
+/** An embedded pod or container is a unit of its own, which gets its credentials itself. */
+function hasEffect({ section, name }: UnitOption): boolean {
+  if (section.startsWith('X-')) return /^X-File \S+\.(?:image|volume|network) /.test(section);
+  return !/^(?:Description$|Documentation$|InaccessiblePaths$|X-)/.test(name);
+}

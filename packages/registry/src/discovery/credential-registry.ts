@@ -1,0 +1,115 @@
+import {
+  ConflictError,
+  credentialNameProblem,
+  InvalidInputError,
+  maxCredentialBytes,
+} from '@muster/core';
+import type {
+  Credential,
+  CredentialRegistry,
+  CredentialWrite,
+  Revision,
+  UnitWriteResult,
+} from '@muster/core';
+import type { ConditionalWrite } from '../records/conditional-writes.ts';
+import { encodeCredential, parseCredential } from '../records/discovery-codec.ts';
+import type { Keys } from '../records/keys.ts';
+import { newNonce } from '../store/nonce.ts';
+import { get, oneKey } from '../store/store.ts';
+import type { Store, StoredKey } from '../store/store.ts';
+import type { StoreIdentityCheck } from '../view/store-identity.ts';
+
+interface CredentialRegistryOptions {
+  readonly store: Store;
+  readonly identity: StoreIdentityCheck;
+  readonly keys: Keys;
+  readonly write: (change: ConditionalWrite) => Promise<UnitWriteResult>;
+}
+
+/** Values are stored in base64. The largest one then still fits into a request to etcd. */
+export class StoreCredentialRegistry implements CredentialRegistry {
+  readonly #options: CredentialRegistryOptions;
+
+  constructor(options: CredentialRegistryOptions) {
+    this.#options = options;
+  }
+
+  async record(name: string): Promise<Credential | null> {
+    const [record] = await this.#get([this.#options.keys.credential(name)]);
+    return record === undefined ? null : this.#parse(name, record);
+  }
+
+  async read(name: string): ReturnType<CredentialRegistry['read']> {
+    const { keys } = this.#options;
+    const [record, stored] = await this.#get([keys.credential(name), keys.credentialValue(name)]);
+    if (record === undefined) return null;
+    const credential = this.#parse(name, record);
+    const value = stored === undefined ? null : Buffer.from(stored.value, 'base64');
+    if (value?.length !== credential.size) throw this.#damaged(name);
+    return { credential, value };
+  }
+
+  async set(write: CredentialWrite): Promise<Credential | null> {
+    const { name, value, previous } = write;
+    const problem = credentialNameProblem(name);
+    if (problem !== null) throw new InvalidInputError(problem);
+    if (value.length > maxCredentialBytes) {
+      throw new InvalidInputError(
+        `${name} has ${value.length} bytes; systemd allows at most ${maxCredentialBytes}`,
+      );
+    }
+    const { keys } = this.#options;
+    const key = keys.credential(name);
+    const nonce = newNonce();
+    const record = encodeCredential(write, nonce);
+    const encoded = Buffer.from(value).toString('base64');
+    const result = await this.#options.write({
+      expect: new Map([[key, previous?.modRevision ?? 0]]),
+      ops: [
+        { type: 'put', key, value: record, lease: null },
+        { type: 'put', key: keys.credentialValue(name), value: encoded, lease: null },
+      ],
+      nonce,
+    });
+    if (result.type === 'conflict') return null;
+    return this.#parse(name, { value: record, modRevision: result.revision });
+  }
+
+  async remove(name: string, expect: Revision): Promise<Revision | null> {
+    const { keys, write } = this.#options;
+    const key = keys.credential(name);
+    const result = await write({
+      expect: new Map([[key, expect]]),
+      ops: [
+        { type: 'delete', key },
+        { type: 'delete', key: keys.credentialValue(name) },
+      ],
+      nonce: null,
+    });
+    return result.type === 'written' ? result.revision : null;
+  }
+
+  /** The same transaction checks the store, so that a wiped one does not answer "not set". */
+  async #get(keys: readonly string[]): Promise<(StoredKey | undefined)[]> {
+    const { store, identity } = this.#options;
+    const check = await identity.begin();
+    const { gets, revision } = await store.txn({
+      success: [check.get, ...keys.map((key) => get(oneKey(key)))],
+    });
+    await check.end(gets[0], revision);
+    return gets.slice(1).map((page) => page.keys[0]);
+  }
+
+  #parse(name: string, stored: Pick<StoredKey, 'value' | 'modRevision'>): Credential {
+    const parsed = parseCredential(name, stored);
+    if (parsed.type === 'malformed') throw this.#damaged(name);
+    return parsed.record;
+  }
+
+  #damaged(name: string): ConflictError {
+    const key = this.#options.keys.credential(name);
+    return new ConflictError(
+      `the credential ${name} is damaged in etcd: delete ${key} there, and set it again`,
+    );
+  }
+}

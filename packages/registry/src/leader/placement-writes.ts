@@ -1,0 +1,100 @@
+import type { AuditEntry, PlacementChange, Revision } from '@muster/core';
+import { encodeAssignment, encodePlacement } from '../records/codec.ts';
+import { etcdLimits } from '../records/conditional-writes.ts';
+import type { ConditionalWrite } from '../records/conditional-writes.ts';
+import { homeOperation } from '../records/discovery-codec.ts';
+import type { Keys } from '../records/keys.ts';
+import { newNonce } from '../store/nonce.ts';
+import type { Delete, Put } from '../store/store.ts';
+
+export function placementWrite(
+  { keys, fence }: { readonly keys: Keys; readonly fence: Revision },
+  change: PlacementChange,
+  at: number,
+): ConditionalWrite {
+  const { unit, placement, home, homeRevision } = change;
+  // The nonce begins with the leader's fence, so that the history shows which leader wrote the
+  // record.
+  const nonce = `${fence}.${newNonce()}`;
+  const key = keys.placement(unit);
+  const ops: (Put | Delete)[] = [
+    // The home comes first, so that no part of a large change assigns the unit without it.
+    ...(home === undefined ? [] : [homeOperation(keys.home(unit), home, nonce)]),
+    ...change.assign.map((assignment): Put => {
+      const value = encodeAssignment({ ...assignment, at }, nonce);
+      return { type: 'put', key: keys.assignment(assignment.machine, unit), value, lease: null };
+    }),
+    ...change.withdraw.map(({ machine }): Delete => ({
+      type: 'delete',
+      key: keys.assignment(machine, unit),
+    })),
+    placement === null
+      ? { type: 'delete', key }
+      : { type: 'put', key, value: encodePlacement(placement, nonce), lease: null },
+  ];
+  const expect = new Map([
+    [keys.unit(unit), change.unitRevision],
+    [key, change.placementRevision],
+    ...(change.whileAbsent ?? []).map((machine): [string, number] => [keys.machine(machine), 0]),
+    ...[...(change.whileShutDown ?? [])].map(([machine, revision]): [string, number] => {
+      return [keys.loss(machine), revision];
+    }),
+    ...(change.lastCordon === undefined ? [] : [[keys.lastCordon, change.lastCordon] as const]),
+  ]);
+  if (home !== undefined || homeRevision !== undefined) {
+    expect.set(keys.home(unit), homeRevision ?? 0);
+  }
+  const whole = { expect, ops, nonce };
+  if (change.withdraw.length === 0) return whole;
+  const audit = change.withdraw.map((withdrawal): AuditEntry => {
+    return { type: 'withdrawn', unit, ...withdrawal, at, fence };
+  });
+  return { ...whole, audit };
+}
+
+/** Returns the number of operations or of compares with the fence, whichever is larger. */
+export function sizeOf({ expect, ops, audit }: ConditionalWrite): number {
+  return Math.max(ops.length + (audit === undefined ? 0 : 1), expect.size + 1);
+}
+
+/**
+ * Splits a change into parts that each fit into one transaction. Each part has the audit entries
+ * for what it removes.
+ */
+export function splitChange(
+  keys: Keys,
+  { expect, ops, nonce, audit = [] }: ConditionalWrite,
+): ConditionalWrite[] {
+  const parts: ConditionalWrite[] = [];
+  // Besides its machines, each part compares the leader, the unit, the placement, the home and
+  // the last cordon.
+  const size = etcdLimits.maxOps - 5;
+  for (let i = 0; i < ops.length; i += size) {
+    const some = ops.slice(i, i + size);
+    const removed = new Set(some.flatMap(({ type, key }) => (type === 'delete' ? [key] : [])));
+    const ownAudit = audit.filter((entry) => {
+      return entry.type === 'withdrawn' && removed.has(keys.assignment(entry.machine, entry.unit));
+    });
+    const others = ops.filter((op) => !some.includes(op));
+    const part = { expect: expectedWithout(keys, expect, others), ops: some, nonce };
+    parts.push(ownAudit.length === 0 ? part : { ...part, audit: ownAudit });
+  }
+  return parts;
+}
+
+/**
+ * Omits the compares for machines that only other parts change. All of them together may exceed the
+ * limit of a transaction.
+ */
+function expectedWithout(
+  keys: Keys,
+  all: ConditionalWrite['expect'],
+  others: ConditionalWrite['ops'],
+): ConditionalWrite['expect'] {
+  const expected = new Map(all);
+  for (const { key } of others) {
+    const path = keys.path(key);
+    if (path.type === 'assignment') expected.delete(keys.machine(path.machine));
+  }
+  return expected;
+}

@@ -1,0 +1,65 @@
+import type { Address, Credential, CredentialWrite, Home, HomeContent } from '@muster/core';
+import type { Delete, Put, StoredKey } from '../store/store.ts';
+import { readOrigin } from './codec.ts';
+import { parseRecord } from './fields.ts';
+import type { Parsed } from './fields.ts';
+
+export function encodeAddress({ ip, hostname, ports, isUp }: Omit<Address, 'modRevision'>): string {
+  return JSON.stringify({ ip, hostname, ports, isUp });
+}
+
+export function parseAddress(
+  { unit, machine }: Pick<Address, 'unit' | 'machine'>,
+  stored: StoredKey,
+): Parsed<Address> {
+  return parseRecord(stored.value, (f) => ({
+    unit,
+    machine,
+    ip: f.text('ip'),
+    hostname: f.text('hostname'),
+    ports: f.objects('ports').map((p) => ({ port: p.count('port'), protocol: p.text('protocol') })),
+    isUp: f.flag('isUp'),
+    modRevision: stored.modRevision,
+  }));
+}
+
+/** @param home - null removes the record */
+export function homeOperation(key: string, home: HomeContent | null, nonce: string): Put | Delete {
+  if (home === null) return { type: 'delete', key };
+  const { machine, hostname, origin } = home;
+  const value = JSON.stringify({ machine, hostname, origin, nonce });
+  return { type: 'put', key, value, lease: null };
+}
+
+export function parseHome(unit: string, stored: StoredKey): Parsed<Home> {
+  return parseRecord(stored.value, (f) => {
+    const origin = f.optionalObject('origin');
+    return {
+      unit,
+      machine: f.matching('machine', /./, 'an id'),
+      ...f.optionalTexts('hostname'),
+      ...(origin === undefined ? {} : { origin: readOrigin(origin) }),
+      modRevision: stored.modRevision,
+    };
+  });
+}
+
+/** A write cannot know its own revision. An absent `restartRevision` stands for it. */
+export function encodeCredential(write: CredentialWrite, nonce: string): string {
+  const { value, origin, restartsUnits, previous } = write;
+  const restartRevision = restartsUnits ? undefined : (previous?.restartRevision ?? 0);
+  return JSON.stringify({ size: value.length, origin, restartRevision, nonce });
+}
+
+export function parseCredential(
+  name: string,
+  stored: Pick<StoredKey, 'value' | 'modRevision'>,
+): Parsed<Credential> {
+  return parseRecord(stored.value, (f) => ({
+    name,
+    size: f.count('size'),
+    origin: readOrigin(f.object('origin')),
+    restartRevision: f.optionalCount('restartRevision') ?? stored.modRevision,
+    modRevision: stored.modRevision,
+  }));
+}
