@@ -28,7 +28,7 @@ const none: ReadonlyMap<string, never> = new Map<string, never>();
 export async function waitForUnits(options: WaitOptions): Promise<void> {
   const { view, clock, request, send, signal } = options;
   const over = new AbortController();
-  const stop = (): void => over.abort();
+  const stop = (): void => over.abort('over');
   signal.addEventListener('abort', stop, { once: true });
   if (signal.aborted) stop();
   const wait = new Wait(options);
@@ -37,6 +37,7 @@ export async function waitForUnits(options: WaitOptions): Promise<void> {
     resyncMs: 1000,
     // Many changes arrive at once when many units start. After the pause one pass handles them.
     restMs: (passMs) => Math.min(200, Math.max(5, 10 * passMs)),
+    savedRestMs: 100,
     // There may be no snapshot for a while. The `waiting` lines then give the reason.
     onFailure: (error) => wait.sendWaiting(error),
     pass: async () => {

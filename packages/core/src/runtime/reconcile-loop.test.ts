@@ -152,3 +152,15 @@ test('a new resync interval has its effect at once', async () => {
   expect(run.passes).toEqual([0, 500, 600, 700, 800]);
   await run.stop();
 });
+
+test('idle time spares the pauses of the next few passes, and no more', async () => {
+  const run: Run = start(
+    async (_, count) => {
+      if (count > 1 && count % 6 !== 0) run.loop.kick();
+    },
+    { restMs: () => 10, savedRestMs: 20 },
+  );
+  await run.clock.advance(2055);
+  expect(run.passes).toEqual([0, 1000, 1000, 1000, 1010, 1020, 2030, 2030, 2030, 2040, 2050]);
+  await run.stop();
+});

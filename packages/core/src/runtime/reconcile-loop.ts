@@ -15,6 +15,11 @@ export interface ReconcileLoopOptions {
    * loop uses when events come all the time. Absent: there is no such pause.
    */
   readonly restMs?: (passMs: number) => number;
+  /**
+   * Time in which the loop had nothing to do counts towards later pauses, up to this much. The few
+   * passes for a single request then follow each other at once. Absent means 0.
+   */
+  readonly savedRestMs?: number;
   /** The longest delay after failures. */
   readonly maxBackoffMs?: number;
   readonly onFailure: (error: unknown, failures: number) => void;
@@ -34,11 +39,13 @@ export class ReconcileLoop {
   readonly #options: ReconcileLoopOptions;
   #resyncMs: number;
   #dirty = false;
+  #savedMs: number;
   #wake: (() => void) | null = null;
 
   constructor(options: ReconcileLoopOptions) {
     this.#options = options;
     this.#resyncMs = options.resyncMs;
+    this.#savedMs = options.savedRestMs ?? 0;
   }
 
   /** Changes `resyncMs`. */
@@ -56,7 +63,7 @@ export class ReconcileLoop {
 
   /** Runs until the signal aborts and the current pass has ended. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, pass, restMs, maxBackoffMs, onFailure, onPass } = this.#options;
+    const { clock, pass, maxBackoffMs, onFailure, onPass } = this.#options;
     let failures = 0;
     while (!signal.aborted) {
       this.#dirty = false;
@@ -74,17 +81,30 @@ export class ReconcileLoop {
       // `kick` does not shorten this delay. Otherwise a watch with many events would repeat a
       // failing pass at once.
       if (failures > 0) await clock.sleep(backoffMs(failures, 200, maxBackoffMs), signal);
-      else {
-        if (restMs !== undefined) await clock.sleep(restMs(passMs), signal);
-        if (!this.#dirty) await this.#sleepUntilKicked(this.#resyncMs, signal);
-      }
+      else await this.#pause(passMs, signal);
     }
+  }
+
+  async #pause(passMs: number, signal: AbortSignal): Promise<void> {
+    const { clock, restMs, savedRestMs = 0 } = this.#options;
+    if (restMs !== undefined) {
+      const ms = restMs(passMs);
+      // Each pass uses up something, so that a loop that kicks itself lets other work run.
+      const cost = Math.max(1, ms);
+      if (cost <= this.#savedMs) this.#savedMs -= cost;
+      else await clock.sleep(ms, signal);
+    }
+    if (this.#dirty) return;
+    const since = clock.monotonic();
+    await this.#sleepUntilKicked(this.#resyncMs, signal);
+    this.#savedMs = Math.min(savedRestMs, this.#savedMs + clock.monotonic() - since);
   }
 
   async #sleepUntilKicked(ms: number, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return;
     const awake = new AbortController();
-    const wake = (): void => awake.abort();
+    // Without a reason, Node would create an exception with a stack trace.
+    const wake = (): void => awake.abort('kicked');
     this.#wake = wake;
     signal.addEventListener('abort', wake, { once: true });
     await this.#options.clock.sleep(ms, awake.signal);

@@ -9,14 +9,24 @@ test.each([
   ['the process stood between the two reads', { bootMs: 5000, monotonicMs: 9000 }, 12_000],
 ])('%s', (_situation, later, expected) => {
   let now = { bootMs: 5000, monotonicMs: 2000 };
-  const clock = bootClock({ bootMs: () => now.bootMs, monotonicMs: () => now.monotonicMs });
+  const clock = bootClock({
+    bootMs: () => now.bootMs,
+    monotonicMs: () => now.monotonicMs,
+    wallMs: () => now.bootMs,
+  });
+  clock();
   now = later;
   expect(clock()).toBe(expected);
 });
 
 test('the clock never goes back, and keeps counting the time in suspend', () => {
   let now = { bootMs: 0, monotonicMs: 0 };
-  const clock = bootClock({ bootMs: () => now.bootMs, monotonicMs: () => now.monotonicMs });
+  const clock = bootClock({
+    bootMs: () => now.bootMs,
+    monotonicMs: () => now.monotonicMs,
+    wallMs: () => -now.bootMs,
+  });
+  clock();
   now = { bootMs: 10_000, monotonicMs: 5 };
   expect(clock()).toBe(10_000);
   now = { bootMs: 10_000, monotonicMs: 9 };

@@ -6,7 +6,11 @@ const maxTimerMs = 2 ** 31 - 1;
 
 /** Creates the real clock. It keeps one file open until the process ends. */
 export function createClock(): Clock {
-  const monotonic = bootClock({ bootMs: uptimeReader(), monotonicMs: () => performance.now() });
+  const monotonic = bootClock({
+    bootMs: uptimeReader(),
+    monotonicMs: () => performance.now(),
+    wallMs: Date.now,
+  });
   return { now: () => Date.now(), monotonic, sleep };
 }
 
@@ -15,17 +19,22 @@ export function createClock(): Clock {
  * Node offers only CLOCK_MONOTONIC, which stands still during suspend, so an expired lease would
  * seem valid after a resume. /proc/uptime is CLOCK_BOOTTIME, but in steps of 10 ms. This clock adds
  * the difference between the two to the finer one.
- * It reads the file on every call, because the first call after a resume has to be right. That
- * takes 1.6 µs with an open descriptor. os.uptime() takes 4.9 µs, and performance.now() 0.05 µs.
+ * The first call after a resume has to be right. A resume moves the wall clock, too, so the file is
+ * read whenever that has gone on by a step.
  */
 export function bootClock(sources: {
   readonly bootMs: () => number;
   readonly monotonicMs: () => number;
+  readonly wallMs: () => number;
 }): () => number {
   // Two steps of /proc/uptime. Smaller differences are not significant.
   const toleranceMs = 20;
   let suspendedMs = sources.bootMs() - sources.monotonicMs();
+  let readAt = -Infinity;
   return () => {
+    const wallMs = sources.wallMs();
+    if (Math.abs(wallMs - readAt) < toleranceMs / 2) return sources.monotonicMs() + suspendedMs;
+    readAt = wallMs;
     // The order matters: a pause between the two reads must not look like time in suspend.
     const bootMs = sources.bootMs();
     const monotonicMs = sources.monotonicMs();

@@ -36,13 +36,14 @@ test.each<[string, Partial<StatusFacts>, string]>([
   expect(statusText({ ...facts, ...change })).toBe(`Machine 3d12abcd: ${expected}`);
 });
 
-test('only changes are reported, at a limited rate', async () => {
+test('only changes are reported, at a limited rate, and a number when it is steady', async () => {
   const clock = new VirtualClock();
   const told: [at: number, text: string][] = [];
   let units = 1;
+  let isLeading = false;
   const line = new StatusLine({
     clock,
-    facts: () => ({ ...facts, units }),
+    facts: () => ({ ...facts, units, isLeading }),
     notifier: {
       ready: () => Promise.resolve(),
       reloading: () => Promise.resolve(),
@@ -62,13 +63,20 @@ test('only changes are reported, at a limited rate', async () => {
     await clock.advance(100);
   }
   await clock.advance(60_000);
-  expect(told).toEqual([
-    [100, textOf(2)],
-    [5100, textOf(10)],
+  expect(told).toEqual([[2100, textOf(10)]]);
+  for (isLeading of [true, false]) {
+    units += 1;
+    line.changed();
+    await clock.advance(100);
+  }
+  await clock.advance(60_000);
+  expect(told.slice(1)).toEqual([
+    [60_900, statusText({ ...facts, units: 11, isLeading: true })],
+    [65_900, textOf(12)],
   ]);
   line.close();
   units = 3;
   line.changed();
   await clock.advance(60_000);
-  expect(told).toHaveLength(2);
+  expect(told).toHaveLength(3);
 });

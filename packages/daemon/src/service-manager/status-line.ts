@@ -56,12 +56,15 @@ export interface StatusLineOptions {
 
 /** The minimum time between two messages, because each one needs a process. */
 const minIntervalMs = 5_000;
+/** A new number of units is reported when it has been the same for this long. */
+const steadyMs = 1_000;
 
 /** Keeps the status line up to date. There is no polling: other parts call `changed`. */
 export class StatusLine {
   readonly #options: StatusLineOptions;
   readonly #closed = new AbortController();
   #reported = '';
+  #reportedUnits: number | null = null;
   #isDirty = false;
   #isReporting = false;
 
@@ -71,7 +74,9 @@ export class StatusLine {
 
   /** Returns the current line. The caller has to report it. */
   text(): string {
-    this.#reported = statusText(this.#options.facts());
+    const facts = this.#options.facts();
+    this.#reported = statusText(facts);
+    this.#reportedUnits = facts.units;
     return this.#reported;
   }
 
@@ -85,11 +90,25 @@ export class StatusLine {
     this.#closed.abort();
   }
 
+  /** Waits while only the number of units changes: a new process would delay their starts. */
+  async #untilSteady(): Promise<void> {
+    const { facts, clock } = this.#options;
+    for (let units = this.#reportedUnits; units !== null && !this.#closed.signal.aborted;) {
+      const now = facts();
+      const hasOtherNews = statusText({ ...now, units: this.#reportedUnits }) !== this.#reported;
+      if (hasOtherNews || now.units === units) return;
+      units = now.units;
+      await clock.sleep(steadyMs, this.#closed.signal);
+    }
+  }
+
   async #report(): Promise<void> {
     const { notifier, clock } = this.#options;
     const { signal } = this.#closed;
     this.#isReporting = true;
     while (this.#isDirty && !signal.aborted) {
+      await this.#untilSteady();
+      if (signal.aborted) break;
       this.#isDirty = false;
       const before = this.#reported;
       const text = this.text();

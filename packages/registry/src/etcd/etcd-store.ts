@@ -4,11 +4,13 @@ import type { IPolicy } from 'cockatiel';
 import { Etcd3, GRPCResourceExhastedError, isRecoverableError } from 'etcd3';
 import type { IOptions } from 'etcd3';
 import { isOutdatedUser, translateEtcdError } from './etcd-errors.ts';
-import { bounds, revisionOf, toCompare, toRequest, toStoredKey } from './etcd-messages.ts';
+import { bounds } from './etcd-messages.ts';
 import { openEtcdWatch } from './etcd-watch.ts';
+import { KeepaliveStreams } from './keepalive-streams.ts';
 import { LogReader } from './log-reader.ts';
 import { MemberProbe } from './member-probe.ts';
-import { Renewer, renewOnce } from './renewer.ts';
+import { sendTxn, withRawMessages } from './raw-calls.ts';
+import { Renewer } from './renewer.ts';
 import { omitIpServerNames } from './server-names.ts';
 import { within } from './within.ts';
 import { isAnswer } from '../store/connectivity.ts';
@@ -59,6 +61,7 @@ export class EtcdStore implements Store {
   /** One client for each member. gRPC lets them share the connections of `#client`. */
   #clients: readonly Etcd3[];
   #renewer: Renewer;
+  #keepalives: readonly KeepaliveStreams[] = [];
   #logReader: LogReader;
   /**
    * When the first call began that got no answer since the last answer. null: the last call was
@@ -75,7 +78,7 @@ export class EtcdStore implements Store {
     this.#endpoints = options.endpoints.join(', ');
     this.#client = connect(options, 0);
     this.#clients = this.#clientsOfMembers();
-    this.#renewer = createRenewer(this.#clients);
+    this.#renewer = this.#createRenewer();
     this.#logReader = new LogReader(this.#clients);
   }
 
@@ -104,24 +107,8 @@ export class EtcdStore implements Store {
     return this.#call(doing, call);
   }
 
-  async txn(txn: Txn): Promise<TxnResult> {
-    const { compare = [], success, failure = [] } = txn;
-    const answer = await this.#call('answer a transaction', (client) =>
-      client.kv.txn({
-        compare: compare.map(toCompare),
-        success: success.map(toRequest),
-        failure: failure.map(toRequest),
-      }),
-    );
-    const ops = answer.succeeded ? success : failure;
-    const gets = answer.responses
-      .filter((_, i) => ops[i]?.type === 'get')
-      .map(({ response_range: page }) => ({
-        keys: page.kvs.map(toStoredKey),
-        more: page.more,
-        count: Number(page.count),
-      }));
-    return { succeeded: answer.succeeded, revision: revisionOf(answer.header.revision), gets };
+  txn(txn: Txn): Promise<TxnResult> {
+    return this.#call('answer a transaction', (client) => sendTxn(client, txn));
   }
 
   async grantLease(ttlSeconds: number): Promise<{ lease: string; ttlSeconds: number }> {
@@ -189,6 +176,7 @@ export class EtcdStore implements Store {
 
   close(): Promise<void> {
     this.#closed = true;
+    this.#closeKeepalives();
     for (const client of new Set([this.#client, ...this.#clients, ...this.#retired]))
       client.close();
     return Promise.resolve();
@@ -220,9 +208,19 @@ export class EtcdStore implements Store {
     const former = new Set([this.#client, ...this.#clients]);
     this.#client = connect(this.#options, this.#generation);
     this.#clients = this.#clientsOfMembers();
-    this.#renewer = createRenewer(this.#clients);
+    this.#closeKeepalives();
+    this.#renewer = this.#createRenewer();
     this.#logReader = new LogReader(this.#clients);
     return former;
+  }
+
+  #createRenewer(): Renewer {
+    this.#keepalives = this.#clients.map((client) => new KeepaliveStreams(client));
+    return new Renewer(this.#keepalives.map((streams) => streams.renew.bind(streams)));
+  }
+
+  #closeKeepalives(): void {
+    for (const streams of this.#keepalives) streams.close();
   }
 
   #clientsOfMembers(): readonly Etcd3[] {
@@ -268,12 +266,6 @@ function isOutage(error: Error): boolean {
   return error instanceof StoreUnavailableError && !isAnswer(error);
 }
 
-function createRenewer(clients: readonly Etcd3[]): Renewer {
-  return new Renewer(
-    clients.map((client) => (lease, deadline) => renewOnce(client, lease, deadline)),
-  );
-}
-
 function connect(options: EtcdOptions, generation: number): Etcd3 {
   const client = new Etcd3(clientOptions(options, generation));
   if (options.endpoints.some((endpoint) => endpoint.startsWith('https:'))) {
@@ -302,6 +294,9 @@ function clientOptions({ endpoints, tls }: EtcdOptions, generation: number): IOp
       'grpc-node.flow_control_window': 1 << 20,
       // etcd is never behind a proxy, even if http_proxy is set.
       'grpc.enable_http_proxy': 0,
+      // Nobody reads these statistics of each call.
+      'grpc.enable_channelz': 0,
+      callInvocationTransformer: withRawMessages,
     },
     defaultCallOptions: (context) =>
       context.isStream ? {} : { deadline: Date.now() + callDeadlineMs },

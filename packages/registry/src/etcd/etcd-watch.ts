@@ -5,7 +5,9 @@ import type {
   IWatchResponse,
   WatchClient,
 } from 'etcd3';
-import { revisionOf, toKeyEvent } from './etcd-messages.ts';
+import { bytesOf } from './raw-calls.ts';
+import { decodeWatchResponse } from './responses.ts';
+import type { WatchResponse } from './responses.ts';
 import { CompactedError, revisionAt } from '../store/store.ts';
 import type { KeyEvent, Watch, WatchListener } from '../store/store.ts';
 
@@ -42,7 +44,7 @@ export function openEtcdWatch(options: EtcdWatchOptions): Watch {
 class EtcdWatch implements Watch {
   readonly #options: EtcdWatchOptions;
   /** etcd's watch id → index of the watched range in `requests` */
-  readonly #ranges = new Map<string, number>();
+  readonly #ranges = new Map<number, number>();
   /**
    * index of a range → events of a transaction that is not complete yet. etcd splits a large
    * response into fragments, and the next one may contain more events of the same transaction.
@@ -94,7 +96,7 @@ class EtcdWatch implements Watch {
     stream
       .on('error', (error) => this.#fail(error))
       .on('end', () => this.#fail(new Error('etcd ended the stream')))
-      .on('data', (answer) => this.#onResponse(answer));
+      .on('data', (answer) => this.#onData(answer));
     if (this.#isPaused) pausable(stream).pause();
     this.#stream = stream;
     if (this.#isOver) return this.close();
@@ -103,41 +105,50 @@ class EtcdWatch implements Watch {
     }
   }
 
-  #onResponse(answer: IWatchResponse): void {
+  #onData(data: unknown): void {
+    let answer: WatchResponse;
+    try {
+      answer = decodeWatchResponse(bytesOf(data));
+    } catch (error) {
+      return this.#fail(error);
+    }
+    this.#onResponse(answer);
+  }
+
+  #onResponse(answer: WatchResponse): void {
     if (this.#isOver) return;
     const { listener, requests, translate } = this.#options;
-    if (answer.canceled) {
-      const isCompacted = answer.compact_revision !== '0';
-      const reason = answer.cancel_reason === '' ? 'no reason given' : answer.cancel_reason;
+    if (answer.isCanceled) {
+      const isCompacted = answer.compactRevision !== 0;
+      const reason = answer.cancelReason === '' ? 'no reason given' : answer.cancelReason;
       const error = translate(new Error(`etcd cancelled it: ${reason}`));
-      const oldest = revisionOf(answer.compact_revision);
+      const oldest = answer.compactRevision;
       this.#fail(isCompacted ? new CompactedError(error.message, { oldest }) : error);
       return;
     }
-    const revision = revisionOf(answer.header.revision);
-    if (answer.created) {
+    if (answer.isCreated) {
       // etcd answers the create requests in the order in which they were sent.
-      this.#ranges.set(answer.watch_id, this.#ranges.size);
+      this.#ranges.set(answer.watchId, this.#ranges.size);
       if (this.#ranges.size < requests.length) return;
       clearTimeout(this.#watchdog);
       this.#setOpen(true);
-      listener.opened(revision);
+      listener.opened(answer.revision);
       return;
     }
-    const range = this.#ranges.get(answer.watch_id);
+    const range = this.#ranges.get(answer.watchId);
     if (range !== undefined) this.#deliver(range, answer);
   }
 
-  #deliver(range: number, { header, events: pieces, fragment }: IWatchResponse): void {
+  #deliver(range: number, answer: WatchResponse): void {
     const { listener, requests } = this.#options;
     const withBefore = requests[range]?.prev_kv === true;
-    const fresh = pieces.map((event) => toKeyEvent(event, withBefore));
+    const fresh = withBefore ? answer.events.map(markCreation) : answer.events;
     const events = [...(this.#partial.get(range) ?? []), ...fresh];
     const last = events.at(-1);
     // The revision in the header may be newer than the events, so the last event counts.
-    const revision = last === undefined ? revisionOf(header.revision) : revisionAt(last);
+    const revision = last === undefined ? answer.revision : revisionAt(last);
     this.#partial.delete(range);
-    if (!fragment) return listener.events(range, events, revision);
+    if (!answer.isFragment) return listener.events(range, events, revision);
     const whole = events.filter((event) => revisionAt(event) < revision);
     this.#partial.set(range, events.slice(whole.length));
     const end = whole.at(-1);
@@ -156,6 +167,15 @@ class EtcdWatch implements Watch {
     const { listener, translate } = this.#options;
     listener.failed(error instanceof CompactedError ? error : translate(error));
   }
+}
+
+/**
+ * etcd omits a previous value that has been compacted. A missing value therefore means "did not
+ * exist" only for a key that was just created.
+ */
+function markCreation(event: KeyEvent): KeyEvent {
+  const isNew = event.type === 'put' && event.stored.createRevision === event.stored.modRevision;
+  return isNew ? { ...event, before: null } : event;
 }
 
 type Interceptor = NonNullable<

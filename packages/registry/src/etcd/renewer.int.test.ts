@@ -45,3 +45,21 @@ test('with two members of three that hang, no renewal fails', async () => {
     await direct.close();
   }
 });
+
+test('renewals share a stream, and parallel ones get their own answers', async () => {
+  const store = new EtcdStore({ endpoints: [etcd.endpoint] });
+  const streams = async (): Promise<number> => {
+    const metrics = await (await fetch(`${etcd.endpoint}/metrics`)).text();
+    return Number(/^grpc_server_started_total.*"LeaseKeepAlive".* (\d+)$/m.exec(metrics)?.[1]);
+  };
+  try {
+    const leases = await Promise.all([60, 70, 80].map((ttl) => store.grantLease(ttl)));
+    const before = await streams();
+    for (const { lease } of leases) await store.renewLease(lease, 2000);
+    expect((await streams()) - before).toBe(1);
+    const renewals = await Promise.all(leases.map(({ lease }) => store.renewLease(lease, 2000)));
+    expect(renewals.map(({ ttlSeconds }) => ttlSeconds)).toEqual([60, 70, 80]);
+  } finally {
+    await store.close();
+  }
+});

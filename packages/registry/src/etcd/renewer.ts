@@ -1,9 +1,7 @@
-import type { Etcd3 } from 'etcd3';
-import { revisionOf } from './etcd-messages.ts';
 import type { Renewal } from '../store/store.ts';
 
-/** Sends one keepalive to one member. @param deadline - wall-clock ms */
-export type RenewBy = (lease: string, deadline: number) => Promise<Renewal>;
+/** Sends one keepalive to one member. */
+export type RenewBy = (lease: string, limitMs: number) => Promise<Renewal>;
 
 /**
  * Renews leases through the etcd member that answered last. etcd3 itself picks a random member for
@@ -31,14 +29,15 @@ export class Renewer {
   async renew(lease: string, deadlineMs: number, attempt: number): Promise<Renewal> {
     const call = (this.#calls += 1);
     const first = this.#preferred + attempt;
-    const deadline = Date.now() + deadlineMs;
+    const deadline = performance.now() + deadlineMs;
     let failure: unknown;
     for (let i = 0; i < this.#members.length; i += 1) {
       const index = (first + i) % this.#members.length;
       const renewBy = this.#members[index];
-      if (renewBy === undefined || (i > 0 && Date.now() >= deadline)) break;
+      const leftMs = Math.ceil(deadline - performance.now());
+      if (renewBy === undefined || (i > 0 && leftMs <= 0)) break;
       try {
-        const renewal = await renewBy(lease, deadline);
+        const renewal = await renewBy(lease, Math.max(1, leftMs));
         if (call > this.#preferredBy) {
           this.#preferredBy = call;
           this.#preferred = index;
@@ -50,19 +49,4 @@ export class Renewer {
     }
     throw failure;
   }
-}
-
-/** Sends one keepalive on a stream of its own, so that earlier failures do not affect it. */
-export async function renewOnce(client: Etcd3, lease: string, deadline: number): Promise<Renewal> {
-  const stream = await client.leaseClient.leaseKeepAlive({ deadline });
-  return new Promise((resolve, reject) => {
-    stream
-      .on('data', ({ TTL, header }) => {
-        resolve({ ttlSeconds: Number(TTL), revision: revisionOf(header.revision), sentAfterMs: 0 });
-      })
-      .on('error', reject)
-      .on('end', () => reject(new Error('the keepalive stream ended without an answer')));
-    stream.write({ ID: lease });
-    stream.end();
-  });
 }

@@ -55,6 +55,6 @@ async function firstAnswer<T>(
   try {
     return await Promise.race([Promise.any(sent).catch(() => pause), pause]);
   } finally {
-    done.abort();
+    done.abort('done');
   }
 }

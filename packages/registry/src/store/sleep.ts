@@ -10,7 +10,8 @@ export async function sleepUntilAborted(
   signals: readonly AbortSignal[],
 ): Promise<void> {
   const woken = new AbortController();
-  const wake = (): void => woken.abort();
+  // Without a reason, Node would create an exception with a stack trace.
+  const wake = (): void => woken.abort('woken');
   if (signals.some((signal) => signal.aborted)) return;
   for (const signal of signals) signal.addEventListener('abort', wake);
   await clock.sleep(ms, woken.signal);

@@ -160,7 +160,7 @@ export class Informer {
     if (isTrue()) return true;
     const done = new AbortController();
     const unsubscribe = this.onChange(() => {
-      if (isTrue()) done.abort();
+      if (isTrue()) done.abort('done');
     });
     await sleepUntilAborted(this.#options.clock, timeoutMs, [done.signal, this.#closing.signal]);
     unsubscribe();

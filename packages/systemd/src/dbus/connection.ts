@@ -6,6 +6,7 @@ import { SystemdUnavailableError } from '@muster/core';
 import { DBusError, Message, MessageFlag, MessageType, Variant, sessionBus } from 'dbus-next';
 import type { MessageBus } from 'dbus-next';
 import { busError } from './bus-errors.ts';
+import { CallEncoder } from './call-encoder.ts';
 
 export interface BusCall {
   readonly destination: string;
@@ -88,6 +89,7 @@ export class BusConnection {
     this.#stream = requireInstance(Reflect.get(this.#inner, 'stream'), Socket);
     this.#inner.on('end', () => this.#fail('it closed the connection'));
     this.#stream.on('close', () => this.#fail('the connection was closed'));
+    this.#inner.once('connect', () => this.#useCallEncoder());
     this.#guardHello();
   }
 
@@ -127,6 +129,17 @@ export class BusConnection {
     if (!isSlow) return answer;
     return answer.finally(() => {
       this.#slowCalls -= 1;
+    });
+  }
+
+  /** Wraps the function with which dbus-next encodes and writes a message. */
+  #useCallEncoder(): void {
+    const send = requireInstance(Reflect.get(this.#inner, 'message'), Function);
+    const encoder = new CallEncoder();
+    Reflect.set(this.#inner, 'message', (message: Message) => {
+      const bytes = this.#stream.writable ? encoder.encode(message) : null;
+      if (bytes === null) Reflect.apply(send, undefined, [message]);
+      else this.#stream.write(bytes);
     });
   }
 

@@ -1,4 +1,4 @@
-import { lstatSync, readlinkSync, statSync } from 'node:fs';
+import { lstatSync, readdirSync, readlinkSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { templateOf } from '../dbus/unit-names.ts';
 
@@ -20,13 +20,47 @@ export function foreignDirectories(
  */
 export function hostUnitConflict(name: string, directories: readonly string[]): string | null {
   const template = templateOf(name);
+  const candidates = template === null ? [name] : [name, template];
+  const listed = namesForBatch(directories);
+  if (listed !== null && !candidates.some((candidate) => listed.has(candidate))) return null;
   for (const directory of directories) {
-    for (const candidate of template === null ? [name] : [name, template]) {
+    for (const candidate of candidates) {
       const path = join(directory, candidate);
       if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) return describe(path, name);
     }
   }
   return null;
+}
+
+/** From this many questions on, listing the directories is cheaper than looking for each name. */
+const minBatch = 5;
+const batches = new WeakMap<readonly string[], { size: number; names: Set<string> | null }>();
+
+/**
+ * Returns all names in the directories while many units are handled at once, and else null. The
+ * names are forgotten before the process waits for anything.
+ */
+function namesForBatch(directories: readonly string[]): ReadonlySet<string> | null {
+  const batch = batches.get(directories) ?? { size: 0, names: null };
+  batch.size += 1;
+  if (batch.size === 1) {
+    batches.set(directories, batch);
+    queueMicrotask(() => batches.delete(directories));
+  }
+  if (batch.size === minBatch) batch.names = listNames(directories);
+  return batch.names;
+}
+
+function listNames(directories: readonly string[]): Set<string> | null {
+  try {
+    const existing = directories.filter(
+      (path) => statSync(path, { throwIfNoEntry: false }) !== undefined,
+    );
+    return new Set(existing.flatMap((path) => readdirSync(path)));
+  } catch {
+    // A directory that cannot be listed may still answer for single names.
+    return null;
+  }
 }
 
 /** Returns a sentence that says which file of the host has this name. */

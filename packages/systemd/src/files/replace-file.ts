@@ -36,7 +36,8 @@ export function replaceFile(
 ): void {
   writingTo(path, () => {
     try {
-      writeFileSync(temporary, content, { mode });
+      // With an encoding, Node takes a faster path.
+      writeFileSync(temporary, content, { mode, encoding: 'utf8' });
       renameSync(temporary, path);
     } catch (error) {
       rmSync(temporary, { force: true });

@@ -149,7 +149,11 @@ export class UnitFiles {
     if (hash !== file.hash) {
       const composed = composeText(name, file.text, this.#guardDirectory);
       this.#replace(path, markerLine(file.hash) + composed);
-      this.#hashAt(name);
+      this.#remember(name, {
+        stamp: stampOf(lstatSync(path)),
+        hash: file.hash,
+        isBound: hasAddition(composed),
+      });
     }
     if (!areLinked) this.#links.removeExcept(name, links);
     this.#touchDirectory();
@@ -186,7 +190,7 @@ export class UnitFiles {
     const seen = new Map<string, FileState>();
     for (const entry of readdirSync(this.directory, { withFileTypes: true })) {
       if (!entry.isFile() || entry.name.startsWith(temporaryPrefix)) continue;
-      const found = lstatSync(join(this.directory, entry.name), { throwIfNoEntry: false });
+      const found = lstatSync(`${this.directory}/${entry.name}`, { throwIfNoEntry: false });
       if (found === undefined) continue;
       const hash = this.#hashOf(entry.name, found);
       const known = this.#known.get(entry.name);
@@ -262,10 +266,14 @@ export class UnitFiles {
     const before = this.#known.get(name);
     if (before?.stamp === stamp) return before.hash;
     const read = this.#read(name);
-    this.#known.set(name, { stamp, ...read });
-    if (read.isBound) this.#bound.add(name);
-    else this.#bound.delete(name);
+    this.#remember(name, { stamp, ...read });
     return read.hash;
+  }
+
+  #remember(name: string, state: FileState): void {
+    this.#known.set(name, state);
+    if (state.isBound) this.#bound.add(name);
+    else this.#bound.delete(name);
   }
 
   /** Reads only the first line of a file that is not muster's. */

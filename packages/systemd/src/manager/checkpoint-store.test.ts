@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { MemoryCheckpointStore } from '../fake/memory-checkpoint-store.ts';
@@ -65,4 +65,26 @@ test('temporary files of a crash are removed', async () => {
   writeFileSync(join(root, 'units', '.tmp-1-1'), 'half');
   await store.load();
   expect(readdirSync(join(root, 'units'))).toEqual(['a.service.json']);
+});
+
+test('each file is plain JSON, whichever lengths follow each other', async () => {
+  const store = open();
+  for (const length of [0, 100, 1, 600, 2, 3, 600]) {
+    const saved = checkpoint('a.service', {
+      jobResult: 'ä'.repeat(length % 3) + 'x'.repeat(length),
+    });
+    await store.save(saved);
+    await store.save(checkpoint('a.service'));
+    expect((await open().load()).get('a.service')).toEqual(checkpoint('a.service'));
+    await store.save(saved);
+    expect(JSON.parse(readFileSync(join(root, 'units', 'a.service.json'), 'utf8'))).toEqual(saved);
+  }
+});
+
+test('a file that somebody has removed is written again', async () => {
+  const store = open();
+  await store.save(checkpoint('a.service'));
+  rmSync(join(root, 'units', 'a.service.json'));
+  await store.save(checkpoint('a.service', { jobResult: 'done' }));
+  expect((await open().load()).get('a.service')?.jobResult).toBe('done');
 });

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { mkdirSync, readFileSync, readdirSync, rmSync } from 'node:fs';
+import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Log, CheckpointStore, UnitCheckpoint } from '@muster/core';
 import { replaceFile } from '../files/replace-file.ts';
@@ -15,10 +15,14 @@ export interface CheckpointStoreOptions {
 const suffix = '.json';
 const temporaryPrefix = '.tmp-';
 const maxPlainLength = 200;
+/** Files of equal size can be overwritten, which is much cheaper than replacing them. */
+const paddedBytes = 512;
 
 /** Stores checkpoints in one JSON file for each unit. Only one process may write them at a time. */
 export class FileCheckpointStore implements CheckpointStore {
   readonly #options: CheckpointStoreOptions;
+  /** Units whose file this process has written with `paddedBytes`. */
+  readonly #padded = new Set<string>();
   #temporaries = 0;
   #isPrepared = false;
 
@@ -51,14 +55,22 @@ export class FileCheckpointStore implements CheckpointStore {
 
   async save(checkpoint: UnitCheckpoint): Promise<void> {
     this.#prepare();
-    this.#temporaries += 1;
     const { directory } = this.#options;
-    const temporary = join(directory, `${temporaryPrefix}${process.pid}-${this.#temporaries}`);
-    const path = join(directory, checkpointFileName(checkpoint.unit));
-    replaceFile(path, `${JSON.stringify(checkpoint)}\n`, { temporary, mode: 0o600 });
+    const { unit, pending } = checkpoint;
+    const path = `${directory}/${checkpointFileName(unit)}`;
+    const text = `${JSON.stringify(checkpoint).padEnd(paddedBytes - 1)}\n`;
+    const fits = Buffer.byteLength(text) === paddedBytes;
+    // The checkpoint before a job gets a new file, so that nothing is started while /run is full.
+    if (pending === null && fits && this.#padded.has(unit) && overwrite(path, text)) return;
+    this.#temporaries += 1;
+    const temporary = `${directory}/${temporaryPrefix}${process.pid}-${this.#temporaries}`;
+    replaceFile(path, text, { temporary, mode: 0o600 });
+    if (fits) this.#padded.add(unit);
+    else this.#padded.delete(unit);
   }
 
   async remove(unit: string): Promise<void> {
+    this.#padded.delete(unit);
     rmSync(join(this.#options.directory, checkpointFileName(unit)), { force: true });
   }
 
@@ -66,6 +78,19 @@ export class FileCheckpointStore implements CheckpointStore {
     if (this.#isPrepared) return;
     mkdirSync(this.#options.directory, { recursive: true, mode: 0o700 });
     this.#isPrepared = true;
+  }
+}
+
+/**
+ * The kernel makes a write within one page completely or not at all, even if the process is killed.
+ * @returns false if the file has to be replaced instead
+ */
+function overwrite(path: string, text: string): boolean {
+  try {
+    writeFileSync(path, text, { flag: 'r+', encoding: 'utf8' });
+    return true;
+  } catch {
+    return false;
   }
 }
 

@@ -20,6 +20,7 @@ import { MessageBusLink } from '../dbus/bus.ts';
 import type { BusObserver } from '../dbus/bus.ts';
 import type { BusSignal } from '../dbus/connection.ts';
 import { Semaphore } from '../dbus/semaphore.ts';
+import { UnitRows } from '../dbus/unit-rows.ts';
 import { foreignDirectories, hostUnitConflict } from '../files/host-units.ts';
 import { JobTable } from './job-table.ts';
 import { Listeners } from './listeners.ts';
@@ -84,6 +85,7 @@ class LocalSystemd implements Systemd {
   readonly #clock: Clock;
   readonly #units: LeaseBoundUnits;
   readonly #jobs = new JobTable();
+  readonly #rows = new UnitRows();
   readonly #calls: ManagerCalls;
   readonly #jobPermits: Semaphore;
   readonly #list: UnitList;
@@ -138,19 +140,9 @@ class LocalSystemd implements Systemd {
 
   async #fetchUnits(): Promise<readonly LoadedUnit[]> {
     const before = this.#jobs.paths();
-    const [rows] = await this.#calls.callUnlimited('ListUnits');
-    const queued = new Set<unknown>();
-    const units = asArray(rows).map((row): LoadedUnit => {
-      const [name, , loadState, activeState, subState, , , jobId, jobType, jobPath] = asArray(row);
-      if (jobId !== 0) queued.add(jobPath);
-      return {
-        name: asString(name),
-        loadState: asString(loadState),
-        activeState: asString(activeState),
-        subState: asString(subState),
-        job: jobId === 0 ? null : asString(jobType),
-      };
-    });
+    const rows = this.#rows.decode(await this.#calls.callUnlimited('ListUnits'));
+    const queued = new Set(rows.map(({ jobPath }) => jobPath));
+    const units = rows.map(({ unit }) => unit);
     this.#units.update(units);
     // systemd sends JobRemoved before it answers without the job. These signals were lost.
     this.#jobs.lost(before.filter((path) => !queued.has(path)));

@@ -1,5 +1,4 @@
 import { readlinkSync, statSync } from 'node:fs';
-import { join } from 'node:path';
 import { isNativeError } from 'node:util/types';
 import type { Clock, LoadedUnit } from '@muster/core';
 
@@ -20,7 +19,7 @@ interface CachedList {
  */
 export function exportedInvocation(exportDirectory: string, unit: string): string | null {
   try {
-    return readlinkSync(join(exportDirectory, `invocation:${unit}`));
+    return readlinkSync(`${exportDirectory}/invocation:${unit}`);
   } catch {
     // Whatever the reason is, the caller then asks over D-Bus.
     return null;

@@ -1,0 +1,83 @@
+import { Duplex } from 'node:stream';
+import type { Etcd3, ILeaseKeepAliveResponse } from 'etcd3';
+import { revisionOf } from './etcd-messages.ts';
+import { within } from './within.ts';
+import type { Renewal } from '../store/store.ts';
+
+type GrpcStream = Awaited<ReturnType<Etcd3['leaseClient']['leaseKeepAlive']>>;
+
+/**
+ * Sends keepalives to one member of etcd. Opening a stream costs more than the keepalive, so one
+ * that was answered is used again. A stream has one keepalive at a time: none waits behind another,
+ * and a late answer cannot be taken for that of a later one.
+ */
+export class KeepaliveStreams {
+  readonly #client: Etcd3;
+  #idle: KeepaliveStream | null = null;
+  #isClosed = false;
+
+  constructor(client: Etcd3) {
+    this.#client = client;
+  }
+
+  async renew(lease: string, limitMs: number): Promise<Renewal> {
+    const stream =
+      this.#takeIdle() ?? new KeepaliveStream(await this.#client.leaseClient.leaseKeepAlive());
+    try {
+      const { TTL, header } = await within(limitMs, stream.send(lease));
+      if (this.#isClosed || this.#idle !== null) stream.close();
+      else this.#idle = stream;
+      return { ttlSeconds: Number(TTL), revision: revisionOf(header.revision), sentAfterMs: 0 };
+    } catch (error) {
+      stream.close();
+      throw error;
+    }
+  }
+
+  /** Keepalives that are under way go on. */
+  close(): void {
+    this.#isClosed = true;
+    this.#takeIdle()?.close();
+  }
+
+  #takeIdle(): KeepaliveStream | null {
+    const idle = this.#idle;
+    this.#idle = null;
+    return idle?.isOpen === true ? idle : null;
+  }
+}
+
+class KeepaliveStream {
+  readonly #stream: GrpcStream;
+  #resolve: ((answer: ILeaseKeepAliveResponse) => void) | null = null;
+  #reject: ((error: Error) => void) | null = null;
+  isOpen = true;
+
+  constructor(stream: GrpcStream) {
+    this.#stream = stream;
+    // etcd3's listener would answer an error by dropping the connection, with all its watches.
+    if (stream instanceof Duplex) stream.removeAllListeners('error');
+    stream
+      .on('data', (answer) => this.#resolve?.(answer))
+      .on('error', (error) => this.#fail(error))
+      .on('end', () => this.#fail(new Error('the keepalive stream ended without an answer')));
+  }
+
+  send(lease: string): Promise<ILeaseKeepAliveResponse> {
+    return new Promise((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#reject = reject;
+      this.#stream.write({ ID: lease });
+    });
+  }
+
+  close(): void {
+    this.isOpen = false;
+    this.#stream.cancel();
+  }
+
+  #fail(error: Error): void {
+    this.isOpen = false;
+    this.#reject?.(error);
+  }
+}

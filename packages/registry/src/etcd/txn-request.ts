@@ -1,0 +1,57 @@
+import { Writer } from 'protobufjs/minimal.js';
+import type { Compare, Delete, Get, Put, Txn } from '../store/store.ts';
+
+/** The tags of protobuf, for a field with a number and for one with a length. */
+const varint = (field: number): number => field << 3;
+const sized = (field: number): number => (field << 3) | 2;
+
+/** The value of `CompareTarget`, and the field with the expected number. */
+const targets = {
+  create: { target: 1, field: 5 },
+  mod: { target: 2, field: 6 },
+  lease: { target: 4, field: 8 },
+} as const;
+const sortDescending = 2;
+const sortByModRevision = 3;
+
+/** Encodes a `TxnRequest`. The numbers of its fields are in etcd3's `rpc.proto`. */
+export function encodeTxnRequest({ compare = [], success, failure = [] }: Txn): Uint8Array {
+  const writer = Writer.create();
+  for (const each of compare) writeCompare(writer.uint32(sized(1)).fork(), each).ldelim();
+  for (const op of success) writeOp(writer.uint32(sized(2)).fork(), op).ldelim();
+  for (const op of failure) writeOp(writer.uint32(sized(3)).fork(), op).ldelim();
+  return writer.finish();
+}
+
+/** The field `result` is left out, which means "equal". */
+function writeCompare(writer: Writer, compare: Compare): Writer {
+  const { target, field } = targets[compare.target];
+  writer.uint32(varint(2)).uint32(target).uint32(sized(3)).string(compare.key);
+  return writer.uint32(varint(field)).int64(compare.equals ?? 0);
+}
+
+function writeOp(writer: Writer, op: Put | Delete | Get): Writer {
+  switch (op.type) {
+    case 'get':
+      return writeGet(writer.uint32(sized(1)).fork(), op).ldelim();
+    case 'put':
+      return writePut(writer.uint32(sized(2)).fork(), op).ldelim();
+    case 'delete':
+      return writer.uint32(sized(3)).fork().uint32(sized(1)).string(op.key).ldelim();
+  }
+}
+
+function writePut(writer: Writer, { key, value, lease }: Put): Writer {
+  writer.uint32(sized(1)).string(key).uint32(sized(2)).string(value);
+  return lease === null ? writer : writer.uint32(varint(3)).int64(lease);
+}
+
+function writeGet(writer: Writer, { range, limit, revision, newestFirst }: Get): Writer {
+  writer.uint32(sized(1)).string(range.key);
+  if (range.end !== null) writer.uint32(sized(2)).string(range.end);
+  if (limit !== undefined) writer.uint32(varint(3)).int64(limit);
+  if (revision !== undefined) writer.uint32(varint(4)).int64(revision);
+  if (newestFirst !== true) return writer;
+  writer.uint32(varint(5)).uint32(sortDescending);
+  return writer.uint32(varint(6)).uint32(sortByModRevision);
+}

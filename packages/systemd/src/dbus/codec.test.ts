@@ -1,0 +1,70 @@
+import { Message } from 'dbus-next';
+import DBusBuffer from 'dbus-next/lib/dbus-buffer.js';
+import { marshallMessage } from 'dbus-next/lib/marshall-compat.js';
+import fc from 'fast-check';
+import { CallEncoder } from './call-encoder.ts';
+import { UnitRows } from './unit-rows.ts';
+
+const text = fc.string({ unit: 'binary' }).filter((each) => !each.includes('\0'));
+const runs = { seed: 1, numRuns: 200 };
+
+function call(member: string, signature: string, body: readonly unknown[], serial = 1): Message {
+  return new Message({
+    destination: 'a.b',
+    path: '/a',
+    member,
+    signature,
+    body: [...body],
+    serial,
+  });
+}
+
+test('calls have the same bytes as with dbus-next alone', () => {
+  const encoder = new CallEncoder();
+  const members = fc.constantFrom('StartUnit', 'StopUnit');
+  const property = fc.property(
+    members,
+    fc.array(text, { maxLength: 3 }),
+    fc.integer({ min: 1 }),
+    (member, body, serial) => {
+      const message = (): Message => call(member, 's'.repeat(body.length), body, serial);
+      expect(encoder.encode(message())).toEqual(marshallMessage(message())[0]);
+    },
+  );
+  fc.assert(property, runs);
+  expect(encoder.encode(call('KillUnit', 'si', ['a', 9]))).toBeNull();
+  expect(encoder.encode(call('StartUnit', 's', ['a\0b']))).toBeNull();
+});
+
+test('each list of units is read as it was sent, whatever the one before was', () => {
+  const rows = new UnitRows();
+  const unit = fc.record({
+    name: fc.constantFrom('a.service', 'ab.service', 'a\\x2db.mount'),
+    loadState: fc.constantFrom('loaded', 'masked'),
+    activeState: fc.constantFrom('active', 'failed'),
+    subState: fc.constantFrom('running', 'dead'),
+    job: fc.option(fc.constantFrom('start', 'stop')),
+  });
+  const property = fc.property(fc.uniqueArray(unit, { selector: ({ name }) => name }), (units) => {
+    const list = units.map(({ name, loadState, activeState, subState, job }) => [
+      name,
+      'Grüße',
+      loadState,
+      activeState,
+      subState,
+      '',
+      '/u',
+      job === null ? 0 : 1,
+      job ?? '',
+      '/',
+    ]);
+    const [bytes] = marshallMessage(call('List', 'a(ssssssouso)', [list]));
+    const body = bytes.subarray(-bytes.readUInt32LE(4));
+    const read = () =>
+      rows.decode(new DBusBuffer(body, 0, bytes.readUInt8(0)).read('a(ssssssouso)'));
+    const first = read();
+    expect(first.map((row) => row.unit)).toEqual(units);
+    expect(read().filter((row) => first.includes(row))).toHaveLength(units.length);
+  });
+  fc.assert(property, runs);
+});

@@ -1,0 +1,60 @@
+import type { LoadedUnit } from '@muster/core';
+import DBusBuffer from 'dbus-next/lib/dbus-buffer.js';
+import { asArray, asString } from './dbus-values.ts';
+
+const rowSignature = 'ssssssouso';
+const listSignature = `a(${rowSignature})`;
+
+// dbus-next decodes each message at once. For a list of units it now hands over its reader instead,
+// as the only field of the only row.
+const { read } = DBusBuffer.prototype;
+DBusBuffer.prototype.read = function (signature) {
+  return signature === listSignature ? [[[this]]] : read.call(this, signature);
+};
+
+export interface UnitRow {
+  readonly unit: LoadedUnit;
+  /** The path of the unit's job, or `/`. */
+  readonly jobPath: string;
+  /** The row as it was sent, with one character for each byte. */
+  readonly bytes: string;
+}
+
+/** Decodes answers of ListUnits. A row that is as in the answer before is the same object again. */
+export class UnitRows {
+  #known = new Map<string, UnitRow>();
+
+  decode([list]: readonly unknown[]): readonly UnitRow[] {
+    const [reader] = asArray(asArray(list)[0]);
+    if (!(reader instanceof DBusBuffer)) throw new Error('the answer is not a list of units');
+    const text = reader.buffer.toString('latin1');
+    const rows = new Map<string, UnitRow>();
+    const length = reader.readInt32();
+    reader.align(3);
+    for (const end = reader.pos + length; reader.pos < end; reader.align(3)) {
+      const start = reader.pos;
+      const known = this.#known.get(text.slice(start + 4, text.indexOf('\0', start + 4)));
+      const isSame = known?.bytes === text.slice(start, start + (known?.bytes.length ?? 0));
+      const row = isSame ? known : readRow(reader);
+      reader.pos = start + row.bytes.length;
+      rows.set(row.unit.name, row);
+    }
+    this.#known = rows;
+    return [...rows.values()];
+  }
+}
+
+function readRow(reader: DBusBuffer): UnitRow {
+  const start = reader.pos;
+  const [name, , loadState, activeState, subState, , , jobId, jobType, jobPath] =
+    reader.read(rowSignature);
+  const unit = {
+    name: asString(name),
+    loadState: asString(loadState),
+    activeState: asString(activeState),
+    subState: asString(subState),
+    job: jobId === 0 ? null : asString(jobType),
+  };
+  const bytes = reader.buffer.toString('latin1', start, reader.pos);
+  return { unit, jobPath: asString(jobPath), bytes };
+}
