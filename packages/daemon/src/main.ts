@@ -23,6 +23,7 @@ import { StopDeadline, stopWithinMs } from './service-manager/stop-deadline.ts';
 import { ReloadRequests } from './reload/reload-requests.ts';
 import { onReloadSignal } from './reload/reload-signal.ts';
 import { version } from './runtime/version.ts';
+import { removeNames } from './names/write-names.ts';
 import { runDaemon } from './run-daemon.ts';
 import { serveSetup } from './setup/serve-setup.ts';
 
@@ -47,6 +48,11 @@ async function main(): Promise<number> {
       await check(command.flags);
       process.stdout.write('the configuration is valid\n');
       return 0;
+    case 'remove-names': {
+      const problem = await removeNames((await load(command.flags)).config);
+      if (problem !== null) process.stderr.write(`musterd: ${problem}\n`);
+      return problem === null ? 0 : exitFailure;
+    }
     case 'run':
       await run(command.flags);
       return 0;

@@ -12,7 +12,7 @@ export interface Flags {
 
 /** `misuse`: the caller prints the message and exits with status 2. */
 export type CommandLine =
-  | { readonly type: 'run' | 'check'; readonly flags: Flags }
+  | { readonly type: 'run' | 'check' | 'remove-names'; readonly flags: Flags }
   | { readonly type: 'help' | 'version' }
   | { readonly type: 'misuse'; readonly message: string };
 
@@ -29,6 +29,7 @@ and answers musterctl.
                    (with --user: ~/.local/state/muster)
   --accept-store   accept the store as it is now, though it is not the one this machine knew
   --check          check the configuration and exit
+  --remove-names   take the names of units out of the hosts files and exit
   --version        print the version and exit
   --help           print this and exit
 
@@ -43,6 +44,7 @@ const options = {
   state: { type: 'string' },
   'accept-store': { type: 'boolean' },
   check: { type: 'boolean' },
+  'remove-names': { type: 'boolean' },
   version: { type: 'boolean' },
   help: { type: 'boolean', short: 'h' },
 } as const;
@@ -58,8 +60,9 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
   if (values.version === true) return { type: 'version' };
   const text = (value: string | boolean | undefined): string | null =>
     typeof value === 'string' ? value : null;
+  const action = values['remove-names'] === true ? 'remove-names' : 'run';
   return {
-    type: values.check === true ? 'check' : 'run',
+    type: values.check === true ? 'check' : action,
     flags: {
       config: text(values.config),
       dev: values.dev === true,

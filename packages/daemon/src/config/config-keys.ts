@@ -73,6 +73,7 @@ export const configKeys = {
   'etcd.tls.cert': one(filePath),
   'etcd.tls.key': one(filePath),
   'machine.address': one(ipAddress),
+  'machine.hosts': one(orOff(filePath)),
   'machine.metadata': several('map', metadatum),
   'machine.reserve.cpu': one(cpus, '0'),
   'machine.reserve.memory': one(amount('512M or 10%')),

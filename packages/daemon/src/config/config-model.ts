@@ -33,6 +33,8 @@ export interface Config {
   readonly machine: {
     /** null: musterd takes the address of the default route. */
     readonly address: string | null;
+    /** The file that gets the names of units. null: none does. */
+    readonly hosts: string | null;
     readonly metadata: Metadata;
     /** Resources that units cannot have. */
     readonly reserve: {

@@ -103,6 +103,8 @@ function readConfig(
   const manager = reader.get('agent.manager');
   const defaults = defaultDirectories(manager, context);
   const runtime = readRuntime(reader, defaults.runtime);
+  const hosts =
+    reader.get('machine.hosts') ?? (manager === 'user' || context.dev ? 'off' : '/etc/hosts');
   return {
     dev: context.dev,
     etcd: {
@@ -113,6 +115,7 @@ function readConfig(
     },
     machine: {
       address: reader.get('machine.address'),
+      hosts: hosts === 'off' ? null : hosts,
       metadata: Object.fromEntries(reader.get('machine.metadata')),
       reserve: {
         milliCpus: reader.get('machine.reserve.cpu'),

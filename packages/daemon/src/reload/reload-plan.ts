@@ -41,6 +41,7 @@ const valueOf: Readonly<Record<ConfigKey, (config: Config) => unknown>> = {
   'etcd.tls.cert': ({ etcd }) => etcd.tls?.client?.cert,
   'etcd.tls.key': ({ etcd }) => etcd.tls?.client?.key,
   'machine.address': ({ machine }) => machine.address,
+  'machine.hosts': ({ machine }) => machine.hosts,
   'machine.metadata': ({ machine }) => machine.metadata,
   'machine.reserve.cpu': ({ machine }) => machine.reserve.milliCpus,
   'machine.reserve.memory': ({ machine }) => machine.reserve.memory,

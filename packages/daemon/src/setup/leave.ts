@@ -8,6 +8,7 @@ import type { Roster } from '@muster/registry';
 import { readApiTls } from '../config/tls-files.ts';
 import { tlsPaths, urlOf } from '../config/membership.ts';
 import type { Membership } from '../config/membership.ts';
+import { removeNames } from '../names/write-names.ts';
 import { readEtcdOptions } from '../servers/etcd-options.ts';
 import { LocalEtcd } from '../servers/local-etcd.ts';
 import { memberOf } from '../servers/plan-members.ts';
@@ -51,6 +52,8 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
   step('disabling the services');
   await disableServices();
   await removeUnits(setup);
+  const problem = await removeNames(config);
+  if (problem !== null) setup.note(`warning: ${problem}; remove the lines with names in .muster`);
   step('removing the certificates');
   if (leaving === 'released' && (await etcd.token()) !== null) await removeState(setup, 'etcd');
   else await etcd.setAside();

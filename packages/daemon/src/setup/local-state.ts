@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FileCheckpointStore, openSystemd } from '@muster/systemd';
+import { openCredentialFiles } from '../credentials/credential-files.ts';
 import { StoreIdentityFile } from '../state-files/store-identity-file.ts';
 import { waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
@@ -25,7 +26,9 @@ export async function boundCluster({ config, facts, log }: Setup): Promise<strin
 /** Removes what musterd knows of any cluster but this one. musterd must not run. */
 export async function forgetOtherClusters(setup: Setup, clusterId: string | null): Promise<void> {
   const known = await new StoreIdentityFile(setup.config.state).load().catch(() => null);
-  if (known?.clusterId !== clusterId) await removeState(setup, ...clusterFiles);
+  if (known?.clusterId === clusterId) return;
+  await openCredentialFiles(setup.config)?.removeAll();
+  await removeState(setup, ...clusterFiles);
 }
 
 /** Stops all units of the cluster on this machine, and removes them. musterd must not run. */

@@ -3,9 +3,16 @@ import { open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { errorCode } from '../runtime/error-code.ts';
 
-/** Replaces a file. After a crash or power cut it has either the old content or the new one. */
-export async function writeFileAtomically(path: string, text: string, mode: number): Promise<void> {
-  const temporary = `${path}.${randomUUID()}.tmp`;
+/**
+ * Replaces a file. After a crash or power cut it has either the old content or the new one.
+ * @param temporary - a path on the same file system that does not exist
+ */
+export async function writeFileAtomically(
+  path: string,
+  text: string | Uint8Array,
+  mode: number,
+  temporary = `${path}.${randomUUID()}.tmp`,
+): Promise<void> {
   try {
     const file = await open(temporary, 'wx', mode);
     try {
@@ -19,7 +26,12 @@ export async function writeFileAtomically(path: string, text: string, mode: numb
     await rm(temporary, { force: true });
     throw error;
   }
-  const directory = await open(dirname(path), 'r');
+  await syncDirectory(dirname(path));
+}
+
+/** Makes the names in a directory survive a power cut. */
+export async function syncDirectory(path: string): Promise<void> {
+  const directory = await open(path, 'r');
   try {
     await directory.sync();
   } finally {

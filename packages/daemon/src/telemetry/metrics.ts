@@ -39,6 +39,7 @@ export interface Metrics {
   readonly api: ApiObserver;
   /** @param waiting - the number of changed keys that need a restart */
   readonly reloaded: (result: 'applied' | 'refused', waiting: number) => void;
+  readonly setHostsProblem: (hasProblem: boolean) => void;
   readonly setSources: (sources: Partial<MetricSources>) => void;
 }
 
@@ -65,7 +66,12 @@ export function createMetrics(clock: Clock): Metrics {
     'Units that run by their assignments from before this boot, because etcd has not answered since.',
     () => (sources.agent === null ? null : (sources.offlineStart?.units() ?? 0)),
   );
+  const hosts = factory.gauge(
+    'muster_hosts_file_problem',
+    'Whether names cannot be written to a hosts file: 0 or 1.',
+  );
   return {
+    setHostsProblem: (hasProblem) => hosts.set(flag(hasProblem)),
     page: { contentType: registers.contentType, render: () => registers.metrics() },
     ...loopMetrics(factory, () => sources.agent),
     registry: registryMetrics(factory),

@@ -96,7 +96,8 @@ export class TestDaemon {
     const [program, ...rest] = [...command, process.execPath, script];
     const config = ['--config', join(directory, 'musterd.yaml')];
     const child = spawn(program, [...rest, ...config, ...args], {
-      env: { ...env, NODE_PATH: join(repository, 'node_modules') },
+      // The hosts file of the computer that runs the tests must stay as it is.
+      env: { MUSTER_MACHINE_HOSTS: 'off', ...env, NODE_PATH: join(repository, 'node_modules') },
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     this.#child = child;

@@ -1,0 +1,133 @@
+import { MusterError, ReconcileLoop } from '@muster/core';
+import type { Clock, Log } from '@muster/core';
+import { HostsFile } from './hosts-file.ts';
+import { Watches } from './watches.ts';
+import { writeNames } from './write-names.ts';
+
+export interface HostsKeeperOptions {
+  /** Returns `machine.hosts`. null: it is `off`. */
+  readonly path: () => string | null;
+  /** As in `writeNames`. */
+  readonly run: string | null;
+  /** @throws {MusterError} while the names of the cluster are not known */
+  readonly lines: () => readonly string[];
+  /** Called when a problem begins, changes, or ends (null). */
+  readonly onProblem: (problem: string | null) => void;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** Another writer gets this time to finish. */
+const settleMs = 200;
+/** Changes within this time are written together. */
+const restMs = 100;
+const pollMs = 1_000;
+const retryMs = 10_000;
+/** Replaced files are closed when nothing has happened for this time. */
+const releaseMs = 30_000;
+const idleMs = 24 * 3_600_000;
+
+/**
+ * Keeps the names of the cluster in this machine's hosts files. While they are not known, it keeps
+ * the last ones, or those that it has found in the file. The lines stay when musterd ends.
+ */
+export class HostsKeeper {
+  readonly #options: HostsKeeperOptions;
+  readonly #loop: ReconcileLoop;
+  #file: HostsFile | null = null;
+  #lines: readonly string[] | null = null;
+  #watches: Watches | null = null;
+  #isSettling = false;
+  #activeAt = 0;
+  #problem: string | null = null;
+
+  constructor(options: HostsKeeperOptions) {
+    this.#options = options;
+    this.#loop = new ReconcileLoop({
+      clock: options.clock,
+      pass: (signal) => this.#pass(signal),
+      resyncMs: idleMs,
+      restMs: () => restMs,
+      onFailure: (err) => options.log.warn({ err }, 'cannot update the hosts file'),
+    });
+  }
+
+  /** Has to be called when `path` or `lines` may return something else. */
+  changed(): void {
+    this.#loop.kick();
+  }
+
+  /** Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    await this.#loop.run(signal);
+    this.#watches?.close();
+    await this.#file?.release();
+  }
+
+  async #pass(signal: AbortSignal): Promise<void> {
+    const { clock, run } = this.#options;
+    const file = await this.#configuredFile();
+    const lines = file === null ? null : await this.#wantedLines(file);
+    const before = this.#watches;
+    const watches = new Watches(() => void this.#settle(signal));
+    this.#watches = watches;
+    const watch = lines?.length === 0 && file?.needsRelease !== true ? undefined : watches.add;
+    const isWanted = file !== null && lines !== null;
+    const problem = isWanted ? await writeNames({ file, run }, lines, watch) : null;
+    before?.close();
+    this.#report(problem);
+    this.#loop.setResync(this.#pauseMs());
+    this.#activeAt = clock.monotonic();
+  }
+
+  #pauseMs(): number {
+    if (this.#watches?.isComplete === false) return pollMs;
+    if (this.#problem !== null) return retryMs;
+    return this.#file?.needsRelease === true ? releaseMs + pollMs : idleMs;
+  }
+
+  /** Lines in a file that is no longer configured would go stale, so they are removed. */
+  async #configuredFile(): Promise<HostsFile | null> {
+    const { clock, log, run } = this.#options;
+    const path = this.#options.path();
+    const file = this.#file;
+    if (clock.monotonic() - this.#activeAt >= releaseMs) await file?.release();
+    if (path === file?.path) return file;
+    if (file !== null) {
+      const problem = await writeNames({ file, run: path === null ? run : null }, []);
+      if (problem !== null) log.warn({ problem }, 'names stay in the former hosts file');
+      await file.release();
+    }
+    this.#file = path === null ? null : new HostsFile(path);
+    return this.#file;
+  }
+
+  async #wantedLines(file: HostsFile): Promise<readonly string[] | null> {
+    try {
+      this.#lines = this.#options.lines();
+    } catch (error) {
+      if (!(error instanceof MusterError)) throw error;
+      const found = this.#lines ?? (await file.lines());
+      if (found.length > 0) this.#lines = found;
+    }
+    return this.#lines;
+  }
+
+  async #settle(signal: AbortSignal): Promise<void> {
+    if (this.#isSettling) return;
+    this.#isSettling = true;
+    this.#activeAt = this.#options.clock.monotonic();
+    await this.#options.clock.sleep(settleMs, signal);
+    this.#isSettling = false;
+    this.#loop.kick();
+  }
+
+  #report(problem: string | null): void {
+    const { log, onProblem } = this.#options;
+    if (problem === this.#problem) return;
+    this.#problem = problem;
+    if (problem === null) log.info({}, 'the problem with the hosts file is over');
+    else log.warn({ problem }, 'names are not updated; machine.hosts names another file, or off');
+    onProblem(problem);
+  }
+}

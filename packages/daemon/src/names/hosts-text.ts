@@ -1,0 +1,100 @@
+/**
+ * Pure edits of a hosts file. A text has one character for each byte (`latin1`), so that the lines of
+ * others stay the same in any encoding.
+ */
+
+/** A line whose names all end in `.muster`. */
+interface OwnLine {
+  readonly start: number;
+  /** The position after its newline. */
+  readonly end: number;
+  /** The address and the names, with one space between them. */
+  readonly entry: string;
+}
+
+export interface Patch {
+  readonly position: number;
+  readonly text: string;
+}
+
+/** A write that is interrupted ends at a multiple of this, and glibc reads in such pieces. */
+const pageBytes = 4096;
+
+function ownLines(text: string): OwnLine[] {
+  const found: OwnLine[] = [];
+  for (let at = text.indexOf('.muster'); at >= 0;) {
+    const start = text.lastIndexOf('\n', at) + 1;
+    const end = text.indexOf('\n', at) + 1 || text.length;
+    const [content = ''] = text.slice(start, end).split('#', 1);
+    const [address = '', ...names] = content.match(/[^ \t\r\n]+/g) ?? [];
+    if (names.length > 0 && names.every((name) => name.endsWith('.muster')))
+      found.push({ start, end, entry: [address, ...names].join(' ') });
+    at = text.indexOf('.muster', end);
+  }
+  return found;
+}
+
+/** Returns musterd's lines, without their newlines. */
+export function linesIn(text: string): string[] {
+  return ownLines(text).map(({ entry }) => entry);
+}
+
+/** Spacing does not count, because podman changes it in its copies. */
+export function hasLines(text: string, lines: readonly string[]): boolean {
+  return linesIn(text).join('\n') === lines.join('\n');
+}
+
+/**
+ * Replaces musterd's lines. They come last, so that the operator's names for an address win. Only a
+ * last line without a newline stays behind them, because it would need one.
+ */
+export function withLines(text: string, lines: readonly string[]): string {
+  let others = '';
+  let from = 0;
+  for (const { start, end } of ownLines(text)) {
+    others += text.slice(from, start);
+    from = end;
+  }
+  others += text.slice(from);
+  const at = others.lastIndexOf('\n') + 1;
+  return others.slice(0, at) + lines.map((line) => `${line}\n`).join('') + others.slice(at);
+}
+
+/**
+ * Replaces musterd's lines in a file that is written in place. No line of others moves, so that
+ * neither a reader nor a crash finds one damaged.
+ * @returns the new end of the file, and spaces for the old lines that lie before it
+ */
+export function patchesFor(
+  text: string,
+  lines: readonly string[],
+): { tail: Patch; blanks: Patch[] } {
+  const own = ownLines(text);
+  let position = text.length;
+  for (const { start, end } of own.toReversed()) {
+    if (/[^ \n]/.test(text.slice(end, position))) break;
+    position = start;
+  }
+  let tail = lines.length > 0 && position > 0 && text[position - 1] !== '\n' ? '\n' : '';
+  for (const line of lines) {
+    // Half a line would count as the operator's, so none reaches into the next page.
+    const room = pageBytes - ((position + tail.length) % pageBytes);
+    tail += `${line.length < room ? '' : blankLine(room)}${line}\n`;
+  }
+  const blanks = own
+    .filter(({ start }) => start < position)
+    .map(({ start, end }) => ({ position: start, text: blankLine(end - start) }));
+  return { tail: { position, text: tail }, blanks };
+}
+
+const blankLine = (bytes: number): string => '\n'.padStart(bytes);
+
+/**
+ * Carries over an edit that was made to a file after musterd had replaced it. If the present file was
+ * edited as well, only lines that were appended are carried over.
+ */
+export function withLateEdit(present: string, before: string, after: string): string {
+  if (withLines(present, []) === withLines(before, [])) return after;
+  if (!after.startsWith(before)) return present;
+  return present + (present.endsWith('\n') ? '' : '\n') + after.slice(before.length);
+}

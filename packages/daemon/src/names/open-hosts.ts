@@ -1,0 +1,84 @@
+import { constants, fstatSync, ftruncateSync, writeSync } from 'node:fs';
+import type { Stats } from 'node:fs';
+import { open } from 'node:fs/promises';
+import type { FileHandle } from 'node:fs/promises';
+import { hasLines, patchesFor } from './hosts-text.ts';
+import type { Patch } from './hosts-text.ts';
+
+const maxMiB = 32;
+
+/** An open hosts file, and its content when it was read. */
+export interface OpenHosts {
+  readonly handle: FileHandle;
+  readonly stats: Stats;
+  readonly text: string;
+}
+
+/** Follows no link, and does not wait for the writer of a pipe. The caller closes the file. */
+export async function openHosts(path: string, access: 'O_RDONLY' | 'O_RDWR'): Promise<OpenHosts> {
+  const handle = await open(path, constants[access] | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  try {
+    return await readHosts(handle);
+  } catch (error) {
+    await handle.close();
+    throw error;
+  }
+}
+
+export async function readHosts(handle: FileHandle): Promise<OpenHosts> {
+  const stats = await handle.stat();
+  if (!stats.isFile()) throw new Error('it is not a regular file');
+  if (stats.size > maxMiB * 2 ** 20) throw new Error(`it is larger than ${maxMiB} MiB`);
+  const buffer = Buffer.alloc(stats.size);
+  let length = 0;
+  while (length < stats.size) {
+    const { bytesRead } = await handle.read(buffer, length, stats.size - length, length);
+    if (bytesRead === 0) break;
+    length += bytesRead;
+  }
+  return { handle, stats, text: buffer.toString('latin1', 0, length) };
+}
+
+/** undefined stands for a file that does not exist. */
+export function isUnchanged(before: Stats | undefined, now: Stats | undefined): boolean {
+  return before?.ino === now?.ino && before?.size === now?.size && before?.ctimeMs === now?.ctimeMs;
+}
+
+/**
+ * Sets musterd's lines in a file that cannot be replaced, such as a bind mount.
+ * @returns false: somebody else has just changed the file, and nothing was written
+ */
+export async function writeInPlace(path: string, lines: readonly string[]): Promise<boolean> {
+  const { handle, stats, text } = await openHosts(path, 'O_RDWR');
+  try {
+    if (hasLines(text, lines)) return true;
+    const { fd } = handle;
+    const { tail, blanks } = patchesFor(text, lines);
+    const size = tail.position + tail.text.length;
+    // The calls from here on are synchronous, which leaves other writers the least time in between.
+    if (!isUnchanged(stats, fstatSync(fd))) return false;
+    if (size > text.length) grow(fd, text.length, size);
+    write(fd, { ...tail, text: tail.text.padEnd(text.length - tail.position, '\n') });
+    if (size < text.length && fstatSync(fd).size === text.length) ftruncateSync(fd, size);
+    for (const blank of blanks) write(fd, blank);
+    await handle.sync();
+    return true;
+  } finally {
+    await handle.close();
+  }
+}
+
+/** Takes the space first, so that a full disk leaves the old lines. */
+function grow(fd: number, from: number, to: number): void {
+  try {
+    write(fd, { position: from, text: '\n'.repeat(to - from) });
+  } catch (error) {
+    ftruncateSync(fd, from);
+    throw error;
+  }
+}
+
+function write(fd: number, { position, text }: Patch): void {
+  for (let done = 0; done < text.length;)
+    done += writeSync(fd, text.slice(done), position + done, 'latin1');
+}

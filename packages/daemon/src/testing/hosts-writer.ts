@@ -1,0 +1,21 @@
+import { HostsFile } from '../names/hosts-file.ts';
+import { writeNames } from '../names/write-names.ts';
+
+/**
+ * A program for tests: `PATH COUNT` writes that many lines to a hosts file and prints the problem, if
+ * any. With several counts it prints an empty line, and then writes them in turns until it is killed.
+ */
+async function main(path: string, counts: readonly number[]): Promise<void> {
+  const file = new HostsFile(path);
+  if (counts.length > 1) console.log();
+  do {
+    for (const length of counts) {
+      const lines = Array.from({ length }, (_, i) => `fd00::${i} of-${length}.muster`);
+      const problem = await writeNames({ file, run: null }, lines);
+      if (problem !== null) console.log(problem);
+    }
+  } while (counts.length > 1);
+  await file.release();
+}
+
+void main(process.argv[2] ?? '', process.argv.slice(3).map(Number));
