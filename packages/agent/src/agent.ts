@@ -13,6 +13,7 @@ import { Applier } from './act/applier.ts';
 import type { AgentState, AwaitedJob } from './act/applier.ts';
 import { Checkpoints } from './act/checkpoints.ts';
 import { FileComparison } from './act/file-comparison.ts';
+import type { CredentialKeeper } from './credentials/credential-keeper.ts';
 import { Healing } from './decide/healing.ts';
 import { SelfFencing, clearFencedMarks } from './outages/self-fencing.ts';
 import { isUp, planUnit } from './decide/plan.ts';
@@ -30,6 +31,10 @@ export interface AgentOptions {
   readonly systemd: Systemd;
   /** Absent: the agent must not get units of Quadlet files. */
   readonly containers?: Containers | undefined;
+  /** Absent: credentials are left to systemd. The agent runs it. */
+  readonly credentials?: CredentialKeeper | undefined;
+  /** Returns whether a name leads clients to this machine's copy of a unit, because it is up. */
+  readonly isListed?: (unit: string) => boolean;
   readonly checkpoints: CheckpointStore;
   readonly clock: Clock;
   readonly log: Log;
@@ -116,7 +121,7 @@ export class Agent {
       },
     });
     this.#applier = new Applier(options);
-    this.#preparations = new Preparations(options.containers, () => {
+    this.#preparations = new Preparations(options, () => {
       this.#settled = null;
       this.#loop.kick();
     });
@@ -128,18 +133,22 @@ export class Agent {
 
   /** Runs until the signal aborts and the current pass has ended. Units run on. */
   async run(signal: AbortSignal): Promise<void> {
-    const { registry, systemd, offlineStart } = this.#options;
+    const { registry, systemd, offlineStart, credentials } = this.#options;
     const unsubscribe = [
       registry.onChange(() => this.#loop.kick()),
-      ...(offlineStart === undefined ? [] : [offlineStart.onChange(() => this.#loop.kick())]),
+      offlineStart?.onChange(() => this.#loop.kick()),
+      credentials?.onChange(() => {
+        if (this.#preparations.forgetCredentialFailures()) this.#applier.retryNow();
+      }),
       systemd.onChange(() => this.#loop.kick()),
       systemd.onJobEnd((end) => {
         this.#ended.push(end);
         this.#loop.kick();
       }),
     ];
-    await Promise.all([this.#loop.run(signal), this.#fence.run(signal), offlineStart?.run(signal)]);
-    for (const undo of unsubscribe) undo();
+    const parts = [this.#loop, this.#fence, offlineStart, credentials];
+    await Promise.all(parts.flatMap((part) => part?.run(signal) ?? []));
+    for (const undo of unsubscribe) undo?.();
   }
 
   /** Publishes the states once more. To be called after `run` has ended. */
@@ -233,6 +242,7 @@ export class Agent {
     }
     const present =
       latest === snapshot ? inputs : unitInputs(latest, loaded, checkpoints, this.#files);
+    if (source.reader === registry) this.#options.credentials?.setUnits(present);
     const tasks = this.#tasks(present, facts, source.plan);
     const sorted = await this.#preparations.sort(tasks, present, source.reader);
     if (this.#applier.postpone(sorted)) this.#loop.kick();
@@ -303,6 +313,7 @@ export class Agent {
       awaited: this.#awaited,
       marksAtRequest: this.#marksAtRequest,
       isHeld,
+      beforeStops: (units) => this.#publisher.announceStops(units),
     });
     this.#healed = new Set(outcome.healed);
     const more = all.length > tasks.length || outcome.doneWithoutJob > 0;

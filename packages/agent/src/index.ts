@@ -5,3 +5,8 @@ export { AssignmentCache } from './outages/assignment-cache.ts';
 export { untilUnitsEnded } from './outages/machine-shutdown.ts';
 export type { ShutdownEnd } from './outages/machine-shutdown.ts';
 export { OfflineStart, offlineStartBarrier } from './outages/offline-start.ts';
+export type { CredentialFiles } from './credentials/credential-files.ts';
+export { CredentialKeeper } from './credentials/credential-keeper.ts';
+export { fetchFromStore } from './credentials/held-values.ts';
+export type { FetchValue } from './credentials/held-values.ts';
+export { listedOn } from './report/is-listed.ts';

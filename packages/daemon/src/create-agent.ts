@@ -1,10 +1,11 @@
 import { join } from 'node:path';
-import { Agent } from '@muster/agent';
+import { Agent, listedOn } from '@muster/agent';
 import type { OfflineStart } from '@muster/agent';
 import { leaveCluster, untilMayEnd } from './leave-cluster.ts';
 import type { MachineFacts, Registry } from '@muster/registry';
 import { FileCheckpointStore, openSystemd, Podman } from '@muster/systemd';
 import type { Config } from './config/config-model.ts';
+import { createCredentialKeeper } from './credentials/create-keeper.ts';
 import type { DaemonLog } from './telemetry/log.ts';
 import { MachineEnvironment } from './machine/env-file-updater.ts';
 import { readBootId } from './machine/boot-id.ts';
@@ -99,6 +100,8 @@ export function createAgent(
   const containers = new Podman({ manager, env, directory: config.runtime });
   const agent = new Agent({
     containers,
+    credentials: createCredentialKeeper({ config, clock, log: agentLog }, registry),
+    isListed: listedOn(machine.id, registry.addresses),
     registry: retirement.agentRegistry(),
     systemd,
     checkpoints,

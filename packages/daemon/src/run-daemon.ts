@@ -22,6 +22,7 @@ import type { StatusFacts } from './service-manager/status-line.ts';
 import { readEtcdTls } from './config/tls-files.ts';
 import { openCheckpoints, createAgent } from './create-agent.ts';
 import type { AgentPart } from './create-agent.ts';
+import { createNames } from './create-names.ts';
 import { createOfflineStart } from './create-offline-start.ts';
 import {
   checkConfiguredCertificates,
@@ -130,7 +131,9 @@ async function runParts(parts: DaemonParts, daemon: Daemon, signal: AbortSignal)
   const scheduler = running.config.scheduler.enabled ? createScheduler(parts, daemon) : null;
   metrics.setSources({ registry, agent: agent?.agent ?? null, offlineStart });
   const status = statusLine(parts, daemon, offlineStart);
+  const names = createNames(parts, daemon, agent?.publish);
   const work = Promise.all([
+    names.run(stopSignal),
     agent?.run(stopSignal),
     daemon.member?.run(offlineStart, stopSignal),
     admission.whileAdmitted((s) => scheduler?.run(s) ?? untilAborted(s), stopSignal),
@@ -144,6 +147,7 @@ async function runParts(parts: DaemonParts, daemon: Daemon, signal: AbortSignal)
     reloads.serveWith(async () => {
       await notifier.reloading();
       await reloadWith(parts, daemon, targets);
+      names.changed();
       await notifier.ready(status.text());
     });
     const { clock } = parts;

@@ -10,6 +10,7 @@ import {
 } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import { FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
+import { MemoryCredentialFiles } from './memory-credential-files.ts';
 import { runMusterd } from './memory-musterd.ts';
 import type { FakeContainers } from '@muster/systemd';
 
@@ -26,6 +27,7 @@ export class MemoryMachine {
   readonly systemd: FakeSystemd;
   /** The machine's podman, from the next start of musterd on. */
   containers: FakeContainers | undefined;
+  readonly credentials = new MemoryCredentialFiles();
   readonly #cluster: MemoryCluster;
   readonly #knownStore = new MemoryKnownStore();
   readonly #leaseStore = new MemoryLeaseStore();
@@ -51,6 +53,11 @@ export class MemoryMachine {
     return `${this.#bootPrefix}-boot-${this.#boot}`;
   }
 
+  /** `m2` has 10.0.0.2. */
+  get address(): string {
+    return `10.0.0.${Number(this.id.replace(/\D/g, ''))}`;
+  }
+
   get registry(): Registry {
     if (this.#running === null) throw new Error(`musterd does not run on ${this.id}`);
     return this.#running.registry;
@@ -71,13 +78,14 @@ export class MemoryMachine {
         registry,
         systemd: this.systemd,
         containers: this.containers,
+        credentialFiles: this.credentials,
         checkpoints: this.#checkpoints,
         leaseStore: this.#leaseStore,
         assignments: this.cachedAssignments,
         duplicateMachine: this.#duplicateMachine,
         clock,
         log,
-        machine: { id: this.id, bootId: this.bootId, metadata: {} },
+        machine: { id: this.id, bootId: this.bootId, metadata: {}, address: this.address },
       },
       stop.signal,
     );
@@ -122,6 +130,7 @@ export class MemoryMachine {
   reboot(): void {
     this.#boot += 1;
     this.systemd.reboot();
+    this.credentials.installed.clear();
     this.#checkpoints = new MemoryCheckpointStore(this.bootId);
   }
 
@@ -198,6 +207,14 @@ export class MemoryCluster {
     const { hash, desiredState, origin, modRevision } = found.unit;
     const set = { hash, desiredState, origin, file: found.file, ...count(found.unit) };
     await units.write([{ name, expect: modRevision, set }]);
+    await this.clock.advance(1_500);
+  }
+
+  async setCredential(name: string, text: string, restartsUnits = true, via = 1): Promise<void> {
+    const { credentials } = this.machine(via).registry.units;
+    const previous = await credentials.record(name);
+    const value = Buffer.from(text);
+    await credentials.set({ name, value, origin: { by: 'test' }, restartsUnits, previous });
     await this.clock.advance(1_500);
   }
 

@@ -1,11 +1,14 @@
 import {
   Agent,
   AssignmentCache,
+  CredentialKeeper,
+  fetchFromStore,
+  listedOn,
   OfflineStart,
   offlineStartBarrier,
   untilUnitsEnded,
 } from '@muster/agent';
-import type { ShutdownEnd } from '@muster/agent';
+import type { CredentialFiles, ShutdownEnd } from '@muster/agent';
 import { DuplicateMachineError } from '@muster/core';
 import type {
   AssignmentStore,
@@ -32,6 +35,8 @@ export interface MusterdParts {
   readonly systemd: Systemd;
   /** Absent: the machine has no podman. */
   readonly containers?: Containers | undefined;
+  /** Absent: units start without credentials. */
+  readonly credentialFiles?: CredentialFiles;
   readonly checkpoints: CheckpointStore;
   readonly leaseStore: LeaseStore;
   readonly assignments: AssignmentStore;
@@ -41,7 +46,12 @@ export interface MusterdParts {
   readonly log: Log;
   /** Called after each plan of a leader: whether a plan from scratch is the same. */
   readonly planChecked?: (isRight: boolean) => void;
-  readonly machine: { readonly id: string; readonly bootId: string; readonly metadata: Metadata };
+  readonly machine: {
+    readonly id: string;
+    readonly bootId: string;
+    readonly metadata: Metadata;
+    readonly address?: string;
+  };
 }
 
 /**
@@ -67,7 +77,9 @@ export async function runMusterd(parts: MusterdParts, signal: AbortSignal): Prom
     registry: registry.agent,
     systemd,
     containers: parts.containers,
-    checkpoints: checkpoints,
+    credentials: credentialsOf(parts),
+    isListed: listedOn(parts.machine.id, registry.addresses),
+    checkpoints,
     clock,
     log,
     bootId,
@@ -116,6 +128,18 @@ function untilAborted(signal: AbortSignal): Promise<void> {
   });
 }
 
+function credentialsOf({
+  registry,
+  credentialFiles: files,
+  clock,
+  log,
+}: MusterdParts): CredentialKeeper | undefined {
+  if (files === undefined) return undefined;
+  const store = registry.units.credentials;
+  const sources = { registry: registry.agent, watched: registry.credentials, store };
+  return new CredentialKeeper({ ...sources, files, fetch: fetchFromStore(store), clock, log });
+}
+
 function schedulerOf({ registry, clock, log, machine, planChecked }: MusterdParts): Scheduler {
   return new Scheduler({
     campaign: registry.campaign({
@@ -150,7 +174,7 @@ function register({ registry, leaseStore, machine, containers }: MusterdParts): 
     id: machine.id,
     bootId: machine.bootId,
     hostname: machine.id,
-    address: null,
+    address: machine.address ?? null,
     apiUrl: null,
     metadata: machine.metadata,
     capacity: { cpus: 1, memoryBytes: 1 },

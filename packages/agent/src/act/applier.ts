@@ -8,7 +8,7 @@ import {
 import type { Clock, Log, Systemd } from '@muster/core';
 import type { Checkpoints } from './checkpoints.ts';
 import type { AgentObserver } from './observer.ts';
-import { checkpointBefore } from '../decide/plan.ts';
+import { checkpointBefore } from '../decide/checkpoint-before.ts';
 import type { JobType, UnitTask } from '../decide/plan.ts';
 import type { Problem } from '../decide/states.ts';
 import type { SortedTasks } from '../decide/hold-back.ts';
@@ -36,6 +36,8 @@ export interface AgentState {
   readonly files: Map<string, string>;
   /** Returns whether the assignments behind the tasks are still valid. */
   readonly isHeld: () => boolean;
+  /** Called with the units that are about to be stopped or restarted. Never rejects. */
+  readonly beforeStops?: (units: readonly string[]) => Promise<void>;
   /** unit → its latest job, until that has ended */
   readonly awaited: Map<string, AwaitedJob>;
   /**
@@ -101,6 +103,11 @@ export class Applier {
   isDelayed(unit: string, revision: number): boolean {
     const delay = this.#delays.get(unit);
     return delay?.revision === revision && this.#options.clock.monotonic() < delay.until;
+  }
+
+  /** Ends the delays of the units that have a problem, because its cause may be gone. */
+  retryNow(): void {
+    for (const unit of this.#problems.keys()) this.#delays.delete(unit);
   }
 
   /** Forgets the failures of all other units, because they have left this machine. */
@@ -172,6 +179,10 @@ export class Applier {
     await each((task) => this.#remove(task, state));
     await this.#reload(tasks, { state, failed, attempt });
     const isIncomplete = new Set(failed);
+    const ending = tasks.filter(
+      (t) => t.job === 'stop' || (t.job === 'restart' && !failed.has(t.unit)),
+    );
+    if (ending.length > 0) await state.beforeStops?.(ending.map(({ unit }) => unit));
     // Read only now, because the lease may have been lost and regained during the steps before.
     const fenced = await this.#options.systemd.fenced();
     await each((task) => this.#job(task, state, fenced));

@@ -1,13 +1,26 @@
 import { mayBeQuadlet, parseUnitFile, quadletTypeIn, getsNoFile } from '@muster/core';
-import type { AgentRegistry, Containers, QuadletSource } from '@muster/core';
+import type { AgentRegistry, Containers, QuadletSource, Revision } from '@muster/core';
+import type { CredentialKeeper } from '../credentials/credential-keeper.ts';
+import { credentialNeeds } from '../credentials/credential-use.ts';
+import type { CredentialNeeds } from '../credentials/credential-use.ts';
+import { isUp } from '../decide/plan.ts';
 import { holdBack } from '../decide/hold-back.ts';
 import type { Obstacle, SortedTasks } from '../decide/hold-back.ts';
 import type { UnitInput, UnitTask } from '../decide/plan.ts';
 import { hashToPrepare, TaskTexts } from './task-texts.ts';
 
+interface Providers {
+  readonly containers?: Containers | undefined;
+  readonly credentials?: Pick<CredentialKeeper, 'provide'> | undefined;
+}
+
 /** One attempt to make a unit ready. */
 interface Preparation {
   readonly hash: string;
+  /** The `revision` of the task for which it gets credentials. null: it gets none. */
+  readonly credentialsFor: Revision | null;
+  /** As in `UnitCheckpoint`. */
+  providedRevision: Revision;
   readonly canceled: AbortController;
   /** `reported`: the applier knows of the failure. When it allows, the next attempt begins. */
   state: 'running' | 'ready' | 'failed' | 'reported';
@@ -19,18 +32,18 @@ interface Preparation {
 }
 
 /**
- * Makes the units of Quadlet files ready in the background: it generates the service and gets the
- * images. Their tasks wait for that, so that nothing is stopped for a file or an image that cannot
+ * Makes units ready in the background: it generates the services of Quadlet files, and gets images
+ * and credentials. Their tasks wait for that, so that nothing is stopped for something that cannot
  * be had. Nothing is stored: after a crash the same tasks are planned and prepared again.
  */
 export class Preparations {
-  readonly #containers: Containers | undefined;
+  readonly #providers: Providers;
   readonly #onChange: () => void;
   readonly #texts = new TaskTexts();
   readonly #all = new Map<string, Preparation>();
 
-  constructor(containers: Containers | undefined, onChange: () => void) {
-    this.#containers = containers;
+  constructor(providers: Providers, onChange: () => void) {
+    this.#providers = providers;
     this.#onChange = onChange;
   }
 
@@ -41,13 +54,23 @@ export class Preparations {
     );
   }
 
+  /** Lets failed units with credentials be prepared anew. Returns whether there were any. */
+  forgetCredentialFailures(): boolean {
+    const failed = [...this.#all].filter(
+      ([, { credentialsFor, state }]) =>
+        credentialsFor !== null && (state === 'failed' || state === 'reported'),
+    );
+    for (const [unit] of failed) this.#all.delete(unit);
+    if (failed.length > 0) this.#onChange();
+    return failed.length > 0;
+  }
+
   /** Begins what the tasks need, and returns those that can be carried out, with their texts. */
   async sort(
     tasks: readonly UnitTask[],
     allInputs: readonly UnitInput[],
     reader: Pick<AgentRegistry, 'unitFiles'>,
   ): Promise<SortedTasks> {
-    const containers = this.#containers;
     const outage = await this.#texts.read(tasks, reader);
     if (tasks.length + this.#all.size === 0) return { ready: [], waiting: [], failed: [] };
     const inputs = new Map(allInputs.map((input) => [input.unit, input]));
@@ -59,17 +82,22 @@ export class Preparations {
       const hash = hashToPrepare(task) ?? '';
       const text = texts.get(hash);
       if (text === undefined) {
-        if ((write !== null || task.job === 'restart') && outage !== null)
+        const hasCredentials = hash !== '' && task.checkpoint?.credentialRevision !== undefined;
+        if ((write !== null || task.job === 'restart' || hasCredentials) && outage !== null)
           obstacles.set(unit, { error: outage, isNew: true });
         return task;
       }
-      if (containers === undefined || !isQuadlet(unit, text)) return { ...task, text };
-      const preparation = this.#attemptFor(task, { unit, hash, text }, containers);
-      const { state, service, error } = preparation;
+      const runsOn = isUp(inputs.get(unit)?.loaded ?? null) && task.job !== 'restart';
+      const needs = this.#credentialNeeds(task, text, runsOn);
+      const containers = isQuadlet(unit, text) ? this.#providers.containers : undefined;
+      if (containers === undefined && needs.length === 0) return { ...task, text };
+      const preparation = this.#attemptFor(task, { unit, hash, text }, containers, needs);
+      const { state, service, error, providedRevision } = preparation;
       const assignment = inputs.get(unit)?.assignment ?? null;
       if (state === 'ready' && assignment !== null && getsNoFile(assignment))
         return { ...task, write: null, reload: false };
-      if (state === 'ready') return service === null ? task : { ...task, text: service };
+      if (state === 'ready')
+        return { ...(runsOn ? task : withProvided(task, providedRevision)), text: service ?? text };
       obstacles.set(unit, { error, isNew: state === 'failed' });
       if (state === 'failed') preparation.state = 'reported';
       return task;
@@ -80,6 +108,13 @@ export class Preparations {
         obstacles.set(unit, { error, isNew: false });
     }
     return holdBack(completed, obstacles, inputs, texts);
+  }
+
+  /** A launched unit that runs on, or is healed, has had its credentials and waits for none. */
+  #credentialNeeds(task: UnitTask, text: string, runsOn: boolean): CredentialNeeds {
+    const hasThem = task.isHealing || (runsOn && task.checkpoint?.desiredState === 'launched');
+    if (hasThem || this.#providers.credentials === undefined) return [];
+    return credentialNeeds(task.unit, text);
   }
 
   /** A pull goes on while its unit has no task for a time, as when the lease is lost. */
@@ -99,12 +134,23 @@ export class Preparations {
     }
   }
 
-  #attemptFor({ write }: UnitTask, source: QuadletSource, containers: Containers): Preparation {
+  #attemptFor(
+    { write, revision, checkpoint }: UnitTask,
+    source: QuadletSource,
+    containers: Containers | undefined,
+    needs: CredentialNeeds,
+  ): Preparation {
     const known = this.#all.get(source.unit);
-    const lacksService = known?.state === 'ready' && known.service === null && write !== null;
-    if (known !== undefined && known.state !== 'reported' && !lacksService) return known;
+    const credentialsFor = needs.length === 0 ? null : revision;
+    const lacksService = containers !== undefined && known?.service === null && write !== null;
+    const isOutdated = known?.credentialsFor !== credentialsFor;
+    if (known?.state === 'running') return known;
+    if (known?.state === 'failed' && !isOutdated) return known;
+    if (known?.state === 'ready' && !isOutdated && !lacksService) return known;
     const attempt: Preparation = {
       hash: source.hash,
+      credentialsFor,
+      providedRevision: 0,
       canceled: new AbortController(),
       state: 'running',
       service: known?.service ?? null,
@@ -116,9 +162,14 @@ export class Preparations {
       this.#onChange();
     };
     const prepare = async (): Promise<void> => {
-      if (write !== null) attempt.service ??= await containers.generate(source);
+      if (containers !== undefined && write !== null)
+        attempt.service ??= await containers.generate(source);
       const { signal } = attempt.canceled;
-      await containers.provideImages(source, (pulling) => update({ pulling }), signal);
+      await containers?.provideImages(source, (pulling) => update({ pulling }), signal);
+      const { credentials } = this.#providers;
+      if (credentials === undefined || needs.length === 0 || signal.aborted) return;
+      const required = checkpoint?.credentialRevision ?? 0;
+      attempt.providedRevision = await credentials.provide(needs, required);
     };
     prepare().then(
       () => update({ state: 'ready', pulling: null, error: null }),
@@ -130,6 +181,12 @@ export class Preparations {
     this.#all.set(source.unit, attempt);
     return attempt;
   }
+}
+
+function withProvided(task: UnitTask, providedRevision: Revision): UnitTask {
+  const starts = task.job === 'start' || task.job === 'restart';
+  if (!starts || task.checkpoint === null || providedRevision === 0) return task;
+  return { ...task, checkpoint: { ...task.checkpoint, providedRevision } };
 }
 
 function isQuadlet(unit: string, text: string): boolean {

@@ -1,6 +1,7 @@
 import type { Assignment, LoadedUnit, UnitCheckpoint } from '@muster/core';
 import fc from 'fast-check';
-import { checkpointBefore, planUnit } from './plan.ts';
+import { checkpointBefore } from './checkpoint-before.ts';
+import { planUnit } from './plan.ts';
 import type { MachineFacts, UnitInput } from './plan.ts';
 
 const facts: MachineFacts = {

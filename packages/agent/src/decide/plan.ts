@@ -1,5 +1,6 @@
 import { getsNoFile } from '@muster/core';
 import type { Assignment, JobEnd, LoadedUnit, Revision, UnitCheckpoint } from '@muster/core';
+import { credentialRevisions, needsNewCredentials } from './new-credentials.ts';
 import { isSameCheckpoint } from './same-checkpoint.ts';
 
 export type JobType = JobEnd['type'];
@@ -149,6 +150,7 @@ const request = (job: JobType | null, reason: string): RunRequest => ({
   reason,
   isHealing: false,
 });
+const newCredentials = request('restart', 'new credentials');
 const noJob = request(null, 'assignment recorded');
 
 function requestForLaunched(
@@ -182,6 +184,7 @@ function requestForLaunched(
     if (isOutdated(input, checkpoint.runsWith ?? checkpoint.hash)) {
       return request('restart', 'desired state is launched, with new content');
     }
+    if (needsNewCredentials(assignment, checkpoint, loaded)) return newCredentials;
     // The unit was only loaded, but its timer, its socket or another unit has started it.
     return checkpoint.restarts < assignment.restarts
       ? request('restart', 'restart requested')
@@ -189,6 +192,7 @@ function requestForLaunched(
   }
   if (isOutdated(input, checkpoint.hash)) return request('restart', 'new content');
   if (checkpoint.restarts < assignment.restarts) return request('restart', 'restart requested');
+  if (needsNewCredentials(assignment, checkpoint, loaded)) return newCredentials;
   if (checkpoint.pending === 'stop') return request('start', 'launched again after a stop');
   const isStartRequested =
     checkpoint.restarts === assignment.restarts &&
@@ -226,6 +230,8 @@ function requestForAdopted(
   if (begins !== undefined && begins.restarts < assignment.restarts) {
     return request('restart', 'restart requested');
   }
+  if (begins !== undefined && needsNewCredentials(assignment, begins, input.loaded))
+    return newCredentials;
   return request(null, 'adopted: it had been started');
 }
 
@@ -238,10 +244,14 @@ function requestForLoaded({ checkpoint, loaded }: UnitInput, assignment: Assignm
     // A person or a timer may have started it since systemd was last asked.
     return isStopRequested ? request('stop', 'stop requested') : noJob;
   }
-  if (wasLaunched) return request('stop', 'desired state is loaded');
+  const isRestartPending = checkpoint.desiredState === 'loaded' && checkpoint.pending === 'restart';
+  const hasOldCredentials = needsNewCredentials(assignment, checkpoint, loaded);
+  if (wasLaunched && !(isRestartPending && hasOldCredentials))
+    return request('stop', 'desired state is loaded');
   // What runs belongs to the destroyed unit, even if a timer or a person started it.
   if (!isSame) return request('stop', 'destroyed and submitted again');
-  return isStopRequested ? request('stop', 'stop requested') : noJob;
+  if (isStopRequested) return request('stop', 'stop requested');
+  return hasOldCredentials ? newCredentials : noJob;
 }
 
 /** Returns whether the unit was taken away and assigned again while the agent could not see it. */
@@ -356,33 +366,10 @@ function checkpointAfter({
     restarts: assignment.restarts,
     ...(assignment.starts === undefined ? {} : { starts: assignment.starts }),
     ...(assignment.createRevision === undefined ? {} : { stay: assignment.createRevision }),
+    ...credentialRevisions(assignment.credentialRevision, checkpoint?.providedRevision),
     pending: null,
     wasStarted:
       startsUnit(job) || checkpoint?.pending === 'start' || (checkpoint?.wasStarted ?? false),
     jobResult: job === null ? (checkpoint?.jobResult ?? null) : null,
-  };
-}
-
-/**
- * Returns the checkpoint to save before a job is requested. After a crash, the next musterd sees
- * from it that the job may have been requested.
- */
-export function checkpointBefore(
-  previous: UnitCheckpoint | null,
-  task: UnitTask,
-): UnitCheckpoint | null {
-  if (task.job === null || task.checkpoint === null) return previous;
-  const { hash, restarts } = task.checkpoint;
-  const pending = { pending: task.job, begins: { hash, restarts } };
-  if (previous !== null && previous.incarnation === task.checkpoint.incarnation)
-    return { ...previous, ...pending };
-  // The empty hash makes systemd read the unit file again after a crash.
-  return {
-    ...task.checkpoint,
-    answers: 0,
-    hash: '',
-    desiredState: 'loaded',
-    ...pending,
-    wasStarted: false,
   };
 }

@@ -11,6 +11,7 @@ export function isSameCheckpoint(a: UnitCheckpoint, b: UnitCheckpoint): boolean 
     a.desiredState === b.desiredState &&
     a.restarts === b.restarts &&
     (a.starts ?? 0) === (b.starts ?? 0) &&
+    a.credentialRevision === b.credentialRevision &&
     a.pending === b.pending &&
     a.wasStarted === b.wasStarted
   );

@@ -1,4 +1,4 @@
-import type { AgentRegistry, Clock, Log, Systemd } from '@muster/core';
+import type { AgentRegistry, Clock, Log, StateReport, Systemd } from '@muster/core';
 import { allowPublish } from './damping.ts';
 import type { PublishedState } from './damping.ts';
 import { ObservedStates } from './observed-states.ts';
@@ -12,10 +12,14 @@ export interface PublisherOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly bootId: string;
+  readonly isListed?: (unit: string) => boolean;
 }
 
 /** While a job is younger than this, the unit's state is not published: the job ends soon. */
 const youngJobMs = 1_000;
+
+/** A stop waits this long at most for etcd to take its announcement. */
+const announceMs = 1_000;
 
 /**
  * Publishes the states of this machine's units to etcd. It writes only changes, and limits those of
@@ -62,6 +66,35 @@ export class Publisher {
     }
   }
 
+  /**
+   * Publishes that listed units are stopping, before systemd is asked to stop them. The leader then
+   * takes them out of their names. Never rejects.
+   */
+  async announceStops(units: readonly string[]): Promise<void> {
+    const { registry, clock, log, isListed } = this.#options;
+    const reports = new Map<string, StateReport>();
+    for (const unit of units) {
+      const published = this.#published.get(unit);
+      if (published === undefined || isListed?.(unit) !== true) continue;
+      const report = {
+        ...published.report,
+        activeState: 'deactivating',
+        subState: 'stop',
+        since: clock.now(),
+      };
+      reports.set(unit, report);
+      this.#published.set(unit, { ...published, report });
+    }
+    if (reports.size === 0) return;
+    const written = registry.publishStates(reports).catch((err: unknown) => {
+      this.#session = null;
+      log.debug({ err }, 'cannot announce that units stop');
+    });
+    const over = new AbortController();
+    await Promise.race([written, clock.sleep(announceMs, over.signal)]);
+    over.abort();
+  }
+
   activeStates(): ReadonlyMap<string, number> {
     const counts = new Map<string, number>();
     for (const { report } of this.#observed.states.values()) {
@@ -100,7 +133,13 @@ export class Publisher {
       if (published !== undefined && sameReport(published.report, report)) continue;
       const requestedAt = events.awaited.get(unit)?.since;
       const isYoung = requestedAt !== undefined && now - requestedAt < youngJobMs;
-      const next = isYoung ? null : allowPublish(published, report, { now, unchangedSince });
+      // An announced stop may wait in systemd's queue, and the unit is active meanwhile.
+      const isQueued =
+        requestedAt !== undefined &&
+        published?.report.activeState === 'deactivating' &&
+        report.activeState === 'active';
+      const next =
+        isYoung || isQueued ? null : allowPublish(published, report, { now, unchangedSince });
       if (next === null) delayed += 1;
       else changes.set(unit, next);
     }

@@ -101,13 +101,23 @@ export interface UnitCheckpoint {
   readonly restarts: number;
   /** Absent means 0. */
   readonly starts?: number;
+  /** As in the assignment. */
+  readonly credentialRevision?: Revision;
+  /**
+   * The `credentialRevision` that the values at the unit's last start satisfied. The leader may ask
+   * for it only later, which then needs no restart. Absent if not known.
+   */
+  readonly providedRevision?: Revision;
   /**
    * The job that the agent is about to request. It is cleared when systemd has accepted the job. If
    * musterd ends in between, it is not known whether systemd got the request.
    */
   readonly pending: 'start' | 'stop' | 'restart' | null;
-  /** The unit file and the restart counter that the pending job is for. Absent if not known. */
-  readonly begins?: { readonly hash: string; readonly restarts: number };
+  /** The unit file and the counters that the pending job is for. Absent if not known. */
+  readonly begins?: Pick<
+    UnitCheckpoint,
+    'hash' | 'restarts' | 'credentialRevision' | 'providedRevision'
+  >;
   /** systemd has accepted a start or restart in this boot. */
   readonly wasStarted: boolean;
   /** How the last job ended, see `JobEnd`. null: there was none, or it has not ended yet. */

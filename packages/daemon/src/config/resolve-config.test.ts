@@ -32,6 +32,7 @@ const defaults = {
   },
   machine: {
     address: null,
+    hosts: '/etc/hosts',
     metadata: {},
     reserve: { milliCpus: 0, memory: null, disk: { type: 'share', permyriad: 500 } },
     tasks: null,
@@ -59,6 +60,7 @@ etcd:
   tls: { ca: /pki/ca.pem, cert: /pki/etcd.pem, key: /pki/etcd.key }
 machine:
   address: 10.0.0.5
+  hosts: /run/hosts
   metadata:
     region: eu
     version: 1.10   # stays as it is written
@@ -99,6 +101,7 @@ describe('what a configuration says', () => {
       },
       machine: {
         address: '10.0.0.5',
+        hosts: '/run/hosts',
         metadata: { region: 'eu', version: '1.10', ssd: 'true' },
         reserve: {
           milliCpus: 500,
@@ -136,6 +139,7 @@ describe('what a configuration says', () => {
       MUSTER_ETCD_TLS_CERT: '/pki/etcd.pem',
       MUSTER_ETCD_TLS_KEY: '/pki/etcd.key',
       MUSTER_MACHINE_ADDRESS: '10.0.0.5',
+      MUSTER_MACHINE_HOSTS: '/run/hosts',
       MUSTER_MACHINE_METADATA: 'region=eu,version=1.10,ssd=true',
       MUSTER_MACHINE_RESERVE_CPU: '0.5',
       MUSTER_MACHINE_RESERVE_MEMORY: '512M',
@@ -397,4 +401,12 @@ test('all problems are reported at once', () => {
     'MUSTER_AGENT_POLL: agent.poll is "1"',
     `${inFile}:1: log.level is "loud"`,
   ]);
+});
+
+test.each([
+  { yaml: 'machine: { hosts: off }' },
+  { flags: { user: true } },
+  { flags: { dev: true } },
+])('no hosts file is written with %j', (input) => {
+  expect(valid({ ...input, env: { XDG_RUNTIME_DIR: '/run/user/1' } }).machine.hosts).toBeNull();
 });

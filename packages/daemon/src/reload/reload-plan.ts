@@ -94,11 +94,13 @@ function merge(running: Config, next: Config): Config {
   const { manager } = running.agent;
   // An agent can be turned off at any time, but turned on only by a restart.
   const enabled = running.agent.enabled && next.agent.enabled;
+  // Its default depends on the manager.
+  const { hosts } = manager === next.agent.manager ? next.machine : running.machine;
   return {
     ...next,
     dev,
     etcd: { ...next.etcd, endpoints, prefix, tls },
-    machine: { ...next.machine, ttlSeconds: running.machine.ttlSeconds },
+    machine: { ...next.machine, hosts, ttlSeconds: running.machine.ttlSeconds },
     agent: { ...next.agent, enabled, manager },
     scheduler,
     api: { ...next.api, listen: next.api.listen.map(keepInDirectory(runtime, next.runtime)) },

@@ -51,6 +51,7 @@ export function parseCheckpoint(text: string): UnitCheckpoint | string {
     restarts,
     ...(starts === undefined ? {} : { starts }),
     ...(stay === undefined ? {} : { stay }),
+    ...parseCredentialRevisions(value),
     pending,
     ...(begins === undefined ? {} : { begins }),
     wasStarted,
@@ -64,7 +65,19 @@ function parseBegins(value: unknown): UnitCheckpoint['begins'] | string {
   if (typeof value !== 'object' || value === null) return 'begins is not an object';
   const [hash, restarts] = [Reflect.get(value, 'hash'), Reflect.get(value, 'restarts')];
   const isRight = typeof hash === 'string' && isCount(restarts);
-  return isRight ? { hash, restarts } : 'begins has no hash or restarts';
+  if (!isRight) return 'begins has no hash or restarts';
+  return { hash, restarts, ...parseCredentialRevisions(value) };
+}
+
+function parseCredentialRevisions(
+  value: object,
+): Pick<UnitCheckpoint, 'credentialRevision' | 'providedRevision'> {
+  const credentialRevision: unknown = Reflect.get(value, 'credentialRevision');
+  const providedRevision: unknown = Reflect.get(value, 'providedRevision');
+  return {
+    ...(isCount(credentialRevision) ? { credentialRevision } : {}),
+    ...(isCount(providedRevision) ? { providedRevision } : {}),
+  };
 }
 
 function isCount(value: unknown): value is number {

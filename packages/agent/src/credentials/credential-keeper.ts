@@ -1,0 +1,143 @@
+import { isDeepStrictEqual } from 'node:util';
+import { ReconcileLoop } from '@muster/core';
+import type {
+  AgentRegistry,
+  Credential,
+  CredentialRegistry,
+  Revision,
+  Unsubscribe,
+  WatchedRecords,
+} from '@muster/core';
+import type { UnitInput } from '../decide/plan.ts';
+import { CredentialUse } from './credential-use.ts';
+import type { CredentialNeeds } from './credential-use.ts';
+import { HeldValues } from './held-values.ts';
+import type { HeldValuesOptions } from './held-values.ts';
+
+interface CredentialKeeperOptions extends HeldValuesOptions {
+  readonly registry: Pick<AgentRegistry, 'unitFiles' | 'snapshot'>;
+  readonly watched: WatchedRecords<Credential>;
+  readonly store: Pick<CredentialRegistry, 'record'>;
+}
+
+const idleMs = 24 * 3_600_000;
+
+/**
+ * Gives this machine the credentials that its units name. `provide` runs before each start that the
+ * agent requests. The loop keeps the files current for the starts that systemd makes by itself, and
+ * removes those that no unit names. If a read fails, the files stay as they are.
+ */
+export class CredentialKeeper {
+  readonly #options: CredentialKeeperOptions;
+  readonly #values: HeldValues;
+  readonly #use = new CredentialUse();
+  readonly #loop: ReconcileLoop;
+  /** null: the agent has not read its assignments from etcd yet. */
+  #units: readonly UnitInput[] | null = null;
+  /** Neither the cluster nor this machine has a credential. */
+  #isIdle = false;
+
+  constructor(options: CredentialKeeperOptions) {
+    this.#options = options;
+    this.#values = new HeldValues(options);
+    this.#loop = new ReconcileLoop({
+      clock: options.clock,
+      pass: () => this.#pass(),
+      resyncMs: idleMs,
+      restMs: () => 100,
+      maxBackoffMs: 10_000,
+      onFailure: (err, failures) => {
+        if (failures === 5) options.log.warn({ err }, 'cannot update credentials, will try again');
+      },
+    });
+  }
+
+  /** Resolves when the signal aborts. It waits for no server, because a pass can be cut short. */
+  async run(signal: AbortSignal): Promise<void> {
+    const unsubscribe = this.onChange(() => this.#loop.kick());
+    const aborted = new Promise((end) => signal.addEventListener('abort', end, { once: true }));
+    await Promise.race([this.#loop.run(signal), aborted]);
+    unsubscribe();
+  }
+
+  /** Calls back when a credential of the cluster may have changed. */
+  onChange(listener: () => void): Unsubscribe {
+    return this.#options.watched.onChange(listener);
+  }
+
+  /** Has to be called with all units of this machine, before `provide` is called for one. */
+  setUnits(units: readonly UnitInput[]): void {
+    this.#units = units;
+    if (!this.#isIdle) this.#loop.kick();
+  }
+
+  /**
+   * Installs the present values for a start. After a boot without etcd these are the kept ones.
+   * @param required - the assignment's `credentialRevision`
+   * @returns the `credentialRevision` that these values satisfy; 0 if it is not known
+   * @throws if the unit must not start now; the message is for the user
+   */
+  async provide(needs: CredentialNeeds, required: Revision): Promise<Revision> {
+    const isOffline = this.#units === null;
+    const revision = isOffline ? 0 : await this.#fetch(needs, required);
+    for (const { name, isOptional, isPath } of needs) {
+      if ((await this.#values.installed(name)) !== null || isOptional) continue;
+      if (!isPath && (await this.#options.files.hostHas(name))) continue;
+      if (isOffline) throw new Error(`this machine has no copy of the credential ${name}`);
+      throw new Error(`${name} is not set: musterctl credential set ${name}`);
+    }
+    return revision;
+  }
+
+  async #fetch(needs: CredentialNeeds, required: Revision): Promise<Revision> {
+    // The watch may lag behind the assignment, so etcd itself is asked.
+    const read = (): Promise<(Credential | null)[]> =>
+      Promise.all(needs.map(({ name }) => this.#options.store.record(name)));
+    const records = await read();
+    let isCurrent = true;
+    for (const [index, { name }] of needs.entries()) {
+      const record = records[index] ?? null;
+      if (record === null) await this.#values.remove(name, () => !this.#records().has(name));
+      else if (!(await this.#update(record, required))) isCurrent = false;
+    }
+    // Several reads show one moment only if nothing has changed since.
+    if (!isCurrent || (needs.length > 1 && !isDeepStrictEqual(records, await read()))) return 0;
+    return Math.max(0, ...records.map((record) => record?.restartRevision ?? 0));
+  }
+
+  /** Returns false if that has failed, but the installed value is new enough for the assignment. */
+  async #update(record: Credential, required: Revision): Promise<boolean> {
+    try {
+      await this.#values.update(record);
+      return true;
+    } catch (err) {
+      const installed = await this.#values.installed(record.name);
+      if (installed === null || installed < Math.min(record.restartRevision, required)) throw err;
+      const details = { err, credential: record.name };
+      this.#options.log.warn(details, 'a unit starts with the value that this machine has');
+      return false;
+    }
+  }
+
+  #records(): ReadonlyMap<string, Credential> {
+    return this.#options.watched.snapshot().records;
+  }
+
+  async #pass(): Promise<void> {
+    const { registry } = this.#options;
+    const held = await this.#values.names();
+    const units = this.#units;
+    if (units === null) return;
+    const records = this.#records();
+    this.#isIdle = held.length + records.size === 0;
+    if (this.#isIdle) return;
+    const { assigned, used } = await this.#use.read(units, registry);
+    const isComplete = used !== null && registry.snapshot().unreadable.length === 0;
+    const unused = isComplete ? held.filter((name) => !used.has(name)) : [];
+    const wanted = [...assigned].flatMap((name) => records.get(name) ?? []);
+    await Promise.all([
+      ...unused.map((name) => this.#values.remove(name, () => units === this.#units)),
+      ...wanted.map((record) => this.#values.update(record)),
+    ]);
+  }
+}

@@ -1,0 +1,46 @@
+import { mayNameCredentials, namedCredentials, parseUnitFile } from '@muster/core';
+import type { AgentRegistry } from '@muster/core';
+import type { UnitInput } from '../decide/plan.ts';
+
+export type CredentialNeeds = ReturnType<typeof namedCredentials>;
+
+export function credentialNeeds(unit: string, text: string): CredentialNeeds {
+  return mayNameCredentials(text) ? namedCredentials(parseUnitFile(text), unit) : [];
+}
+
+/** Finds the credentials that the units of this machine name. It reads each unit file once. */
+export class CredentialUse {
+  /** `unit/hash` → names. null: etcd no longer has the file. */
+  #known = new Map<string, readonly string[] | null>();
+
+  /**
+   * @returns `assigned`: the names in the assigned files. `used`: also those in older files with
+   * which units still run or stop; null if one of these is unknown.
+   */
+  async read(
+    inputs: readonly UnitInput[],
+    reader: Pick<AgentRegistry, 'unitFiles'>,
+  ): Promise<{ assigned: ReadonlySet<string>; used: ReadonlySet<string> | null }> {
+    const files = inputs.flatMap(({ unit, assignment, checkpoint }) =>
+      [assignment?.hash, checkpoint?.hash, checkpoint?.runsWith].flatMap((hash, index) =>
+        hash ? { unit, hash, key: `${unit}/${hash}`, isAssigned: index === 0 } : [],
+      ),
+    );
+    const missing = files.filter(({ key }) => !this.#known.has(key));
+    if (missing.length > 0) {
+      const texts = await reader.unitFiles([...new Set(missing.map(({ hash }) => hash))]);
+      for (const { unit, hash, key } of missing) {
+        const text = texts.get(hash);
+        const needs = text === undefined ? null : credentialNeeds(unit, text);
+        this.#known.set(key, needs && needs.map(({ name }) => name));
+      }
+    }
+    this.#known = new Map(files.map(({ key }) => [key, this.#known.get(key) ?? null]));
+    const namesIn = (some: typeof files): Set<string> =>
+      new Set(some.flatMap(({ key }) => this.#known.get(key) ?? []));
+    return {
+      assigned: namesIn(files.filter(({ isAssigned }) => isAssigned)),
+      used: [...this.#known.values()].includes(null) ? null : namesIn(files),
+    };
+  }
+}

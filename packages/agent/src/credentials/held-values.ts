@@ -1,0 +1,108 @@
+import { StoreUnavailableError } from '@muster/core';
+import type { Clock, Credential, CredentialRegistry, Log, Revision } from '@muster/core';
+import type { CredentialFiles } from './credential-files.ts';
+
+/** Gets a value and the mod revision of its record. null: it is not set. */
+export type FetchValue = (
+  name: string,
+) => Promise<{ readonly value: Uint8Array; readonly revision: Revision } | null>;
+
+/** This serves all machines but workers, which may not read values in etcd. */
+export function fetchFromStore(store: Pick<CredentialRegistry, 'read'>): FetchValue {
+  return async (name) => {
+    const found = await store.read(name);
+    return found && { value: found.value, revision: found.credential.modRevision };
+  };
+}
+
+export interface HeldValuesOptions {
+  readonly files: CredentialFiles;
+  readonly fetch: FetchValue;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/**
+ * A server may restart, or not know of an assignment yet. Fetches that fail for less than this are
+ * no problem of a unit, which would stop a rolling change.
+ */
+const patienceMs = 10_000;
+
+/** Fetches values, and knows which revision of each is installed. No value stays in memory. */
+export class HeldValues {
+  readonly #options: HeldValuesOptions;
+  /** null: the files have not been listed yet. */
+  #revisions: Map<string, Revision> | null = null;
+  #lastStep: Promise<unknown> = Promise.resolve();
+  readonly #fetches = new Map<string, Promise<void>>();
+  readonly #failingSince = new Map<string, number>();
+  readonly #unkept = new Set<string>();
+
+  constructor(options: HeldValuesOptions) {
+    this.#options = options;
+  }
+
+  names(): Promise<string[]> {
+    return this.#inTurn(async (revisions) => [...revisions.keys()]);
+  }
+
+  /** Installs the kept copy if need be. Returns its revision, 0 if unknown, or null: no file. */
+  installed(name: string): Promise<Revision | null> {
+    return this.#inTurn(async (revisions) =>
+      (await this.#options.files.restore(name)) ? (revisions.get(name) ?? 0) : null,
+    );
+  }
+
+  /** Installs and keeps the value of this record, or a newer one. Callers share a fetch. */
+  async update({ name, modRevision }: Credential): Promise<void> {
+    await this.#fetches.get(name);
+    if ((await this.installed(name)) === modRevision && !this.#unkept.has(name)) return;
+    const fetch =
+      this.#fetches.get(name) ?? this.#fetch(name).finally(() => this.#fetches.delete(name));
+    this.#fetches.set(name, fetch);
+    await fetch;
+  }
+
+  /** @param isUnused - is asked at the last moment, because a unit may have come meanwhile */
+  remove(name: string, isUnused: () => boolean): Promise<void> {
+    return this.#inTurn(async (revisions) => {
+      if (!revisions.has(name) || !isUnused()) return;
+      await this.#options.files.remove(name);
+      for (const known of [revisions, this.#unkept, this.#failingSince]) known.delete(name);
+    });
+  }
+
+  async #fetch(name: string): Promise<void> {
+    const { files, fetch, log } = this.#options;
+    const found = await fetch(name).catch((cause: unknown) => {
+      throw this.#fetchError(name, cause instanceof Error ? cause.message : String(cause));
+    });
+    if (found === null) throw this.#fetchError(name, 'the server does not have it');
+    this.#failingSince.delete(name);
+    await this.#inTurn(async (revisions) => {
+      if (!(await files.install(name, found.value)))
+        log.warn({ credential: name }, 'a file of the host in /run/credstore hides a credential');
+      revisions.set(name, found.revision);
+      this.#unkept.add(name);
+      await files.keep(name, found.value, found.revision);
+      this.#unkept.delete(name);
+    });
+  }
+
+  #fetchError(name: string, reason: string): Error {
+    const now = this.#options.clock.monotonic();
+    const since = this.#failingSince.get(name) ?? now;
+    this.#failingSince.set(name, since);
+    const text = `cannot get the credential ${name}: ${reason}`;
+    return now - since < patienceMs ? new StoreUnavailableError(text) : new Error(text);
+  }
+
+  #inTurn<T>(step: (revisions: Map<string, Revision>) => Promise<T>): Promise<T> {
+    const result = this.#lastStep.then(async () => {
+      this.#revisions ??= new Map(await this.#options.files.list());
+      return step(this.#revisions);
+    });
+    this.#lastStep = result.catch(() => undefined);
+    return result;
+  }
+}

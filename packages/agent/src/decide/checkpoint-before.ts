@@ -1,0 +1,28 @@
+import type { UnitCheckpoint } from '@muster/core';
+import { credentialRevisions } from './new-credentials.ts';
+import type { UnitTask } from './plan.ts';
+
+/**
+ * Returns the checkpoint to save before a job is requested. After a crash, the next musterd sees
+ * from it that the job may have been requested.
+ */
+export function checkpointBefore(
+  previous: UnitCheckpoint | null,
+  task: UnitTask,
+): UnitCheckpoint | null {
+  if (task.job === null || task.checkpoint === null) return previous;
+  const { hash, restarts, credentialRevision, providedRevision } = task.checkpoint;
+  const begins = { hash, restarts, ...credentialRevisions(credentialRevision, providedRevision) };
+  const pending = { pending: task.job, begins };
+  if (previous !== null && previous.incarnation === task.checkpoint.incarnation)
+    return { ...previous, ...pending };
+  // The empty hash makes systemd read the unit file again after a crash.
+  return {
+    ...task.checkpoint,
+    answers: 0,
+    hash: '',
+    desiredState: 'loaded',
+    ...pending,
+    wasStarted: false,
+  };
+}

@@ -1,0 +1,32 @@
+import { hostsLines } from '@muster/core';
+import type { MachineFacts, Registry } from '@muster/registry';
+import type { DaemonParts } from './daemon-parts.ts';
+import { HostsKeeper } from './names/hosts-keeper.ts';
+import { podmanRunOf } from './names/write-names.ts';
+import type { RunningConfig } from './reload/reload.ts';
+import type { Metrics } from './telemetry/metrics.ts';
+
+/**
+ * Creates the part of musterd that writes the names of units to the hosts files.
+ * @param publish - absent on a machine without an agent, which has no presence
+ */
+export function createNames(
+  { clock, log }: DaemonParts,
+  { registry, running, metrics }: { registry: Registry; running: RunningConfig; metrics: Metrics },
+  publish?: (machine: MachineFacts) => Promise<void>,
+): HostsKeeper {
+  const keeper = new HostsKeeper({
+    path: () => running.config.machine.hosts,
+    run: podmanRunOf(running.config),
+    lines: () => hostsLines(registry.addresses.snapshot().records.values()),
+    onProblem: (problem) => {
+      metrics.setHostsProblem(problem !== null);
+      running.machine = { ...running.machine, hostsProblem: problem ?? undefined };
+      void publish?.(running.machine);
+    },
+    clock,
+    log: log.child({ component: 'names' }),
+  });
+  registry.addresses.onChange(() => keeper.changed());
+  return keeper;
+}

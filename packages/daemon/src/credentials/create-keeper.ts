@@ -1,0 +1,24 @@
+import { CredentialKeeper, fetchFromStore } from '@muster/agent';
+import type { Clock, Log } from '@muster/core';
+import type { Registry } from '@muster/registry';
+import type { Config } from '../config/config-model.ts';
+import { openCredentialFiles } from './credential-files.ts';
+
+/** Returns undefined if this musterd gives its units no credentials. */
+export function createCredentialKeeper(
+  { config, clock, log }: { config: Config; clock: Clock; log: Log },
+  registry: Registry,
+): CredentialKeeper | undefined {
+  const files = openCredentialFiles(config);
+  if (files === null) return undefined;
+  const store = registry.units.credentials;
+  return new CredentialKeeper({
+    files,
+    fetch: fetchFromStore(store),
+    registry: registry.agent,
+    watched: registry.credentials,
+    store,
+    clock,
+    log,
+  });
+}

@@ -1,0 +1,43 @@
+import type { CredentialFiles } from '@muster/agent';
+
+/** The credentials of a machine in memory. Values are texts. */
+export class MemoryCredentialFiles implements CredentialFiles {
+  /** /run/credstore, which a reboot has to clear. */
+  readonly installed = new Map<string, string>();
+  readonly kept = new Map<string, { text: string; revision: number }>();
+  /** The names in /etc/credstore. */
+  readonly ofHost = new Set<string>();
+  /** The file system that is full, if any. */
+  full: '/run' | '/var' | null = null;
+
+  async list(): Promise<ReadonlyMap<string, number>> {
+    const names = [...this.installed.keys(), ...this.kept.keys()];
+    return new Map(names.map((name) => [name, this.kept.get(name)?.revision ?? 0]));
+  }
+
+  async install(name: string, value: Uint8Array): Promise<boolean> {
+    if (this.full === '/run') throw new Error('no space left on device');
+    this.installed.set(name, Buffer.from(value).toString());
+    return true;
+  }
+
+  async keep(name: string, value: Uint8Array, revision: number): Promise<void> {
+    if (this.full === '/var') throw new Error('no space left on device');
+    this.kept.set(name, { text: Buffer.from(value).toString(), revision });
+  }
+
+  async restore(name: string): Promise<boolean> {
+    const text = this.installed.get(name) ?? this.kept.get(name)?.text;
+    if (text !== undefined) this.installed.set(name, text);
+    return text !== undefined;
+  }
+
+  async hostHas(name: string): Promise<boolean> {
+    return this.ofHost.has(name);
+  }
+
+  async remove(name: string): Promise<void> {
+    this.installed.delete(name);
+    this.kept.delete(name);
+  }
+}
