@@ -161,15 +161,20 @@ export class Preparations {
       Object.assign(attempt, changes);
       this.#onChange();
     };
-    const prepare = async (): Promise<void> => {
-      if (containers !== undefined && write !== null)
-        attempt.service ??= await containers.generate(source);
-      const { signal } = attempt.canceled;
-      await containers?.provideImages(source, (pulling) => update({ pulling }), signal);
+    const { signal } = attempt.canceled;
+    const provideCredentials = async (): Promise<void> => {
       const { credentials } = this.#providers;
       if (credentials === undefined || needs.length === 0 || signal.aborted) return;
       const required = checkpoint?.credentialRevision ?? 0;
       attempt.providedRevision = await credentials.provide(needs, required);
+    };
+    const prepare = async (): Promise<void> => {
+      // A pull may need a credential, and may take so long that there are newer values after it.
+      await provideCredentials();
+      if (containers === undefined) return;
+      if (write !== null) attempt.service ??= await containers.generate(source);
+      await containers.provideImages(source, (pulling) => update({ pulling }), signal);
+      await provideCredentials();
     };
     prepare().then(
       () => update({ state: 'ready', pulling: null, error: null }),

@@ -71,7 +71,7 @@ export function createMetrics(clock: Clock): Metrics {
     'Whether names cannot be written to a hosts file: 0 or 1.',
   );
   return {
-    setHostsProblem: (hasProblem) => hosts.set(flag(hasProblem)),
+    setHostsProblem: (hasProblem) => hosts.set(Number(hasProblem)),
     page: { contentType: registers.contentType, render: () => registers.metrics() },
     ...loopMetrics(factory, () => sources.agent),
     registry: registryMetrics(factory),
