@@ -4,20 +4,24 @@ import { percentile, seconds } from './row.ts';
 import type { Row } from './row.ts';
 
 /** Launches one unit after the other. @returns ms from each PUT until the API reports `active` */
-async function startLatencies(cluster: Cluster, samples: number): Promise<number[]> {
+export async function startLatencies(
+  cluster: Cluster,
+  samples: number,
+  via = 1,
+): Promise<number[]> {
   const took: number[] = [];
   for (let i = 0; i < samples; i += 1) {
     const name = `one-${i}.service`;
     const began = performance.now();
-    await cluster.launch([sleeper(name)]);
+    await cluster.launch([sleeper(name)], 'launched', via);
     took.push(performance.now() - began);
-    await cluster.destroy([name]);
+    await cluster.destroy([name], via);
   }
   return took;
 }
 
 /** Measures systemd without muster. @returns ms of each `systemctl start` on one machine */
-async function systemctlLatencies(cluster: Cluster, samples: number): Promise<number[]> {
+export async function systemctlLatencies(cluster: Cluster, samples: number): Promise<number[]> {
   const script = `
     cd /run/systemd/system
     for i in $(seq ${samples}); do

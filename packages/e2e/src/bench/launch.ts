@@ -36,10 +36,10 @@ async function systemdAlone(lab: Lab, machines: number, count: number): Promise<
 }
 
 /** Launches `count` units. @returns ms from the request until the API reports all as active */
-export async function launch(cluster: Cluster, count: number): Promise<number> {
+export async function launch(cluster: Cluster, count: number, via = 1): Promise<number> {
   const units = names(count).map((name) => sleeper(name));
   const began = performance.now();
-  await cluster.launch(units);
+  await cluster.launch(units, 'launched', via);
   return performance.now() - began;
 }
 
@@ -48,7 +48,7 @@ export async function destroyAll(cluster: Cluster, count: number): Promise<void>
 }
 
 /** Measures systemd alone, while every musterd is stopped. @returns ms */
-async function measureFloor(cluster: Cluster, total: number): Promise<number> {
+export async function measureFloor(cluster: Cluster, total: number): Promise<number> {
   const { lab, machines } = cluster;
   const each = Array.from({ length: machines }, (_, i) => i + 1);
   await Promise.all(each.map((m) => lab.sh(m, 'systemctl stop musterd')));

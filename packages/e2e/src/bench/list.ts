@@ -8,10 +8,15 @@ const runs = 15;
  * Measures the wall time of a `musterctl list-units` process, and of an empty Node program to
  * compare.
  * @param present - number of units in the cluster
+ * @param targetMs - absent: twice the time of the empty program
  */
 export function listRow(
   endpoint: string,
-  { present, targetMs }: { readonly present: number; readonly targetMs: number },
+  {
+    present,
+    targetMs,
+    dist = 'dist',
+  }: { readonly present: number; readonly targetMs?: number; readonly dist?: string },
 ): Row & { readonly ms: number } {
   const { NODE_EXTRA_CA_CERTS: _, ...env } = process.env;
   const time = (args: readonly string[]): { ms: number; lines: number } => {
@@ -21,15 +26,19 @@ export function listRow(
       throw new Error(`${args.join(' ')} ended with ${ran.status}: ${ran.stderr}`);
     return { ms: performance.now() - began, lines: ran.stdout.split('\n').length - 1 };
   };
-  const list = ['dist/musterctl.cjs', '--endpoint', endpoint, 'list-units', '--no-legend'];
+  const list = [`${dist}/musterctl.cjs`, '--endpoint', endpoint, 'list-units', '--no-legend'];
   const first = time(list);
   if (first.lines < present) throw new Error(`list-units shows ${first.lines} of ${present} units`);
+  const pairs = Array.from({ length: runs }, () => ({
+    own: time(list).ms,
+    empty: time(['-e', '0']).ms,
+  }));
   const took = percentile(
-    Array.from({ length: runs }, () => time(list).ms),
+    pairs.map(({ own }) => own),
     0.5,
   );
   const node = percentile(
-    Array.from({ length: runs }, () => time(['-e', '0']).ms),
+    pairs.map(({ empty }) => empty),
     0.5,
   );
   return {
@@ -38,7 +47,7 @@ export function listRow(
     measured: seconds(took),
     floor: `${seconds(node)} (node -e 0)`,
     ratio: took / node,
-    target: `<= ${seconds(targetMs)}`,
-    isMet: took <= targetMs,
+    target: targetMs === undefined ? '<= 2 x node -e 0' : `<= ${seconds(targetMs)}`,
+    isMet: took <= (targetMs ?? 2 * node),
   };
 }

@@ -6,6 +6,7 @@ import { Lab } from '../lab.ts';
 import { measureApply } from './apply.ts';
 import { readArguments, usage } from './arguments.ts';
 import type { Arguments } from './arguments.ts';
+import { compare } from './compare.ts';
 import { containerRows } from './containers.ts';
 import { drainRow } from './drain.ts';
 import { failoverRow, shutdownRow } from './failover.ts';
@@ -32,7 +33,12 @@ function say(text: string): void {
 async function main(args: readonly string[]): Promise<void> {
   const options = readCommandLine({ name: 'bench', usage, read: readArguments }, args);
   if (options === null) return;
-  const { isQuick, only } = options;
+  const { isQuick, only, against } = options;
+  if (against !== null) {
+    const table = await compare(against, isQuick, say);
+    process.stdout.write(`\n${describeRun(isQuick)}\n\n${table}\n`);
+    return;
+  }
   const rows: Row[] = [];
   const add = (...more: Row[]): void => {
     for (const row of more) say(`${row.what}: ${row.measured}${row.isMet ? '' : '  NOT MET'}`);
@@ -68,7 +74,7 @@ async function measureAll(
   add(await idleMemoryRow(cluster));
   add(...(await latencyRows(cluster, { samples: isQuick ? 20 : 100, present: 0 })));
   await launch(cluster, few);
-  add(listRow(endpoint, { present: few, targetMs: 60 }));
+  add(listRow(endpoint, { present: few }));
   await destroyAll(cluster, few);
   for (const total of totals) add(...(await launchRows(cluster, total, rounds)));
   say(`${present} units`);
@@ -83,10 +89,14 @@ async function measureAll(
   add(await shutdownRow(cluster, 20));
 }
 
+function describeRun(isQuick: boolean): string {
+  const [cpu] = cpus();
+  return `${new Date().toISOString()}, Node ${process.version}, ${cpus().length} x ${cpu?.model ?? 'unknown CPU'}${isQuick ? ', quick' : ''}`;
+}
+
 function report(rows: readonly Row[], { isQuick, only }: Arguments): void {
   const table = renderTable(rows);
-  const [cpu] = cpus();
-  const about = `${new Date().toISOString()}, Node ${process.version}, ${cpus().length} x ${cpu?.model ?? 'unknown CPU'}${isQuick ? ', quick' : ''}`;
+  const about = describeRun(isQuick);
   process.stdout.write(`\n${about}\n\n${table}\n`);
   if (isQuick || only !== null) return;
   mkdirSync('bench/results', { recursive: true });

@@ -16,13 +16,14 @@ async function usage(cluster: Cluster, machine: number): Promise<Usage> {
     'p=$(systemctl show -P MainPID musterd); cat /proc/$p/stat; grep VmRSS /proc/$p/status',
   );
   const [stat = '', rss = ''] = text.split('\n');
+  return { cpuMs: cpuMsIn(stat), rssMb: Number(rss.replaceAll(/\D/g, '')) / 1024 };
+}
+
+/** @param stat - the content of /proc/PID/stat */
+export function cpuMsIn(stat: string): number {
   // After the command's name in brackets, utime and stime have the indexes 11 and 12.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const ticks = Number(fields[11]) + Number(fields[12]);
-  return {
-    cpuMs: (ticks * 1000) / ticksPerSecond,
-    rssMb: Number(rss.replaceAll(/\D/g, '')) / 1024,
-  };
+  return ((Number(fields[11]) + Number(fields[12])) * 1000) / ticksPerSecond;
 }
 
 interface EtcdCounters {
@@ -46,11 +47,13 @@ export async function etcdCounters(cluster: Cluster): Promise<EtcdCounters> {
   };
 }
 
+/** In per cent of a core. */
+export const restTargets = { leader: 0.8, other: 0.4 };
+
+type AtRest = Readonly<Record<'leaderCpu' | 'otherCpu' | 'writes' | 'renewals' | 'rss', number>>;
+
 /** Measures what musterd and etcd consume while there are no requests. */
-export async function restRows(
-  cluster: Cluster,
-  { forSeconds, present }: { forSeconds: number; present: number },
-): Promise<Row[]> {
+export async function measureRest(cluster: Cluster, forSeconds: number): Promise<AtRest> {
   const machines = Array.from({ length: cluster.machines }, (_, i) => i + 1);
   const leader = cluster.numbers.get((await (await cluster.api()).cluster()).leader?.machine ?? '');
   // For that request, musterd has opened a view of the cluster, which it closes after a minute.
@@ -68,14 +71,27 @@ export async function restRows(
   const writes = etcdAfter.revision - etcdBefore.revision;
   const renewals = etcdAfter.leaseRenewals - etcdBefore.leaseRenewals;
   const rss = Math.max(...after.map((a) => a.rssMb));
+  return { leaderCpu, otherCpu, writes, renewals, rss };
+}
+
+export async function restRows(
+  cluster: Cluster,
+  { forSeconds, present }: { forSeconds: number; present: number },
+): Promise<Row[]> {
+  const { leaderCpu, otherCpu, writes, renewals, rss } = await measureRest(cluster, forSeconds);
   const at = `at rest, ${present} units`;
   return [
-    plain(`CPU ${at}: leader`, `${leaderCpu.toFixed(2)} % of a core`, '<= 1 %', leaderCpu <= 1),
+    plain(
+      `CPU ${at}: leader`,
+      `${leaderCpu.toFixed(2)} % of a core`,
+      `<= ${restTargets.leader} %`,
+      leaderCpu <= restTargets.leader,
+    ),
     plain(
       `CPU ${at}: busiest other machine`,
       `${otherCpu.toFixed(2)} % of a core`,
-      '<= 0.5 %',
-      otherCpu <= 0.5,
+      `<= ${restTargets.other} %`,
+      otherCpu <= restTargets.other,
     ),
     plain(
       `etcd writes ${at}, ${forSeconds} s`,

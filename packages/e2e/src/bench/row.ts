@@ -29,6 +29,10 @@ export function renderTable(rows: readonly Row[]): string {
     row.isMet ? 'met' : 'NOT MET',
   ]);
   const header = ['what', 'muster', 'floor', 'ratio', 'target', ''];
+  return alignTable(header, cells);
+}
+
+export function alignTable(header: readonly string[], cells: readonly string[][]): string {
   const lines = [header, ...cells];
   const widths = header.map((_, column) =>
     Math.max(...lines.map((line) => (line[column] ?? '').length)),
