@@ -35,7 +35,7 @@ export type MoveAsker =
   /** A unit with `MaxUnavailable=0` gets its new content on another machine. */
   | {
       readonly type: 'rolling';
-      /** Mod revision of `unit/<name>` with the new content. */
+      /** Mod revision of `unit/<name>` with the new content, or of a newer credential. */
       readonly unitRevision: Revision;
     };
 

@@ -57,7 +57,7 @@ export class Leader {
     const logFile = join(directory, 'musterd.log');
     const lines = [
       `etcd: { endpoints: ["${endpoint}"], prefix: ${prefix} }`,
-      `machine: { ttl: ${ttlSeconds}s }`,
+      `machine: { ttl: ${ttlSeconds}s, hosts: off }`,
       'agent: { enabled: false }',
       'log: { level: warn }',
       `state: ${directory}/state`,

@@ -8,13 +8,15 @@ import { machine } from './machine.ts';
 import { machineOf } from './machine-of.ts';
 import { replaces } from './replaces.ts';
 import { resources } from './resources.ts';
+import { sticky } from './sticky.ts';
 
 /**
  * Users see the reason of the first constraint that rejects or evicts, so the order matters.
  * `HostIndex` caches the reasons of `machine` and `resources`. Constraints that it does not know have
- * to come later.
+ * to come later, unless their units bypass the cache, as those of the first two do.
  */
 const constraints: readonly Constraint[] = [
+  sticky,
   machineOf,
   machine,
   resources,

@@ -1,5 +1,5 @@
 import { movesUnderWay } from '@muster/core';
-import type { Explainer, UnitDeparture } from '@muster/core';
+import type { Explainer, UnitDeparture, RequestedMove } from '@muster/core';
 import { isHolder, isRunning } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { depart, groupOf, groupsOn } from '../moves/departure.ts';
@@ -75,7 +75,12 @@ export function explainMove(
   if (from === undefined || unit === undefined) return 'it is on no machine that is present';
   if (from.rank < 0) return `musterd was stopped on its machine ${from.id}`;
   if (!hosts.has(machine)) return `machine ${machine} is not present`;
-  const departure = depart(model, groupOf(model, unit, from), from, {
+  const group = groupOf(model, unit, from);
+  // Data are left behind only for a user who names a sticky unit, not one of its followers.
+  const asked = unit.requirements.isSticky
+    ? withUserMove(model, { units: group.map((each) => each.name), from: from.id, to: machine })
+    : model;
+  const departure = depart(asked, group, from, {
     isForced: false,
     // A user who names the unit may stop it.
     budget: { refusal: () => null, spend: () => undefined },
@@ -93,6 +98,19 @@ export function explainMove(
       return snapshot.assignments.get(each)?.get(from.id)?.modRevision ?? 0;
     }),
   };
+}
+
+function withUserMove(model: Model, route: Pick<RequestedMove, 'units' | 'from' | 'to'>): Model {
+  const asker = { type: 'user' as const, by: '' };
+  const move: RequestedMove = {
+    ...route,
+    asker,
+    order: 'stop-first',
+    reason: '',
+    revisions: [],
+    failedOn: [],
+  };
+  return { ...model, snapshot: { ...model.snapshot, moves: { moves: [move], modRevision: 0 } } };
 }
 
 function movingUnits({ snapshot: { rebalance, moves } }: Model): ReadonlySet<string> {

@@ -31,7 +31,9 @@ export function explainWaiting(
   names: readonly string[],
   outcome: () => DryRun,
 ): Answers {
-  const waiting = names.filter((name) => model.pending.has(name));
+  const waiting = names.filter(
+    (name) => model.pending.has(name) || model.credentials.outdated.has(name),
+  );
   if (waiting.length === 0) return new Map();
   const moving = unitsBetweenMachines(model);
   const turns = new Set<string>();

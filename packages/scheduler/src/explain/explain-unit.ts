@@ -14,6 +14,7 @@ import type { DryRun } from './dry-run.ts';
 import { describeLoad } from '../hosts/load.ts';
 import { isHolder, isWanted } from '../hosts/unit-status.ts';
 import { rejectionReason } from '../constraints/filter.ts';
+import { dataPhrase, homeOf } from '../constraints/sticky.ts';
 
 /** Pure. @returns null: nothing is stored about such a unit */
 export function explainUnit(
@@ -72,12 +73,16 @@ function explainWanted(
  * @param places - see `storedPlaces`
  */
 export function pendingReason(
-  { held, unplaced }: DryRun,
+  { held, unplaced, model }: DryRun,
   { brake, leader }: ClusterSnapshot,
   { name, places }: { readonly name: string; readonly places: readonly MachineVerdict[] },
 ): string {
   const absent = places.find(({ verdict }) => verdict === 'absent');
   const taker = places.find(({ verdict }) => verdict === 'takes');
+  const spec = model.specs.get(name);
+  const home = spec === undefined ? null : homeOf(model.snapshot, spec);
+  if (home !== null && !model.hosts.has(home) && taker === undefined)
+    return dataPhrase(model.snapshot, name, home);
   const gone = absent === undefined ? '' : `its machine ${absent.machine} is absent`;
   if (absent !== undefined && held.has(absent.machine)) {
     return `${gone} and the brake is on (${brake?.reason ?? ''}): it stays there until it is back or its loss is accepted`;
@@ -198,6 +203,15 @@ function notesOn(
     if (snapshot.machines.get(machine)?.awaySince != null) {
       notes.push(`musterd was stopped on ${machine}: nobody watches it there`);
     }
+  }
+  const home = spec && homeOf(snapshot, spec);
+  if (home !== null && !model.hosts.has(home)) {
+    notes.push(
+      `if the data are lost for good, musterctl machine forget ${home} lets it begin empty elsewhere`,
+    );
+  }
+  if (model.credentials.outdated.has(unit.name)) {
+    notes.push('it has still to be restarted for a new value of a credential');
   }
   for (const cycle of plan.cycles) {
     if (!cycle.includes(unit.name)) continue;

@@ -85,7 +85,11 @@ function carryOut(snapshot: ClusterSnapshot, changes: readonly PlacementChange[]
   const assignments = new Map(snapshot.assignments);
   const placements = new Map(snapshot.placements);
   const states = new Map(snapshot.states);
-  for (const { unit, assign, withdraw, placement } of changes) {
+  const homes = new Map(snapshot.homes);
+  for (const { unit, assign, withdraw, placement, home } of changes) {
+    if (home === null) homes.delete(unit);
+    else if (home !== undefined)
+      homes.set(unit, { ...home, unit, modRevision: snapshot.revision + 1 });
     const byMachine = new Map(snapshot.assignments.get(unit));
     for (const { machine } of withdraw) byMachine.delete(machine);
     for (const each of assign) byMachine.set(each.machine, writtenAssignment(each, snapshot));
@@ -99,7 +103,7 @@ function carryOut(snapshot: ClusterSnapshot, changes: readonly PlacementChange[]
     if (kept === null) placements.delete(unit);
     else placements.set(unit, kept);
   }
-  return { ...snapshot, assignments, placements, states };
+  return { ...snapshot, assignments, placements, states, homes };
 }
 
 function writtenAssignment(

@@ -1,4 +1,4 @@
-import type { Glob, Requirements } from '@muster/core';
+import type { Glob, Requirements, ReachablePort } from '@muster/core';
 
 /** A unit with a readable file, as the scheduler needs it. */
 export interface UnitSpec {
@@ -24,6 +24,10 @@ export interface UnitSpec {
   readonly endsWhenDone: boolean;
   /** It has `Type=oneshot`, and does its work while it is `activating`. */
   readonly isOneshot?: true;
+  /** The ports behind its name. Absent: it has no name. */
+  readonly ports?: readonly ReachablePort[];
+  /** The credentials that it names. Absent: none. */
+  readonly credentials?: readonly string[];
 }
 
 type Aged = Pick<UnitSpec, 'name' | 'createRevision'>;

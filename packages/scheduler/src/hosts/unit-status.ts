@@ -84,6 +84,11 @@ export function isRunning(model: WithSnapshot, name: string, machine: string): b
   return assignment.role === 'released' || state.answers >= assignment.modRevision;
 }
 
+/** Whether the machine reports that the copy runs, whatever its assignment says by now. */
+export function isActive(model: WithSnapshot, name: string, machine: string): boolean {
+  return runningStates.includes(presentState(model, name, machine)?.activeState ?? '');
+}
+
 /** Whether the unit has finished its work on this machine, like a oneshot. */
 export function hasEndedWell(model: WithSpecs, name: string, machine: string): boolean {
   const state = answeringState(model, name, machine);

@@ -13,6 +13,7 @@ import type {
   PlacementChange,
   Revision,
   StoreConnectivity,
+  AddressChange,
 } from '@muster/core';
 import { earliest, WakeTimer } from './wake-timer.ts';
 import { brakeRecord, endedLosses, forgottenMachines } from '../liveness/brake.ts';
@@ -20,7 +21,7 @@ import { GarbageCollector } from './garbage-collection.ts';
 import { absenceMarginMs, FailureDetector } from '../liveness/failure-detector.ts';
 import type { LivenessReport } from '../liveness/failure-detector.ts';
 import type { PlanOptions } from '../placement/plan.ts';
-import type { UnitSpecCache, Model } from '../model/model.ts';
+import type { UnitSpecCache } from '../model/model.ts';
 import { ReadYourWrites } from './read-your-writes.ts';
 import type { Plan } from '../placement/plan.ts';
 import { SelfCheck } from '../planner/self-check.ts';
@@ -38,6 +39,7 @@ import type { MoverStep } from '../moves/mover.ts';
 import { Rebalancer } from '../moves/rebalancer.ts';
 import type { RebalanceStep } from '../moves/rebalancer.ts';
 import { catchUpMs } from './until-seen.ts';
+import { writeAddresses } from './write-addresses.ts';
 
 export interface SchedulerOptions {
   readonly campaign: Campaign;
@@ -82,9 +84,25 @@ const maxRestMs = 200;
 const againMs = 500;
 /** How many machines at most are checked to explain why a unit cannot be placed. */
 const maxReasons = 10;
+interface PassParts {
+  readonly view: ClusterView;
+  readonly planner: Planner;
+  readonly readYourWrites: ReadYourWrites;
+  readonly selfCheck: SelfCheck;
+  readonly failureDetector: FailureDetector;
+  readonly rebalancer: Rebalancer;
+  readonly rollouts: Rollouts;
+  readonly reboots: Reboots;
+  readonly leadership: Leadership;
+  readonly signal: AbortSignal;
+  readonly planAgain: () => void;
+  readonly wakeTimer: WakeTimer;
+}
+
 /** What one pass has decided. */
 interface Decided {
   readonly plan: Plan;
+  readonly addresses: readonly AddressChange[];
   /** The revision of the snapshot from which it was decided. */
   readonly revision: Revision;
   /** The new content of the `brake` record; null: it stays as it is. */
@@ -257,30 +275,14 @@ export class Scheduler {
     signal,
     planAgain,
     wakeTimer,
-  }: {
-    view: ClusterView;
-    planner: Planner;
-    readYourWrites: ReadYourWrites;
-    selfCheck: SelfCheck;
-    failureDetector: FailureDetector;
-    rebalancer: Rebalancer;
-    rollouts: Rollouts;
-    reboots: Reboots;
-    leadership: Leadership;
-    signal: AbortSignal;
-    planAgain: () => void;
-    wakeTimer: WakeTimer;
-  }): Promise<void> {
+  }: PassParts): Promise<void> {
     const { observer } = this.#options;
     await readYourWrites.catchUp(signal);
     if (signal.aborted) return;
     const rolloutsAt = await rollouts.advance(signal);
-    const { plan, revision, ...rest } = await failureDetector.check(
+    const { plan, revision, addresses, ...rest } = await failureDetector.check(
       () => planner.read(),
-      (report) =>
-        this.#decide(report, rebalancer, (model, options) =>
-          selfCheck.checked(planner, { model, options }),
-        ),
+      (report) => this.#decide(report, { planner, selfCheck, rebalancer }),
     );
     wakeTimer.set(earliest([plan.wakeAt, rolloutsAt]));
     this.#report.log(plan);
@@ -293,8 +295,9 @@ export class Scheduler {
     if (!(await writeMoves(this.#options, access, rest.moves))) return planAgain();
     if (signal.aborted) return;
     if (plan.changes.length === 0) {
+      await writeAddresses(access, addresses);
       // Reboots are decided only from a snapshot that has all other decisions, also the brake's.
-      if (rest.record !== null || rest.moves.moves !== null) return;
+      if (rest.record !== null || rest.moves.moves !== null || addresses.length > 0) return;
       const rebootsAt = await reboots.step(() => planner.read(), signal);
       return wakeTimer.set(earliest([plan.wakeAt, rolloutsAt, rebootsAt]));
     }
@@ -306,6 +309,7 @@ export class Scheduler {
     logChanges(this.#options.log, committed);
     const refused = plan.changes.filter((_, i) => results[i] === 'conflict');
     if (refused.length > 0) planAgain();
+    await writeAddresses(access, addresses);
     await readYourWrites.catchUp(signal);
     await this.#catchUpAfterConflicts(view, refused, revision);
   }
@@ -329,13 +333,12 @@ export class Scheduler {
 
   #decide(
     report: LivenessReport,
-    rebalancer: Rebalancer,
-    planOf: (model: Model, options: PlanOptions) => Plan,
+    { planner, selfCheck, rebalancer }: Pick<PassParts, 'planner' | 'selfCheck' | 'rebalancer'>,
   ): Decided {
     const { model, now, absentSince, brake, wakeAt } = report;
     const { snapshot } = model;
     const forgotten = forgottenMachines(model);
-    const plan = planOf(model, {
+    const options: PlanOptions = {
       now,
       absentSince,
       certainAfterMs: this.#options.machineTtlMs + absenceMarginMs,
@@ -344,7 +347,8 @@ export class Scheduler {
       observedConditions: this.#observedConditions,
       arrivals: this.#arrivals,
       maxReasons,
-    });
+    };
+    const plan = selfCheck.checked(planner, { model, options });
     this.#relocations = plan.relocations;
     this.#observedConditions = plan.observedConditions;
     this.#arrivals = plan.arrivals;
@@ -361,6 +365,7 @@ export class Scheduler {
     return {
       plan: { ...plan, wakeAt: earliest([plan.wakeAt, wakeAt, rebalance.wakeAt]) },
       revision: snapshot.revision,
+      addresses: planner.addresses.plan(model, plan, absentSince),
       record: brake === null ? null : brakeRecord(snapshot, brake.decision, brake.input),
       recordRevision: snapshot.brake?.modRevision ?? 0,
       endedLosses: endedLosses(model),
@@ -373,7 +378,11 @@ export class Scheduler {
   /** Writes whether the brake stops failover, and removes loss records that are over. */
   async #writeLosses(
     leadership: Leadership,
-    { record, recordRevision, endedLosses: ended }: Omit<Decided, 'plan' | 'revision'>,
+    {
+      record,
+      recordRevision,
+      endedLosses: ended,
+    }: Omit<Decided, 'plan' | 'revision' | 'addresses'>,
   ): Promise<void> {
     const { clock, log } = this.#options;
     if (record !== null) {

@@ -112,7 +112,7 @@ export function readBrakeInput(model: Model, absentSince: Absences): BrakeInput 
 
 /**
  * Whether a machine has units that would be moved if it failed. Global units and those with
- * `MachineID=` stay.
+ * `MachineID=` or `Sticky=yes` stay.
  */
 function holdsMovables(model: Model, machine: string): boolean {
   for (const name of model.assigned.get(machine) ?? []) {
@@ -130,6 +130,7 @@ function isMovableFrom(
   const isWanted = (snapshot.units.get(name)?.desiredState ?? 'inactive') !== 'inactive';
   if (requirements === undefined || unreadableUnits.has(name) || !isWanted) return false;
   if (requirements.isGlobal || requirements.machineId !== null) return false;
+  if (requirements.isSticky && snapshot.homes.get(name)?.machine === machine) return false;
   const assignment = snapshot.assignments.get(name)?.get(machine);
   return assignment !== undefined && isHolder(assignment);
 }

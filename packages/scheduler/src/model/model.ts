@@ -7,6 +7,7 @@ import type { HostIndex } from './host-index.ts';
 import type { AffinityGraph } from '../constraints/affinity-graph.ts';
 import type { ReplacementGraph } from '../constraints/replacement-graph.ts';
 import type { GroupCounts } from './group-counts.ts';
+import type { CredentialIndex } from './credential-index.ts';
 
 export type { UnitSpecCache };
 
@@ -43,6 +44,7 @@ export interface Model extends ConstraintContext {
    * them. `specs` has them as they are until then.
    */
   readonly pending: ReadonlyMap<string, UnitSpec>;
+  readonly credentials: Pick<CredentialIndex, 'outdated' | 'usersOf'>;
   /** Units for which the next plan may have something to do. */
   readonly unsettled: ReadonlySet<string>;
   /**

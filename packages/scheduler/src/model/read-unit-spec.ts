@@ -5,6 +5,11 @@ import {
   lastOption,
   parseRequirements,
   parseUnitFile,
+  mayNameCredentials,
+  namedCredentials,
+  networkNames,
+  parseUnitName,
+  reachablePorts,
 } from '@muster/core';
 import { machineKeyOf } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -27,6 +32,38 @@ export function readUnitSpec(
   if (known?.hash === unit.hash && known.spec.createRevision === unit.createRevision) {
     return known.spec;
   }
+  const content = sharedContent(unit, text);
+  if (typeof content === 'string') return content;
+  const spec = {
+    name: unit.name,
+    hash: unit.hash,
+    createRevision: unit.createRevision,
+    ...content,
+  };
+  cache.set(unit.name, { hash: unit.hash, spec });
+  return spec;
+}
+
+type Content = Omit<UnitSpec, 'name' | 'hash' | 'createRevision'>;
+
+/** The latest files that mean the same for many units, by hash. It is cleared when it is full. */
+const shared = new Map<string, Content>();
+const maxShared = 256;
+
+/** Parses a file only once for all services whose names make no difference to it. */
+function sharedContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content | string {
+  const { name, hash } = unit;
+  const isOrdinary = name.endsWith('.service') && networkNames(name) !== null;
+  if (!isOrdinary || text.includes('%')) return parseContent(unit, text);
+  const known = shared.get(hash);
+  if (known !== undefined && !known.requirements.machineOf.includes(name)) return known;
+  const content = parseContent(unit, text);
+  if (shared.size >= maxShared) shared.clear();
+  if (typeof content !== 'string') shared.set(hash, content);
+  return content;
+}
+
+function parseContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content | string {
   try {
     const file = parseUnitFile(text);
     const read = parseRequirements(file, unit.name);
@@ -34,11 +71,12 @@ export function readUnitSpec(
     const problem = problems.find((each) => !disregarded.includes(each));
     if (problem !== undefined) return problem;
     const machineKey = machineKeyOf(requirements);
-    const spec: UnitSpec = {
-      name: unit.name,
-      hash: unit.hash,
-      createRevision: unit.createRevision,
-      requirements,
+    const ports = reachablePorts(unit.name, requirements.resources);
+    // A template never runs, so it has no data and loads no credentials.
+    const { isTemplate } = parseUnitName(unit.name);
+    const named = !isTemplate && mayNameCredentials(text) ? namedCredentials(file, unit.name) : [];
+    return {
+      requirements: isTemplate ? { ...requirements, isSticky: false } : requirements,
       conflicts: requirements.conflicts.map(compileGlob),
       replaces: requirements.replaces.map(compileGlob),
       machineKey,
@@ -48,9 +86,9 @@ export function readUnitSpec(
           : `${machineKey} ${JSON.stringify(requirements.resources)}`,
       endsWhenDone: endsWhenDone(file) || isTransientTimer(file),
       ...(lastOption(file, 'Service', 'Type') === 'oneshot' ? { isOneshot: true } : {}),
+      ...(ports.length === 0 ? {} : { ports }),
+      ...(named.length === 0 ? {} : { credentials: named.map(({ name }) => name) }),
     };
-    cache.set(unit.name, { hash: unit.hash, spec });
-    return spec;
   } catch (error) {
     return `its unit file ${unit.hash} does not parse: ${error instanceof Error ? error.message : String(error)}`;
   }

@@ -1,4 +1,4 @@
-import { waitsForTurn } from '@muster/core';
+import { waitsForTurn, needsRestart, parseUnitFile, UnitFileSyntaxError } from '@muster/core';
 import type { Assignment, ClusterSnapshot, Unit } from '@muster/core';
 import { isHolder } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -44,7 +44,7 @@ function copiesOf({ name }: Unit, { assignments, machines }: Records): readonly 
 
 /** The unit with the file that this machine has, which may be an older one. */
 export function specOn(
-  { snapshot, specs }: Pick<Model, 'snapshot' | 'specs'>,
+  { snapshot, specs, pending }: Pick<Model, 'snapshot' | 'specs' | 'pending'>,
   name: string,
   machine: string,
 ): UnitSpec | undefined {
@@ -52,6 +52,16 @@ export function specOn(
   const spec = specs.get(name);
   const hash = snapshot.assignments.get(name)?.get(machine)?.hash;
   if (unit === undefined || hash === undefined || hash === spec?.hash) return spec;
+  if (pending.get(name)?.hash === hash) return pending.get(name);
   const read = readUnitSpec({ ...unit, hash }, snapshot, new Map());
   return typeof read === 'string' ? undefined : read;
+}
+
+export function textNeedsRestart(before: string, after: string): boolean {
+  try {
+    return needsRestart(parseUnitFile(before), parseUnitFile(after));
+  } catch (error) {
+    if (error instanceof UnitFileSyntaxError) return true;
+    throw error;
+  }
 }

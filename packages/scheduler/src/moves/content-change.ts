@@ -1,4 +1,3 @@
-import { needsRestart, parseUnitFile, UnitFileSyntaxError } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { conflictOn } from '../constraints/conflicts.ts';
 import type { Host } from '../hosts/host.ts';
@@ -9,6 +8,7 @@ import { unfitReason } from '../placement/evict.ts';
 import { shortageAfterGrowth } from '../placement/resized.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
 import { renewedGroupOf } from './departure.ts';
+import { textNeedsRestart } from '../model/rolling-units.ts';
 
 /** A musterd with a lower `recordVersion` restarts a unit for every change of its file. */
 const comparesFilesSince = 2;
@@ -27,15 +27,6 @@ export function restartsCopy({ snapshot }: Model, next: UnitSpec, copy: Assignme
   const answer = known.get(copy.hash) ?? textNeedsRestart(before, after);
   compared.set(next, known.set(copy.hash, answer));
   return answer;
-}
-
-function textNeedsRestart(before: string, after: string): boolean {
-  try {
-    return needsRestart(parseUnitFile(before), parseUnitFile(after));
-  } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return true;
-    throw error;
-  }
 }
 
 /**

@@ -14,6 +14,7 @@ import type { DownBudget } from './down-budget.ts';
 import { orderFor } from './move-group.ts';
 import type { MoveGroup } from './move-group.ts';
 import { presentAssignments } from './move-progress.ts';
+import { chosenMachine } from '../constraints/sticky.ts';
 
 /**
  * The decision about units that are to leave their machine:
@@ -150,6 +151,9 @@ function standingOf(
   if (requirements.isGlobal) return { type: 'stays', reason: 'it is global' };
   if (requirements.machineId !== null && !isMisplaced(model, unit, host)) {
     return { type: 'stays', reason: `${name} has MachineID=${requirements.machineId}` };
+  }
+  if (requirements.isSticky && chosenMachine(snapshot, name, host.id) === null) {
+    return { type: 'stays', reason: `${name} has Sticky=yes, and its data are there` };
   }
   const assignments = presentAssignments(model, name);
   const copies = new Set([...(snapshot.states.get(name)?.keys() ?? []), host.id]);

@@ -58,8 +58,8 @@ function mayBeMoved(model: Model, name: string): boolean {
   const { specs, unsettled, failing, snapshot } = model;
   const unit = specs.get(name);
   if (unit === undefined || unsettled.has(name) || failing.has(name)) return false;
-  const { isGlobal, machineId } = unit.requirements;
-  if (isGlobal || machineId !== null) return false;
+  const { isGlobal, isSticky, machineId } = unit.requirements;
+  if (isGlobal || isSticky || machineId !== null) return false;
   const machine = holderOf(model, name);
   const reporting = [...(snapshot.states.get(name)?.keys() ?? [])];
   if (machine === null || reporting.some((each) => each !== machine)) return false;
@@ -77,12 +77,13 @@ function holderOf({ snapshot }: Model, name: string): string | null {
 }
 
 /**
- * Services may run twice for a moment, unless they have `OnPartition=stop`. All other units are
- * stopped before they move.
+ * Services may run twice for a moment, unless they have `OnPartition=stop` or `Sticky=yes`. All
+ * other units are stopped before they move.
  */
 export function orderFor(group: MoveGroup): MoveOrder {
   const mayOverlap = group.every(({ name, requirements }) => {
-    return parseUnitName(name).type === 'service' && requirements.onPartition === 'keep';
+    const { onPartition, isSticky } = requirements;
+    return parseUnitName(name).type === 'service' && onPartition === 'keep' && !isSticky;
   });
   return mayOverlap ? 'successor-first' : 'stop-first';
 }

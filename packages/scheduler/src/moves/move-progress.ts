@@ -1,5 +1,5 @@
 import { movesUnderWay } from '@muster/core';
-import type { Assignment, ClusterSnapshot, RequestedMove, StartedMove } from '@muster/core';
+import type { Assignment, RequestedMove, StartedMove } from '@muster/core';
 import { DownBudget } from './down-budget.ts';
 import type { BudgetRefusal } from './down-budget.ts';
 import { isProven } from '../placement/arrivals.ts';
@@ -20,6 +20,7 @@ import { specOn } from '../model/rolling-units.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
 import type { MoveProgress, MoveState, Plan } from '../placement/plan.ts';
 import { keepSuccessors, prepareSuccessors } from './successors.ts';
+import { changeRevision } from '../model/credential-index.ts';
 
 /** Continues the moves that are stored. It has to run before their units are decided. */
 export function continueMoves(plan: PlanState): Pick<Plan, 'moves' | 'requestedMoves'> {
@@ -61,7 +62,7 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   for (const unit of at('leaves', 'arrives')) plan.activeMoves.set(unit, move);
   if (isRolling(move)) {
     const hasBegun = at('waits').length < move.units.length;
-    if (!hasBegun && !isForPresentChange(model.snapshot, move)) return { type: 'void' };
+    if (!hasBegun && !isForPresentChange(model, move)) return { type: 'void' };
     for (const unit of at('waits', 'leaves')) {
       const next = model.pending.get(unit);
       if (next !== undefined) plan.renewing.set(unit, next);
@@ -184,12 +185,9 @@ function isRolling(move: StartedMove): move is RequestedMove {
 }
 
 /** Whether the move belongs to a rolling change that no other change has followed. */
-export function isForPresentChange(
-  snapshot: ClusterSnapshot,
-  { asker, units }: RequestedMove,
-): boolean {
+export function isForPresentChange(model: Model, { asker, units }: RequestedMove): boolean {
   if (asker.type !== 'rolling') return false;
-  return units.some((unit) => snapshot.units.get(unit)?.modRevision === asker.unitRevision);
+  return units.some((unit) => changeRevision(model, unit) === asker.unitRevision);
 }
 
 function isOnlyThere({ model }: PlanState, name: string): boolean {

@@ -10,6 +10,7 @@ import type { Departure } from './departure.ts';
 import { DownBudget } from './down-budget.ts';
 import type { MoveGroup } from './move-group.ts';
 import { isForPresentChange, presentAssignments } from './move-progress.ts';
+import { changeRevision } from '../model/credential-index.ts';
 
 /** Records that have to be written before the plan. */
 export interface MoverStep {
@@ -100,7 +101,7 @@ class Mover {
 
   /** A failed rolling change is remembered until the unit changes again. */
   #isKept(move: RequestedMove): boolean {
-    return move.isOver === true && isForPresentChange(this.#model.snapshot, move);
+    return move.isOver === true && isForPresentChange(this.#model, move);
   }
 
   /** Keeps a move that is under way, and tries another machine after one that has failed. */
@@ -114,8 +115,7 @@ class Mover {
       return;
     }
     // A failure says nothing about a later change, which may need no move at all.
-    const isOutdated =
-      move.asker.type === 'rolling' && !isForPresentChange(this.#model.snapshot, move);
+    const isOutdated = move.asker.type === 'rolling' && !isForPresentChange(this.#model, move);
     if (failure !== undefined && !isOutdated) this.#tryAgain({ ...rest, failure });
   }
 
@@ -173,8 +173,8 @@ class Mover {
   #renew(name: string): void {
     const from = this.#holderOf(name);
     const spec = from?.placed.get(name);
-    const unitRevision = this.#model.snapshot.units.get(name)?.modRevision;
-    if (from === undefined || spec === undefined || unitRevision === undefined) return;
+    const unitRevision = changeRevision(this.#model, name);
+    if (from === undefined || spec === undefined) return;
     const isMoved = this.#moves.some(({ units }) => units.includes(name));
     if (isMoved || this.#free() <= 0) return;
     const departure = depart(this.#model, this.#groupOf(spec, from, true), from, {

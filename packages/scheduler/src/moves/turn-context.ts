@@ -2,6 +2,7 @@ import { execFailed } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { answeringState, arrivalFailure, isHolder } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
+import { isForPresentChange } from './move-progress.ts';
 
 /**
  * The obstacle that keeps a unit from its turn in a rolling change:
@@ -55,4 +56,13 @@ export function awayObstacle({ hosts }: Model, machine: string): Obstacle {
     ? `musterd was stopped on ${machine}`
     : `machine ${machine} is absent`;
   return { type: 'away', reason };
+}
+
+/** Looks for a unit that was tried on other machines with the present change, and ran on none. */
+export function failedMoveOf(model: Model, names: readonly string[]): Obstacle | null {
+  const move = model.snapshot.moves?.moves.find((each) => {
+    const isOurs = each.isOver === true && each.units.some((name) => names.includes(name));
+    return isOurs && isForPresentChange(model, each);
+  });
+  return move === undefined ? null : { type: 'held', reason: move.failure ?? move.reason };
 }

@@ -15,9 +15,15 @@ import {
 import { groupOf } from './departure.ts';
 import { DownBudget, isDownOn, isUpOn } from './down-budget.ts';
 import { decideCopies } from './global-turns.ts';
-import { isForPresentChange } from './move-progress.ts';
-import { awayObstacle, hasFailedOn, holdersOf, isStartingOn } from './turn-context.ts';
+import {
+  awayObstacle,
+  failedMoveOf,
+  hasFailedOn,
+  holdersOf,
+  isStartingOn,
+} from './turn-context.ts';
 import type { Obstacle, TurnContext } from './turn-context.ts';
+import { decideCredentialTurns } from './credential-turns.ts';
 
 /** Units of one template that were changed with one request. */
 interface Group {
@@ -42,23 +48,30 @@ interface Waiting {
 /**
  * Decides which copies get their new content now, in rolling changes. A group goes on when those
  * before have proven themselves, and stops when one has failed. A change that interrupts nothing
- * does not wait.
+ * does not wait. Restarts for credentials get what is left of the budget.
  */
 export function decideTurns(plan: PlanState): RollingChanges {
   const { model, activeMoves, turns } = plan;
-  if (model.pending.size === 0) return { settling: new Set(), toMove: [] };
-  const { settling, toMove } = new Turns({
+  if (model.pending.size + model.credentials.outdated.size === 0)
+    return { settling: new Set(), toMove: [] };
+  const context: TurnContext = {
     model,
     activeMoves,
     turns,
     isProven: (name, machine) => isProven(plan, name, machine),
-  }).decide();
-  return { settling, toMove };
+  };
+  const rolling = new Turns(context).decide();
+  const credentials = decideCredentialTurns(context, rolling.settling);
+  for (const turn of credentials.turns) plan.credentialTurns.add(turn);
+  return { settling: credentials.settling, toMove: [...rolling.toMove, ...credentials.toMove] };
 }
 
 /** Decides as `decideTurns` does. @returns unit → why it does not get its turn now */
 export function findObstacles(context: TurnContext): ReadonlyMap<string, Obstacle> {
-  return new Turns(context).decide().obstacles;
+  const { settling, obstacles } = new Turns(context).decide();
+  const credentials = decideCredentialTurns(context, settling);
+  for (const turn of credentials.turns) context.turns.add(turn);
+  return new Map([...credentials.obstacles, ...obstacles]);
 }
 
 /**
@@ -278,15 +291,6 @@ function rankOf(model: Model, { next, host }: Waiting): number {
   if (isDownOn(model, name, host.id) || hasFailedOn(model, name, host.id)) return 0;
   if (!isUpOn(model, name, host.id)) return 1;
   return mayCauseEviction(next, host) && !needsOtherMachine(model, next, host) ? 3 : 2;
-}
-
-/** Looks for a unit that was tried on other machines with the present change, and ran on none. */
-function failedMoveOf({ snapshot }: Model, names: readonly string[]): Obstacle | null {
-  const move = snapshot.moves?.moves.find((each) => {
-    const isOurs = each.isOver === true && each.units.some((name) => names.includes(name));
-    return isOurs && isForPresentChange(snapshot, each);
-  });
-  return move === undefined ? null : { type: 'held', reason: move.failure ?? move.reason };
 }
 
 function movingObstacle(name: string): Obstacle {

@@ -2,6 +2,7 @@ import { defaultAvailability } from '@muster/core';
 import { hasArrived } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { PlanState } from './plan-state.ts';
+import { isUnlisted } from '../model/copy-address.ts';
 
 /**
  * Whether this leader has seen the unit up on the machine for `MinReadySec=` without a break, so
@@ -10,6 +11,8 @@ import type { PlanState } from './plan-state.ts';
  */
 export function isProven(plan: PlanState, name: string, machine: string): boolean {
   if (!hasArrived(plan.model, name, machine)) return false;
+  // Clients need this time to change over, so it begins when they can find the copy.
+  if (isUnlisted(plan.model, name, machine)) return false;
   const { now, arrivals: before } = plan.options;
   const id = `${name} on ${machine}`;
   const since = before?.get(id) ?? now;

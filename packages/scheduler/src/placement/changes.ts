@@ -13,6 +13,8 @@ import { hasToEndFirst, leavingAssignment } from './leaving.ts';
 import { isWanted } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { presentContent } from '../model/rolling-units.ts';
+import { credentialRevisionFor } from './credential-revision.ts';
+import { homeChange } from './home.ts';
 
 /**
  * Adds the difference between the stored records and the desired placements to the plan, if there
@@ -28,9 +30,13 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
     const stored = current?.get(place.machine);
     const isRenewed =
       (stored === undefined || stored.role === 'successor') && plan.renewing.has(name);
-    const hasTurn = isRenewed || plan.turns.has(`${name} on ${place.machine}`);
+    const copy = `${name} on ${place.machine}`;
+    const hasTurn = isRenewed || plan.turns.has(copy);
+    const hasCredentialTurn = plan.credentialTurns.has(copy);
     const next =
-      unit === undefined ? stored : assignmentFor(plan.model, unit, { place, stored, hasTurn });
+      unit === undefined
+        ? stored
+        : assignmentFor(plan.model, unit, { place, stored, hasTurn, hasCredentialTurn });
     if (next !== undefined && !sameAssignment(stored, next)) assign.push(next);
   }
   const unwanted = assignmentsOf(plan, name).filter(({ machine }) => !wanted.has(machine));
@@ -51,7 +57,8 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
   const failures = failuresToStore(plan, name);
   const hash = machines.length === 0 ? keptContent(plan, unit) : undefined;
   const isSame = isSamePlacement(placement, { machines, failures, hash });
-  if (assign.length === 0 && withdraw.length === 0 && isSame) return;
+  const home = homeChange(plan, name, wanted);
+  if (assign.length === 0 && withdraw.length === 0 && isSame && home.home === undefined) return;
   const isNewSomewhere = assign.some(({ machine, isLeaving }) => {
     const stored = current?.get(machine);
     return (
@@ -68,6 +75,7 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
     ...(whileAbsent.length === 0 ? {} : { whileAbsent }),
     ...(whileShutDown.size === 0 ? {} : { whileShutDown }),
     ...(isNewSomewhere ? { lastCordon: snapshot.lastCordon } : {}),
+    ...home,
     placement: placementOf(name, { machines, failures, hash }),
   });
 }
@@ -159,6 +167,8 @@ interface Place {
   readonly stored: Assignment | undefined;
   /** The machine gets the latest content now, although the change is a rolling one. */
   readonly hasTurn?: boolean;
+  /** The copy gets the latest values of its credentials now. */
+  readonly hasCredentialTurn?: boolean;
 }
 
 /**
@@ -166,9 +176,9 @@ interface Place {
  * unit, in a rolling change when its turn comes.
  */
 export function assignmentFor(
-  model: Pick<Model, 'specs' | 'pending'>,
+  model: Model,
   unit: Unit,
-  { place, stored, hasTurn = false }: Place,
+  { place, stored, hasTurn = false, hasCredentialTurn = false }: Place,
 ): Omit<Assignment, 'modRevision'> {
   const isKept = place.role === 'released' && stored !== undefined;
   const spec = (hasTurn ? model.pending.get(unit.name) : undefined) ?? model.specs.get(unit.name);
@@ -179,7 +189,7 @@ export function assignmentFor(
     ? { hash: stored.hash, restarts: stored.restarts, starts: stored.starts ?? 0 }
     : contentFor(unit, { place, stored, hasTurn }, spec?.hash);
   const { desiredState } = isKept ? stored : unit;
-  return {
+  const next: Omit<Assignment, 'modRevision'> = {
     unit: unit.name,
     machine: place.machine,
     hash,
@@ -191,6 +201,11 @@ export function assignmentFor(
     ...(isBound ? { onPartition: 'stop' } : {}),
     reason: place.reason,
   };
+  const credentialRevision = credentialRevisionFor(model, next, {
+    stored,
+    hasTurn: hasCredentialTurn,
+  });
+  return credentialRevision === 0 ? next : { ...next, credentialRevision };
 }
 
 /** @param present - the file that the unit has at present, on another machine */
@@ -216,6 +231,7 @@ export function sameAssignment(
     a.desiredState === b.desiredState &&
     a.restarts === b.restarts &&
     (a.starts ?? 0) === (b.starts ?? 0) &&
+    (a.credentialRevision ?? 0) === (b.credentialRevision ?? 0) &&
     a.incarnation === b.incarnation &&
     a.role === b.role &&
     a.onPartition === b.onPartition &&

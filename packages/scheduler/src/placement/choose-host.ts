@@ -139,8 +139,8 @@ function bestForMost(
  */
 function commonRefusals(plan: PlanState, unit: UnitSpec): Unplaced['machines'] | null {
   const { model } = plan;
-  const { machineOf, machineId } = unit.requirements;
-  if (machineOf.length > 0 || machineId !== null) return null;
+  const { machineOf, machineId, isSticky } = unit.requirements;
+  if (machineOf.length > 0 || machineId !== null || isSticky) return null;
   const max = maxReasonsFor(plan, unit.name);
   const mismatches = model.index.machineMismatches(unit, max);
   if (mismatches !== null || hostsWith(model, unit.name).size > 0) return mismatches;

@@ -10,6 +10,8 @@ import type { Move, HostAvailability } from './preempt.ts';
 import { scoreReason } from '../selection/score.ts';
 import { chooseHost } from './choose-host.ts';
 import type { UnplacedUnit } from './choose-host.ts';
+import { dataPhrase, homeOf } from '../constraints/sticky.ts';
+import type { Unplaced } from './plan.ts';
 
 /** Finds a machine for a unit, or records why there is none. */
 export function placeUnit(plan: PlanState, unplacedUnit: UnplacedUnit): void {
@@ -31,9 +33,7 @@ export function placeUnit(plan: PlanState, unplacedUnit: UnplacedUnit): void {
     refusals,
   } = chooseHost(plan, unplacedUnit, { endingOn, reservedHost });
   if (best === null) {
-    const reason =
-      plan.model.schedulable.length === 0 ? 'there is no machine' : 'no machine can take it';
-    plan.unplaced.push({ unit: unit.name, reason, machines: refusals });
+    plan.unplaced.push(unplacedOf(plan, unit, refusals));
     if (endingOn.length > 0) reserveBestHost(plan, unplacedUnit, reservedHost);
     return;
   }
@@ -60,6 +60,25 @@ export function placeUnit(plan: PlanState, unplacedUnit: UnplacedUnit): void {
   const reason = plan.relocations.get(unit.name)?.reason ?? moveReason ?? why;
   wanted.set(host.id, { machine: host.id, role: 'holder', reason });
   plan.relocations.delete(unit.name);
+}
+
+function unplacedOf(
+  { model }: PlanState,
+  unit: UnitSpec,
+  machines: Unplaced['machines'],
+): Unplaced {
+  const home = homeOf(model.snapshot, unit);
+  if (home === null) {
+    const reason =
+      model.schedulable.length === 0 ? 'there is no machine' : 'no machine can take it';
+    return { unit: unit.name, reason, machines };
+  }
+  const where = dataPhrase(model.snapshot, unit.name, home);
+  return {
+    unit: unit.name,
+    reason: model.hosts.has(home) ? `${where}, which cannot take it now` : where,
+    machines: machines.filter(({ machine }) => machine === home),
+  };
 }
 
 /**
@@ -125,6 +144,10 @@ function isBound({ requirements }: UnitSpec, stored: Assignment): boolean {
 
 function mayReplaceHolder(plan: PlanState, unit: UnitSpec, holder: Assignment): boolean {
   const { machine } = holder;
+  if (homeOf(plan.model.snapshot, unit) === machine && !isForgotten(plan, machine)) {
+    plan.unplaced.push(unplacedOf(plan, unit, []));
+    return false;
+  }
   if (!plan.options.absentSince.has(machine)) return false;
   if (isBound(unit, holder) && !isCertainlyGone(plan, machine)) {
     const reason = `its machine ${machine} is absent and has to be for longer before OnPartition=stop allows another`;

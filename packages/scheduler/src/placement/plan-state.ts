@@ -41,6 +41,8 @@ export interface PlanState {
    * the name of a unit that has no machine.
    */
   readonly turns: Set<string>;
+  /** Copies that get the latest values of their credentials in this plan: `unit on machine`. */
+  readonly credentialTurns: Set<string>;
   /** unit → the unit with its new content, which it gets on the next machine that it comes to. */
   readonly renewing: Map<string, UnitSpec>;
   /** Units that are decided: nothing moves them any more in this plan. */

@@ -5,8 +5,8 @@ export function allRecordsOf(snapshot: ClusterSnapshot): ChangedRecords {
   const { units, placements, machines, settings, maintenance, assignments, states } = snapshot;
   return {
     isAll: true,
-    addresses: new Set<string>(),
-    credentials: new Set<string>(),
+    addresses: new Set(snapshot.addresses.keys()),
+    credentials: new Set(snapshot.credentials.keys()),
     units: new Set([...units.keys(), ...placements.keys()]),
     machines: new Set([...machines.keys(), ...settings.keys(), ...maintenance.keys()]),
     files: new Set(),

@@ -21,6 +21,7 @@ import { SetsByKey } from '../collections/sets-by-key.ts';
 import { GroupCounts } from '../model/group-counts.ts';
 import { groupCorruptRecords } from '../model/unreadable.ts';
 import { hasOtherContent, updateHostContents } from '../hosts/host-contents.ts';
+import { CredentialIndex } from '../model/credential-index.ts';
 
 /**
  * Builds the model of a snapshot from scratch. @param cache - gets all units, and loses those that
@@ -55,6 +56,7 @@ export class IncrementalModel {
   readonly #outdated = new Set<string>();
   readonly #pending = new Map<string, UnitSpec>();
   readonly #pendingCache: UnitSpecCache = new Map();
+  readonly #credentials = new CredentialIndex();
   readonly #unsettled = new Set<string>();
   readonly #failing = new Set<string>();
   readonly #orphans = new Set<string>();
@@ -95,6 +97,8 @@ export class IncrementalModel {
       this.#readPlacesOn(snapshot, name, machines);
       this.#dirtyFailures.add(name);
     }
+    for (const credential of changed.credentials)
+      for (const name of this.#credentials.usersOf(credential)) this.#dirty.add(name);
     this.#read.clear();
     if (this.#hasSchedulableChanged) this.#updateSchedulable(snapshot);
     if (this.#haveReplacersChanged) this.#readReplacers(snapshot);
@@ -120,6 +124,7 @@ export class IncrementalModel {
       affinity: this.#affinity,
       replacements: this.#replacements,
       pending: this.#pending,
+      credentials: this.#credentials,
       unsettled: this.#unsettled,
       failing: this.#failing,
       orphans: this.#orphans,
@@ -331,6 +336,7 @@ export class IncrementalModel {
     const { units, assignments, placements } = model.snapshot;
     for (const name of this.#dirty) {
       const unit = units.get(name);
+      this.#credentials.update(model, name);
       toggle(this.#unsettled, name, unit !== undefined && !isSettled(model, unit));
       const isKnown = assignments.has(name) || placements.has(name);
       toggle(this.#orphans, name, unit === undefined && isKnown);

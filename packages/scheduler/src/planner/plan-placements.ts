@@ -45,6 +45,7 @@ export function planPlacements(model: Model, options: PlanOptions): Plan {
     successors: new Map(),
     retainedCopies: new Set(),
     turns: new Set(),
+    credentialTurns: new Set(),
     renewing: new Map(),
     decided: new Set(),
     arrivals: new Map(),
@@ -111,7 +112,7 @@ function unfinishedRelocations(
  * The units that this plan has to decide: those that are not settled, and all their followers,
  * because a unit that moves may take them along.
  */
-function unitsToDecide({ model, failing, turns }: PlanState): Unit[] {
+function unitsToDecide({ model, failing, turns, credentialTurns }: PlanState): Unit[] {
   const { unsettled, affinity, snapshot } = model;
   const { rebalance, moves } = snapshot;
   const moved = [...(rebalance?.moves ?? []), ...(moves?.moves ?? [])].flatMap(
@@ -122,7 +123,7 @@ function unitsToDecide({ model, failing, turns }: PlanState): Unit[] {
     ...failing.moves.keys(),
     ...failing.recovered,
     ...moved,
-    ...[...turns].map((turn) => turn.split(' on ')[0] ?? turn),
+    ...[...turns, ...credentialTurns].map((turn) => turn.split(' on ')[0] ?? turn),
   ]);
   // The loop also visits names that are added to the set meanwhile.
   for (const name of names) {

@@ -8,6 +8,7 @@ import type { Model } from '../model/model.ts';
 import { IncrementalModel } from './incremental-model.ts';
 import { planPlacements } from './plan-placements.ts';
 import type { Plan } from '../placement/plan.ts';
+import { AddressPlanner } from '../addresses/address-planner.ts';
 
 /** Planning this many units from scratch takes well under a second. */
 const maxFullCheck = 20_000;
@@ -19,6 +20,7 @@ const partialCheck = 5_000;
  * before.
  */
 export class Planner {
+  readonly addresses = new AddressPlanner();
   readonly #view: Pick<ClusterView, 'snapshot' | 'changed'>;
   readonly #cache: UnitSpecCache;
   /** In larger clusters: the number of units that the last checks have covered. */
@@ -39,7 +41,9 @@ export class Planner {
     const known = changed.isAll ? null : this.#incremental;
     this.#incremental = null;
     const incremental = known ?? this.#begin(snapshot);
-    const model = incremental.update(snapshot, known === null ? allRecordsOf(snapshot) : changed);
+    const records = known === null ? allRecordsOf(snapshot) : changed;
+    const model = incremental.update(snapshot, records);
+    this.addresses.note(model, records);
     this.#incremental = incremental;
     return model;
   }

@@ -10,6 +10,9 @@ type Seen = Pick<
   | 'files'
   | 'assignments'
   | 'states'
+  | 'addresses'
+  | 'homes'
+  | 'credentials'
 >;
 
 const nothing: Seen = {
@@ -21,6 +24,9 @@ const nothing: Seen = {
   files: new Map(),
   assignments: new Map(),
   states: new Map(),
+  addresses: new Map(),
+  homes: new Map(),
+  credentials: new Map(),
 };
 
 /**
@@ -46,11 +52,12 @@ export class ChangeFinder {
     this.#seen = now;
     return {
       isAll,
-      addresses: new Set<string>(),
-      credentials: new Set<string>(),
+      addresses: new Set(differingPairs(before.addresses, now.addresses).keys()),
+      credentials: differing(before.credentials, now.credentials),
       units: union(
         differing(before.units, now.units),
         differing(before.placements, now.placements),
+        differing(before.homes, now.homes),
       ),
       machines: union(
         differing(before.machines, now.machines),
@@ -76,6 +83,9 @@ function copyOf(snapshot: ClusterSnapshot): Seen {
     files: new Map(files),
     assignments: copyOfNested(assignments),
     states: copyOfNested(states),
+    addresses: copyOfNested(snapshot.addresses),
+    homes: new Map(snapshot.homes),
+    credentials: new Map(snapshot.credentials),
   };
 }
 

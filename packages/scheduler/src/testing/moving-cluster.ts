@@ -23,6 +23,8 @@ export class MovingCluster {
   hurry = 0;
   /** Units with this word in their file fail. */
   badWord: string | null = null;
+  /** Units fail if they are started with the credential that was set at this revision. */
+  badValue: number | null = null;
   /** `unit machine` → the file and the number of restarts with which the unit was last started. */
   readonly #contents = new Map<string, string>();
   /** When the leader plans again, in boot-clock ms; null: only when something changes. */
@@ -109,17 +111,18 @@ export class MovingCluster {
   }
 
   /** Whether the unit has to be restarted, because its file or its counter has changed. */
-  #hasChanged({ unit, machine, hash, restarts }: Assignment): boolean {
+  #hasChanged({ unit, machine, hash, restarts, credentialRevision = 0 }: Assignment): boolean {
     const key = `${unit} ${machine}`;
     const { files, machines } = this.cluster;
     const comparesFiles = (machines.get(machine)?.recordVersion ?? 0) >= 2;
     const content = comparesFiles ? runtimeHash(parseUnitFile(files.get(hash) ?? '')) : hash;
-    const [before, now] = [this.#contents.get(key), `${content} ${restarts}`];
+    const [before, now] = [this.#contents.get(key), `${content} ${restarts} ${credentialRevision}`];
     this.#contents.set(key, now);
     return before !== undefined && before !== now;
   }
 
-  #isBroken({ unit, hash, machine }: Assignment): boolean {
+  #isBroken({ unit, hash, machine, credentialRevision = 0 }: Assignment): boolean {
+    if (credentialRevision === this.badValue) return true;
     if (machine === this.badMachine) return true;
     const text = this.cluster.files.get(hash) ?? '';
     return this.broken.has(unit) || (this.badWord !== null && text.includes(this.badWord));

@@ -26,6 +26,9 @@ import type {
   UnitCounts,
   UnitState,
   UpdateGroup,
+  Address,
+  Credential,
+  Home,
 } from '@muster/core';
 import { updateAbsences } from '../liveness/absence.ts';
 import type { Absences } from '../placement/plan.ts';
@@ -58,6 +61,9 @@ export class PlannedCluster {
   readonly assignments = new Map<string, Map<string, Assignment>>();
   readonly states = new Map<string, Map<string, UnitState>>();
   readonly settings = new Map<string, MachineSettings>();
+  readonly addresses = new Map<string, Map<string, Address>>();
+  readonly homes = new Map<string, Home>();
+  readonly credentials = new Map<string, Credential>();
   readonly corrupt: CorruptRecord[] = [];
   brake: Brake | null = null;
   policy: Policy | null = null;
@@ -204,9 +210,9 @@ export class PlannedCluster {
       moves: this.moves,
       losses: this.losses,
       maintenance: this.maintenance,
-      addresses: new Map(),
-      homes: new Map(),
-      credentials: new Map(),
+      addresses: this.addresses,
+      homes: this.homes,
+      credentials: this.credentials,
       lastCordon: this.lastCordon,
       updateGroups: this.updateGroups,
       projects: new Map(),
@@ -289,6 +295,9 @@ export class PlannedCluster {
       for (const a of change.assign) byMachine.set(a.machine, { ...a, modRevision });
       if (byMachine.size === 0) this.assignments.delete(change.unit);
       else this.assignments.set(change.unit, byMachine);
+      const { unit, home } = change;
+      if (home === null) this.homes.delete(unit);
+      else if (home !== undefined) this.homes.set(unit, { ...home, unit, modRevision });
       if (change.placement === null) this.placements.delete(change.unit);
       else this.placements.set(change.unit, { ...change.placement, modRevision });
     }

@@ -1,0 +1,64 @@
+import type { AddressChange, ChangedRecords } from '@muster/core';
+import type { Model } from '../model/model.ts';
+import type { Absences, Plan } from '../placement/plan.ts';
+import { addressChange } from './listed-copies.ts';
+
+/**
+ * Finds the address records that are out of date, and looks only at units whose records have
+ * changed. A unit is looked at until the snapshot has its addresses, so a failed write is repeated.
+ */
+export class AddressPlanner {
+  #units = new Set<string>();
+  readonly #machines = new Set<string>();
+  #failed: Absences = new Map();
+
+  /** Has to be called after each update of the model. */
+  note({ snapshot, specs, pending }: Model, changed: ChangedRecords): void {
+    const { units, addresses, assignments, states, machines } = changed;
+    for (const names of [units, addresses, assignments.keys(), states.keys()]) {
+      for (const name of names) {
+        const spec = specs.get(name);
+        const hasNoName =
+          spec !== undefined && (spec.ports ?? pending.get(name)?.ports) === undefined;
+        if (!hasNoName || snapshot.addresses.has(name)) this.#units.add(name);
+      }
+    }
+    for (const machine of machines) this.#machines.add(machine);
+  }
+
+  /** @param plan - made from this model, with these failed machines */
+  plan(model: Model, plan: Plan, failed: Absences): AddressChange[] {
+    const { snapshot, unreadableUnits } = model;
+    const names = this.#takeUnits(model, failed);
+    if (names.size === 0) return [];
+    const moving = new Set([
+      ...plan.changes.map(({ unit }) => unit),
+      ...[...plan.moves, ...plan.requestedMoves].flatMap(({ move }) => move.units),
+    ]);
+    const isOnItsWay = (unit: string): boolean =>
+      moving.has(unit) || (snapshot.states.get(unit)?.size ?? 0) > 0;
+    return [...names].flatMap((name) => {
+      const isUnreadable = unreadableUnits.has(name);
+      const change = isUnreadable ? null : addressChange(model, name, { failed, isOnItsWay });
+      const isBetween = snapshot.addresses.has(name) && !snapshot.assignments.has(name);
+      if (change !== null || isUnreadable || isBetween) this.#units.add(name);
+      return change ?? [];
+    });
+  }
+
+  #takeUnits({ assigned, specs, pending, snapshot }: Model, failed: Absences): ReadonlySet<string> {
+    const names = this.#units;
+    for (const machine of failed.keys())
+      if (!this.#failed.has(machine)) this.#machines.add(machine);
+    for (const machine of this.#machines) {
+      for (const name of assigned.get(machine) ?? []) {
+        const ports = specs.get(name)?.ports ?? pending.get(name)?.ports;
+        if (ports !== undefined || snapshot.addresses.has(name)) names.add(name);
+      }
+    }
+    this.#machines.clear();
+    this.#failed = failed;
+    this.#units = new Set();
+    return names;
+  }
+}

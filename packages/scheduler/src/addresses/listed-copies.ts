@@ -1,0 +1,73 @@
+import type { Address, AddressChange, Assignment } from '@muster/core';
+import { isHolder, isWanted } from '../hosts/unit-status.ts';
+import { addressOf } from '../model/copy-address.ts';
+import type { AddressContent } from '../model/copy-address.ts';
+import type { Model } from '../model/model.ts';
+
+export interface Circumstances {
+  /** Absent machines that count as failed. Others may only have lost their lease in an outage. */
+  readonly failed: Pick<ReadonlySet<string>, 'has'>;
+  /** Whether a unit without a machine is about to get one. */
+  readonly isOnItsWay: (unit: string) => boolean;
+}
+
+/** Returns the writes that bring the addresses of a unit up to date; null: they are. */
+export function addressChange(
+  model: Model,
+  unit: string,
+  circumstances: Circumstances,
+): AddressChange | null {
+  const stored = model.snapshot.addresses.get(unit);
+  const listed = listedCopies(model, unit, circumstances);
+  const machines = new Set(listed.map(({ machine }) => machine));
+  const put = listed.filter((address) => !isSame(stored?.get(address.machine), address));
+  const remove = [...(stored?.keys() ?? [])].filter((machine) => !machines.has(machine));
+  return put.length + remove.length === 0 ? null : { unit, put, remove };
+}
+
+/**
+ * Clients are sent to the machines that hold the unit, and to an old copy only while no holder is
+ * up. A unit between two machines keeps its last address, so that its name stays known.
+ */
+function listedCopies(
+  model: Model,
+  name: string,
+  { failed, isOnItsWay }: Circumstances,
+): AddressContent[] {
+  const { units, assignments, addresses, machines } = model.snapshot;
+  const unit = units.get(name);
+  if (unit === undefined || !isWanted(unit)) return [];
+  const stored = addresses.get(name);
+  const addressesOf = (copies: readonly Assignment[]): AddressContent[] =>
+    copies.flatMap((copy) => {
+      if (machines.has(copy.machine)) return addressOf(model, copy) ?? [];
+      const last = stored?.get(copy.machine);
+      if (last === undefined) return [];
+      return failed.has(copy.machine) ? asDown(last) : last;
+    });
+  const copies = [...(assignments.get(name)?.values() ?? [])];
+  const holders = addressesOf(copies.filter(isHolder));
+  if (holders.some(({ isUp }) => isUp)) return holders;
+  const old = addressesOf(copies.filter(({ role }) => role === 'released')).filter(
+    ({ isUp }) => isUp,
+  );
+  if (old.length > 0) return old;
+  if (copies.some(isHolder)) return holders;
+  return copies.length > 0 || isOnItsWay(name) ? [...(stored?.values() ?? [])].map(asDown) : [];
+}
+
+function asDown({ unit, machine, ip, hostname, ports }: Address): AddressContent {
+  return { unit, machine, ip, hostname, ports, isUp: false };
+}
+
+function isSame(a: Address | undefined, b: AddressContent): boolean {
+  return (
+    a?.isUp === b.isUp &&
+    a.ip === b.ip &&
+    a.hostname === b.hostname &&
+    a.ports.length === b.ports.length &&
+    a.ports.every(
+      ({ port, protocol }, i) => b.ports[i]?.port === port && b.ports[i].protocol === protocol,
+    )
+  );
+}

@@ -1,0 +1,59 @@
+import { movesUnderWay } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core';
+import type { UnitSpec } from '../hosts/unit-spec.ts';
+import type { Constraint } from './constraint.ts';
+
+/** `Sticky=yes`: only the machine with the unit's data takes it, or one that a user moves it to. */
+export const sticky: Constraint = {
+  reject: (unit, { id }, { snapshot }) => {
+    const home = homeOf(snapshot, unit);
+    if (home === null || home === id || chosenMachine(snapshot, unit.name, home) === id)
+      return null;
+    return dataPhrase(snapshot, unit.name, home);
+  },
+  // A user has given the unit another home while this machine was absent.
+  evict: ({ name, requirements }, { id }, { snapshot }) => {
+    const home = requirements.isSticky ? snapshot.homes.get(name)?.machine : undefined;
+    return home === undefined || home === id ? null : dataPhrase(snapshot, name, home);
+  },
+};
+
+/**
+ * Returns the machine that has the data of a sticky unit. A unit that has just gained the option has
+ * no record yet, and its data are where it is assigned. null: it may go to any machine.
+ */
+export function homeOf(snapshot: ClusterSnapshot, { name, requirements }: UnitSpec): string | null {
+  if (!requirements.isSticky) return null;
+  const stored = snapshot.homes.get(name);
+  if (stored !== undefined) return stored.machine;
+  const [first = null] = [...(snapshot.assignments.get(name)?.values() ?? [])]
+    .filter(({ role }) => role === 'holder')
+    .map(({ machine }) => machine)
+    .filter((machine) => snapshot.losses.get(machine)?.isForgotten !== true)
+    .sort();
+  return first;
+}
+
+/** Returns the machine to which a user moves the unit from this one, or null. */
+export function chosenMachine(
+  { moves }: ClusterSnapshot,
+  name: string,
+  machine: string,
+): string | null {
+  const move = movesUnderWay(moves).find(({ asker, units, from, order }) => {
+    return (
+      asker.type === 'user' && order === 'stop-first' && from === machine && units.includes(name)
+    );
+  });
+  return move?.to ?? null;
+}
+
+export function dataPhrase(
+  { machines, homes }: ClusterSnapshot,
+  name: string,
+  home: string,
+): string {
+  const present = machines.get(home);
+  if (present !== undefined) return `its data are on ${present.hostname}`;
+  return `its data are on ${homes.get(name)?.hostname ?? home}, which is absent`;
+}
