@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { checkUnitFile } from './options/check-unit-file.ts';
 import { reservedNameProblem } from './unit-file/reserved-names.ts';
 import { parseUnitFile } from './unit-file/parser.ts';
@@ -7,11 +7,13 @@ import { checkUnitName } from './unit-file/unit-name.ts';
 import { quadletUnitName } from './quadlet/file-names.ts';
 
 const directory = join(__dirname, '../../../units');
-const names = readdirSync(directory).filter((name) => !/\.(?:md|yaml|d)$/.test(name));
+const names = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((name) =>
+  /\.(?!(?:md|yaml|d|conf)$)\w+$/.test(name),
+);
 
 test.each(names)('the example %s has no problems or warnings, also as an instance', (name) => {
   const text = readFileSync(join(directory, name), 'utf8');
-  for (const file of [name, name.replace('@.', '@1.')]) {
+  for (const file of [name, name.replace('@.', '@1.')].map((path) => basename(path))) {
     const unit = quadletUnitName(file) ?? file;
     expect([checkUnitName(unit), reservedNameProblem(unit)]).toEqual([null, null]);
     expect(checkUnitFile(parseUnitFile(text), unit)).toEqual({ problems: [], warnings: [] });

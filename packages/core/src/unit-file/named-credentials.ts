@@ -53,11 +53,11 @@ export function credentialWarnings(file: UnitFile, unit: string): string[] {
 }
 
 const execSections: readonly string[] = ['Service', 'Socket', 'Mount', 'Swap'];
-/** The path begins a word or follows a short flag. After `:` it is a path inside a container. */
+/** The path begins a word or follows a short flag. The target of a mount does not count. */
 const pathPattern =
-  /(?<=^|[\s"'=<,(|!@]|file:|file:\/\/)(-[a-zA-Z]?)?(?:\/run|%t)\/credstore\/([^\s"'`:,;|&<>()\\]+)/g;
-/** These options test for the file, or may create or remove it. */
-const tolerantOptions = /^(?:Condition|Path|ExecCondition$|ExecStartPre$|ExecStop)/;
+  /(?<=^|[\s"'=<,(|!@]|file:|file:\/\/)(?<!,(?:dst|destination|target)=)(-[a-zA-Z]?)?(?:\/run|%t)\/credstore\/([^\s"'`:,;|&<>()\\]+)/g;
+/** These options test for the file, may create or remove it, or mean a path in a container. */
+const tolerantOptions = /^(?:Condition|Path|Exec$|ExecCondition$|ExecStartPre$|ExecStop)/;
 
 function mentionsIn(file: UnitFile, unit: string): NamedCredential[] {
   if (!file.options.some((o) => o.name === 'LoadCredential' || mayNameCredentials(o.value))) {

@@ -1,0 +1,2 @@
+# Units that pass names on to programs which do not follow them: musterctl apply units/names
+project: names
