@@ -12,6 +12,4 @@ process.title = name;
 const cache = Buffer.from(getRawAsset(`${program}.cache`));
 new Script(Buffer.from(getRawAsset(program)).toString('latin1'), {
   filename: `${program}.cjs`,
-  // V8 ignores a cache that does not fit, for example because of NODE_OPTIONS.
-  cachedData: cache.length > 0 ? cache : undefined,
-}).runInThisContext()(require);
+}).runInThisContext()(require, cache);

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
-import { Script } from 'node:vm';
+import { createCodeCache } from '../code-cache.mjs';
 
 const [executable, arch, dist, postject] = process.argv.slice(2);
 const { inject } = createRequire(import.meta.url)(postject);
@@ -31,12 +31,11 @@ function toAscii(code) {
 
 for (const program of ['musterctl', 'musterd']) {
   const body = readFileSync(`${program}.cjs`, 'utf8').replace(/^#!.*/, '');
-  const source = `(function (require) {${toAscii(body)}\n})`;
+  const source = `(function (require, codeCache) {${toAscii(body)}\n})`;
   addAsset(program, source);
   // A code cache fits only the architecture that made it. musterd starts too rarely to need one.
   const isCached = program === 'musterctl' && arch === process.arch;
-  const script = new Script(source, { filename: `${program}.cjs` });
-  addAsset(`${program}.cache`, isCached ? script.createCachedData() : '');
+  addAsset(`${program}.cache`, isCached ? createCodeCache(source) : '');
 }
 
 const config = { main: 'main.cjs', output: 'blob', disableExperimentalSEAWarning: true, assets };

@@ -1,7 +1,7 @@
 import { expandRanges } from './args/expand-ranges.ts';
 import { filterByUnit, selectUnits } from './units/select-units.ts';
 import { formatTable } from './output/table.ts';
-import { unitNameOf } from './units/unit-sources.ts';
+import { unitNameOf } from './directory/file-names.ts';
 
 test.each<[string, string, string[]]>([
   ['a plain name', 'web', ['web']],

@@ -15,7 +15,7 @@ import type { ProjectClient } from './project-client.ts';
 import { UnreachableError } from './endpoint.ts';
 import { sendToAnyVersion } from './older-daemon.ts';
 import { readError, readJson, readSilentSince } from './read-answer.ts';
-import { createTransport, receive, send } from './transport.ts';
+import { createTransport, readLocally, receive, send } from './transport.ts';
 import { changeHoldMs } from '../v1/types.ts';
 import type {
   RebalanceBegunBody,
@@ -202,14 +202,14 @@ export function createApiClient(options: ApiClientOptions): ApiClient {
     return value;
   };
   const json = async <T>(method: string, path: string, body?: unknown): Promise<T> => {
-    const text = await textOf(transport, { method, path, body, silenceMs: timeoutMs });
+    const text = await jsonTextOf(transport, { method, path, body, silenceMs: timeoutMs });
     return readAnswer<T>(text);
   };
   const longPoll = async <T>(path: string, revision: number, signal?: AbortSignal): Promise<T> => {
     const silenceMs = timeoutMs + (revision === 0 ? 0 : changeHoldMs);
     const query = `${path.includes('?') ? '&' : '?'}newerThan=${revision}`;
     const call = { method: 'GET', path: `${path}${query}`, silenceMs, signal };
-    return readAnswer<T>(await textOf(transport, call));
+    return readAnswer<T>(await jsonTextOf(transport, call));
   };
   const unitPath = (name: string): string => `/v1/units/${encodeURIComponent(name)}`;
   return {
@@ -291,6 +291,13 @@ async function* streamOf(
   await throwIfError(transport, response);
   onBegin?.();
   yield* receive(transport, response);
+}
+
+async function jsonTextOf(transport: TransportOptions, call: Call): Promise<string> {
+  const local = await readLocally(transport, call);
+  if (local === null) return textOf(transport, call);
+  if (local.status >= 200 && local.status < 300) return local.text;
+  throw new ApiError(local.status, readError(local.status, local.text));
 }
 
 function textOf(transport: TransportOptions, call: Call): Promise<string> {

@@ -1,5 +1,4 @@
 import { Agent } from 'node:http';
-import type { ClientRequest } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Endpoint } from './endpoint.ts';
 
@@ -32,7 +31,9 @@ const idleMs = 3000;
  * for the next request, and `inTurn` runs short requests one after the other. So a command needs a
  * single connection, and one more for each stream that it reads at the same time.
  */
-export class StreamAgent extends Agent {
+export class StreamAgent {
+  /** For node:http. It is a field and no base class, so that this file does not load that module. */
+  readonly http = new Agent({ keepAlive: true });
   readonly #dial: () => Connection;
   readonly #secure: (stream: Connection) => Connection;
   readonly #idle = new Map<Duplex, NodeJS.Timeout>();
@@ -41,7 +42,14 @@ export class StreamAgent extends Agent {
 
   /** @param secure - adds TLS to a stream, or returns the stream itself */
   constructor(dial: () => Connection, secure: (stream: Connection) => Connection) {
-    super({ keepAlive: true });
+    const reuseSocket = this.http.reuseSocket.bind(this.http);
+    this.http.createConnection = () => this.#createConnection();
+    this.http.keepSocketAlive = (stream) => this.#keepAlive(stream);
+    this.http.reuseSocket = (stream, request) => {
+      this.#endIdle(stream);
+      // This removes the listeners of an idle connection, which would close it in Node 22 and later.
+      reuseSocket(stream, request);
+    };
     this.#dial = dial;
     this.#secure = secure;
   }
@@ -61,7 +69,7 @@ export class StreamAgent extends Agent {
     return mine;
   }
 
-  override createConnection(): Duplex {
+  #createConnection(): Duplex {
     const bytes = this.#dial();
     this.#failure = null;
     bytes.on('error', (error) => (this.#failure = error));
@@ -70,19 +78,10 @@ export class StreamAgent extends Agent {
     return stream;
   }
 
-  // The base class calls methods of net.Socket here, which other streams lack.
-  override keepSocketAlive(stream: Duplex): boolean {
+  // Node's own agent calls methods of net.Socket here, which other streams lack.
+  #keepAlive(stream: Duplex): boolean {
     this.#idle.set(stream, setTimeout(() => stream.destroy(), idleMs).unref());
     return true;
-  }
-
-  /**
-   * The base class removes the listeners with which it watches an idle connection. In Node 22 and
-   * later they would otherwise close it.
-   */
-  override reuseSocket(stream: Duplex, request: ClientRequest): void {
-    this.#endIdle(stream);
-    super.reuseSocket(stream, request);
   }
 
   #endIdle(stream: Duplex): void {

@@ -6,6 +6,7 @@ import { StreamAgent } from './stream-agent.ts';
 import type { Dialer } from './stream-agent.ts';
 import { parseEndpoints } from './target.ts';
 import type { ClientTls, Target } from './target.ts';
+import { isPlain, noAnswer, socketGet } from './socket-get.ts';
 
 export interface ApiClientOptions extends Target {
   /**
@@ -109,11 +110,47 @@ export async function send(options: TransportOptions, call: Call): Promise<Incom
     const rank = (url: string): number => (url === options.endpoint.shown ? 0 : 1);
     onServers?.(servers.split(',').sort((a, b) => rank(a) - rank(b)));
   }
-  const isForbidden = response.statusCode === 403 && endpoint.type === 'unix';
-  const target = isForbidden && typeof cluster === 'string' ? (fallback?.(cluster) ?? null) : null;
-  if (target === null) return response;
+  if (!switchToFallback(options, { endpoint, fallback }, response.statusCode, cluster))
+    return response;
   response.destroy();
-  return send(Object.assign(options, destinationOf(target), { fallback: undefined }), call);
+  return send(options, call);
+}
+
+/** Changes the destination if a socket has forbidden a request, and there is another way. */
+function switchToFallback(
+  options: TransportOptions,
+  asked: Pick<TransportOptions, 'endpoint' | 'fallback'>,
+  status: number | undefined,
+  cluster: unknown,
+): boolean {
+  if (status !== 403 || asked.endpoint.type !== 'unix' || typeof cluster !== 'string') return false;
+  const target = asked.fallback?.(cluster) ?? null;
+  if (target !== null) Object.assign(options, destinationOf(target), { fallback: undefined });
+  return target !== null;
+}
+
+/** Makes the most common request, a read from this machine's socket. null: use `send` for it. */
+export async function readLocally(
+  options: TransportOptions,
+  { method, path, silenceMs, signal }: Call,
+): Promise<{ readonly status: number; readonly text: string } | null> {
+  const { endpoint, fallback, others, agent, trace, user } = options;
+  if (endpoint.type !== 'unix' || others.length > 0 || agent !== null) return null;
+  const request = {
+    socketPath: endpoint.socketPath,
+    path,
+    headers: callerHeaders(user),
+    silenceMs,
+  };
+  if (method !== 'GET' || signal !== undefined || !isPlain(request)) return null;
+  const begun = process.uptime();
+  const { status, headers, text } = await socketGet(request).catch((cause: unknown) => {
+    throw unreachable(endpoint, cause);
+  });
+  trace?.(`GET ${path} ${status} after ${Math.round((process.uptime() - begun) * 1000)} ms`);
+  return switchToFallback(options, { endpoint, fallback }, status, headers.get('muster-cluster'))
+    ? null
+    : { status, text };
 }
 
 async function sendToFirst(options: TransportOptions, call: Call): Promise<IncomingMessage> {
@@ -172,8 +209,7 @@ function sendOnce(
     let allowedMs = call.answerMs ?? call.silenceMs ?? 0;
     request.setTimeout(allowedMs);
     request.on('timeout', () => {
-      const seconds = Math.round(allowedMs / 100) / 10;
-      request.destroy(unreachable(endpoint, new Error(`no answer within ${seconds} s`)));
+      request.destroy(unreachable(endpoint, noAnswer(allowedMs)));
     });
     request.on('error', fail);
     request.on('response', (response) => {
@@ -230,15 +266,18 @@ function requestOptions(
     // Otherwise Node derives a server name, which takes 2 ms at the start of musterctl.
     ...(endpoint.type === 'https' ? {} : { servername: '' }),
     method,
-    agent: agent ?? false,
+    agent: agent?.http ?? false,
     ...(signal === undefined ? {} : { signal }),
     headers: {
-      'User-Agent': 'musterctl',
+      ...callerHeaders(user),
       ...(acceptEncoding === undefined ? {} : { 'Accept-Encoding': acceptEncoding }),
-      ...(user === null ? {} : { 'Muster-User': user }),
       ...(body === null
         ? {}
         : { 'Content-Type': 'application/json', 'Content-Length': body.length }),
     },
   };
+}
+
+function callerHeaders(user: string | null): Record<string, string> {
+  return { 'User-Agent': 'musterctl', ...(user === null ? {} : { 'Muster-User': user }) };
 }

@@ -3,6 +3,7 @@ import { UsageError } from './errors.ts';
 import { createProgram } from '../program.ts';
 import { readArguments } from './read-arguments.ts';
 import type { Terminal } from '../output/terminal.ts';
+import type { Command } from 'commander';
 
 const terminal: Terminal = {
   print: () => {},
@@ -17,45 +18,54 @@ const terminal: Terminal = {
 const connect = (): never => {
   throw new Error('nothing is to be connected');
 };
-const programs = (['musterctl', 'fleetctl'] as const).map((programName) => ({
-  programName,
-  program: createProgram({ terminal, environment: {}, programName, connect, close: () => {} }),
-}));
 
 const usual =
   'list-units des ssh st help metadata set journal -- - --l -l --full --full=true --full=no --no-block ' +
   '-fn -n --fields --fields=a --endpoint -endpoint=x --experimental-api --nonsense = --=';
 const word = fc.oneof(fc.constantFrom(...usual.split(' '), ''), fc.string());
 
-describe.each(programs)('random words as arguments of $programName', ({ programName, program }) => {
-  const read = (words: readonly string[]): string[] | null => {
-    try {
-      return readArguments(program, words, programName);
-    } catch (error) {
-      if (error instanceof UsageError) return null;
-      throw error;
-    }
-  };
+describe.each(['musterctl', 'fleetctl'] as const)(
+  'random words as arguments of %s',
+  (programName) => {
+    let program: Command;
+    beforeAll(async () => {
+      program = await createProgram({
+        terminal,
+        environment: {},
+        programName,
+        connect,
+        close: () => {},
+      });
+    });
+    const read = (words: readonly string[]): string[] | null => {
+      try {
+        return readArguments(program, words, programName);
+      } catch (error) {
+        if (error instanceof UsageError) return null;
+        throw error;
+      }
+    };
 
-  test('are accepted, or refused with a UsageError', () => {
-    fc.assert(fc.property(fc.array(word), (words) => void read(words)));
-  });
+    test('are accepted, or refused with a UsageError', () => {
+      fc.assert(fc.property(fc.array(word), (words) => void read(words)));
+    });
 
-  test('do not change when they are normalized again', () => {
-    fc.assert(
-      fc.property(fc.array(word), (words) => {
-        const once = read(words);
-        expect(once === null ? null : read(once)).toEqual(once);
-      }),
-    );
-  });
+    test('do not change when they are normalized again', () => {
+      fc.assert(
+        fc.property(fc.array(word), (words) => {
+          const once = read(words);
+          expect(once === null ? null : read(once)).toEqual(once);
+        }),
+      );
+    });
 
-  test('stay unchanged after --', () => {
-    fc.assert(
-      fc.property(fc.array(word), (words) => {
-        const read1 = read(['list-units', '--', ...words]);
-        expect(read1).toEqual(['list-units', '--', ...words]);
-      }),
-    );
-  });
-});
+    test('stay unchanged after --', () => {
+      fc.assert(
+        fc.property(fc.array(word), (words) => {
+          const read1 = read(['list-units', '--', ...words]);
+          expect(read1).toEqual(['list-units', '--', ...words]);
+        }),
+      );
+    });
+  },
+);

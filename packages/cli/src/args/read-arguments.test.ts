@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
 import { verbHelp } from '../help/help.ts';
 import { programNameOf } from './program-name.ts';
-import { createProgram, verbs as allVerbs } from '../program.ts';
+import { createProgram } from '../program.ts';
+import { verbs as allVerbs } from '../verbs.ts';
 import { readArguments } from './read-arguments.ts';
 import type { ProgramName } from './program-name.ts';
 import type { Terminal } from '../output/terminal.ts';
@@ -27,8 +28,8 @@ const dryContext = {
 };
 
 /** Returns the whole command line with verbs that do nothing. */
-function dryProgram(programName: ProgramName): Command {
-  const program = createProgram({ ...dryContext, programName });
+async function dryProgram(programName: ProgramName): Promise<Command> {
+  const program = await createProgram({ ...dryContext, programName });
   for (const verb of program.commands.flatMap((each) => [each, ...each.commands])) {
     if (verb.commands.length === 0) verb.action(() => {});
     verb.exitOverride().configureOutput({ writeErr: () => {} });
@@ -36,12 +37,17 @@ function dryProgram(programName: ProgramName): Command {
   return program.configureOutput({ writeErr: () => {} });
 }
 
+let programs: Record<ProgramName, Command>;
+beforeAll(async () => {
+  programs = { musterctl: await dryProgram('musterctl'), fleetctl: await dryProgram('fleetctl') };
+});
+
 function words(line: string): string[] {
   return line.split(' ').map((word) => word.replace(/^'(.*)'$/, '$1'));
 }
 
 const read = (line: string, programName: ProgramName = 'musterctl'): string =>
-  readArguments(dryProgram(programName), words(line), programName).join(' ');
+  readArguments(programs[programName], words(line), programName).join(' ');
 
 test.each<[string, ProgramName]>([
   ['/usr/local/bin/fleetctl', 'fleetctl'],
@@ -143,9 +149,16 @@ describe('normalizing the command line', () => {
   });
 });
 
-test.each(Object.keys(allVerbs))('if the first word is %s, only that verb is defined', (verb) => {
-  const program = createProgram({ ...dryContext, programName: 'fleetctl' }, verb);
-  expect(program.commands.map((command) => command.name())).toEqual([verb]);
+test.each<[string, string[]]>([
+  ...Object.keys(allVerbs)
+    .filter((verb) => verb !== '__complete')
+    .map((verb): [string, string[]] => [verb, [verb]]),
+  ['--cluster web --debug --timeout=3 cat stop', ['cat']],
+  ['--machine web status', Object.keys(allVerbs)],
+  ['des web', Object.keys(allVerbs)],
+])('"%s" loads only the verbs that it may need', async (line, expected) => {
+  const program = await createProgram({ ...dryContext, programName: 'fleetctl' }, words(line));
+  expect(program.commands.map((command) => command.name())).toEqual(expected);
 });
 
 describe('help', () => {
@@ -154,26 +167,23 @@ describe('help', () => {
       [`${above}${verb.name()}`, verb],
       ...verbs(verb, `${above}${verb.name()} `),
     ]);
-  const program = dryProgram('musterctl');
 
   test('every verb has an example, and there are no examples for other verbs', () => {
-    const names = verbs(program)
+    const names = verbs(programs.musterctl)
       .map(([name]) => name)
       .filter((name) => !name.startsWith('_'));
     expect(Object.keys(verbHelp).sort()).toEqual(names.sort());
     expect(Object.values(verbHelp).filter(({ examples }) => examples.length === 0)).toEqual([]);
   });
 
-  test.each(verbs(program).filter(([name]) => !name.startsWith('_')))(
-    'the help of %s shows its example',
-    (name, verb) => {
-      let text = '';
-      verb.configureOutput({ writeOut: (piece) => (text += piece) }).outputHelp();
-      expect(text).toContain(`Usage: musterctl ${name}`);
-      expect(text).toContain('Example:\n');
-      expect(text).toContain(`  musterctl ${verbHelp[name]?.examples[0]?.[0]}\n`);
-    },
-  );
+  test.each(Object.keys(verbHelp))('the help of %s shows its example', (name) => {
+    const verb = new Map(verbs(programs.musterctl)).get(name);
+    let text = '';
+    verb?.configureOutput({ writeOut: (piece) => (text += piece) }).outputHelp();
+    expect(text).toContain(`Usage: musterctl ${name}`);
+    expect(text).toContain('Example:\n');
+    expect(text).toContain(`  musterctl ${verbHelp[name]?.examples[0]?.[0]}\n`);
+  });
 
   const examples = Object.entries(verbHelp).flatMap(([verb, { examples: all }]) =>
     all.map(([line]) => ({ verb, line })),
@@ -184,7 +194,7 @@ describe('help', () => {
     const isDefault = verb === 'rebalance run' && line.startsWith(`${group} `);
     expect(`${line} `.startsWith(`${verb} `) || verb === 'metadata' || isDefault).toBe(true);
     for (const name of ['musterctl', 'fleetctl'] as const) {
-      const dry = dryProgram(name);
+      const dry = await dryProgram(name);
       await dry.parseAsync(readArguments(dry, words(line), name), { from: 'user' });
     }
   });

@@ -10,7 +10,7 @@ import { eventLine } from '../output/event-line.ts';
 import { expandRanges } from '../args/expand-ranges.ts';
 import { findMachine } from '../connection/find-machine.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { isPattern, unitNameOf } from '../units/unit-sources.ts';
+import { isPattern, unitNameOf } from '../directory/file-names.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 
 interface Options {

@@ -27,18 +27,18 @@ const terminal: Terminal = {
   openScreen: () => null,
 };
 
-function programFor(
+async function programFor(
   programName: ProgramName,
   environment: Record<string, string>,
-): { program: Command; offer: (args: string[]) => Promise<string[]> } {
+): Promise<{ program: Command; offer: (args: string[]) => Promise<string[]> }> {
   const context = createContext({ terminal, environment, programName });
-  const program = createProgram(context);
+  const program = await createProgram(context);
   return { program, offer: (args) => complete(program, context, { shell: 'zsh', args }) };
 }
 
 /** Returns the candidates for the last of the words, without their descriptions. */
 async function offered(...words: string[]): Promise<string[]> {
-  const { offer } = programFor('musterctl', {});
+  const { offer } = await programFor('musterctl', {});
   const [, ...lines] = await offer(['--endpoint', current().socket, ...words]);
   return lines.map((line) => line.replace(/\t.*/, ''));
 }
@@ -200,7 +200,7 @@ describe('other words', () => {
   });
 
   test('file names are left to the shell', async () => {
-    const { offer } = programFor('musterctl', {});
+    const { offer } = await programFor('musterctl', {});
     const first = async (...words: string[]): Promise<string | undefined> =>
       (await offer(words))[0];
     expect(await first('submit', '')).toMatch(/(^| )service .*timer/);
@@ -213,7 +213,7 @@ describe('other words', () => {
 });
 
 test('candidates have descriptions', async () => {
-  const { offer } = programFor('musterctl', {});
+  const { offer } = await programFor('musterctl', {});
   const to = ['--endpoint', current().socket];
   expect(await offer([...to, 'ssh', 'host-1'])).toEqual(['-', 'host-12\t10.0.0.1']);
   expect(await offer([...to, 'destroy', 'web'])).toEqual([
@@ -230,11 +230,11 @@ test('candidates have descriptions', async () => {
 
 describe('requests to the cluster', () => {
   test('go to the endpoint of the completed line, or else to that of the environment', async () => {
-    const { offer } = programFor('fleetctl', { FLEETCTL_ENDPOINT: current().socket });
+    const { offer } = await programFor('fleetctl', { FLEETCTL_ENDPOINT: current().socket });
     expect(await offer(['stop', 'web'])).toEqual(['-', 'web@1.service\tlaunched']);
     const nowhere = 'unix:/nope.sock';
     expect(await offer(['--endpoint', nowhere, 'stop', 'web'])).toEqual(['-']);
-    const other = programFor('fleetctl', { FLEETCTL_ENDPOINT: nowhere });
+    const other = await programFor('fleetctl', { FLEETCTL_ENDPOINT: nowhere });
     expect(await other.offer([`--endpoint=${current().socket}`, 'stop', 'web'])).toHaveLength(2);
   });
 
@@ -244,7 +244,7 @@ describe('requests to the cluster', () => {
     silent.listen(file);
     await once(silent, 'listening');
     const begun = performance.now();
-    const { offer } = programFor('musterctl', {});
+    const { offer } = await programFor('musterctl', {});
     expect(await offer(['--endpoint', `unix:${file}`, 'stop', ''])).toEqual(['-']);
     expect(performance.now() - begun).toBeLessThan(10_000);
     silent.close();
@@ -262,14 +262,14 @@ describe('requests to the cluster', () => {
   });
 });
 
-test('every operand and every option value has a source or is listed as free text', () => {
+test('every operand and every option value has a source or is listed as free text', async () => {
   const free =
     '--port --listen ' +
     '--address --etcd --wait --branch --path ' +
     '--endpoint --timeout --tunnel --ssh-username --ssh-timeout --ssh-port --block-attempts ' +
     '--lines --since --until --grep --after --driver --etcd-key-prefix --request-timeout ' +
     '--valid --name --max --most --plan --at-once --reason';
-  const { program } = programFor('fleetctl', {});
+  const { program } = await programFor('fleetctl', {});
   const all = [program, ...program.commands.flatMap((verb) => [verb, ...verb.commands])];
   const unknown = all
     .filter((verb) => !verb.name().startsWith('_'))

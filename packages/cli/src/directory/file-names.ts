@@ -53,3 +53,8 @@ export function intendedUnitName(fileName: string): string | null {
 export function compareNames(a: string, b: string): number {
   return Number(a > b) - Number(a < b);
 }
+
+/** Tells whether the argument is a pattern for unit names. */
+export function isPattern(argument: string): boolean {
+  return /[*?[]/.test(argument);
+}

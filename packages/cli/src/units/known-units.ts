@@ -1,6 +1,6 @@
 import type { ApiClient, UnitBody } from '@muster/api/client';
 import { expandRanges } from '../args/expand-ranges.ts';
-import { isPattern, unitNameOf } from './unit-sources.ts';
+import { isPattern, unitNameOf } from '../directory/file-names.ts';
 
 /** For more names than this, one list of all units is faster. */
 const maxPointReads = 10;

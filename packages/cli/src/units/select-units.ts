@@ -1,6 +1,6 @@
 import { compileGlob, quadletUnitName } from '@muster/core';
 import { expandRanges } from '../args/expand-ranges.ts';
-import { isPattern, unitNameOf } from './unit-sources.ts';
+import { isPattern, unitNameOf } from '../directory/file-names.ts';
 
 export interface Selection<T> {
   /** Each unit once, in the order of the arguments. The matches of a pattern are sorted by name. */

@@ -14,11 +14,12 @@ import { openReporter } from '../progress/report-option.ts';
 import { printProjectNotice } from './project-notice.ts';
 import { matchUnits } from './select-units.ts';
 import { describeRefusal } from './submit-refusal.ts';
-import { addTemplates, findSources, isPattern, unreadDropIns } from './unit-sources.ts';
+import { addTemplates, findSources, unreadDropIns } from './unit-sources.ts';
 import type { UnitSource } from './unit-sources.ts';
 import { waitForUnits } from './wait-for-units.ts';
 import { askGenerator } from './ask-generator.ts';
 import { readUnitFile } from './read-unit-file.ts';
+import { isPattern } from '../directory/file-names.ts';
 
 export interface LaunchOptions extends BlockOptions {
   readonly replace?: boolean;

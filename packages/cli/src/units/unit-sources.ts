@@ -17,8 +17,6 @@ import { inspectDirectories } from '../directory/read-directory.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
 import { isPartName } from '../directory/quadlet-files.ts';
 
-export { unitNameOf };
-
 /** A unit that the command line names, and where its content comes from. */
 export interface UnitSource {
   readonly name: string;
@@ -45,11 +43,6 @@ export interface FoundSources {
   readonly problems: readonly DirectoryProblem[];
   /** The project that the directories name. */
   readonly project: string | null;
-}
-
-/** Tells whether the argument is a pattern for unit names. */
-export function isPattern(argument: string): boolean {
-  return /[*?[]/.test(argument);
 }
 
 /**

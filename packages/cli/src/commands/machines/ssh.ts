@@ -9,7 +9,7 @@ import { machineLabel } from '../../output/machine-label.ts';
 import { runSsh } from '../../connection/run-ssh.ts';
 import { loginArguments, parsePort } from '../../connection/ssh-arguments.ts';
 import type { SshOptions } from '../../connection/ssh-arguments.ts';
-import { unitNameOf } from '../../units/unit-sources.ts';
+import { unitNameOf } from '../../directory/file-names.ts';
 
 interface Options {
   readonly machine?: string;

@@ -3,7 +3,7 @@ import type { Context } from '../../connection/context.ts';
 import { OperationError } from '../../args/errors.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
-import { unitNameOf } from '../../units/unit-sources.ts';
+import { unitNameOf } from '../../directory/file-names.ts';
 
 export function addCat(program: Command, { connect, terminal }: Context): void {
   program

@@ -9,7 +9,7 @@ import { machineLabels } from '../../output/machine-label.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { matchUnits } from '../../units/select-units.ts';
-import { isPattern, unitNameOf } from '../../units/unit-sources.ts';
+import { isPattern, unitNameOf } from '../../directory/file-names.ts';
 
 interface Options extends DataOptions {
   readonly full?: boolean;

@@ -8,7 +8,7 @@ import { InterruptedError, OperationError } from '../../args/errors.ts';
 import { findMachine, machineWords } from '../../connection/find-machine.ts';
 import { followJournal } from '../../connection/follow-journal.ts';
 import { formatTable } from '../../output/table.ts';
-import { unitNameOf } from '../../units/unit-sources.ts';
+import { unitNameOf } from '../../directory/file-names.ts';
 import { untilInterrupted } from '../../progress/until-interrupted.ts';
 
 interface Options extends Omit<JournalOptions, 'lines'> {

@@ -8,7 +8,7 @@ import { withMachineLabels } from '../../output/machine-label.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { untilInterrupted } from '../../progress/until-interrupted.ts';
-import { unitNameOf } from '../../units/unit-sources.ts';
+import { unitNameOf } from '../../directory/file-names.ts';
 
 interface Options extends DataOptions {
   /** false: the program does not wait. */

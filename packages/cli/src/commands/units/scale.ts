@@ -18,7 +18,7 @@ import { printProjectNotice } from '../../units/project-notice.ts';
 import { submitUnits } from '../../units/submit-units.ts';
 import type { LaunchOptions } from '../../units/submit-units.ts';
 import { typedName } from '../../units/template-hint.ts';
-import { unitNameOf } from '../../units/unit-sources.ts';
+import { unitNameOf } from '../../directory/file-names.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
 interface Options extends LaunchOptions, ConfirmOptions {

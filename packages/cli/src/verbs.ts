@@ -1,0 +1,55 @@
+import type { Command } from 'commander';
+import type { Context } from './connection/context.ts';
+
+type AddVerb = (program: Command, context: Context) => void;
+
+/** The verbs in the order in which the help lists them. Each is loaded when it is needed. */
+export const verbs: Readonly<Record<string, () => Promise<AddVerb>>> = {
+  submit: async () => (await import('./commands/units/submit.ts')).addSubmit,
+  load: async () => (await import('./commands/units/load.ts')).addLoad,
+  start: async () => (await import('./commands/units/start.ts')).addStart,
+  stop: async () => (await import('./commands/units/stop.ts')).addStop,
+  unload: async () => (await import('./commands/units/unload.ts')).addUnload,
+  restart: async () => (await import('./commands/units/restart.ts')).addRestart,
+  scale: async () => (await import('./commands/units/scale.ts')).addScale,
+  destroy: async () => (await import('./commands/units/destroy.ts')).addDestroy,
+  plan: async () => (await import('./commands/projects/plan.ts')).addPlan,
+  apply: async () => (await import('./commands/projects/apply.ts')).addApply,
+  sync: async () => (await import('./commands/projects/sync.ts')).addSync,
+  rollout: async () => (await import('./commands/projects/rollout.ts')).addRollout,
+  cat: async () => (await import('./commands/units/cat.ts')).addCat,
+  status: async () => (await import('./commands/units/status.ts')).addStatus,
+  explain: async () => (await import('./commands/units/explain.ts')).addExplain,
+  journal: async () => (await import('./commands/units/journal.ts')).addJournal,
+  events: async () => (await import('./commands/events.ts')).addEvents,
+  web: async () => (await import('./commands/web.ts')).addWeb,
+  'list-units': async () => (await import('./commands/units/list-units.ts')).addListUnits,
+  'list-unit-files': async () =>
+    (await import('./commands/units/list-unit-files.ts')).addListUnitFiles,
+  'list-machines': async () =>
+    (await import('./commands/machines/list-machines.ts')).addListMachines,
+  metadata: async () => (await import('./commands/machines/metadata.ts')).addMetadata,
+  cordon: async () => (await import('./commands/machines/cordon.ts')).addCordon,
+  uncordon: async () => (await import('./commands/machines/cordon.ts')).addUncordon,
+  drain: async () => (await import('./commands/machines/drain.ts')).addDrain,
+  move: async () => (await import('./commands/units/move.ts')).addMove,
+  reboot: async () => (await import('./commands/machines/reboot.ts')).addReboot,
+  updates: async () => (await import('./commands/machines/updates.ts')).addUpdates,
+  machine: async () => (await import('./commands/machines/machine.ts')).addMachine,
+  brake: async () => (await import('./commands/machines/brake.ts')).addBrake,
+  cluster: async () => (await import('./commands/cluster.ts')).addCluster,
+  rebalance: async () => (await import('./commands/machines/rebalance.ts')).addRebalance,
+  ssh: async () => (await import('./commands/machines/ssh.ts')).addSsh,
+  token: async () => (await import('./commands/access/token.ts')).addToken,
+  login: async () => (await import('./commands/access/login.ts')).addLogin,
+  context: async () => (await import('./commands/access/context.ts')).addContext,
+  certificate: async () => (await import('./commands/access/certificate.ts')).addCertificate,
+  init: async () => (await import('./commands/access/init.ts')).addInit,
+  join: async () => (await import('./commands/access/join.ts')).addJoin,
+  leave: async () => (await import('./commands/access/leave.ts')).addLeave,
+  'fd-forward': async () => (await import('./commands/machines/fd-forward.ts')).addFdForward,
+  verify: async () => (await import('./commands/units/verify.ts')).addVerify,
+  completion: async () => (await import('./commands/completion.ts')).addCompletion,
+  version: async () => (await import('./commands/version.ts')).addVersion,
+  __complete: async () => (await import('./commands/completion.ts')).addComplete,
+};

@@ -1,0 +1,61 @@
+// V8's compiled code for the chunks of musterctl, see split-bundle.mjs. It saves a fifth of a short
+// command. Only a build writes it, and musterctl works the same without it.
+//
+// The first 4096 bytes are JSON: a key, and the offsets between the chunks' data, which follow.
+import { setFlagsFromString } from 'node:v8';
+import { Script } from 'node:vm';
+
+/** Returns the cache for the text of a program. It fits only the Node.js that runs this. */
+export function createCodeCache(program) {
+  const [, buildId] = program.match(/^const buildId = '(\w+)';$/m);
+  // V8 would otherwise compile a function at its first call. The cache records the flags, so they
+  // have to be the usual ones again when it is made.
+  setFlagsFromString('--no-lazy');
+  const scripts = [...program.matchAll(/^\[(\d+),\(\)=>\{((?:\n\/\/.*)+\n)\}\],$/gm)].map(
+    ([, line, text]) =>
+      new Script(text.replaceAll('\n//', '\n'), {
+        filename: 'musterctl.cjs',
+        lineOffset: Number(line),
+      }),
+  );
+  setFlagsFromString('--lazy');
+  const parts = scripts.map((script) => script.createCachedData());
+  const offsets = [4096];
+  for (const { length } of parts) offsets.push(offsets.at(-1) + length);
+  const head = JSON.stringify({ key: `${buildId} ${process.version} ${process.arch}`, offsets });
+  if (head.length > offsets[0]) throw new Error('the code cache has too many chunks');
+  return Buffer.concat([Buffer.from(head.padEnd(offsets[0])), ...parts]);
+}
+
+/**
+ * The text of this function becomes part of the program. It returns a function from the number of a
+ * chunk to its data, or null if no cache fits. V8 itself compares only the length of the source.
+ * @param embedded - the cache of the single executable; undefined: it is a file beside the program
+ */
+export function openCodeCache(buildId, embedded) {
+  const openFile = () => {
+    const fs = require('node:fs');
+    const { O_NOFOLLOW, O_NONBLOCK } = fs.constants;
+    const fd = fs.openSync(`${__filename}.cache`, O_NOFOLLOW | O_NONBLOCK);
+    const [cache, program] = [fs.fstatSync(fd), fs.statSync(__filename)];
+    // A cache is code. Nobody may be able to write it who cannot write the program.
+    const hasSameOwner = cache.uid === program.uid && cache.gid === program.gid;
+    if (!hasSameOwner || (cache.mode & ~program.mode & 0o022) !== 0) return null;
+    const subarray = (from, to) => {
+      const bytes = Buffer.allocUnsafeSlow(to - from);
+      return fs.readSync(fd, bytes, 0, bytes.length, from) === bytes.length ? bytes : undefined;
+    };
+    return { length: cache.size, subarray };
+  };
+  try {
+    const cache = embedded ?? openFile();
+    if (cache === null) return null;
+    const { key, offsets } = JSON.parse(cache.subarray(0, 4096));
+    if (key !== `${buildId} ${process.version} ${process.arch}`) return null;
+    if (offsets.at(-1) !== cache.length) return null;
+    return (number) => cache.subarray(offsets[number], offsets[number + 1]);
+  } catch {
+    // It is missing or unreadable.
+    return null;
+  }
+}

@@ -1,0 +1,151 @@
+// Builds musterctl as one file whose parts are compiled only when they are imported.
+//
+// V8 parses all code of a file before it runs any, which would take a fifth of a short command.
+// So esbuild splits the program at each import(), and each chunk is stored as a comment inside an
+// empty function. V8 skips comments quickly, and `loadChunks` gets the text from the function.
+import { createHash } from 'node:crypto';
+import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
+import path from 'node:path';
+import { build } from 'esbuild';
+import { createCodeCache, openCodeCache } from './code-cache.mjs';
+
+/** Like esbuild's `build` with one entry point, an `outfile` and an external source map. */
+export async function buildSplit({ outfile, banner, entryPoints, plugins, ...options }) {
+  const { outputFiles, metafile } = await build({
+    ...options,
+    entryPoints: { main: entryPoints[0] },
+    outdir: path.dirname(outfile),
+    chunkNames: '[hash]',
+    format: 'esm',
+    splitting: true,
+    supported: {},
+    legalComments: 'inline',
+    write: false,
+    plugins: [...plugins, lateBuiltins, onlyUsedOfIndex],
+  });
+  const texts = new Map(outputFiles.map((file) => [`./${path.basename(file.path)}`, file.text]));
+  const names = ['./main.js', ...texts.keys()].filter((name) => name.endsWith('.js'));
+  const chunks = [...new Set(names)];
+  const sources = chunks.map((name) =>
+    asFunction(texts.get(name), (other) => chunks.indexOf(other)),
+  );
+  const lines = `${banner.js}
+const buildId = '${createHash('sha256').update(sources.join('')).digest('hex')}';
+${openCodeCache.toString()}
+${loadChunks.toString()}
+loadChunks(openCodeCache(buildId, typeof codeCache === 'object' ? codeCache : undefined), [`.split(
+    '\n',
+  );
+  const sections = [];
+  for (const [number, source] of sources.entries()) {
+    const map = JSON.parse(texts.get(`${chunks[number]}.map`));
+    sections.push({ offset: { line: lines.length + 2, column: 0 }, map });
+    lines.push(`[${lines.length},()=>{`, ...source.split('\n').map((line) => `//${line}`), '}],');
+  }
+  const program = `${lines.join('\n')}\n]);\n`;
+  // A running musterctl keeps the old cache open, so that is replaced and not overwritten.
+  const temporary = `${outfile}.cache.${process.pid}`;
+  await mkdir(path.dirname(outfile), { recursive: true });
+  await writeFile(temporary, createCodeCache(program), { mode: 0o644 });
+  await rename(temporary, `${outfile}.cache`);
+  await writeFile(outfile, program);
+  await writeFile(`${outfile}.map`, JSON.stringify({ version: 3, sections }));
+  return { metafile };
+}
+
+/** The text of this function becomes part of the program. Chunk 0 is the entry point. */
+function loadChunks(cacheOf, chunks) {
+  const { Script } = require('node:vm');
+  const exported = new Map();
+  const loadLater = async (number) => load(number);
+  const load = (number) => {
+    if (!exported.has(number)) {
+      const [lineOffset, holder] = chunks[number];
+      const source = String(holder).slice('()=>{'.length, -1).replaceAll('\n//', '\n');
+      const options = { filename: 'musterctl.cjs', lineOffset, cachedData: cacheOf?.(number) };
+      exported.set(
+        number,
+        new Script(source, options).runInThisContext()(require, load, loadLater),
+      );
+    }
+    return exported.get(number);
+  };
+  load(0);
+}
+
+/**
+ * Turns the imports at the beginning of a minified chunk into calls, and the export at its end into
+ * a `return`. Exports are copied, so no module may assign to one later. Replacements are padded, so
+ * that the source map stays right. Any other form of import or export fails the build, when the cache is
+ * compiled.
+ */
+function asFunction(chunk, numberOf) {
+  const imports = /import(?:(\{[^}]*\})from)?"([^"]+)";/gy;
+  const body = chunk
+    .trimEnd()
+    .replace(imports, (all, names, file) => {
+      const target = names === undefined ? '' : `var${names.replaceAll(' as ', ':')}=`;
+      return `${target}$load(${numberOf(file)});`.padEnd(all.length);
+    })
+    .replace(/\bimport\("(\.\/\w+\.js)"\)/g, (all, file) =>
+      `$later(${numberOf(file)})`.padEnd(all.length),
+    )
+    .replace(/\bexport(\{[^}]*\});$/, (_, names) => {
+      return `return${names.replace(/([\w$]+) as ([\w$]+)/g, '$2:$1')}`;
+    })
+    .replace(/\bexport default ([\w$]+\(\));$/, 'return $1')
+    // esbuild leaves such characters in regular expressions. One would double the size in memory.
+    .replace(/[\u0080-\uffff]/g, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return `(function(require,$load,$later){'use strict';\n${body}\n})`;
+}
+
+/** Node's own modules are loaded at their first use. Some take 2 ms, and most verbs need few. */
+const lateBuiltins = {
+  name: 'late-builtins',
+  setup(bundle) {
+    bundle.onResolve({ filter: /^node:/ }, ({ path: name, kind }) => {
+      // commander requires child_process for a feature that musterctl does not use.
+      const isLate = kind !== 'require-call' || name === 'node:child_process';
+      return isLate ? { path: name, namespace: 'late', sideEffects: false } : null;
+    });
+    // The proxy is the prototype, because esbuild keeps that when it copies a CommonJS module.
+    bundle.onLoad({ filter: /^/, namespace: 'late' }, ({ path: name }) => ({
+      contents: `module.exports = Object.create(new Proxy({}, {
+        get: (_, key) => key === '__esModule' ? false : process.getBuiltinModule('${name}')[key],
+      }));`,
+    }));
+  },
+};
+
+/**
+ * esbuild puts all files behind an index into one chunk. So each importer gets an index of its own,
+ * with only the exports that it names.
+ */
+const onlyUsedOfIndex = {
+  name: 'only-used-of-index',
+  setup(bundle) {
+    const packages = path.resolve(import.meta.dirname, '../packages');
+    const indexes = {
+      '@muster/core': 'core/src/index.ts',
+      '@muster/api/trust': 'api/src/trust.ts',
+    };
+    bundle.onResolve({ filter: /^@muster\/(core|api\/trust)$/ }, ({ path: name, importer }) => ({
+      path: `${name} for ${path.relative(packages, importer)}`,
+      namespace: 'index',
+      pluginData: { importer, index: path.join(packages, indexes[name]) },
+    }));
+    bundle.onLoad(
+      { filter: /^/, namespace: 'index' },
+      async ({ pluginData: { importer, index } }) => {
+        const text = await readFile(importer, 'utf8');
+        const words = new Set(String(text.match(/\{[^{}]*\} from '@muster/g)).match(/\w+/g));
+        const exports = (await readFile(index, 'utf8')).matchAll(/^export \{([^}]*)\} from .*/gm);
+        const used = [...exports].filter(([, names]) =>
+          names.match(/\w+/g).some((n) => words.has(n)),
+        );
+        const contents = used.map(([statement]) => statement).join('\n');
+        return { contents, loader: 'ts', resolveDir: path.dirname(index) };
+      },
+    );
+  },
+};
