@@ -17,6 +17,9 @@ import {
 import * as requests from './schemas/requests.ts';
 import * as units from './schemas/unit-answers.ts';
 import { waitLine } from './schemas/wait-line.ts';
+import { credentialOperations } from './credentials/operations.ts';
+import { nameOperations } from './names/operations.ts';
+import { homesAnswer } from './schemas/discovery-schemas.ts';
 
 const remote = ['machine-absent', 'machine-unreachable', 'systemd-unavailable'] as const;
 const inspection = {
@@ -35,6 +38,7 @@ const unitErrors = [
   'not-found',
   'not-launched',
   'not-on-machine',
+  'older-version',
   'other-content',
   'store-full',
   'template',
@@ -177,7 +181,7 @@ export const operations = {
       summary: 'Moves the unit to a machine (202), with those that have to be with it.',
       body: requests.moveRequest,
       answers: { 200: moves.moveBegunAnswer, 202: moves.moveBegunAnswer },
-      errors: ['conflict', 'not-found', 'not-now', 'older-version', 'store-full'],
+      errors: ['conflict', 'leaves-data', 'not-found', 'not-now', 'older-version', 'store-full'],
     },
   },
   '/v1/units/{name}/explanation': {
@@ -223,6 +227,16 @@ export const operations = {
   },
   ...projectOperations,
   ...updateOperations,
+  ...nameOperations,
+  ...credentialOperations,
+  '/v1/homes': {
+    GET: {
+      roles: ['reader'],
+      summary: 'The machines with the data of sticky units, also of destroyed ones.',
+      query: listQuery,
+      answers: { 200: homesAnswer },
+    },
+  },
   '/v1/wait': {
     POST: {
       roles: ['reader'],

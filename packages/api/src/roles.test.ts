@@ -12,6 +12,8 @@ import { sign } from './trust/x509.ts';
 const fleetPaths = ['discovery', 'machines', 'state', 'state/{name}', 'units', 'units/{name}'];
 const fleet = (paths: string[]): string[] =>
   paths.flatMap((path) => [`/fleet/v1/${path}`, `/v1-alpha/${path}`]);
+// Even a machine gets a value only for a unit of its own, see credentials.test.ts.
+const forNobody = 'GET /v1/credentials/{credential}';
 const requests = [
   ...Object.entries(operations).flatMap(([path, methods]) =>
     Object.keys(methods).map((method) => `${method} ${path}`),
@@ -22,6 +24,7 @@ const requests = [
 ].sort();
 
 // These lists repeat the declarations on purpose: opening a route takes two changes.
+const forAdmins = requests.filter((line) => line !== forNobody);
 const forAnybody = ['POST /v1/join'];
 const forWorkers = [...forAnybody, 'POST /v1/renew', 'GET /v1/version', 'GET /v1/openapi.json'];
 const forServers = [...forWorkers, ...requests.filter((line) => line.startsWith('GET /v1/local/'))];
@@ -30,6 +33,11 @@ const forReaders = [
   'GET /metrics',
   'GET /v1/brake',
   'GET /v1/cluster',
+  'GET /v1/credentials',
+  'GET /v1/credentials/{credential}/restarts',
+  'GET /v1/homes',
+  'GET /v1/names',
+  'GET /v1/targets',
   'GET /v1/events',
   'GET /v1/machines',
   'GET /v1/machines/{id}/drain',
@@ -99,14 +107,14 @@ async function signedBy(authority: 'api' | 'etcd', role: string): Promise<Client
 }
 
 test.each<[string, () => Promise<string | ClientTls>, string[]]>([
-  ['an admin', () => cluster.enrol('admin', 'kim'), requests],
+  ['an admin', () => cluster.enrol('admin', 'kim'), forAdmins],
   ['a reader', () => cluster.enrol('reader', 'board'), forReaders],
   ['a server', async () => cluster.first.tls, forServers],
   ['a worker', async () => worker.tls, forWorkers],
   ['no certificate', async () => ({ ca: worker.tls.ca }), forAnybody],
   ['a certificate without a role', () => signedBy('api', 'sales'), forAnybody],
   ['an admin of another CA', () => signedBy('etcd', 'admin'), forAnybody],
-  ['the socket', async () => cluster.first.socket, requests],
+  ['the socket', async () => cluster.first.socket, forAdmins],
   ['the socket for readers', async () => cluster.first.readSocket, forReaders],
 ])('every route with %s', async (_, way, expected) => {
   expect(await allowed(await way())).toEqual(expected.toSorted());

@@ -77,6 +77,9 @@ import { writeDrain } from './machines/write-drain.ts';
 import { writeCordon } from './machines/write-cordon.ts';
 import { writeMetadata } from './machines/write-metadata.ts';
 import { deleteUnit, postDestroy, postUnits, putUnit } from './units/unit-handlers.ts';
+import { credentialHandlers } from './credentials/handlers.ts';
+import { nameHandlers } from './names/handlers.ts';
+import { renderHomes } from './machines/homes.ts';
 
 export interface RoutesOptions {
   readonly units: UnitRegistry;
@@ -217,6 +220,9 @@ function createHandlers(context: Context): HandlersOf<typeof operations> {
     '/v1/plan': { POST: (exchange) => postPlan(exchange, context) },
     ...projectHandlers(context),
     ...updateHandlers(context),
+    ...nameHandlers(context),
+    ...credentialHandlers(context),
+    '/v1/homes': { GET: list(renderHomes) },
     '/v1/wait': { POST: (exchange) => postWait(exchange, context) },
     '/v1/events': { GET: (exchange) => events.serve(exchange) },
     '/v1/brake': {
@@ -337,9 +343,9 @@ async function postMove(exchange: Exchange, context: Context): Promise<void> {
   const { units, explainer, clock } = context;
   const { req, res, params, signal } = exchange;
   const name = readUnitName(params['name'] ?? '');
-  const machine = readMoveRequest(await readJson(exchange));
+  const { machine, ...consent } = readMoveRequest(await readJson(exchange));
   const writer = { units, explainer, clock, signal, origin: requestOrigin(req, context) };
-  const body = await moveUnit(writer, name, machine);
+  const body = await moveUnit(writer, name, machine, consent);
   sendJson(res, body.result === 'begun' ? 202 : 200, body);
 }
 
@@ -381,7 +387,7 @@ async function deleteMachine(exchange: Exchange, context: Context): Promise<void
   const { req, res, params, signal } = exchange;
   const machine = readMachineId(params['id'] ?? '');
   const origin = requestOrigin(req, context);
-  let body = await forgetMachine({ units, clock, signal, origin }, machine);
+  let body = await forgetMachine({ units, clock, signal, origin }, machine, { dropsHomes: true });
   if (context.access !== undefined && machine !== context.self.machineId) {
     const holder = await revokeCertificates(context.access, machine, { origin, why: 'forgotten' });
     if (holder !== null && body.result === 'unknown') body = { ...body, result: 'forgotten' };

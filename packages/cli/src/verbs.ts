@@ -40,6 +40,8 @@ export const verbs: Readonly<Record<string, () => Promise<AddVerb>>> = {
   cluster: async () => (await import('./commands/cluster.ts')).addCluster,
   rebalance: async () => (await import('./commands/machines/rebalance.ts')).addRebalance,
   ssh: async () => (await import('./commands/machines/ssh.ts')).addSsh,
+  names: async () => (await import('./commands/names.ts')).addNames,
+  credential: async () => (await import('./commands/credential.ts')).addCredential,
   token: async () => (await import('./commands/access/token.ts')).addToken,
   login: async () => (await import('./commands/access/login.ts')).addLogin,
   context: async () => (await import('./commands/access/context.ts')).addContext,

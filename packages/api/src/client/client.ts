@@ -47,6 +47,8 @@ import type {
   WaitLine,
   WaitRequest,
 } from '../v1/types.ts';
+import { discoveryClient } from './discovery-client.ts';
+import type { DiscoveryClient } from './discovery-client.ts';
 
 export { ApiError } from './api-error.ts';
 export { eventTypes } from '../events/event.ts';
@@ -101,6 +103,12 @@ export type {
   UnitChangeBody,
 } from '../v1/project-types.ts';
 export type { GroupPatch, RebootBegunBody, UpdatesBody } from '../schemas/update-schemas.ts';
+export type {
+  CredentialListBody,
+  HomesBody,
+  NamesBody,
+  RestartsBody,
+} from '../schemas/discovery-schemas.ts';
 export type { DrainBody } from '../v1/move-types.ts';
 export type {
   RebalanceBegunBody,
@@ -126,7 +134,8 @@ export interface JournalOptions {
  * A typed client for the API of one musterd. Every method throws {UnreachableError} when there is
  * no response, and {ApiError} when the response is an error.
  */
-export interface ApiClient extends ListClient, AccessClient, MaintenanceClient, ProjectClient {
+export interface ApiClient
+  extends ListClient, AccessClient, DiscoveryClient, MaintenanceClient, ProjectClient {
   /**
    * Returns since when musterd has had no contact with etcd, in ms since the epoch, and forgets it.
    * Responses since the last call then show the cluster as it was at that time. null: none of these
@@ -201,8 +210,13 @@ export function createApiClient(options: ApiClientOptions): ApiClient {
     silentSince = readSilentSince(value) ?? silentSince;
     return value;
   };
-  const json = async <T>(method: string, path: string, body?: unknown): Promise<T> => {
-    const text = await jsonTextOf(transport, { method, path, body, silenceMs: timeoutMs });
+  const json = async <T>(
+    method: string,
+    path: string,
+    body?: unknown,
+    signal?: AbortSignal,
+  ): Promise<T> => {
+    const text = await jsonTextOf(transport, { method, path, body, silenceMs: timeoutMs, signal });
     return readAnswer<T>(text);
   };
   const longPoll = async <T>(path: string, revision: number, signal?: AbortSignal): Promise<T> => {
@@ -214,6 +228,7 @@ export function createApiClient(options: ApiClientOptions): ApiClient {
   const unitPath = (name: string): string => `/v1/units/${encodeURIComponent(name)}`;
   return {
     ...accessClient({ json }),
+    ...discoveryClient(json),
     ...maintenanceClient({ json, longPoll }),
     ...projectClient({ json, longPoll }),
     takeSilence: () => {

@@ -4,6 +4,7 @@ import type {
   DrainBody,
   DrainRequest,
   MoveBegunBody,
+  MoveRequest,
   MovesBody,
 } from '../v1/move-types.ts';
 import type {
@@ -30,7 +31,11 @@ export interface MaintenanceClient {
   /** @param patch - null turns the updates of the group off */
   setUpdates(group: string, patch: GroupPatch | null): Promise<GroupWrittenBody>;
   /** Asks the leader to move a unit. Does not wait for it. */
-  moveUnit(name: string, machine: string): Promise<MoveBegunBody>;
+  moveUnit(
+    name: string,
+    machine: string,
+    consent?: Pick<MoveRequest, 'leaveData'>,
+  ): Promise<MoveBegunBody>;
   /** Long poll: resolves when the cluster has changed since `revision`, or after about 20 s. */
   movesAfter(revision: number, signal?: AbortSignal): Promise<MovesBody>;
 }
@@ -63,8 +68,8 @@ export function maintenanceClient({ json, longPoll }: MaintenanceTransport): Mai
       const path = `/v1/updates/${encodeURIComponent(group)}`;
       return patch === null ? json('DELETE', path) : json('PATCH', path, patch);
     },
-    moveUnit: (name, machine) =>
-      json('POST', `/v1/units/${encodeURIComponent(name)}/move`, { machine }),
+    moveUnit: (name, machine, consent) =>
+      json('POST', `/v1/units/${encodeURIComponent(name)}/move`, { machine, ...consent }),
     movesAfter: (revision, signal) => longPoll('/v1/moves', revision, signal),
   };
 }

@@ -20,9 +20,10 @@ export function readJson<T>({ endpoint }: TransportOptions, text: string): T {
   try {
     const value: T = JSON.parse(text);
     return value;
-  } catch (cause) {
+  } catch {
+    // The parser's error quotes the text, which may be a secret. So it is not kept as the cause.
     const why = 'what answers there is not musterd, or its answer was cut short';
-    throw new UnreachableError(`cannot reach musterd at ${endpoint.shown}: ${why}`, { cause });
+    throw new UnreachableError(`cannot reach musterd at ${endpoint.shown}: ${why}`);
   }
 }
 

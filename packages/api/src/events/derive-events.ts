@@ -10,6 +10,7 @@ import { rebalanceEvent } from './rebalance-events.ts';
 import { assignmentEvent, stateEvent, unitEvent } from './unit-events.ts';
 import { updatesEvent } from './update-events.ts';
 import type { Transaction } from './unit-events.ts';
+import { credentialEvent, homeEvent } from './discovery-events.ts';
 
 /**
  * Derives the events of one etcd transaction, in its order. Each changed key has at most one event,
@@ -64,6 +65,10 @@ function contentOf(change: RecordChange, transaction: Transaction): EventContent
       return revisionEvent(change);
     case 'updates':
       return updatesEvent(change);
+    case 'credential':
+      return credentialEvent(change);
+    case 'home':
+      return homeEvent(change);
     case 'corrupt': {
       const { key, problem } = change;
       return {
@@ -77,8 +82,6 @@ function contentOf(change: RecordChange, transaction: Transaction): EventContent
         details: { key, problem },
       };
     }
-    case 'credential':
-    case 'home':
     case 'audit':
       return null;
   }

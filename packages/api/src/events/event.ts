@@ -52,6 +52,9 @@ export const eventTypes = [
   'rollout-begun',
   'rollout-done',
   'project-destroyed',
+  'credential-set',
+  'credential-removed',
+  'home-changed',
   'certificate-issued',
   'certificate-revoked',
   'leader-elected',
@@ -143,6 +146,11 @@ type EventDetails =
         readonly commit?: string;
       };
     }
+  | {
+      readonly type: 'credential-set' | 'credential-removed';
+      readonly details: { readonly name: string; readonly restartsUnits: boolean };
+    }
+  | { readonly type: 'home-changed'; readonly details: Transition<{ readonly machine: string }> }
   | { readonly type: 'updates-changed'; readonly details: Transition<GroupFacts> }
   | {
       readonly type: 'certificate-issued' | 'certificate-revoked';

@@ -38,6 +38,7 @@ import {
 } from './rows.ts';
 import type { Row, UnitRow } from './rows.ts';
 import { isLowering } from './show-lowering.ts';
+import { assertStickyHeeded } from '../units/sticky-files.ts';
 
 export interface FleetApiOptions extends LiveStateOptions {
   readonly self: { readonly machineId: string; readonly hostname: string };
@@ -238,6 +239,8 @@ export class FleetApi {
       });
       if (decision.type === 'refused') throw refusal(decision.status, decision.message);
       if (decision.write === null) return sendNothing(res, decision.status);
+      if (decision.write.set?.hash !== current?.unit.hash)
+        await assertStickyHeeded(units, [decision.write]);
       const [outcome] = await units.write([decision.write]);
       if (outcome?.type === 'written') {
         if (isLowering(current?.unit ?? null, decision.write)) {

@@ -5,6 +5,8 @@ import type { Caller } from './caller.ts';
 export interface Permission {
   /** The roles allowed besides admins. `anybody` needs no certificate. Absent: only admins. */
   readonly roles?: readonly AccessRole[] | 'anybody';
+  /** Admins are refused as well, and only servers answer. */
+  readonly isForMachines?: true;
   /** It changes nothing, although its method is not GET. */
   readonly isReadOnly?: true;
 }
@@ -24,6 +26,10 @@ export function whyForbidden(
 ): string | null {
   const { roles = [] } = permission;
   const isWorker = machineRole === 'worker';
+  if (permission.isForMachines === true) {
+    if (role === 'worker' || role === 'server') return isWorker ? onWorker : null;
+    return 'only machines get this, with their own certificate; it is shown to nobody else';
+  }
   if (roles === 'anybody' || role === 'admin' || (role !== null && roles.includes(role))) {
     return isWorker && isChange(method, permission) ? onWorker : null;
   }

@@ -1,9 +1,14 @@
-import { maxMoves, movesUnderWay, NotFoundError } from '@muster/core';
-import type { Explainer } from '@muster/core';
+import { maxMoves, movesUnderWay, NotFoundError, parseUnitName } from '@muster/core';
+import type { ClusterSnapshot, Explainer } from '@muster/core';
 import { HttpError } from '../http/http-error.ts';
-import { assertHeeded } from '../units/assert-heeded.ts';
+import { assertHeeded } from '../http/assert-heeded.ts';
 import type { MaintenanceWriter } from './write-maintenance.ts';
-import type { MoveBegunBody } from '../v1/move-types.ts';
+import type { MoveBegunBody, MoveRequest } from '../v1/move-types.ts';
+import { isAbsent } from '../render/absent-machines.ts';
+import { isSticky } from '../units/sticky-files.ts';
+
+type Writer = MaintenanceWriter & { readonly explainer: Explainer };
+type Wish = MoveRequest & { readonly name: string };
 
 /** How often to try again when the leader has changed the record in the meantime. */
 const maxAttempts = 10;
@@ -14,39 +19,98 @@ const maxAttempts = 10;
  * @throws {HttpError} 409 when it cannot be moved there now; nothing was written then
  */
 export async function moveUnit(
-  writer: MaintenanceWriter & { readonly explainer: Explainer },
+  writer: Writer,
   name: string,
   machine: string,
+  consent: Pick<MoveRequest, 'leaveData'> = {},
 ): Promise<MoveBegunBody> {
-  const { units: registry, explainer, origin, clock, signal } = writer;
-  const view = await registry.cluster();
+  const view = await writer.units.cluster();
   for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
     const snapshot = view.snapshot();
-    const { revision, moves: stored } = snapshot;
-    assertHeeded(snapshot);
-    if (!snapshot.units.has(name)) throw new NotFoundError(`unit "${name}" does not exist`);
-    const assignments = [...(snapshot.assignments.get(name)?.values() ?? [])];
-    if (assignments.length === 1 && assignments[0]?.machine === machine) {
-      return { revision, result: 'there', units: [name] };
-    }
-    const move = explainer.move(snapshot, name, machine);
-    if (typeof move === 'string') throw notNow(name, move);
-    const before = stored?.moves ?? [];
-    if (movesUnderWay(stored).length >= maxMoves)
-      throw notNow(name, `${maxMoves} moves are under way`);
-    const { by } = origin;
-    const next = { ...move, reason: `moved by ${by}`, asker: { type: 'user' as const, by } };
-    const written = await registry.writeMoves(
-      [...before, { ...next, failedOn: [] }],
-      stored?.modRevision ?? 0,
-    );
-    if (written.type === 'written') {
-      return { revision: written.revision, result: 'begun', units: move.units };
-    }
+    const write = isStickyAndUnplaced(snapshot, name) ? writeHome : writeMove;
+    const body = await write(writer, snapshot, { name, machine, ...consent });
+    if (body !== null) return body;
     // The snapshot does not contain the other change yet.
-    await clock.sleep(100, signal);
+    await writer.clock.sleep(100, writer.signal);
   }
   throw new HttpError(409, 'conflict', 'many units are being moved, try again');
+}
+
+/** Returns null if somebody else was faster, as `writeHome` does. */
+async function writeMove(
+  { units: registry, explainer, origin: { by } }: Writer,
+  snapshot: ClusterSnapshot,
+  wish: Wish,
+): Promise<MoveBegunBody | null> {
+  const { name, machine } = wish;
+  const { revision, moves: stored } = snapshot;
+  assertHeeded(snapshot);
+  if (!snapshot.units.has(name)) throw new NotFoundError(`unit "${name}" does not exist`);
+  const assignments = [...(snapshot.assignments.get(name)?.values() ?? [])];
+  if (assignments.length === 1 && assignments[0]?.machine === machine) {
+    return { revision, result: 'there', units: [name] };
+  }
+  const move = explainer.move(snapshot, name, machine);
+  if (typeof move === 'string') throw notNow(name, move);
+  if (movesUnderWay(stored).length >= maxMoves)
+    throw notNow(name, `${maxMoves} moves are under way`);
+  const sticky = move.units.filter((unit) => keepsData(snapshot, unit));
+  if (sticky.length > 0) {
+    assertHeeded(snapshot, 'sticky');
+    assertConsent(wish, sticky, snapshot.machines.get(move.from)?.hostname ?? move.from);
+  }
+  const next = { ...move, reason: `moved by ${by}`, asker: { type: 'user' as const, by } };
+  const written = await registry.writeMoves(
+    [...(stored?.moves ?? []), { ...next, failedOn: [] }],
+    stored?.modRevision ?? 0,
+  );
+  if (written.type === 'conflict') return null;
+  return { revision: written.revision, result: 'begun', units: move.units };
+}
+
+/** No copy has to be moved. The leader places the unit at its home, now or when it is started. */
+async function writeHome(
+  { units: registry, origin }: Writer,
+  snapshot: ClusterSnapshot,
+  wish: Wish,
+): Promise<MoveBegunBody | null> {
+  const { name, machine } = wish;
+  assertHeeded(snapshot, 'sticky');
+  const before = snapshot.homes.get(name);
+  const hostname = snapshot.machines.get(machine)?.hostname;
+  if (hostname === undefined) throw notNow(name, `machine ${machine} is absent`);
+  const corrupt = snapshot.corrupt.find(({ key }) => key.endsWith(`/home/${name}`));
+  if (corrupt !== undefined)
+    throw notNow(name, `${corrupt.key} does not parse: mend it with etcdctl`);
+  if (before !== undefined && before.machine !== machine)
+    assertConsent(wish, [name], before.hostname ?? before.machine);
+  const written = await registry.writeHomes([
+    {
+      unit: name,
+      home: { machine, hostname, origin },
+      expect: before?.modRevision ?? 0,
+      placementRevision: snapshot.placements.get(name)?.modRevision ?? 0,
+    },
+  ]);
+  if (written.type === 'conflict') return null;
+  return { revision: written.revision, result: 'noted', units: [name] };
+}
+
+/** A destroyed unit has only its home left. */
+function keepsData({ units, files, homes }: ClusterSnapshot, name: string): boolean {
+  const unit = units.get(name);
+  return unit === undefined ? homes.has(name) : isSticky(name, files.get(unit.hash));
+}
+
+function isStickyAndUnplaced(snapshot: ClusterSnapshot, name: string): boolean {
+  if (!keepsData(snapshot, name) || parseUnitName(name).isTemplate) return false;
+  return [...(snapshot.assignments.get(name)?.keys() ?? [])].every((id) => isAbsent(snapshot, id));
+}
+
+function assertConsent({ leaveData }: Wish, units: readonly string[], from: string): void {
+  if (leaveData === true) return;
+  const message = `the data of ${units.join(', ')} stay behind on ${from} (Sticky=yes). To take them along: stop, copy, move, start`;
+  throw new HttpError(409, 'leaves-data', message);
 }
 
 function notNow(name: string, reason: string): HttpError {

@@ -1,7 +1,7 @@
 import { rebootFacts } from '@muster/core';
 import type { ClusterSnapshot, Maintenance } from '@muster/core';
 import type { CordonBody, CordonRequest } from '../v1/types.ts';
-import { assertHeeded } from '../units/assert-heeded.ts';
+import { assertHeeded } from '../http/assert-heeded.ts';
 import { writeMaintenance } from './write-maintenance.ts';
 import type { MaintenanceWriter } from './write-maintenance.ts';
 

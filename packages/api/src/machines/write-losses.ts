@@ -9,6 +9,7 @@ import type {
 import { isAbsent, unitsAssignedTo } from '../render/absent-machines.ts';
 import { HttpError } from '../http/http-error.ts';
 import type { ForgottenBody, LossesAcceptedBody } from '../v1/types.ts';
+import { homesOn } from './homes.ts';
 
 export interface LossWriter {
   readonly units: UnitRegistry;
@@ -46,20 +47,48 @@ export async function acceptLosses(
 /**
  * Asks the leader to remove everything that is stored about an absent machine, and waits for it. A
  * repeated request changes nothing.
+ * @param options - `dropsHomes`: sticky units begin empty elsewhere. Only an admin may decide this,
+ *   so they wait for a machine that has merely left.
  * @throws {HttpError} 409 when the machine is present, or returns before it is forgotten
  */
-export async function forgetMachine(writer: LossWriter, machine: string): Promise<ForgottenBody> {
+export async function forgetMachine(
+  writer: LossWriter,
+  machine: string,
+  { dropsHomes = false } = {},
+): Promise<ForgottenBody> {
   const view = await writer.units.cluster();
   const units = unitsAssignedTo(view.snapshot(), machine);
   const { result, revision } = await acceptLoss(writer, machine, true);
   if (result === 'unknown') return { machine, result, units: [] };
   if (result === 'present') throw presentError(machine, view.snapshot());
   await view.atLeast(revision, catchUpMs);
+  if (dropsHomes) await removeHomes(writer, view, machine);
   await untilLossIsRemoved(view, machine, writer);
   const snapshot = view.snapshot();
   if (snapshot.losses.has(machine)) return { machine, result: 'pending', units };
   if (!isAbsent(snapshot, machine)) throw presentError(machine, snapshot);
   return { machine, result: 'forgotten', units };
+}
+
+/** Lets sticky units begin elsewhere. If musterd dies before, they wait for another request. */
+async function removeHomes(
+  { units, clock, signal }: LossWriter,
+  view: ClusterView,
+  machine: string,
+): Promise<void> {
+  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
+    const snapshot = view.snapshot();
+    const writes = homesOn(snapshot, machine).map(({ unit, modRevision }) => ({
+      unit,
+      home: null,
+      expect: modRevision,
+    }));
+    if (writes.length === 0) return;
+    if (!isAbsent(snapshot, machine)) throw presentError(machine, snapshot);
+    if ((await units.writeHomes(writes)).type === 'written') return;
+    await clock.sleep(100, signal);
+  }
+  throw busy(machine);
 }
 
 interface AcceptedLoss {
@@ -91,13 +120,18 @@ async function acceptLoss(
     // The snapshot does not contain the other client's change yet.
     await clock.sleep(100, signal);
   }
+  throw busy(machine);
+}
+
+function busy(machine: string): HttpError {
   const message = `the records of machine ${machine} are being changed by others, try again`;
-  throw new HttpError(409, 'conflict', message);
+  return new HttpError(409, 'conflict', message);
 }
 
 function isKnown(snapshot: ClusterSnapshot, machine: string): boolean {
   const { settings, losses, maintenance } = snapshot;
   if ([settings, losses, maintenance].some((records) => records.has(machine))) return true;
+  if (homesOn(snapshot, machine).length > 0) return true;
   return [...snapshot.assignments.values()].some((byMachine) => byMachine.has(machine));
 }
 

@@ -6,7 +6,7 @@ import type {
   UnitRegistry,
 } from '@muster/core';
 import { HttpError } from '../http/http-error.ts';
-import { assertHeeded } from '../units/assert-heeded.ts';
+import { assertHeeded } from '../http/assert-heeded.ts';
 import { UnitFileReader } from '../units/check-requests.ts';
 import type { AppliedBody, ProjectPlanBody, ProjectRequest } from '../v1/project-types.ts';
 import { draftRevision } from './draft.ts';

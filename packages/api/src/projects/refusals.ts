@@ -1,7 +1,8 @@
 import { firstFewSentences, ownerPhrase, templateOf } from '@muster/core';
-import { olderVersionProblem } from '../units/assert-heeded.ts';
+import { olderVersionProblem } from '../http/assert-heeded.ts';
 import type { Draft } from './draft.ts';
 import { isClaimed } from './next-revision.ts';
+import { isSticky, stickyProblem } from '../units/sticky-files.ts';
 
 /** So many units may always be pruned, even if they are most of a small project. */
 const fewUnits = 2;
@@ -10,11 +11,18 @@ const fewUnits = 2;
 export function refusalsOf(draft: Draft): readonly string[] {
   const older = draft.next.isNeeded ? olderVersionProblem(draft.snapshot, 'projects') : null;
   const reasons = [
-    older,
+    older ?? ignoredSticky(draft),
     ...firstFewSentences(foreignUnits(draft), (each) => each),
     tooMany(draft),
   ];
   return reasons.filter((reason) => reason !== null);
+}
+
+function ignoredSticky({ snapshot, due, wanted }: Draft): string | null {
+  const unit = due.find(
+    ({ name, current, hash }) => current?.hash !== hash && isSticky(name, wanted.files.get(hash)),
+  );
+  return unit === undefined ? null : stickyProblem(snapshot, unit.name);
 }
 
 function foreignUnits({ snapshot, project, last, next, request, due, blocked }: Draft): string[] {

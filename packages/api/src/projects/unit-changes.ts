@@ -11,6 +11,7 @@ import {
 import type { DueUnit, Unit, UnitFile } from '@muster/core';
 import type { UnitChangeBody } from '../v1/project-types.ts';
 import type { Draft } from './draft.ts';
+import { unsetWarnings } from '../credentials/credential-uses.ts';
 
 const nothing = {
   isAdopted: false,
@@ -74,7 +75,9 @@ export function planId({ project, due }: Draft, changes: readonly UnitChangeBody
 function written(draft: Draft, due: DueUnit, sizes: ReadonlyMap<string, number>): UnitChangeBody {
   const { snapshot, reader, wanted, next } = draft;
   const { name, current, hash, desiredState } = due;
-  const { isGlobal, warnings } = reader.check(name, wanted.files.get(hash) ?? '');
+  const text = wanted.files.get(hash) ?? '';
+  const { isGlobal, warnings } = reader.check(name, text);
+  const unset = desiredState === 'inactive' ? [] : unsetWarnings(snapshot, name, text);
   const isAdopted = next.adopted.has(name);
   // An instance that was added by hand stays, but loses a file of its own.
   const byHand = isAdopted ? null : changeByHand(draft, name);
@@ -86,7 +89,7 @@ function written(draft: Draft, due: DueUnit, sizes: ReadonlyMap<string, number>)
     isAdopted,
     isGlobal,
     byHand: byHand === addedByHand ? null : byHand,
-    warnings: current?.hash === hash ? [] : warnings,
+    warnings: current?.hash === hash ? unset : [...warnings, ...unset],
   };
   if (current === null) return { ...common, action: 'create' };
   const after = fileOf(draft, hash);

@@ -40,7 +40,9 @@ export function renderUnits(snapshot: ClusterSnapshot, globals: GlobalUnits): Un
     const text = snapshot.files.get(unit.hash) ?? null;
     const isGlobal = globals.constraintsOf(unit, text) !== null;
     const failures = failuresIn(snapshot, unit);
-    bodies.push(renderUnit({ unit, assignments, states }, { isGlobal, text, failures }));
+    const body = renderUnit({ unit, assignments, states }, { isGlobal, text, failures });
+    const home = snapshot.homes.get(unit.name)?.machine;
+    bodies.push(home === undefined ? body : { ...body, home });
   }
   return bodies.sort((a, b) => compare(a.name, b.name));
 }
@@ -250,13 +252,29 @@ export function renderCluster(snapshot: ClusterSnapshot): ClusterBody {
     corrupt: snapshot.corrupt,
     problems: problems.sort((a, b) => compare(a.unit, b.unit) || compare(a.machine, b.machine)),
     ...renderOlder(snapshot),
+    ...renderHostsProblems(snapshot),
   };
 }
 
-function renderOlder(snapshot: ClusterSnapshot): Pick<ClusterBody, 'olderMachines'> {
+function renderHostsProblems({ machines }: ClusterSnapshot): Pick<ClusterBody, 'hostsProblems'> {
+  const hostsProblems = [...machines.values()]
+    .flatMap(({ id, hostname, hostsProblem: problem }) =>
+      problem === undefined ? [] : { machine: id, hostname, problem },
+    )
+    .sort((a, b) => compare(a.machine, b.machine));
+  return hostsProblems.length === 0 ? {} : { hostsProblems };
+}
+
+function renderOlder(
+  snapshot: ClusterSnapshot,
+): Pick<ClusterBody, 'olderMachines' | 'ignoredByOlder'> {
   const feature = newestFeature(snapshot);
   const older = feature === null ? [] : olderMachines(snapshot, feature);
-  return older.length === 0 ? {} : { olderMachines: older };
+  if (older.length === 0) return {};
+  return {
+    olderMachines: older,
+    ...(feature === 'sticky' ? { ignoredByOlder: 'credentials and Sticky=' } : {}),
+  };
 }
 
 /** Of the features that the cluster uses, returns the one that came last. */
@@ -265,7 +283,10 @@ function newestFeature({
   maintenance,
   projects,
   moves,
+  homes,
+  credentials,
 }: ClusterSnapshot): Feature | null {
+  if (homes.size > 0 || credentials.size > 0) return 'sticky';
   const hasReboots = [...maintenance.values()].some(({ task }) => task?.type === 'reboot');
   if (hasReboots || updateGroups.size > 0) return 'reboots';
   if (projects.size > 0) return 'projects';

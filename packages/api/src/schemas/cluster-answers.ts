@@ -136,6 +136,14 @@ export const clusterAnswer = Type.Object(
         { description: 'Rolling changes in which copies wait, if there are any. Sorted.' },
       ),
     ),
+    hostsProblems: Type.Optional(
+      Type.Array(Type.Object({ machine, hostname: Type.String(), problem: Type.String() }), {
+        description: 'Machines that cannot write names to their hosts file, if there are any.',
+      }),
+    ),
+    ignoredByOlder: Type.Optional(
+      Type.String({ description: 'Set if `olderMachines` would ignore credentials or `Sticky=`.' }),
+    ),
     olderMachines: Type.Optional(
       Type.Array(machine, {
         description:

@@ -38,8 +38,9 @@ export const movesAnswer = Type.Object(
 export const moveBegunAnswer = Type.Object(
   {
     revision,
-    result: words(['begun', 'there'], {
-      description: '`there`: the unit is on this machine already.',
+    result: words(['begun', 'there', 'noted'], {
+      description:
+        '`there`: the unit is on this machine already. `noted`: a sticky unit that no present machine has belongs there now.',
     }),
     units: Type.Array(Type.String(), { description: 'The unit, and those that go with it.' }),
   },

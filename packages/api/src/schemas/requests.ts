@@ -175,7 +175,15 @@ export const drainRequest = request(
   { title: 'DrainRequest' },
 );
 
-export const moveRequest = request({ machine: machineId }, { title: 'MoveRequest' });
+export const moveRequest = request(
+  {
+    machine: machineId,
+    leaveData: Type.Optional(
+      Type.Boolean({ description: 'Also move units with `Sticky=yes`. Their data stay behind.' }),
+    ),
+  },
+  { title: 'MoveRequest' },
+);
 
 export const policyPatch = request(
   {

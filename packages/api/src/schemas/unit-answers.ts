@@ -46,6 +46,9 @@ export const unitAnswer = Type.Object(
     }),
     failures: nullable(failures, { description: 'null: it was not moved for a failure.' }),
     project,
+    home: Type.Optional(
+      Type.String({ description: 'Only in the list: the machine with the data of a sticky unit.' }),
+    ),
     origin,
     revision: count({ description: 'Changes with each change of the unit.' }),
   },

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Origin, Unit, UnitRegistry, UnitWrite } from '@muster/core';
-import { assertHeeded } from './assert-heeded.ts';
+import { assertHeeded } from '../http/assert-heeded.ts';
 import { needsPlacements, decideUnitWrite } from './decide-unit-write.ts';
 import type {
   CheckedRequest,
@@ -17,6 +17,8 @@ import { nowhere, readPlacements } from './unit-placements.ts';
 import type { UnitPlacements } from './unit-placements.ts';
 import { checkRequests, UnitFileReader } from './check-requests.ts';
 import type { DestroyResultBody, UnitRequest, UnitResultBody } from '../v1/types.ts';
+import { checkInCluster, withWarnings } from './check-in-cluster.ts';
+import type { Warnings } from './check-in-cluster.ts';
 
 /** How often to try again when another client has changed a unit in the meantime. */
 const maxAttempts = 5;
@@ -29,7 +31,7 @@ type Settled = Exclude<UnitDecision, { type: 'refused' }>;
  * Carries out requests for units: all of them, or none if one is refused.
  * @returns a result for each request, in order
  * @throws {UnitsRefusedError} when nothing was stored
- * @throws {HttpError} when a musterd would ignore that a change is a rolling one
+ * @throws {HttpError} when a musterd would ignore `Sticky=`, or that a change is a rolling one
  * @throws {StoreUnavailableError} when it is not known what was stored
  */
 export async function writeUnits(
@@ -45,6 +47,7 @@ export async function writeUnits(
   const results = new Map<string, UnitResultBody>();
   const requestId = randomUUID();
   let remaining = checked;
+  let warnings: Warnings = new Map();
   for (let attempt = 1; remaining.length > 0; attempt += 1) {
     const stored = await registry.units(namesToRead(remaining));
     const live = remaining.some(({ startFailed }) => startFailed) ? options : null;
@@ -57,9 +60,12 @@ export async function writeUnits(
     });
     // After the first attempt some units may be written, so the request cannot be refused as a
     // whole. A unit that is refused now was changed by another client: its result is a conflict.
-    if (attempt === 1) refuseIfAny(problemsOf(decided, reader));
+    if (attempt === 1) {
+      refuseIfAny(problemsOf(decided, reader));
+      warnings = await checkInCluster(registry, decided);
+    }
     const done = await carryOut(registry, decided, reader);
-    for (const [name, result] of done) results.set(name, result);
+    for (const [name, result] of done) results.set(name, withWarnings(result, warnings));
     remaining = remaining.filter(({ name }) => results.get(name)?.result === 'conflict');
     if (attempt === maxAttempts) break;
   }
@@ -97,9 +103,10 @@ export async function dryRunUnits(
     requestId: randomUUID(),
   });
   refuseIfAny(problemsOf(decided, reader));
+  const warnings = await checkInCluster(registry, decided);
   return decided.flatMap((decision) => {
     if (decision.type === 'refused') return [];
-    const { revision: _, ...result } = resultOf(decision, reader, 1);
+    const { revision: _, ...result } = withWarnings(resultOf(decision, reader, 1), warnings);
     return [{ result, ...unitAfter(decision, stored) }];
   });
 }

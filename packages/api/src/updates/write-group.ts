@@ -3,7 +3,7 @@ import type { Origin, UpdateGroup } from '@muster/core';
 import { HttpError } from '../http/http-error.ts';
 import { quoted } from '../http/quoted.ts';
 import type { MaintenanceWriter } from '../machines/write-maintenance.ts';
-import { assertHeeded } from '../units/assert-heeded.ts';
+import { assertHeeded } from '../http/assert-heeded.ts';
 import type { GroupPatch, GroupWrittenBody } from '../schemas/update-schemas.ts';
 import { renderGroup } from './render-updates.ts';
 

@@ -3,7 +3,7 @@ import type { MachineTask, RebootTask } from '@muster/core';
 import { HttpError } from '../http/http-error.ts';
 import { writeMaintenance } from '../machines/write-maintenance.ts';
 import type { MaintenanceWriter } from '../machines/write-maintenance.ts';
-import { assertHeeded } from '../units/assert-heeded.ts';
+import { assertHeeded } from '../http/assert-heeded.ts';
 import type { DrainRequest } from '../v1/move-types.ts';
 import type { RebootBegunBody } from '../schemas/update-schemas.ts';
 

@@ -6,6 +6,7 @@ import type { ErrorCode } from '../schemas/error-codes.ts';
 import { projectName } from '../schemas/project-schemas.ts';
 import { machineId, unitName } from '../schemas/requests.ts';
 import { groupName } from '../schemas/update-schemas.ts';
+import { credentialName } from '../schemas/discovery-schemas.ts';
 
 /** One method of one route. */
 interface Operation extends Permission {
@@ -35,6 +36,7 @@ const pathParameters: Readonly<Record<string, TSchema>> = {
   id: machineId,
   project: projectName,
   group: groupName,
+  credential: credentialName,
   token: tokenId,
   holder: holderName,
 };
@@ -80,7 +82,10 @@ function describeOperation(operation: Operation, path: string, components: Compo
   ];
   return {
     summary,
-    'x-roles': roles === 'anybody' ? [roles] : ['admin', ...roles],
+    'x-roles':
+      roles === 'anybody'
+        ? [roles]
+        : [...(operation.isForMachines === true ? [] : ['admin']), ...roles],
     parameters: [
       ...parameters('path', inPath, components),
       ...parameters('query', query?.properties ?? {}, components),

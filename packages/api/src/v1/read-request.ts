@@ -19,7 +19,7 @@ import {
   unitsRequest,
   waitRequest,
 } from '../schemas/requests.ts';
-import type { DrainRequest } from './move-types.ts';
+import type { DrainRequest, MoveRequest } from './move-types.ts';
 import type { RebalanceRequest } from './rebalance-types.ts';
 import type { CordonRequest, PlanRequest, PolicyPatch, UnitRequest, WaitRequest } from './types.ts';
 
@@ -85,8 +85,8 @@ export function readDrainQuery(query: URLSearchParams): { readonly isForced: boo
 }
 
 /** @returns the id of the machine */
-export function readMoveRequest(body: unknown): string {
-  return checkBody(moveRequest, body).machine;
+export function readMoveRequest(body: unknown): MoveRequest {
+  return checkBody(moveRequest, body);
 }
 
 export function readPolicyRequest(body: unknown): PolicyPatch {

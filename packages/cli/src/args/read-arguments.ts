@@ -207,6 +207,8 @@ const laterVerbs: ReadonlySet<string> = new Set([
   'rollout',
   'reboot',
   'updates',
+  'names',
+  'credential',
 ]);
 
 /**

@@ -59,6 +59,7 @@ function clusterOf(connect: () => ApiClient): Cluster {
     machines: once(async () => (await all()).machines),
     absent: once(async () => (await all()).absent),
     projects: once(() => client().projects()),
+    credentials: once(() => client().credentials()),
     updates: once(() => client().updates()),
     revisions: (project) => client().revisions(project),
   };

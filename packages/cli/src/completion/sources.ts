@@ -1,6 +1,7 @@
 import { eventTypes } from '@muster/api/client';
 import type {
   AbsentMachineBody,
+  CredentialListBody,
   MachineBody,
   ProjectsBody,
   UpdatesBody,
@@ -12,7 +13,7 @@ import { accessRoles, desiredStates, parseUnitName } from '@muster/core';
 import type { Option } from 'commander';
 import { matchesMachine } from '../connection/find-machine.ts';
 import { clusterNames } from '../connection/logins.ts';
-import { printable } from '../output/plain-text.ts';
+import { counted, printable } from '../output/plain-text.ts';
 import type { CursorContext } from './cursor-context.ts';
 
 /** The output formats of journalctl. @see journalctl(1), --output */
@@ -40,6 +41,7 @@ export interface Cluster {
   readonly machines: () => Promise<readonly MachineBody[]>;
   readonly absent: () => Promise<readonly AbsentMachineBody[]>;
   readonly projects: () => Promise<ProjectsBody>;
+  readonly credentials: () => Promise<CredentialListBody>;
   readonly updates: () => Promise<UpdatesBody>;
   readonly revisions: (project: string) => Promise<RevisionsBody>;
 }
@@ -114,7 +116,7 @@ export const operandSources: Readonly<Record<string, readonly (readonly Source[]
   cordon: [[machinesThat(({ cordon }) => cordon === null)]],
   uncordon: [[machinesThat(({ cordon, task }) => cordon !== null || task !== null)]],
   drain: [[machinesThat(({ task }) => task === null)]],
-  move: [[units(isPlaced)], [machines]],
+  move: [[units((unit) => isPlaced(unit) || unit.home !== undefined)], [machines]],
   reboot: [[machines]],
   sync: [['file']],
   'updates set': [[words(['slots=', 'zone=', 'window=', 'settle='])]],
@@ -129,6 +131,8 @@ export const operandSources: Readonly<Record<string, readonly (readonly Source[]
   'metadata set': [[machines], [metadataKeys('=')]],
   'metadata remove': [[machines], [metadataKeys('')]],
   ssh: [[machines, units(isPlaced)]],
+  'credential set': [[credentials], ['file']],
+  'credential remove': [[credentials]],
   'token create': [[words(accessRoles)], []],
   'token revoke': [[]],
   'certificate revoke': [[]],
@@ -193,6 +197,13 @@ async function updateGroups(cluster: Cluster): Promise<readonly Candidate[]> {
   return (await cluster.updates()).groups.map(({ name, paused }) => ({
     value: name,
     about: paused === null ? 'on' : 'paused',
+  }));
+}
+
+async function credentials(cluster: Cluster): Promise<readonly Candidate[]> {
+  return (await cluster.credentials()).credentials.map(({ name, units: users }) => ({
+    value: name,
+    about: counted(users.length, 'unit'),
   }));
 }
 

@@ -1,4 +1,4 @@
-import type { ApiClient, MachineBody, MachinesBody } from '@muster/api/client';
+import type { ApiClient, HomesBody, MachineBody, MachinesBody } from '@muster/api/client';
 import type { Command } from 'commander';
 import { OperationError } from '../args/errors.ts';
 
@@ -62,13 +62,18 @@ export const machineIdWords = 'machine id (the beginning is enough)';
 /**
  * Finds machines by the beginning of their ids, like `chooseMachines`, but absent ones too.
  * Machines that are present are also returned, so that the caller can explain why it refuses them.
+ * @param homes - their machines are found as well, also by host name
  * @throws {OperationError} if no machine or more than one matches a text
  */
 export function chooseAbsent(
   texts: readonly string[],
   { machines, absent }: Pick<MachinesBody, 'machines' | 'absent'>,
+  homes: HomesBody['homes'] = [],
 ): readonly string[] {
-  const gone = absent.map(({ id }) => ({ id, hostname: '', address: null }));
+  const names = new Map(absent.map(({ id }) => [id, '']));
+  for (const { machine, hostname } of homes) names.set(machine, hostname ?? '');
+  for (const { id } of machines) names.delete(id);
+  const gone = [...names].map(([id, hostname]) => ({ id, hostname, address: null }));
   return chooseMachines(texts, [...machines, ...gone]);
 }
 

@@ -4,6 +4,7 @@ import { accessHelp } from './access-help.ts';
 import { projectHelp } from './project-help.ts';
 import { setupHelp } from './setup-help.ts';
 import { updateHelp } from './update-help.ts';
+import { discoveryHelp } from './discovery-help.ts';
 
 interface VerbHelp {
   /** The heading of this verb in the list of verbs. */
@@ -217,7 +218,7 @@ export const verbHelp: Readonly<Record<string, VerbHelp>> = {
   move: {
     group: machines,
     details:
-      'Units that have to be with it (MachineOf=) go along. If it does not run there, it stays where it is.',
+      'Units that have to be with it (MachineOf=) go along. If it does not run there, it stays where it is. For a unit with Sticky=yes it asks first, because its data stay behind. To take them along: stop, copy, move, start.',
     examples: [['move ledger node-1', 'moves a service to this machine']],
   },
   ...updateHelp,
@@ -228,7 +229,7 @@ export const verbHelp: Readonly<Record<string, VerbHelp>> = {
   'machine forget': {
     group: machines,
     details:
-      'Its units are placed elsewhere; one that only this machine may have runs nowhere then. What was set for it goes as well. A machine that is there is refused. One that comes back later is a new one: it stops what it still runs.',
+      'Its units are placed elsewhere; one that only this machine may have runs nowhere then. Units with Sticky=yes begin without their data. What was set for it goes as well. A machine that is there is refused. One that comes back later is a new one: it stops what it still runs.',
     examples: [
       ['machine forget 1a2b3c4d', 'shows what it had, asks, and forgets it'],
       ['machine forget --yes 1a2b3c4d 5e6f7a8b', 'forgets two machines without asking'],
@@ -306,6 +307,7 @@ export const verbHelp: Readonly<Record<string, VerbHelp>> = {
       ['ssh --tunnel admin@bastion web@1', 'logs in by way of another host'],
     ],
   },
+  ...discoveryHelp,
   ...accessHelp,
   'fd-forward': {
     group: otherVerbs,

@@ -48,10 +48,10 @@ function lossText({
 /** Lists the units of a machine that an operator is about to give up. */
 export function lossLines(
   id: string,
-  units: readonly Pick<UnitBody, 'name' | 'isGlobal'>[],
+  units: readonly Pick<UnitBody, 'name' | 'isGlobal' | 'home'>[],
 ): string[] {
-  const named = units.slice(0, maxListedUnits).map(({ name, isGlobal }) => {
-    return `  ${name}${isGlobal ? ' (global)' : ''}`;
+  const named = units.slice(0, maxListedUnits).map(({ name, isGlobal, home }) => {
+    return `  ${name}${isGlobal ? ' (global)' : ''}${home === id ? ' (sticky: it waits for this machine until that is forgotten)' : ''}`;
   });
   const more = units.length - named.length;
   return [

@@ -1,6 +1,8 @@
+import { firstFewSentences } from '@muster/core';
 import { absentLines } from './absent-lines.ts';
 import { rebalanceLines } from './rebalance-lines.ts';
 import type { ClusterBody } from '@muster/api/client';
+import { printable } from './plain-text.ts';
 
 /** The text output of `musterctl status` without units. */
 export function clusterLines(cluster: ClusterBody): string[] {
@@ -19,10 +21,12 @@ export function clusterLines(cluster: ClusterBody): string[] {
     ...(failing === null ? [] : [`  Failing: ${failing}`]),
     ...rebalanceLines(cluster.rebalance),
     ...absentLines(cluster.brake, cluster.absent),
+    ...hostsLines(cluster.hostsProblems),
   ];
+  const ignored = cluster.ignoredByOlder ?? 'cordons and drains';
   for (const machine of cluster.olderMachines ?? []) {
     const name = `${machine.slice(0, 8)}...`;
-    lines.push(`  Upgrade musterd on ${name}: as the leader it would ignore cordons and drains`);
+    lines.push(`  Upgrade musterd on ${name}: as the leader it would ignore ${ignored}`);
   }
   if (problems.length > 0) {
     lines.push('  Units that could not be dealt with:');
@@ -35,6 +39,16 @@ export function clusterLines(cluster: ClusterBody): string[] {
     for (const { key, problem } of corrupt) lines.push(`    ${key}: ${problem}`);
   }
   return lines;
+}
+
+function hostsLines(problems: ClusterBody['hostsProblems'] = []): string[] {
+  if (problems.length === 0) return [];
+  return [
+    '  Machines that cannot keep the names of units (set machine.hosts there to another file, or to off):',
+    ...firstFewSentences(problems, ({ hostname, problem }) => `${hostname}: ${problem}`).map(
+      (line) => `    ${printable(line)}`,
+    ),
+  ];
 }
 
 function policyLines({ placement, rebalance, origin }: ClusterBody['policy']): string[] {

@@ -8,6 +8,7 @@ import { chooseAbsent, machineIdWords } from '../../connection/find-machine.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { showLosses, linePrinter } from './brake.ts';
+import { foldNames } from '../../output/fold-names.ts';
 
 export function addMachine(program: Command, context: Context): void {
   const machine = program.command('machine').description('do something about machines themselves');
@@ -32,12 +33,17 @@ async function forget(
 ): Promise<void> {
   const { terminal } = context;
   const client = context.connect(command);
-  const all = await client.allMachines();
-  const machines = chooseAbsent(ids, all);
+  const [all, homes] = await Promise.all([client.allMachines(), client.homes()]);
+  const machines = chooseAbsent(ids, all, homes);
   const present = all.machines.find(({ id }) => machines.includes(id));
   if (present !== undefined) throw new OperationError(refusalText(present));
   const known = machines.filter((id) => all.absent.some((absent) => absent.id === id));
   await showLosses(client, known, linePrinter(context, options));
+  const sticky = homes.filter(({ machine }) => machines.includes(machine)).map(({ unit }) => unit);
+  if (sticky.length > 0) {
+    const line = `These units have their data there, and will begin empty elsewhere: ${foldNames(sticky).join(', ')}`;
+    linePrinter(context, options)(line);
+  }
   await confirm(terminal, options, 'Forget it, and place its units elsewhere?');
   const results: ForgottenBody[] = [];
   for (const id of machines) {

@@ -13,6 +13,7 @@ import type { ConfirmOptions } from '../../output/confirm.ts';
 import { applyProject } from '../../projects/apply-project.ts';
 import { withoutFiles } from '../../projects/located-plan.ts';
 import { parseProject } from '../../projects/project-options.ts';
+import { foldNames } from '../../output/fold-names.ts';
 
 interface Options extends BlockOptions, ConfirmOptions {
   readonly project?: string;
@@ -67,6 +68,12 @@ async function destroyUnits(
       : await client.destroyUnits(units.map(({ name }) => name));
   printProjectNotice(context, results);
   const ended = new Map(results.map(({ name, result }) => [name, result]));
+  const sticky = units.filter(({ home }) => home !== undefined).map(({ name }) => name);
+  if (sticky.length > 0) {
+    context.terminal.printError(
+      `note: the data of ${foldNames(sticky).join(', ')} stay on the machine, and a unit of the same name returns to them`,
+    );
+  }
   const { waited, triggered } = sortUnits(
     units.map((unit) => ({ ...unit, result: ended.get(unit.name) ?? 'absent' })),
     programDefaults[context.programName],

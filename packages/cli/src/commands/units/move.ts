@@ -1,3 +1,4 @@
+import { ApiError } from '@muster/api/client';
 import type { ApiClient } from '@muster/api/client';
 import type { Command } from 'commander';
 import { InterruptedError, OperationError } from '../../args/errors.ts';
@@ -9,8 +10,13 @@ import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { untilInterrupted } from '../../progress/until-interrupted.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
+import { confirm, yesOption } from '../../output/confirm.ts';
+import type { ConfirmOptions } from '../../output/confirm.ts';
+import { printable } from '../../output/plain-text.ts';
+import { openReporter } from '../../progress/report-option.ts';
+import { waitForUnits } from '../../units/wait-for-units.ts';
 
-interface Options extends DataOptions {
+interface Options extends DataOptions, ConfirmOptions {
   /** false: the program does not wait. */
   readonly block: boolean;
   /** The global option --timeout, in seconds. */
@@ -24,6 +30,7 @@ export function addMove(program: Command, context: Context): void {
     .argument('<unit>', 'name of a unit')
     .argument('<machine>', machineWords)
     .option('--no-block', 'do not wait until it is there')
+    .addOption(yesOption())
     .addOption(dataOption())
     .action((unit: string, machine: string, options: Options, command: Command) =>
       move(context, command, { ...command.optsWithGlobals(), ...options, unit, machine }),
@@ -31,26 +38,48 @@ export function addMove(program: Command, context: Context): void {
 }
 
 async function move(
-  { connect, terminal }: Context,
+  context: Context,
   command: Command,
   request: Options & { readonly unit: string; readonly machine: string },
 ): Promise<void> {
+  const { connect, terminal } = context;
   const client = connect(command);
   const machine = await findMachine(client, request.machine);
   const hostnames = new Map((await client.machines()).map(({ id, hostname }) => [id, hostname]));
   const nameOf = (id: string): string => hostnames.get(id) ?? id;
   const name = unitNameOf(request.unit);
-  const begun = await client.moveUnit(name, machine).catch(explainOldVersion);
+  const begun = await client.moveUnit(name, machine).catch(async (error: unknown) => {
+    if (!(error instanceof ApiError) || error.code !== 'leaves-data')
+      return explainOldVersion(error);
+    terminal.printError(`warning: ${printable(error.message)}`);
+    await confirm(
+      terminal,
+      request,
+      `Move it, to run with what ${printable(nameOf(machine))} has?`,
+    );
+    return client.moveUnit(name, machine, { leaveData: true });
+  });
   const { result, revision, units } = begun;
   const print = async (text: string): Promise<void> => {
     if (request.output === 'text') terminal.print(text);
     else await printData(terminal, request.output, { ...begun, machine });
   };
   if (result === 'there') return print(`${name} is on ${nameOf(machine)} already.`);
+  const limitMs = request.timeout === undefined ? null : request.timeout * 1000;
+  if (result === 'noted') {
+    await print(`${name} belongs on ${nameOf(machine)} from now on.`);
+    const unit = request.block ? await client.unit(name) : null;
+    if (unit === null || unit.desiredState === 'inactive') return;
+    // Standard output has the answer as data then.
+    const lines = request.output === 'text' ? terminal : { ...terminal, print: () => {} };
+    const reporter = await openReporter({ ...context, terminal: lines }, { output: 'text' });
+    const plan = { units, until: unit.desiredState, afterRevision: revision, limitMs };
+    await waitForUnits(client, { terminal, reporter }, plan);
+    return;
+  }
   const others = units.filter((unit) => unit !== name);
   const along = others.length === 0 ? '' : `, with ${others.join(', ')}`;
   if (!request.block) return print(`${name} goes to ${nameOf(machine)}${along}.`);
-  const limitMs = request.timeout === undefined ? null : request.timeout * 1000;
   let failure: string | undefined;
   const isInterrupted = await untilInterrupted(async (signal) => {
     failure = await untilOver(client, name, { revision, limitMs, signal });

@@ -1,6 +1,6 @@
 import { olderMachines } from '@muster/core';
 import type { ClusterSnapshot, Feature } from '@muster/core';
-import { HttpError } from '../http/http-error.ts';
+import { HttpError } from './http-error.ts';
 
 /** @throws {HttpError} 409 when a musterd that may become the leader would ignore the request */
 export function assertHeeded(snapshot: ClusterSnapshot, feature: Feature = 'moves'): void {

@@ -1,0 +1,89 @@
+import { InvalidInputError, maxCredentialBytes } from '@muster/core';
+import type { Clock, ClusterSnapshot, Explainer, UnitRegistry } from '@muster/core';
+import { sendJson } from '../http/exchange.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { HttpError } from '../http/http-error.ts';
+import { originOf } from '../http/origin.ts';
+import { readJson } from '../http/request-body.ts';
+import type { HandlersOf } from '../http/router.ts';
+import { answersFrom } from '../lists/answer-list.ts';
+import { credentialName, credentialRequest } from '../schemas/discovery-schemas.ts';
+import { checkBody, fits } from '../v1/check-body.ts';
+import { copiesThatName } from './credential-uses.ts';
+import type { credentialOperations } from './operations.ts';
+import { renderCredentials, renderRestarts } from './render-credentials.ts';
+import { notSet, removeCredential, setCredential } from './write-credential.ts';
+
+interface Context {
+  readonly units: UnitRegistry;
+  readonly explainer: Explainer;
+  readonly self: { readonly hostname: string };
+  readonly clock: Clock;
+}
+
+const catchUpMs = 5000;
+
+export function credentialHandlers(context: Context): HandlersOf<typeof credentialOperations> {
+  const { units, explainer, self, clock } = context;
+  const { list } = answersFrom(context);
+  return {
+    '/v1/credentials': { GET: list(renderCredentials) },
+    '/v1/credentials/{credential}': {
+      GET: (exchange) => getValue(exchange, units),
+      PUT: async (exchange) => {
+        const origin = originOf(exchange.req, self.hostname, clock.now());
+        const write = { ...(await readValue(exchange)), name: nameIn(exchange), origin };
+        sendJson(exchange.res, 200, await setCredential(units, write));
+      },
+      DELETE: async (exchange) =>
+        sendJson(exchange.res, 200, await removeCredential(units, nameIn(exchange))),
+    },
+    '/v1/credentials/{credential}/restarts': {
+      GET: list((snapshot, exchange) => {
+        const credential = snapshot.credentials.get(nameIn(exchange));
+        if (credential === undefined) throw notSet(nameIn(exchange));
+        return renderRestarts(snapshot, explainer, credential);
+      }),
+    },
+  };
+}
+
+function nameIn({ params }: Exchange): string {
+  return checkBody(credentialName, params['credential'], 'the text');
+}
+
+/** Only machines get here. The name of the caller is the machine id in its certificate. */
+async function getValue(exchange: Exchange, registry: UnitRegistry): Promise<void> {
+  const { res, caller } = exchange;
+  const name = nameIn(exchange);
+  const assertNamed = (snapshot: ClusterSnapshot): void => {
+    if (copiesThatName(snapshot, name, caller.name).length > 0) return;
+    throw new HttpError(403, 'forbidden', `no unit of machine ${caller.name} names ${name}`);
+  };
+  const view = await registry.cluster();
+  assertNamed(view.snapshot());
+  const stored = await registry.credentials.read(name);
+  if (stored === null) throw notSet(name);
+  const revision = stored.credential.modRevision;
+  // A view that lags must not give a machine a value that was set after its unit had left.
+  assertNamed(await view.atLeast(revision, catchUpMs));
+  res.setHeader('Cache-Control', 'no-store');
+  sendJson(res, 200, { revision, value: stored.value.toString('base64') });
+}
+
+/** The usual messages about a body quote parts of it, so there is one of its own for all faults. */
+async function readValue(exchange: Exchange): Promise<{ value: Buffer; restartsUnits: boolean }> {
+  const body = await readJson(exchange, 3 * maxCredentialBytes).catch((error: unknown) => {
+    if (error instanceof InvalidInputError) return null;
+    throw error;
+  });
+  if (fits(credentialRequest, body)) {
+    const value = Buffer.from(body.value, 'base64');
+    // Node skips characters that are not base64, which would store another value.
+    if (value.toString('base64') === body.value)
+      return { value, restartsUnits: body.restart ?? true };
+  }
+  throw new InvalidInputError(
+    'the body must be JSON with "value" in base64 on one line, and may have "restart": false',
+  );
+}

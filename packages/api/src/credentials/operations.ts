@@ -1,0 +1,43 @@
+import * as schemas from '../schemas/discovery-schemas.ts';
+import { listQuery } from '../schemas/queries.ts';
+import type { Operations } from '../v1/openapi.ts';
+
+export const credentialOperations = {
+  '/v1/credentials': {
+    GET: {
+      roles: ['reader'],
+      summary: 'The credentials that are set, without their values.',
+      query: listQuery,
+      answers: { 200: schemas.credentialsListAnswer },
+    },
+  },
+  '/v1/credentials/{credential}': {
+    GET: {
+      roles: ['worker', 'server'],
+      isForMachines: true,
+      summary: 'The value, for a machine with a unit that names it. Admins do not get it.',
+      answers: { 200: schemas.credentialValueAnswer },
+      errors: ['conflict', 'not-found'],
+    },
+    PUT: {
+      summary: 'Stores a value. If it is new, the leader restarts the units that name it.',
+      body: schemas.credentialRequest,
+      answers: { 200: schemas.credentialWrittenAnswer },
+      errors: ['conflict', 'older-version', 'store-full'],
+    },
+    DELETE: {
+      summary: 'Removes a credential that no unit names.',
+      answers: { 200: schemas.credentialWrittenAnswer },
+      errors: ['conflict', 'in-use', 'not-found'],
+    },
+  },
+  '/v1/credentials/{credential}/restarts': {
+    GET: {
+      roles: ['reader'],
+      summary: 'How far the restarts for the latest value are.',
+      query: listQuery,
+      answers: { 200: schemas.restartsAnswer },
+      errors: ['not-found'],
+    },
+  },
+} as const satisfies Operations;

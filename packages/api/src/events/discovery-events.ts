@@ -1,0 +1,37 @@
+import type { RecordChange } from '@muster/core';
+import type { EventContent } from './event.ts';
+import { shortId, transition } from './transition.ts';
+
+export function credentialEvent({
+  name,
+  after,
+}: Extract<RecordChange, { readonly type: 'credential' }>): EventContent {
+  const restartsUnits = after !== null && after.restartRevision === after.modRevision;
+  const common = { unit: null, machine: null, reason: null, details: { name, restartsUnits } };
+  if (after === null) {
+    const text = `the credential ${name} is removed`;
+    return { ...common, type: 'credential-removed', time: null, by: null, text };
+  }
+  const { by, at: time = null } = after.origin;
+  const text = `${by} has set the credential ${name}${restartsUnits ? '' : ', without restarts'}`;
+  return { ...common, type: 'credential-set', time, by, text };
+}
+
+/** Returns null when the machine is the same as before. */
+export function homeEvent(
+  change: Extract<RecordChange, { readonly type: 'home' }>,
+): EventContent | null {
+  const { unit, before, after } = change;
+  const home = after ?? before;
+  if (home === null || before?.machine === after?.machine) return null;
+  return {
+    type: 'home-changed',
+    time: after?.origin?.at ?? null,
+    unit,
+    machine: home.machine,
+    by: after?.origin?.by ?? null,
+    reason: null,
+    text: `${unit} ${after === null ? 'no longer keeps' : 'keeps'} its data on ${shortId(home.machine)}`,
+    details: transition(change, ({ machine }) => ({ machine })),
+  };
+}

@@ -1,0 +1,15 @@
+import type { ClusterSnapshot, Home } from '@muster/core';
+import type { HomesBody } from '../schemas/discovery-schemas.ts';
+
+export function renderHomes({ revision, homes }: ClusterSnapshot): HomesBody {
+  const rows = [...homes.values()].map(({ unit, machine, hostname = null }) => ({
+    unit,
+    machine,
+    hostname,
+  }));
+  return { revision, homes: rows.sort((a, b) => (a.unit < b.unit ? -1 : 1)) };
+}
+
+export function homesOn({ homes }: ClusterSnapshot, machine: string): Home[] {
+  return [...homes.values()].filter((home) => home.machine === machine);
+}

@@ -1,0 +1,67 @@
+import { hostsLines, nameTable, networkNames, parseUnitName } from '@muster/core';
+import type { Address, Clock, ClusterSnapshot, UnitRegistry } from '@muster/core';
+import { toJson } from '../http/response-cache.ts';
+import type { HandlersOf } from '../http/router.ts';
+import { answersFrom } from '../lists/answer-list.ts';
+import { snapshotFor } from '../lists/list-snapshot.ts';
+import { sendList } from '../lists/send-list.ts';
+import type { NamesBody, TargetsBody } from '../schemas/discovery-schemas.ts';
+import { mergedMetadata } from '../schemas/metadata.ts';
+import type { nameOperations } from './operations.ts';
+
+export function nameHandlers(context: {
+  readonly units: UnitRegistry;
+  readonly clock: Clock;
+}): HandlersOf<typeof nameOperations> {
+  return {
+    '/v1/names': { GET: answersFrom(context).list(renderNames) },
+    '/v1/targets': {
+      GET: async (exchange) =>
+        sendList(exchange, toJson(renderTargets(await snapshotFor(exchange, context)))),
+    },
+  };
+}
+
+function addressesIn({ addresses }: ClusterSnapshot): Address[] {
+  return [...addresses.values()].flatMap((byMachine) => [...byMachine.values()]);
+}
+
+function renderNames(snapshot: ClusterSnapshot): NamesBody {
+  const addresses = addressesIn(snapshot);
+  const names = nameTable(addresses).map(({ name, isGroup, address }) => {
+    const { ip, ports, unit, machine, isUp } = address;
+    return { name, isGroup, address: ip, ports, unit, machine, isUp };
+  });
+  return { revision: snapshot.revision, names, hosts: hostsLines(addresses) };
+}
+
+/** Copies count under their own names, so that Prometheus sees an instance that is down. */
+function renderTargets(snapshot: ClusterSnapshot): TargetsBody {
+  const copies = nameTable(addressesIn(snapshot)).filter(({ isGroup }) => !isGroup);
+  return copies.flatMap(({ name, address: { unit, machine, hostname, ip, ports } }) => {
+    const present = snapshot.machines.get(machine);
+    const metadata =
+      present === undefined ? {} : mergedMetadata(present, snapshot.settings.get(machine));
+    const instance = parseUnitName(unit).instance ?? '';
+    const common = {
+      ...labels('', { name: networkNames(unit)?.group ?? name, unit, instance, machine, hostname }),
+      ...labels('metadata_', metadata),
+    };
+    return ports
+      .filter(({ protocol }) => protocol === 'tcp')
+      .map(({ port }) => ({
+        targets: [ip.includes(':') ? `[${ip}]:${port}` : `${ip}:${port}`],
+        labels: { ...common, ...labels('', { port: String(port) }) },
+      }));
+  });
+}
+
+/** Prometheus refuses the whole list if the name of one label has other characters. */
+function labels(prefix: string, values: Readonly<Record<string, string>>): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries(values).map(([key, value]) => [
+      `__meta_muster_${prefix}${key.replace(/\W/g, '_')}`,
+      value,
+    ]),
+  );
+}

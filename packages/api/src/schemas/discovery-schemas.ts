@@ -1,0 +1,126 @@
+import * as Type from '@sinclair/typebox';
+import { credentialNameProblem } from '@muster/core';
+import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
+import { count, nullable, request, words } from './schema.ts';
+import type { Body } from './schema.ts';
+
+/** Names, credentials, and the machines that have the data of units. */
+
+const unit = Type.String();
+
+export const namesAnswer = Type.Object(
+  {
+    revision,
+    names: Type.Array(
+      Type.Object({
+        name: Type.String(),
+        isGroup: Type.Boolean({ description: 'It is the name of all instances of a template.' }),
+        address: Type.String(),
+        ports: Type.Array(Type.Object({ port: count(), protocol: Type.String() })),
+        unit,
+        machine,
+        isUp: Type.Boolean({ description: 'false: no copy with this name is up.' }),
+      }),
+      { description: 'One row for each name and copy.' },
+    ),
+    hosts: Type.Array(Type.String(), { description: 'The same as lines of hosts(5).' }),
+    silentSince,
+  },
+  { title: 'Names' },
+);
+
+export const targetsAnswer = Type.Array(
+  Type.Object({
+    targets: Type.Array(Type.String(), { description: 'One `address:port`.' }),
+    labels: Type.Record(Type.String(), Type.String(), {
+      description:
+        '`__meta_muster_` and `name`, `unit`, `instance`, `machine`, `hostname`, `port` or `metadata_KEY`.',
+    }),
+  }),
+  { title: 'Targets' },
+);
+
+export const homesAnswer = Type.Object(
+  {
+    revision,
+    homes: Type.Array(Type.Object({ unit, machine, hostname: nullable(Type.String()) })),
+    silentSince,
+  },
+  { title: 'Homes' },
+);
+
+Type.FormatRegistry.Set('credential-name', (name) => credentialNameProblem(name) === null);
+
+export const credentialName = Type.String({
+  description: 'Up to 200 letters, digits and `_.@-`.',
+  format: 'credential-name',
+  fault: (name: unknown) => credentialNameProblem(String(name)),
+});
+
+const value = Type.String({ description: 'Up to 1 MiB, in base64.' });
+const units = Type.Array(unit, { description: 'The units that name it. Sorted.' });
+
+export const credentialsListAnswer = Type.Object(
+  {
+    revision,
+    credentials: Type.Array(
+      Type.Object({
+        name: Type.String(),
+        size: count({ description: 'In bytes.' }),
+        origin,
+        units,
+      }),
+    ),
+    silentSince,
+  },
+  { title: 'CredentialList' },
+);
+
+export const credentialRequest = request(
+  {
+    value,
+    restart: Type.Optional(
+      Type.Boolean({ description: 'false: units get it at their next start.', default: true }),
+    ),
+  },
+  { title: 'CredentialRequest' },
+);
+
+export const credentialWrittenAnswer = Type.Object(
+  { revision, name: Type.String(), result: words(['created', 'updated', 'unchanged', 'removed']) },
+  { title: 'CredentialWritten' },
+);
+
+export const credentialValueAnswer = Type.Object(
+  { revision: count({ description: 'When the value was set.' }), value },
+  { title: 'CredentialValue' },
+);
+
+export const restartsAnswer = Type.Object(
+  {
+    revision,
+    copies: Type.Array(
+      Type.Object({
+        unit,
+        machine,
+        state: words(['waiting', 'stuck', 'restarting', 'up', 'failed', 'skipped'], {
+          description:
+            '`stuck`: its turn does not come by itself. `skipped`: it does not run, or its machine is absent.',
+        }),
+        reason: nullable(reason),
+        minReadyMs: Type.Number({ description: 'How long it has to stay up to count as working.' }),
+      }),
+      { description: 'The copies on machines that name the credential, by unit.' },
+    ),
+    silentSince,
+  },
+  { title: 'CredentialRestarts' },
+);
+
+export type NamesBody = Body<typeof namesAnswer>;
+export type TargetsBody = Body<typeof targetsAnswer>;
+export type HomesBody = Body<typeof homesAnswer>;
+export type CredentialListBody = Body<typeof credentialsListAnswer>;
+export type CredentialWrittenBody = Body<typeof credentialWrittenAnswer>;
+export type CredentialValueBody = Body<typeof credentialValueAnswer>;
+export type RestartsBody = Body<typeof restartsAnswer>;

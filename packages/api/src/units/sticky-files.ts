@@ -1,0 +1,34 @@
+import { parseRequirements, parseUnitFile, UnitFileSyntaxError } from '@muster/core';
+import type { ClusterSnapshot, UnitRegistry, UnitWrite } from '@muster/core';
+import { olderVersionProblem } from '../http/assert-heeded.ts';
+import { HttpError } from '../http/http-error.ts';
+
+/** @param text - the normalised text of the unit's file */
+export function isSticky(name: string, text = ''): boolean {
+  try {
+    return (
+      text.includes('\nSticky=') &&
+      parseRequirements(parseUnitFile(text), name).requirements.isSticky
+    );
+  } catch (error) {
+    if (error instanceof UnitFileSyntaxError) return false;
+    throw error;
+  }
+}
+
+/** Names a musterd that, as the leader, would start the unit away from its data. */
+export function stickyProblem(snapshot: ClusterSnapshot, name: string): string | null {
+  const problem = olderVersionProblem(snapshot, 'sticky');
+  return problem === null ? null : `${name} has Sticky=yes, but ${problem}`;
+}
+
+/** @param writes - those that bring a new file. Stopping a unit has to work in any cluster. */
+export async function assertStickyHeeded(
+  registry: UnitRegistry,
+  writes: readonly UnitWrite[],
+): Promise<void> {
+  const sticky = writes.find(({ name, set }) => isSticky(name, set?.file));
+  if (sticky === undefined) return;
+  const problem = stickyProblem((await registry.cluster()).snapshot(), sticky.name);
+  if (problem !== null) throw new HttpError(409, 'older-version', problem);
+}

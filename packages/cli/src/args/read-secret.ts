@@ -1,0 +1,55 @@
+import { createReadStream } from 'node:fs';
+import { createInterface } from 'node:readline';
+import { maxCredentialBytes } from '@muster/core';
+import { InterruptedError, UsageError } from './errors.ts';
+import { fileProblem } from './file-problem.ts';
+
+/** Input that follows Enter within this time was pasted together with the line. */
+const pasteMs = 100;
+
+/**
+ * Reads the exact bytes of a file or a pipe. At a terminal it asks for one line, without an echo.
+ * @param file - `-` is standard input
+ */
+export async function readSecret(name: string, file: string): Promise<Buffer> {
+  if (file === '-' && process.stdin.isTTY) return Buffer.from(await askHidden(name));
+  const pieces: Buffer[] = [];
+  let size = 0;
+  try {
+    for await (const piece of file === '-' ? process.stdin : createReadStream(file)) {
+      if (!Buffer.isBuffer(piece)) continue;
+      pieces.push(piece);
+      size += piece.length;
+      if (size > maxCredentialBytes) break;
+    }
+  } catch (cause) {
+    // The path is not repeated, because a user may have put the value itself there.
+    throw new UsageError(
+      `cannot read the file with the value of ${name}: ${fileProblem(cause).text.replaceAll(`'${file}'`, 'it')}`,
+    );
+  }
+  if (size <= maxCredentialBytes) return Buffer.concat(pieces);
+  throw new UsageError(`the value of ${name} is larger than 1 MiB, and systemd allows no more`);
+}
+
+function askHidden(name: string): Promise<string> {
+  // This turns the terminal's echo off, and without an output readline shows nothing itself.
+  const input = createInterface({ input: process.stdin, terminal: true, historySize: 0 });
+  process.stderr.write(`Value of ${name} (not shown): `);
+  const lines: string[] = [];
+  let timer: NodeJS.Timeout | undefined;
+  input.on('line', (line) => {
+    lines.push(line);
+    clearTimeout(timer);
+    timer = setTimeout(() => input.close(), pasteMs);
+  });
+  return new Promise((resolve, reject) => {
+    input.once('close', () => {
+      process.stderr.write('\n');
+      const [first, ...others] = lines;
+      if (first === undefined) reject(new InterruptedError('nothing was stored'));
+      else if (others.join('') + input.line === '') resolve(first);
+      else reject(new UsageError('a value of several lines has to come from a file or a pipe'));
+    });
+  });
+}

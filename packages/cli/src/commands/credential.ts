@@ -1,0 +1,121 @@
+import type { CredentialListBody } from '@muster/api/client';
+import { credentialNameProblem } from '@muster/core';
+import type { Command } from 'commander';
+import { UsageError } from '../args/errors.ts';
+import { readSecret } from '../args/read-secret.ts';
+import { assertCurrent, explainOldVersion } from '../connection/assert-current.ts';
+import type { Context } from '../connection/context.ts';
+import { printList, withListOptions } from '../lists/list.ts';
+import type { Columns, ListOptions } from '../lists/list.ts';
+import { foldNames } from '../output/fold-names.ts';
+import { localMinute } from '../output/local-time.ts';
+import { printable } from '../output/plain-text.ts';
+import { dataOption, printData } from '../output/print-data.ts';
+import type { DataOptions } from '../output/print-data.ts';
+import { waitForRestarts } from '../progress/wait-for-restarts.ts';
+
+interface SetOptions extends DataOptions {
+  readonly restart: boolean;
+  readonly block: boolean;
+  readonly allowEmpty?: boolean;
+  /** The global option --timeout, in seconds. */
+  readonly timeout?: number;
+}
+
+const fields = ['name', 'bytes', 'set', 'by', 'units'];
+const columns: Columns<CredentialListBody['credentials'][number]> = {
+  cells: {
+    name: ({ name }) => name,
+    bytes: ({ size }) => String(size),
+    set: ({ origin }) => (origin.at === undefined ? '-' : localMinute(origin.at)),
+    by: ({ origin }) => printable(origin.by),
+    units: ({ units }) => foldNames(units).join(' ') || '-',
+  },
+  normal: fields,
+  wide: fields,
+  nameOf: ({ name }) => name,
+};
+
+export function addCredential(program: Command, context: Context): void {
+  const { terminal, connect } = context;
+  const credential = program.command('credential').description('give secrets to units');
+  credential
+    .command('set')
+    .description('store a value, and restart the units that load it')
+    .argument('<name>', 'as in LoadCredential=')
+    .argument('[file]', 'the file with the value (default: standard input)')
+    .option('--no-restart', 'units get the value at their next start')
+    .option('--no-block', 'do not wait for the restarts')
+    .option('--allow-empty', 'store a value of 0 bytes, too')
+    .addOption(dataOption())
+    .action((name: string, file: string | undefined, _: unknown, command: Command) =>
+      set(context, command, checkedName(name), file),
+    );
+  withListOptions(credential.command('list'), fields)
+    .description('list the credentials, without their values')
+    .action(async (options: ListOptions, command: Command) => {
+      const client = connect(command);
+      const { credentials } = await client.credentials().catch(explainOldVersion);
+      await printList(context, columns, options, credentials);
+      assertCurrent(context, client);
+    });
+  credential
+    .command('remove')
+    .description('remove a credential that no unit names')
+    .argument('<name>', 'name of a credential')
+    .addOption(dataOption())
+    .action(async (name: string, { output }: DataOptions, command: Command) => {
+      const removed = await connect(command)
+        .removeCredential(checkedName(name))
+        .catch(explainOldVersion);
+      if (output === 'text') terminal.print(`${name} is removed.`);
+      else await printData(terminal, output, removed);
+    });
+}
+
+/** `NAME=VALUE` is neither repeated nor sent, because a path ends up in the audit log. */
+function checkedName(name: string): string {
+  const problem = name.includes('=')
+    ? 'give only the name: the value comes from a file or from standard input'
+    : credentialNameProblem(name);
+  if (problem !== null) throw new UsageError(printable(problem));
+  return name;
+}
+
+async function set(
+  { terminal, connect }: Context,
+  command: Command,
+  name: string,
+  file = '-',
+): Promise<void> {
+  const { restart, block, allowEmpty, output, timeout } = command.optsWithGlobals<SetOptions>();
+  const client = connect(command);
+  const value = await readSecret(name, file);
+  // A program that fails at the other end of a pipe must not wipe a password.
+  if (value.length === 0 && allowEmpty !== true) {
+    throw new UsageError(
+      `the value of ${name} is empty, and was not stored: say --allow-empty if you mean it`,
+    );
+  }
+  const written = await client.setCredential(name, value, { restart }).catch(explainOldVersion);
+  if (output !== 'text') await printData(terminal, output, written);
+  const print = (line: string): void => (output === 'text' ? terminal.print(line) : undefined);
+  const read = () => client.credentialRestarts(name, written.revision);
+  const { copies } = await read();
+  if (written.result === 'unchanged') {
+    print(`${name} has this value already.`);
+    if (!copies.some(({ state }) => state === 'waiting' || state === 'stuck')) return;
+  } else
+    print(`${name} is stored. ${effect(new Set(copies.map(({ unit }) => unit)).size, restart)}`);
+  if (!restart || !block || copies.length === 0) return;
+  await waitForRestarts({ read, print, terminal, limitMs: (timeout ?? Infinity) * 1000 });
+}
+
+function effect(units: number, restart: boolean): string {
+  if (units === 0) return 'No unit loads it.';
+  if (units === 1)
+    return restart ? '1 unit loads it and is restarted' : '1 unit gets it at its next start.';
+  return restart
+    ? `${units} units load it and are restarted, one at a time`
+    : `${units} units get it at their next start.`;
+}

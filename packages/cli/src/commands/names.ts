@@ -1,0 +1,62 @@
+import type { NamesBody } from '@muster/api/client';
+import { Option } from 'commander';
+import type { Command } from 'commander';
+import { assertCurrent, explainOldVersion } from '../connection/assert-current.ts';
+import type { Context } from '../connection/context.ts';
+import { FieldsOption, printList } from '../lists/list.ts';
+import type { Columns, ListOptions } from '../lists/list.ts';
+import { machineLabel } from '../output/machine-label.ts';
+
+type Row = NamesBody['names'][number];
+type Options = Omit<ListOptions, 'output'> & { readonly output: ListOptions['output'] | 'hosts' };
+
+export function addNames(program: Command, context: Context): void {
+  program
+    .command('names')
+    .description('list the names under which programs find units')
+    .addOption(
+      new Option('-o, --output <format>', 'how to show the list')
+        .choices(['table', 'wide', 'json', 'yaml', 'name', 'hosts'])
+        .default('table'),
+    )
+    .addOption(new FieldsOption(columns(false).wide))
+    .option('-l, --full', 'do not shorten machine ids')
+    .option('--no-legend', 'leave the header away')
+    .action(async ({ output, ...options }: Options, command: Command) => {
+      const client = context.connect(command);
+      const { names, hosts } = await client.names().catch(explainOldVersion);
+      if (output === 'hosts') for (const line of hosts) context.terminal.print(line);
+      else {
+        const rows = output === 'table' ? oneForEachCopy(names) : names;
+        await printList(context, columns(options.full === true), { ...options, output }, rows);
+      }
+      assertCurrent(context, client);
+    });
+}
+
+/** Leaves out `1.web.muster` where the copy is listed as `web.muster`. */
+function oneForEachCopy(names: readonly Row[]): Row[] {
+  const copyOf = ({ unit, machine }: Row): string => `${unit} ${machine}`;
+  const inGroups = new Set(names.filter(({ isGroup }) => isGroup).map(copyOf));
+  return names.filter((row) => row.isGroup || !inGroups.has(copyOf(row)));
+}
+
+function columns(isFull: boolean): Columns<Row> {
+  const normal = ['name', 'address', 'ports', 'unit', 'machine'];
+  return {
+    cells: {
+      name: ({ name }) => name,
+      address: ({ address }) => address,
+      ports: ({ ports }) =>
+        ports
+          .map(({ port, protocol }) => (protocol === 'tcp' ? port : `${port}/${protocol}`))
+          .join(),
+      unit: ({ unit }) => unit,
+      machine: ({ machine }) => machineLabel(machine, null, isFull),
+      up: ({ isUp }) => (isUp ? 'yes' : { text: 'no', colour: 'red' }),
+    },
+    normal,
+    wide: [...normal, 'up'],
+    nameOf: ({ name }) => name,
+  };
+}

@@ -1,0 +1,35 @@
+const group = 'Names and secrets:';
+
+/** The part of `verbHelp` about names and credentials. */
+export const discoveryHelp = {
+  names: {
+    group,
+    details:
+      'A unit that says on which port it listens has a name in /etc/hosts of every machine: db.muster for db.service, and web.muster and 1.web.muster for web@1.service.',
+    examples: [
+      ['names -o wide', 'also lists the name of each instance, and whether it is up'],
+      ['names -o hosts', 'prints the lines for a hosts file'],
+    ],
+  },
+  credential: {
+    group,
+    examples: [['credential set db-password', 'asks for a value and stores it']],
+  },
+  'credential set': {
+    group,
+    details:
+      'A file or a pipe is stored byte for byte, up to 1 MiB. At a terminal it asks for one line, without showing it. Units are restarted one at a time, and no further when one fails. The same value again restarts nothing. Ctrl-C ends the waiting, not the restarts.',
+    examples: [
+      ['credential set db-password password.txt', 'stores a file for LoadCredential=db-password'],
+      ['credential set --no-restart shop.env shop.env', 'leaves running units alone'],
+    ],
+  },
+  'credential list': {
+    group,
+    examples: [['credential list', 'shows who set each, and its units']],
+  },
+  'credential remove': {
+    group,
+    examples: [['credential remove db-password', 'removes it from the cluster']],
+  },
+} as const;

@@ -1,0 +1,58 @@
+import type { RestartsBody } from '@muster/api/client';
+import { machineLabel } from '../output/machine-label.ts';
+
+type Copy = RestartsBody['copies'][number];
+
+interface Step {
+  /** One for each copy that is done since the previous step. */
+  readonly lines: readonly string[];
+  /** null: nothing is left. */
+  readonly waitsFor: string | null;
+  /** Set when the restarts have ended without success. */
+  readonly failure: string | null;
+}
+
+/** Decides what to say about restarts. A copy counts when it has stayed up for `MinReadySec=`. */
+export class RestartProgress {
+  readonly #upSince = new Map<string, number>();
+  readonly #done = new Set<string>();
+
+  /** @param now - in ms, on any steady clock */
+  next(all: readonly Copy[], now: number): Step {
+    const copies = all.map((copy, i) => {
+      const { unit, machine } = copy;
+      const hasSeveral = all[i - 1]?.unit === unit || all[i + 1]?.unit === unit;
+      const label = hasSeveral ? `${unit} on ${machineLabel(machine, null, false)}` : unit;
+      return { ...copy, label, key: hasSeveral ? `${unit} ${machine}` : unit };
+    });
+    const lines: string[] = [];
+    for (const { key, label, state, reason, minReadyMs } of copies) {
+      const since = this.#upSince.get(key) ?? now;
+      if (state === 'up') this.#upSince.set(key, since);
+      else this.#upSince.delete(key);
+      const isDone = state === 'skipped' || (state === 'up' && now - since >= minReadyMs);
+      if (!isDone || this.#done.has(key)) continue;
+      const what = state === 'up' ? 'restarted' : `is not restarted now: ${reason}`;
+      lines.push(`${label} ${what} (${this.#done.add(key).size} of ${copies.length})`);
+    }
+    const open = copies.filter(
+      ({ key, state }) => !this.#done.has(key) && state !== 'failed' && state !== 'stuck',
+    );
+    const first = open.find(({ state }) => state !== 'waiting') ?? open[0];
+    if (first === undefined) return { lines, waitsFor: null, failure: failureOf(copies) };
+    return {
+      lines,
+      waitsFor: first.reason === null ? first.label : `${first.label}: ${first.reason}`,
+      failure: null,
+    };
+  }
+}
+
+function failureOf(copies: readonly (Copy & { readonly label: string })[]): string | null {
+  const failed = copies.find(({ state }) => state === 'failed');
+  const stuck = copies.filter(({ state }) => state === 'stuck');
+  const left = `${stuck.length} of ${copies.length} ${stuck.length === 1 ? 'is' : 'are'} not restarted`;
+  if (failed === undefined) return stuck.length === 0 ? null : `${left}: ${stuck[0]?.reason}`;
+  const others = stuck.length === 0 ? '' : `, so ${left}`;
+  return `${failed.label}: ${failed.reason}${others}. If the value is wrong, set the old one again`;
+}
