@@ -595,3 +595,36 @@ describe('a leaving unit', () => {
     expect(gist(over)).toBe(expected);
   });
 });
+
+describe('after a new credential, a unit', () => {
+  const raised = assignment({ credentialRevision: 20, modRevision: 21 });
+  const onlyLoaded = (pending: 'restart' | null = null): Partial<UnitInput> => ({
+    assignment: { ...raised, desiredState: 'loaded' },
+    checkpoint: checkpoint({ desiredState: 'loaded', pending }),
+  });
+  const begun = (credentialRevision: number): Partial<UnitInput> => ({
+    checkpoint: checkpoint({
+      pending: 'start',
+      begins: { hash: 'h1', restarts: 0, credentialRevision },
+    }),
+  });
+
+  test.each<[string, boolean, Partial<UnitInput>]>([
+    ['that runs', true, {}],
+    ['that has failed', true, { loaded: loaded('failed') }],
+    ['that has finished', false, { loaded: null }],
+    ['that has a restart request as well', true, { assignment: { ...raised, restarts: 1 } }],
+    ['that was started with it', false, { checkpoint: checkpoint({ providedRevision: 20 }) }],
+    ['whose pending start was for the old one', true, begun(9)],
+    ['whose pending start was for the new one', false, begun(20)],
+    ['that its socket has started', true, onlyLoaded()],
+    ['that its socket has started, with a pending restart,', true, onlyLoaded('restart')],
+    ['that its timer is running', false, { ...onlyLoaded(), loaded: loaded('activating') }],
+    ['that is released', false, { assignment: { ...raised, role: 'released' } }],
+  ])('%s is restarted once: %s', (_, isRestarted, over) => {
+    const before = input({ assignment: raised, ...over });
+    const task = planUnit(before, facts);
+    expect(task?.job).toBe(isRestarted ? 'restart' : null);
+    expect(planUnit({ ...before, checkpoint: task?.checkpoint ?? null }, facts)).toBeNull();
+  });
+});

@@ -1,0 +1,128 @@
+import { MemoryCluster } from './in-memory.ts';
+import type { MemoryMachine } from './in-memory.ts';
+import { offlineMs } from './memory-musterd.ts';
+
+const service = (lines = 'LoadCredential=db'): string =>
+  `[Service]\nExecStart=/bin/sleep infinity\n${lines}\n`;
+const notSet = 'db is not set: musterctl credential set db';
+
+let cluster: MemoryCluster;
+let machine: MemoryMachine;
+/** Each job that has ended, with the value that was installed then. */
+let jobs: string[];
+
+beforeEach(async () => {
+  cluster = new MemoryCluster(1);
+  machine = cluster.machine(1);
+  jobs = [];
+  machine.systemd.onJobEnd(({ type }) => jobs.push(`${type} ${installed() ?? 'without'}`));
+  await cluster.start();
+});
+afterEach(() => cluster.stop());
+
+const installed = (): string | undefined => machine.credentials.installed.get('db');
+const pass = (ms: number): Promise<void> => cluster.clock.advance(ms);
+const problem = async (): Promise<unknown> => (await cluster.states('a.service'))[0]?.problem;
+
+async function launch(text = service()): Promise<void> {
+  await cluster.setCredential('db', 'one');
+  await cluster.write('a.service', text);
+}
+
+test('a machine has only what its units name, from before their start until they have ended', async () => {
+  await cluster.setCredential('other', 'x');
+  await launch(service('LoadCredential=db\nExecStop=/bin/sleep 5'));
+  expect([...machine.credentials.installed.keys()]).toEqual(['db']);
+  await cluster.destroy('a.service');
+  await pass(6_000);
+  expect(jobs).toEqual(['start one', 'stop one']);
+  expect(await machine.credentials.list()).toEqual(new Map());
+});
+
+test('a start waits for a credential that is not set, and follows it at once', async () => {
+  await cluster.write('a.service', service());
+  await pass(35_000);
+  expect([jobs, await problem()]).toEqual([[], notSet]);
+  await cluster.setCredential('db', 'one', false);
+  expect([jobs, await problem()]).toEqual([['start one'], null]);
+});
+
+test('the first value starts a waiting unit only once', async () => {
+  await cluster.write('a.service', service());
+  await cluster.setCredential('db', 'one');
+  await pass(10_000);
+  expect(jobs).toEqual(['start one']);
+});
+
+test('a timer waits for the credential of its service', async () => {
+  await cluster.write('a.service', service(), 'loaded');
+  await cluster.write('a.timer', '[Timer]\nOnCalendar=daily\n');
+  await pass(35_000);
+  expect(await machine.up()).toEqual([]);
+  await cluster.setCredential('db', 'one');
+  expect([await machine.up(), installed()]).toEqual([['a.timer'], 'one']);
+});
+
+test.each([
+  ['LoadCredential=db\nSetCredential=db:default', false, null],
+  ['EnvironmentFile=-/run/credstore/db', false, null],
+  ['LoadCredential=db', true, null],
+  ['EnvironmentFile=/run/credstore/db', true, notSet],
+])('%j, in /etc/credstore: %s, has the problem %s', async (lines, isOnHost, expected) => {
+  if (isOnHost) machine.credentials.ofHost.add('db');
+  await cluster.write('a.service', service(lines));
+  expect([await problem(), jobs.length]).toEqual([expected, expected === null ? 1 : 0]);
+});
+
+test('a unit runs on with its credential if its new file names one that is not set', async () => {
+  await launch();
+  await cluster.write('a.service', service('LoadCredential=new'));
+  expect(await problem()).toMatch(/^new is not set.* It runs on as it was$/);
+  expect([jobs, installed()]).toEqual([['start one'], 'one']);
+  await cluster.write('a.service', service('LoadCredential=new'), 'loaded');
+  expect(await machine.up()).toEqual([]);
+});
+
+test('a value without restarts is there for the next start', async () => {
+  await launch();
+  await cluster.setCredential('db', 'two', false);
+  await pass(10_000);
+  expect([jobs, installed()]).toEqual([['start one'], 'two']);
+});
+
+test('a new value restarts the unit once, when it is installed', async () => {
+  await launch();
+  machine.credentials.full = '/run';
+  await cluster.setCredential('db', 'two');
+  await pass(5_000);
+  expect(await problem()).toMatch(/no space left/);
+  await machine.kill(1_000);
+  machine.credentials.full = null;
+  machine.start();
+  await pass(15_000);
+  expect([jobs, await problem()]).toEqual([['start one', 'restart two'], null]);
+});
+
+test('a full state directory holds up no start, and gets its copy later', async () => {
+  machine.credentials.full = '/var';
+  await launch();
+  expect(jobs).toEqual(['start one']);
+  machine.credentials.full = null;
+  await pass(10_000);
+  expect(machine.credentials.kept.get('db')?.text).toBe('one');
+});
+
+test('a machine that boots without etcd starts its units with their credentials', async () => {
+  await launch();
+  await pass(15_000);
+  await machine.kill();
+  cluster.store.expireLease(machine.id);
+  cluster.store.outage(true);
+  machine.reboot();
+  machine.start();
+  await pass(offlineMs + 5_000);
+  expect(jobs).toEqual(['start one', 'start one']);
+  cluster.store.outage(false);
+  await pass(30_000);
+  expect([jobs.length, installed()]).toEqual([2, 'one']);
+});

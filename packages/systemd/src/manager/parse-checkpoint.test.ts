@@ -1,0 +1,9 @@
+import { checkpoint } from '../contract/checkpoint-store.contract.ts';
+import { parseCheckpoint } from './parse-checkpoint.ts';
+
+test('the revisions of credentials outlive musterd, so that the next one restarts nothing', () => {
+  const revisions = { credentialRevision: 8, providedRevision: 9 };
+  const begins = { hash: 'h', restarts: 0, ...revisions };
+  const saved = checkpoint('a.service', { ...revisions, pending: 'start', begins });
+  expect(parseCheckpoint(JSON.stringify(saved))).toEqual(saved);
+});
