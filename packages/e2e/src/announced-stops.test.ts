@@ -11,6 +11,8 @@ beforeEach(() => {
 });
 afterEach(() => cluster.stop());
 
+const sleep = (ms: number): Promise<void> => cluster.clock.sleep(ms, new AbortController().signal);
+
 /**
  * Restarts a unit.
  * @returns each state that was written, with the latest job that systemd had been asked for by then
@@ -35,8 +37,10 @@ async function restart(
 }
 
 test('etcd knows that a unit with a name stops before systemd does', async () => {
-  const slow = (): Promise<void> => cluster.clock.sleep(200, new AbortController().signal);
-  expect(await restart(named, slow)).toEqual(['deactivating after start', 'active after restart']);
+  expect(await restart(named, () => sleep(200))).toEqual([
+    'deactivating after start',
+    'active after restart',
+  ]);
 });
 
 test('a unit without a name costs no further write', async () => {
@@ -44,7 +48,7 @@ test('a unit without a name costs no further write', async () => {
 });
 
 test.each([
-  ['gets no answer', () => new Promise<void>(() => undefined)],
+  ['takes long', () => sleep(5_000)],
   ['fails', () => Promise.reject(new Error('etcd is away'))],
 ])('the unit is restarted if the announcement %s', async (_, answer) => {
   expect(await restart(named, answer)).toEqual(['active after restart']);

@@ -126,3 +126,34 @@ test('a machine that boots without etcd starts its units with their credentials'
   await pass(30_000);
   expect([jobs.length, installed()]).toEqual([2, 'one']);
 });
+
+describe('while values cannot be fetched', () => {
+  /** @returns a function that ends it */
+  function refuseValues(): () => void {
+    const { credentials } = machine.registry.units;
+    const read = credentials.read.bind(credentials);
+    credentials.read = () => Promise.reject(new Error('no server answers'));
+    return () => void (credentials.read = read);
+  }
+
+  test('the restart for a new value waits, which becomes a problem only after a while', async () => {
+    await launch();
+    const end = refuseValues();
+    await cluster.setCredential('db', 'two');
+    await pass(5_000);
+    expect(await problem()).toBeNull();
+    await pass(30_000);
+    expect(await problem()).toMatch(/^cannot get the credential db: no server answers/);
+    end();
+    await pass(35_000);
+    expect([jobs, await problem()]).toEqual([['start one', 'restart two'], null]);
+  });
+
+  test('a unit starts with the value that the machine has, if that is new enough', async () => {
+    await launch();
+    refuseValues();
+    await cluster.setCredential('db', 'two', false);
+    await cluster.write('b.service', service());
+    expect(jobs).toEqual(['start one', 'start one']);
+  });
+});

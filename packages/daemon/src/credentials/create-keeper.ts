@@ -3,6 +3,7 @@ import type { Clock, Log } from '@muster/core';
 import type { Registry } from '@muster/registry';
 import type { Config } from '../config/config-model.ts';
 import { openCredentialFiles } from './credential-files.ts';
+import { fetchFromServers } from './fetch-from-servers.ts';
 
 /** Returns undefined if this musterd gives its units no credentials. */
 export function createCredentialKeeper(
@@ -14,7 +15,8 @@ export function createCredentialKeeper(
   const store = registry.units.credentials;
   return new CredentialKeeper({
     files,
-    fetch: fetchFromStore(store),
+    fetch:
+      config.membership?.role === 'worker' ? fetchFromServers(config.state) : fetchFromStore(store),
     registry: registry.agent,
     watched: registry.credentials,
     store,

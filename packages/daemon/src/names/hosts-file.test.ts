@@ -31,6 +31,7 @@ const set = (...lines: string[]): Promise<string | null> => writeNames({ file, r
 test.each([
   ['nothing', ''],
   ['CRLF', '127.0.0.1 localhost\r\n\r\n::1 localhost\r\n'],
+  ['CR only', `${db}\r# mine\r127.0.0.1 localhost\r`],
   ['no last newline', `${local}::1 localhost`],
   ['bytes that are not UTF-8', `# J\xfcrgen \xff\x00\x85\n${local}`],
   ['a byte-order mark', `\xef\xbb\xbf${local}`],

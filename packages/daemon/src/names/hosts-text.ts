@@ -25,7 +25,8 @@ function ownLines(text: string): OwnLine[] {
   for (let at = text.indexOf('.muster'); at >= 0;) {
     const start = text.lastIndexOf('\n', at) + 1;
     const end = text.indexOf('\n', at) + 1 || text.length;
-    const [content = ''] = text.slice(start, end).split('#', 1);
+    // If lines end in a mere CR, a comment must not hide the operator's lines behind it.
+    const content = text.slice(start, end).replace(/#.*/, '');
     const [address = '', ...names] = content.match(/[^ \t\r\n]+/g) ?? [];
     if (names.length > 0 && names.every((name) => name.endsWith('.muster')))
       found.push({ start, end, entry: [address, ...names].join(' ') });

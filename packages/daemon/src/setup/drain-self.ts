@@ -6,6 +6,8 @@ import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 
 const noteEveryMs = 10_000;
+const stickyHint =
+  'A unit with Sticky=yes then waits for musterctl move, or musterctl machine forget.';
 
 /**
  * Has the leader drain this machine, and waits for it. A worker may not ask for that by the API.
@@ -37,6 +39,7 @@ export async function drainSelf(
         throw new SetupError(`not every unit could move (${lines(held).join('; ')})`);
       if (units.length > 0) note('These units cannot move, and are stopped here:');
       for (const line of lines(units)) note(`  ${line}`);
+      if (units.some(({ reason }) => reason?.includes('its data are'))) note(stickyHint);
       return;
     }
     const text = `${moved} of ${of} units have moved${why === null ? '' : `, waiting for ${why}`}`;

@@ -1,0 +1,34 @@
+import type { FetchValue } from '@muster/agent';
+import { createApiClient } from '@muster/api/client';
+import { serverName } from '@muster/api/trust';
+import { readMembership, tlsPaths, urlOf } from '../config/membership.ts';
+import { readApiTls } from '../config/tls-files.ts';
+
+const timeoutMs = 3_000;
+
+/**
+ * Gets values for a worker. A server that refuses or fails may be cut off from the others, so the
+ * next one is asked. Servers and certificates are read each time, because they change.
+ */
+export function fetchFromServers(state: string): FetchValue {
+  let lastGood: string | null = null;
+  return async (name) => {
+    const membership = await readMembership(state);
+    if (membership === null || typeof membership === 'string')
+      throw new Error(membership ?? 'this machine has left its cluster');
+    const tls = { ...(await readApiTls(tlsPaths(state, 'api'))), servername: serverName };
+    const rank = (address: string): number => (address === lastGood ? 0 : 1);
+    const failures = new Set<string>();
+    for (const address of membership.servers.toSorted((a, b) => rank(a) - rank(b))) {
+      try {
+        const client = createApiClient({ endpoint: urlOf(address, 'api'), tls, timeoutMs });
+        const found = await client.credentialValue(name);
+        lastGood = address;
+        return found;
+      } catch (error) {
+        failures.add(error instanceof Error ? error.message : String(error));
+      }
+    }
+    throw new Error([...failures].join('; '));
+  };
+}
