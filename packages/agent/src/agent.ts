@@ -17,14 +17,16 @@ import type { CredentialKeeper } from './credentials/credential-keeper.ts';
 import { Healing } from './decide/healing.ts';
 import { SelfFencing, clearFencedMarks } from './outages/self-fencing.ts';
 import { isUp, planUnit } from './decide/plan.ts';
-import type { JobType, MachineFacts, UnitInput, UnitTask } from './decide/plan.ts';
+import type { JobType, UnitInput, UnitTask } from './decide/plan.ts';
 import { Publisher } from './report/publisher.ts';
 import { planOffline } from './outages/offline-start.ts';
 import type { AssignmentReader, OfflineStart } from './outages/offline-start.ts';
 import type { AgentObserver } from './act/observer.ts';
-import { byName, isSame, unitInputs } from './act/pass-inputs.ts';
+import { byName, isSame, UnitInputs } from './act/pass-inputs.ts';
 import type { PassInputs } from './act/pass-inputs.ts';
 import { Preparations } from './act/preparations.ts';
+import { ReadAhead } from './act/read-ahead.ts';
+import { TaskPlanner } from './act/task-planner.ts';
 
 export interface AgentOptions {
   readonly registry: AgentRegistry;
@@ -89,6 +91,9 @@ export class Agent {
   #filesReadAt = -Infinity;
   readonly #healing: Healing;
   readonly #comparison: FileComparison;
+  readonly #planner: TaskPlanner;
+  readonly #inputs = new UnitInputs();
+  readonly #readAhead = new ReadAhead();
   /** Jobs that have ended since the last complete pass. */
   readonly #ended: JobEnd[] = [];
   /** Those of them that are in the checkpoints already. A failed pass leaves them in `#ended`. */
@@ -110,6 +115,7 @@ export class Agent {
       resyncMs: options.pollMs,
       maxBackoffMs: 2_000,
       restMs: (passMs) => Math.min(maxRestMs, passMs),
+      savedRestMs: 100,
       ...(observer === undefined ? {} : { onPass: observer.passed }),
       onFailure: (err, failures) => {
         // The first passes always fail while musterd, etcd or D-Bus starts. That needs no warning.
@@ -128,6 +134,7 @@ export class Agent {
     this.#publisher = new Publisher(options);
     this.#healing = new Healing(log);
     this.#comparison = new FileComparison(log);
+    this.#planner = new TaskPlanner(this.#applier, this.#comparison);
     this.#fence = new SelfFencing(options);
   }
 
@@ -157,7 +164,7 @@ export class Agent {
     const checkpoints = this.#checkpoints;
     if (checkpoints === null) return;
     const snapshot = registry.snapshot();
-    const inputs = unitInputs(
+    const inputs = this.#inputs.read(
       snapshot,
       byName(await systemd.listUnits()),
       checkpoints,
@@ -166,6 +173,7 @@ export class Agent {
     await this.#publisher.publish(inputs, {
       ended: new Set(),
       healed: new Set(),
+      isBusy: false,
       problems: this.#applier.problems,
       pulling: this.#preparations.pulling(),
       awaited: new Map(),
@@ -195,7 +203,7 @@ export class Agent {
   }
 
   async #pass(signal: AbortSignal): Promise<void> {
-    const { registry, systemd } = this.#options;
+    const { registry, systemd, bootId } = this.#options;
     const source = await this.#findSource();
     if (source === null) return;
     const snapshot = source.reader.snapshot();
@@ -204,6 +212,10 @@ export class Agent {
     await checkpoints.retry();
     // Copied before the units are listed, so that the list shows the effect of each of these jobs.
     const ended = [...this.#ended];
+    const texts =
+      this.#settled?.snapshot === snapshot
+        ? source.reader
+        : this.#readAhead.begin(snapshot.assignments, this.#files, source.reader);
     const listed = await systemd.listUnits();
     const passInputs = { snapshot, listed, session: registry.session(), isHeld: this.#isHeld() };
     if (ended.length === 0 && !this.#areFilesDue() && isSame(this.#settled, passInputs)) return;
@@ -214,14 +226,16 @@ export class Agent {
     await this.#recordEnds(newEnds, loaded, checkpoints);
     this.#applier.forgetEnded((unit) => isUp(loaded.get(unit) ?? null));
     if (this.#areFilesDue()) await this.#readFiles();
-    const inputs = unitInputs(snapshot, loaded, checkpoints, this.#files);
-    this.#applier.keepOnly(new Set(inputs.map((input) => input.unit)));
+    const inputs = this.#inputs.read(snapshot, loaded, checkpoints, this.#files);
+    this.#applier.keepOnly(this.#inputs);
     await this.#healing.read(inputs, source.reader);
     if (source.isHeld()) await this.#comparison.read(inputs, source.reader);
+    const isBusy = this.#inputs.hasNewAssignments;
     const wasPulling = this.#preparations.pulling().size > 0;
     const isAllPublished = await this.#publisher.publish(inputs, {
       ended: new Set(ended.map((end) => end.unit)),
       healed: this.#healed,
+      isBusy,
       problems: this.#applier.problems,
       pulling: this.#preparations.pulling(),
       unwritten: checkpoints.unwritten,
@@ -241,16 +255,18 @@ export class Agent {
       await clearFencedMarks(systemd, fenced, byName(await systemd.listUnits()));
     }
     const present =
-      latest === snapshot ? inputs : unitInputs(latest, loaded, checkpoints, this.#files);
+      latest === snapshot ? inputs : this.#inputs.read(latest, loaded, checkpoints, this.#files);
     if (source.reader === registry) this.#options.credentials?.setUnits(present);
-    const tasks = this.#tasks(present, facts, source.plan);
-    const sorted = await this.#preparations.sort(tasks, present, source.reader);
+    const mustStayUp = this.#healing.rule(present);
+    const tasks = this.#planner.tasks(present, { ...facts, bootId, mustStayUp }, source.plan);
+    const sorted = await this.#preparations.sort(tasks, present, texts);
     if (this.#applier.postpone(sorted)) this.#loop.kick();
     await this.#act(sorted.ready, source, checkpoints);
     const isSettled =
       isAllPublished &&
       tasks.length === 0 &&
       !wasPulling &&
+      !isBusy &&
       inputs.every((input) => this.#comparison.compare(input) !== null) &&
       this.#awaited.size === 0 &&
       checkpoints.unwritten.size === 0;
@@ -275,29 +291,6 @@ export class Agent {
   #isHeld(): boolean {
     const { registry, clock } = this.#options;
     return isHeld(registry.lease(), clock.monotonic());
-  }
-
-  #tasks(
-    inputs: readonly UnitInput[],
-    passFacts: Pick<MachineFacts, 'isStopping' | 'isHeld' | 'fenced'>,
-    plan: AssignmentSource['plan'],
-  ): UnitTask[] {
-    const facts = {
-      ...passFacts,
-      bootId: this.#options.bootId,
-      mustStayUp: this.#healing.rule(inputs),
-    };
-    const order = new Map(inputs.map((input) => [input.unit, input.assignment?.modRevision ?? 0]));
-    const tasks: UnitTask[] = [];
-    for (const input of inputs) {
-      if (this.#applier.isDelayed(input.unit, input.assignment?.modRevision ?? 0)) continue;
-      const compared = this.#comparison.compare(input);
-      const task = compared === null ? null : plan(compared, facts);
-      if (task !== null) tasks.push(task);
-    }
-    // Units without an assignment come first, then the others in the order in which they were
-    // assigned.
-    return tasks.sort((a, b) => (order.get(a.unit) ?? 0) - (order.get(b.unit) ?? 0));
   }
 
   async #act(

@@ -111,7 +111,7 @@ export class Applier {
   }
 
   /** Forgets the failures of all other units, because they have left this machine. */
-  keepOnly(units: ReadonlySet<string>): void {
+  keepOnly(units: Pick<ReadonlySet<string>, 'has'>): void {
     for (const unit of this.#delays.keys()) if (!units.has(unit)) this.#delays.delete(unit);
     for (const unit of this.#problems.keys()) if (!units.has(unit)) this.#problems.delete(unit);
   }

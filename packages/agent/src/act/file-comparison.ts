@@ -34,9 +34,11 @@ export class FileComparison {
 
   /** Returns the input with its `equivalentHashes`. null: its files have not been read yet. */
   compare(input: UnitInput): UnitInput | null {
-    const [assigned, ...older] = versionsOf(input);
+    const versions = versionsOf(input);
+    const assigned = versions[0];
     if (assigned === undefined) return input;
-    if (![assigned, ...older].every((hash) => this.#known.has(hash))) return null;
+    const older = versions.slice(1);
+    if (!versions.every((hash) => this.#known.has(hash))) return null;
     const wanted = this.#known.get(assigned);
     if (wanted === null) return input;
     return { ...input, equivalentHashes: older.filter((hash) => this.#known.get(hash) === wanted) };
@@ -50,6 +52,8 @@ export class FileComparison {
 function versionsOf({ assignment, checkpoint }: UnitInput): string[] {
   if (assignment?.desiredState !== 'launched' || checkpoint === null) return [];
   if (assignment.role === 'released' || assignment.isLeaving === true) return [];
+  const hasOneFile = checkpoint.runsWith === undefined && checkpoint.begins === undefined;
+  if (hasOneFile && checkpoint.hash === assignment.hash) return [];
   const older = [checkpoint.hash, checkpoint.runsWith ?? '', checkpoint.begins?.hash ?? ''].filter(
     (hash) => hash !== '' && hash !== assignment.hash,
   );

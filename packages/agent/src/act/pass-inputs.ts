@@ -1,4 +1,4 @@
-import type { AgentSnapshot, LoadedUnit } from '@muster/core';
+import type { AgentSnapshot, Assignment, LoadedUnit } from '@muster/core';
 import type { Checkpoints } from './checkpoints.ts';
 import type { UnitInput } from '../decide/plan.ts';
 
@@ -20,24 +20,61 @@ export function isSame(a: PassInputs | null, b: PassInputs): boolean {
 }
 
 export function byName(units: readonly LoadedUnit[]): Map<string, LoadedUnit> {
-  return new Map(units.map((unit) => [unit.name, unit]));
+  const named = new Map<string, LoadedUnit>();
+  for (const unit of units) named.set(unit.name, unit);
+  return named;
 }
 
-/** Returns what is known of each unit that is assigned here or has left something here. */
-export function unitInputs(
-  snapshot: AgentSnapshot,
-  loaded: ReadonlyMap<string, LoadedUnit>,
-  checkpoints: Checkpoints,
-  files: ReadonlyMap<string, string>,
-): UnitInput[] {
-  const assignments = new Map(snapshot.assignments.map((a) => [a.unit, a]));
-  const names = new Set([...assignments.keys(), ...checkpoints.units(), ...files.keys()]);
-  for (const unit of snapshot.unreadable) names.delete(unit);
-  return [...names].sort().map((unit) => ({
-    unit,
-    assignment: assignments.get(unit) ?? null,
-    checkpoint: checkpoints.get(unit),
-    fileHash: files.get(unit) ?? null,
-    loaded: loaded.get(unit) ?? null,
-  }));
+/** Collects the inputs of units. One that has not changed is the same object as in the last call. */
+export class UnitInputs {
+  #previous = new Map<string, UnitInput>();
+  /** In the last call of `read`, a unit has come, has gone or had a new assignment. */
+  hasNewAssignments = false;
+
+  /** Returns whether the last call of `read` had this unit. */
+  has(unit: string): boolean {
+    return this.#previous.has(unit);
+  }
+
+  /** Returns what is known of each unit that is assigned here or has left something here, sorted. */
+  read(
+    snapshot: AgentSnapshot,
+    listed: ReadonlyMap<string, LoadedUnit>,
+    checkpoints: Pick<Checkpoints, 'get' | 'units'>,
+    files: ReadonlyMap<string, string>,
+  ): UnitInput[] {
+    const inputs = new Map<string, UnitInput>();
+    let kept = 0;
+    const add = (unit: string, assignment: Assignment | null): void => {
+      const input = {
+        unit,
+        assignment,
+        checkpoint: checkpoints.get(unit),
+        fileHash: files.get(unit) ?? null,
+        loaded: listed.get(unit) ?? null,
+      };
+      const previous = this.#previous.get(unit);
+      if (previous?.assignment === assignment) kept += 1;
+      inputs.set(unit, previous !== undefined && isSameInput(previous, input) ? previous : input);
+    };
+    for (const assignment of snapshot.assignments) add(assignment.unit, assignment);
+    for (const unit of checkpoints.units()) if (!inputs.has(unit)) add(unit, null);
+    for (const unit of files.keys()) if (!inputs.has(unit)) add(unit, null);
+    for (const unit of snapshot.unreadable) inputs.delete(unit);
+    this.hasNewAssignments = kept < Math.max(inputs.size, this.#previous.size);
+    this.#previous = inputs;
+    return [...inputs.values()].sort((a, b) => (a.unit < b.unit ? -1 : 1));
+  }
+}
+
+function isSameInput(a: UnitInput, b: UnitInput): boolean {
+  return (
+    a.assignment === b.assignment &&
+    a.checkpoint === b.checkpoint &&
+    a.fileHash === b.fileHash &&
+    a.loaded?.loadState === b.loaded?.loadState &&
+    a.loaded?.activeState === b.loaded?.activeState &&
+    a.loaded?.subState === b.loaded?.subState &&
+    a.loaded?.job === b.loaded?.job
+  );
 }

@@ -44,8 +44,8 @@ export class Healing {
     const isActive = (unit: string): boolean => loaded.get(unit)?.activeState === 'active';
     for (const unit of this.#upBefore.keys()) if (isActive(unit)) this.#upBefore.delete(unit);
     let wereUp: ReadonlySet<string> | null = null;
-    for (const [unit, before] of this.#listedBefore) {
-      if (before.activeState !== 'active' || isActive(unit)) continue;
+    for (const { name: unit, activeState } of this.#listedBefore.values()) {
+      if (activeState !== 'active' || isActive(unit)) continue;
       wereUp ??= namesOfActive(this.#listedBefore);
       this.#upBefore.set(unit, wereUp);
     }
@@ -89,7 +89,7 @@ export class Healing {
    * down. It returns false if the unit file could not be read.
    */
   rule(inputs: readonly UnitInput[]): (unit: string, hash: string) => boolean {
-    const ownUnits = new Map(inputs.map((input) => [input.unit, input]));
+    let ownUnits: ReadonlyMap<string, UnitInput> | undefined;
     return (unit, hash) => {
       const content = this.#contents.get(hash);
       if (content?.restartsAlways !== true || this.#declined.has(unit)) return false;
@@ -99,6 +99,7 @@ export class Healing {
       // The unit went down with another one that was stopped on purpose. Starting it would start
       // both.
       return !names(content.boundTo).some((name) => {
+        ownUnits ??= new Map(inputs.map((input) => [input.unit, input]));
         const own = ownUnits.get(name);
         if (own !== undefined) return own.assignment?.desiredState === 'loaded';
         return this.#wentDownWith(unit, name);

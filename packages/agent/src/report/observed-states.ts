@@ -12,6 +12,8 @@ export interface PassEvents {
   readonly ended: ReadonlySet<string>;
   /** Units that the agent started again without a request. */
   readonly healed: ReadonlySet<string>;
+  /** The pass has new assignments. Another pass has to follow. */
+  readonly isBusy: boolean;
   readonly problems: ReadonlyMap<string, Problem>;
   /** unit → the image that it waits for */
   readonly pulling: ReadonlyMap<string, string>;
@@ -26,6 +28,10 @@ export interface Observed {
   readonly report: StateReport;
   /** Boot-clock ms since when the report is the same. */
   readonly unchangedSince: number;
+  /** The input that the report was derived from. */
+  readonly input: UnitInput;
+  /** No job, problem, pull or restart had a part in the report. */
+  readonly isPlain: boolean;
 }
 
 /**
@@ -52,8 +58,9 @@ export class ObservedStates {
 
   /** Returns the units that are flapping. */
   flapping(): readonly string[] {
-    const flaps = [...this.#states].filter(([, { report }]) => report.flapping !== undefined);
-    return flaps.map(([unit]) => unit);
+    return [...this.#states.values()]
+      .filter(({ report }) => report.flapping !== undefined)
+      .map(({ report }) => report.unit);
   }
 
   /** Updates the states. If a call to systemd fails, all of them stay as they were. */
@@ -62,10 +69,19 @@ export class ObservedStates {
     this.#forgetReplaced(inputs, events);
     const runs = await this.#runs(inputs, events);
     await this.#countRestarts(inputs, { runs, events, now });
+    const { awaited, problems, unwritten } = events;
+    const eventful = new Set(
+      [awaited, problems, unwritten, events.pulling, this.#flaps].flatMap((map) => [...map.keys()]),
+    );
     const states = new Map<string, Observed>();
     for (const input of inputs) {
       const { unit, checkpoint } = input;
       const before = this.#states.get(unit) ?? null;
+      const isPlain = !eventful.has(unit);
+      if (isPlain && before?.isPlain === true && before.input === input && !runs.has(unit)) {
+        states.set(unit, before);
+        continue;
+      }
       // The agent has not handled this unit yet, so there is nothing to report. A released
       // assignment is different: the leader waits to hear that no copy runs here.
       const isNew = checkpoint === null && before === null && !events.problems.has(unit);
@@ -85,7 +101,12 @@ export class ObservedStates {
         previous: before?.report ?? null,
       });
       const isSame = before !== null && sameReport(before.report, report);
-      states.set(unit, { report, unchangedSince: isSame ? before.unchangedSince : now });
+      states.set(unit, {
+        report,
+        unchangedSince: isSame ? before.unchangedSince : now,
+        input,
+        isPlain,
+      });
       this.#logFlapping(before?.report ?? null, report);
     }
     this.#states = states;
@@ -104,25 +125,25 @@ export class ObservedStates {
   /** Reads the runs of changed units only, because each call costs PID 1 time. */
   async #runs(
     inputs: readonly UnitInput[],
-    { ended, awaited }: PassEvents,
+    { ended, awaited, isBusy }: PassEvents,
   ): Promise<ReadonlyMap<string, UnitRun>> {
-    const isQuiet = ended.size === 0 && awaited.size === 0;
+    const isQuiet = ended.size === 0 && awaited.size === 0 && !isBusy;
     const now = this.#clock.monotonic();
-    const changed = inputs.flatMap(({ unit, loaded }) => {
-      if (loaded === null) return [];
+    const changed = inputs.filter(({ unit, loaded }) => {
+      if (loaded === null) return false;
       const isWaiting = waitsForRestart(loaded.subState);
-      if (isWaiting && isCounterDue(this.#flaps.get(unit), now)) return [loaded];
-      if (loaded.activeState === 'activating') return [];
+      if (isWaiting && isCounterDue(this.#flaps.get(unit), now)) return true;
+      if (loaded.activeState === 'activating') return false;
       const previous = this.#states.get(unit)?.report;
       const isSame =
         previous?.activeState === loaded.activeState && previous.subState === loaded.subState;
+      if (!isSame || ended.has(unit)) return true;
       // A service may have ended and started again between two passes. Only its invocation id shows
-      // that, and reading the id of an active unit is free.
-      const isUp = loaded.activeState === 'active' && unit.endsWith('.service');
-      return isSame && !ended.has(unit) && !(isUp && isQuiet) ? [] : [loaded];
+      // that. Reading the id costs PID 1 nothing, but it would delay the work of a busy pass.
+      return isQuiet && loaded.activeState === 'active' && unit.endsWith('.service');
     });
     if (changed.length === 0) return new Map();
-    return this.#systemd.runs(changed);
+    return this.#systemd.runs(changed.flatMap(({ loaded }) => loaded ?? []));
   }
 
   async #countRestarts(
@@ -130,7 +151,8 @@ export class ObservedStates {
     { runs, events, now }: { runs: ReadonlyMap<string, UnitRun>; events: PassEvents; now: number },
   ): Promise<void> {
     const candidates = inputs.filter(({ unit, loaded }) => {
-      if (!unit.endsWith('.service') || loaded === null || events.ended.has(unit)) return false;
+      if (loaded === null || !(runs.has(unit) || waitsForRestart(loaded.subState))) return false;
+      if (!unit.endsWith('.service') || events.ended.has(unit)) return false;
       if (!isCounterDue(this.#flaps.get(unit), now)) return false;
       if (waitsForRestart(loaded.subState)) return true;
       const previousId = this.#states.get(unit)?.report.invocationId ?? null;

@@ -1,0 +1,37 @@
+import type { Applier } from './applier.ts';
+import type { FileComparison } from './file-comparison.ts';
+import type { MachineFacts, planUnit, UnitInput, UnitTask } from '../decide/plan.ts';
+
+/**
+ * Finds the tasks of a pass. An active unit that needed no task is not planned again until its input
+ * changes. Units that are down are always planned, because they depend on other units.
+ */
+export class TaskPlanner {
+  readonly #applier: Pick<Applier, 'isDelayed'>;
+  readonly #comparison: Pick<FileComparison, 'compare'>;
+  /** input → the function that had no task for it */
+  readonly #steady = new WeakMap<UnitInput, typeof planUnit>();
+
+  constructor(applier: Pick<Applier, 'isDelayed'>, comparison: Pick<FileComparison, 'compare'>) {
+    this.#applier = applier;
+    this.#comparison = comparison;
+  }
+
+  /** Units without an assignment come first, then the others in the order of their assignments. */
+  tasks(inputs: readonly UnitInput[], facts: MachineFacts, plan: typeof planUnit): UnitTask[] {
+    const isOrdinary = facts.isHeld && !facts.isStopping && facts.fenced.size === 0;
+    const found: { task: UnitTask; revision: number }[] = [];
+    for (const input of inputs) {
+      if (isOrdinary && this.#steady.get(input) === plan) continue;
+      const { unit, assignment, loaded } = input;
+      const revision = assignment?.modRevision ?? 0;
+      const compared = this.#comparison.compare(input);
+      if (compared === null || this.#applier.isDelayed(unit, revision)) continue;
+      const task = plan(compared, facts);
+      const isActive = loaded?.activeState === 'active' && loaded.job === null;
+      if (task !== null) found.push({ task, revision });
+      else if (isOrdinary && isActive) this.#steady.set(input, plan);
+    }
+    return found.sort((a, b) => a.revision - b.revision).map(({ task }) => task);
+  }
+}
