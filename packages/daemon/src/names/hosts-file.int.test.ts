@@ -14,7 +14,7 @@ const unshare = ['--mount', ...(process.getuid?.() === 0 ? [] : ['--map-root-use
 
 let cwd: string;
 beforeAll(() => {
-  const source = join(__dirname, '../testing/hosts-writer.ts');
+  const source = require.resolve('../testing/hosts-writer.ts');
   const args = ['--bundle', '--platform=node', '--log-level=warning', `--outfile=${writer}`];
   execFileSync(require.resolve('esbuild/bin/esbuild'), [source, ...args]);
 });
