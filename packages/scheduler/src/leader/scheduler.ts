@@ -81,6 +81,9 @@ export interface SchedulerObserver {
 const resyncMs = 30_000;
 const minRestMs = 5;
 const maxRestMs = 200;
+const savedRestMs = 100;
+/** Writing so few changes costs no CPU time that a pause would have to make up for. */
+const fewChanges = 2;
 const againMs = 500;
 /** How many machines at most are checked to explain why a unit cannot be placed. */
 const maxReasons = 10;
@@ -131,6 +134,8 @@ export class Scheduler {
   /** unit → in how many passes in a row etcd has refused its change. */
   #refusals: ReadonlyMap<string, number> = new Map();
   #compactMs: number | null;
+  /** The time in which the last pass only waited for etcd. */
+  #waitedMs = 0;
 
   constructor(options: SchedulerOptions) {
     this.#options = options;
@@ -195,7 +200,8 @@ export class Scheduler {
             wakeTimer,
           }),
         resyncMs,
-        restMs: (passMs) => Math.min(maxRestMs, Math.max(minRestMs, 4 * passMs)),
+        restMs: (passMs) => Math.min(maxRestMs, Math.max(minRestMs, 4 * (passMs - this.#waitedMs))),
+        savedRestMs,
         maxBackoffMs: 2_000,
         onFailure: (err, failures) => {
           // An etcd that is full stays full for long. The same error is not logged as a warning
@@ -276,7 +282,8 @@ export class Scheduler {
     planAgain,
     wakeTimer,
   }: PassParts): Promise<void> {
-    const { observer } = this.#options;
+    const { observer, clock } = this.#options;
+    this.#waitedMs = 0;
     await readYourWrites.catchUp(signal);
     if (signal.aborted) return;
     const rolloutsAt = await rollouts.advance(signal);
@@ -301,6 +308,7 @@ export class Scheduler {
       const rebootsAt = await reboots.step(() => planner.read(), signal);
       return wakeTimer.set(earliest([plan.wakeAt, rolloutsAt, rebootsAt]));
     }
+    const writtenAt = clock.monotonic();
     readYourWrites.begin();
     const results = await leadership.commit(plan.changes);
     observer?.committed(results);
@@ -311,6 +319,8 @@ export class Scheduler {
     if (refused.length > 0) planAgain();
     await writeAddresses(access, addresses);
     await readYourWrites.catchUp(signal);
+    if (plan.changes.length + addresses.length <= fewChanges)
+      this.#waitedMs = clock.monotonic() - writtenAt;
     await this.#catchUpAfterConflicts(view, refused, revision);
   }
 
