@@ -1,4 +1,5 @@
 export type { Candidate } from './leader/campaign.ts';
+export { EtcdStore } from './etcd/etcd-store.ts';
 export type { EtcdOptions } from './etcd/etcd-store.ts';
 export {
   MemoryAssignmentStore,

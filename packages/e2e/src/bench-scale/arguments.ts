@@ -15,6 +15,7 @@ const caseNames = [
   'unschedulable',
   'failing',
   'failover',
+  'names',
 ] as const;
 
 type CaseName = (typeof caseNames)[number];

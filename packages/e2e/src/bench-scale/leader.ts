@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { createApiClient } from '@muster/api/client';
 import type { ApiClient } from '@muster/api/client';
 import { waitFor } from '../lab.ts';
@@ -30,6 +30,8 @@ export interface LeaderOptions {
  */
 export class Leader {
   readonly socket: string;
+  /** It has the names of the cluster, instead of this system's /etc/hosts. */
+  readonly hostsFile: string;
   readonly api: ApiClient;
   readonly #child: ChildProcess;
   readonly #logFile: string;
@@ -41,6 +43,7 @@ export class Leader {
     this.#child = child;
     this.#logFile = logFile;
     this.socket = socket;
+    this.hostsFile = hostsFileIn(dirname(logFile));
     this.api = createApiClient({ endpoint: `unix:${socket}`, timeoutMs: 60_000 });
   }
 
@@ -57,8 +60,9 @@ export class Leader {
     const logFile = join(directory, 'musterd.log');
     const lines = [
       `etcd: { endpoints: ["${endpoint}"], prefix: ${prefix} }`,
-      `machine: { ttl: ${ttlSeconds}s, hosts: off }`,
-      'agent: { enabled: false }',
+      `machine: { ttl: ${ttlSeconds}s, hosts: ${hostsFileIn(directory)} }`,
+      // With the system manager, it would write names into the containers of this system.
+      'agent: { enabled: false, manager: user }',
       'log: { level: warn }',
       `state: ${directory}/state`,
       `runtime: ${directory}/run`,
@@ -124,6 +128,10 @@ export class Leader {
     const log = readFileSync(this.#logFile, 'utf8').slice(-4000);
     throw new Error(`musterd has ended with ${how}; its log ends with:\n${log}`);
   }
+}
+
+function hostsFileIn(directory: string): string {
+  return join(directory, 'hosts');
 }
 
 /** Returns the options of Node in musterd.service. */

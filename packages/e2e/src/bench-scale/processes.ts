@@ -44,7 +44,7 @@ export class SimulatorProcess {
       child.once('exit', over);
       child.once('message', (answer: Answer) => {
         child.off('exit', over);
-        if (answer.type === 'done') resolve(answer.starts);
+        if (answer.type === 'done') resolve(answer.times);
         else reject(new Error(answer.message));
       });
       child.send(order);

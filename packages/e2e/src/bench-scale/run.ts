@@ -12,6 +12,7 @@ import { atRest, restRows } from './cases/rest.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import { affinity, basic, conflicts, everywhere, failing, unschedulable } from './specs.ts';
 import type { Spec } from './specs.ts';
+import { namesRows } from './cases/names.ts';
 
 export interface Size {
   readonly machines: number;
@@ -58,11 +59,23 @@ export async function measureSize(
   // later, which would disturb the measurement of a cluster at rest.
   const isAnySelected = constrainedCases.some((name) => only.has(name));
   if (size.isLargest && isAnySelected) await measure((run) => run.constrained());
-  const growth = await measure((run) => run.populated());
+  if (size.isLargest && only.has('names')) await measure((run) => run.names());
+  const isPopulated = populatedCases.some((name) => only.has(name));
+  const growth = isPopulated ? await measure((run) => run.populated()) : null;
   return { rows, growth };
 }
 
 const constrainedCases = ['conflicts', 'affinity', 'global', 'failing'] as const;
+
+const populatedCases = [
+  'basic',
+  'latency',
+  'list',
+  'rest',
+  'churn',
+  'unschedulable',
+  'failover',
+] as const;
 
 interface RunOptions {
   readonly size: Size;
@@ -108,6 +121,14 @@ class Run {
     }
   }
 
+  /** Measures units with names, a quarter as many as in the other cases. */
+  async names(): Promise<void> {
+    const { size, options } = this.#options;
+    this.#add(
+      ...(await namesRows(this.#cluster, Math.max(2, Math.floor(size.units / 4)), options.isQuick)),
+    );
+  }
+
   /** @throws if a unit is on a wrong machine */
   async #launchSpec(spec: Spec): Promise<void> {
     const { label, units, checkPlaces } = spec;
@@ -145,7 +166,7 @@ class Run {
     const latency = this.#has('latency') ? await this.#latency(label) : null;
     const listMs = this.#has('list') ? this.#list() : null;
     const rest = this.#has('rest') ? await this.#rest() : null;
-    if (launched === null || latency === null || listMs === null || rest === null) return null;
+    if (latency === null || listMs === null || rest === null) return null;
     return {
       machines: size.machines,
       units: size.units,
@@ -159,11 +180,9 @@ class Run {
     };
   }
 
-  /** Launches all units. @returns null if no case needs them */
-  async #populate(): Promise<Launched | null> {
+  /** Launches all units. */
+  async #populate(): Promise<Launched> {
     const { size, label } = this.#options;
-    const needing = ['basic', 'latency', 'list', 'rest', 'churn', 'unschedulable', 'failover'];
-    if (!needing.some((name) => this.#has(name as 'basic'))) return null;
     const launched = await launchAll(this.#cluster, basic(size.units));
     if (this.#has('basic')) this.#add(...launchRows(launched, 'basic', label));
     return launched;

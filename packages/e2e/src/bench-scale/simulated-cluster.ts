@@ -103,6 +103,16 @@ export class SimulatedCluster {
     return this.#sendAll({ type: 'starts', units });
   }
 
+  /** Lets every machine watch the addresses from now on. */
+  async watchAddresses(): Promise<void> {
+    await this.#sendAll({ type: 'watch-addresses' });
+  }
+
+  /** Returns when machines saw that the unit's address was removed, in ms since the epoch. */
+  async removalsSeenAt(unit: string): Promise<readonly number[]> {
+    return this.#sendAll({ type: 'removals', unit });
+  }
+
   /** Submits units. @returns the revision to pass to `wait` */
   async put(units: readonly UnitRequest[]): Promise<number> {
     let revision = 0;

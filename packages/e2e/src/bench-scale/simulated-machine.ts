@@ -4,9 +4,10 @@ import {
   MemoryAssignmentStore,
   MemoryKnownStore,
   MemoryLeaseStore,
-  openRegistry,
+  EtcdStore,
+  openRegistryOn,
 } from '@muster/registry';
-import type { MachineFacts, Registry } from '@muster/registry';
+import type { MachineFacts, Registry, Store } from '@muster/registry';
 import { MemoryCheckpointStore } from '@muster/systemd';
 import { SimulatedSystemd } from './simulated-systemd.ts';
 import type { SimulatedSystemdOptions } from './simulated-systemd.ts';
@@ -38,7 +39,7 @@ function factsOf(number: number): MachineFacts {
     id: machineId(number),
     bootId: `boot-of-${number}`,
     hostname: `simulated-${number}`,
-    address: null,
+    address: `10.0.${number >> 7}.${(number % 128) + 1}`,
     apiUrl: null,
     metadata: { zone: `z${number % zones}`, disk: number % 2 === 0 ? 'ssd' : 'hdd' },
     capacity: { cpus: 16, memoryBytes: 64 * 2 ** 30 },
@@ -53,6 +54,10 @@ function factsOf(number: number): MachineFacts {
  */
 export class SimulatedMachine {
   readonly systemd: SimulatedSystemd;
+  /** unit → when this machine saw that its address was removed, in ms since the epoch. */
+  readonly removedAt = new Map<string, number>();
+  readonly #prefix: string;
+  readonly #store: Store;
   readonly #registry: Registry;
   readonly #stop = new AbortController();
   readonly #done: Promise<unknown>;
@@ -62,8 +67,9 @@ export class SimulatedMachine {
     const { number, endpoint, prefix, clock } = options;
     const facts = factsOf(number);
     this.systemd = new SimulatedSystemd(options);
-    this.#registry = openRegistry({
-      endpoints: [endpoint],
+    this.#prefix = prefix;
+    this.#store = new EtcdStore({ endpoints: [endpoint], clock, log: noLog });
+    this.#registry = openRegistryOn(this.#store, {
       prefix,
       machineId: facts.id,
       clock,
@@ -75,6 +81,24 @@ export class SimulatedMachine {
 
   isRegistered(): boolean {
     return this.#registry.presence.session() !== null;
+  }
+
+  /** Resolves when the watch is open. It gets only later changes. */
+  async watchAddresses(): Promise<void> {
+    const range = { key: `${this.#prefix}/address/`, end: `${this.#prefix}/address0` };
+    const { revision } = await this.#store.txn({ success: [] });
+    await new Promise((opened, failed) => {
+      this.#store.watch([{ range, from: revision + 1 }], {
+        opened,
+        failed,
+        events: (_, events) => {
+          for (const event of events) {
+            if (event.type === 'delete')
+              this.removedAt.set(event.key.split('/').at(-2) ?? '', Date.now());
+          }
+        },
+      });
+    });
   }
 
   /** Cuts the power. The machine's lease ends only when its TTL is over. */

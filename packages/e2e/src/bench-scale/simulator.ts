@@ -17,11 +17,14 @@ export type Order =
   | { readonly type: 'behave'; readonly behaviour: Behaviour }
   /** Cuts the power of machines. Numbers of machines in other processes are ignored. */
   | { readonly type: 'die'; readonly machines: readonly number[] }
+  | { readonly type: 'watch-addresses' }
+  /** Returns when the machines of this process saw that the unit's address was removed. */
+  | { readonly type: 'removals'; readonly unit: string }
   /** Returns the durations in ms of the last starts of those units that ran in this process. */
   | { readonly type: 'starts'; readonly units: readonly string[] };
 
 export type Answer =
-  | { readonly type: 'done'; readonly starts: readonly number[] }
+  | { readonly type: 'done'; readonly times: readonly number[] }
   | { readonly type: 'failed'; readonly message: string };
 
 /** Number of machines that register at the same time. This spreads their timers, as in reality. */
@@ -67,6 +70,13 @@ class Simulator {
           }),
         );
         return [];
+      case 'watch-addresses':
+        for (const machine of this.#machines.values()) await machine.watchAddresses();
+        return [];
+      case 'removals':
+        return [...this.#machines.values()].flatMap(
+          ({ removedAt }) => removedAt.get(order.unit) ?? [],
+        );
       case 'starts':
         return order.units.flatMap((unit) =>
           [...this.#machines.values()].flatMap(({ systemd }) => systemd.startTook(unit) ?? []),
@@ -114,7 +124,7 @@ export function serveSimulator(): void {
   const answer = (message: Answer): void => void process.send?.(message);
   process.on('message', (order: Order) => {
     simulator.carryOut(order).then(
-      (starts) => answer({ type: 'done', starts }),
+      (times) => answer({ type: 'done', times }),
       (error: unknown) => answer({ type: 'failed', message: String(error) }),
     );
   });

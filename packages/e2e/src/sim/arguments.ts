@@ -2,12 +2,15 @@ import { parseArgs } from 'node:util';
 import { availableParallelism } from 'node:os';
 import { faultKinds } from './plan.ts';
 import type { FaultKind } from './plan.ts';
+import { scenarios } from './specs.ts';
+import type { Scenario } from './specs.ts';
 
 export interface Arguments {
   readonly first: number;
   readonly seeds: number;
   /** Virtual minutes with faults, for each seed. */
   readonly minutes: number;
+  readonly scenario: Scenario;
   /** Kinds of faults that are left out. */
   readonly without: ReadonlySet<FaultKind>;
   /** Print the whole trace. */
@@ -19,7 +22,7 @@ export interface Arguments {
 }
 
 export const usage = `npm run sim -- [--seeds N] [--first S] [--minutes M] [--faults KIND,… | --without KIND,…]
-            [--shrink] [--trace] [--jobs J]
+            [--scenario all|sticky] [--shrink] [--trace] [--jobs J]
 
 Simulates a cluster with random faults for each seed, and checks invariants at every step. The same
 seed always gives the same run. Kinds of faults:
@@ -33,6 +36,7 @@ export function readArguments(args: readonly string[]): Arguments {
       seeds: { type: 'string', default: '100' },
       first: { type: 'string', default: '1' },
       minutes: { type: 'string', default: '20' },
+      scenario: { type: 'string', default: 'all' },
       faults: { type: 'string' },
       without: { type: 'string' },
       trace: { type: 'boolean', default: false },
@@ -45,8 +49,12 @@ export function readArguments(args: readonly string[]): Arguments {
   const left = kinds('--without', values.without ?? '');
   const all = Object.keys(faultKinds) as FaultKind[];
   const without = all.filter((kind) => left.has(kind) || only?.has(kind) === false);
+  const scenario = scenarios.find((name) => name === values.scenario);
+  if (scenario === undefined)
+    throw new Error(`--scenario ${values.scenario}: it must be ${scenarios.join(' or ')}`);
   return {
     seeds,
+    scenario,
     first: count('--first', values.first),
     minutes: count('--minutes', values.minutes),
     without: new Set(without),

@@ -1,10 +1,18 @@
 import { createExplainer } from '@muster/scheduler';
 import type { Clock, UnitRegistry } from '@muster/core';
-import { beginRebalance, moveUnit, writeCordon, writeDrain } from '@muster/api';
+import { beginRebalance, forgetMachine, moveUnit, writeCordon, writeDrain } from '@muster/api';
 import type { Operation } from './plan.ts';
 
 /** Requests about machines, and for moves of units. */
-const kinds = ['drain', 'forced-drain', 'cordon', 'uncordon', 'move', 'rebalance'] as const;
+const kinds = [
+  'drain',
+  'forced-drain',
+  'cordon',
+  'uncordon',
+  'move',
+  'rebalance',
+  'forget',
+] as const;
 export type MachineRequest = (typeof kinds)[number];
 
 export function isMachineRequest(type: Operation['type']): type is MachineRequest {
@@ -29,7 +37,13 @@ export async function requestForMachine(
       await writeCordon(writer, machine, null);
       return 'uncordoned';
     case 'move':
-      return (await moveUnit({ ...writer, explainer: createExplainer() }, unit, machine)).result;
+      return (
+        await moveUnit({ ...writer, explainer: createExplainer() }, unit, machine, {
+          leaveData: true,
+        })
+      ).result;
+    case 'forget':
+      return (await forgetMachine(writer, machine, { dropsHomes: true })).result;
     case 'rebalance':
       return (await beginRebalance({ ...writer, explainer: createExplainer() }, { atOnce: 3 }))
         .result;

@@ -13,16 +13,17 @@ type Request = number | 'end';
 
 const progressEveryMs = 5_000;
 /**
- * Node never frees listeners of some aborted signals: a worker is replaced after this many seeds.
+ * Node never frees listeners of some aborted signals: a worker is replaced after this many simulated
+ * minutes.
  */
-const seedsPerWorker = 50;
+const minutesPerWorker = 1000;
 
 function out(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
-function runSeed(seed: number, { minutes, without, trace }: Arguments): Promise<Outcome> {
-  return simulate({ seed, minutes, without, print: trace ? out : null });
+function runSeed(seed: number, { minutes, scenario, without, trace }: Arguments): Promise<Outcome> {
+  return simulate({ seed, minutes, scenario, without, print: trace ? out : null });
 }
 
 /** Runs all seeds, and prints each violation as soon as it is found. */
@@ -56,14 +57,14 @@ async function runAll(options: Arguments, args: readonly string[]): Promise<Tota
 
 /** Runs the seeds in child processes of this program, which get one seed at a time. */
 async function runInWorkers(
-  { first, seeds, jobs }: Arguments,
+  { first, seeds, minutes, jobs }: Arguments,
   args: readonly string[],
   take: (outcome: Outcome) => void,
 ): Promise<void> {
   let next = first;
   const end = first + seeds;
   const feed = (worker: ChildProcess, served: number): void => {
-    const request: Request = next < end && served < seedsPerWorker ? next++ : 'end';
+    const request: Request = next < end && served * minutes < minutesPerWorker ? next++ : 'end';
     worker.send(request);
   };
   const work = (): Promise<void> =>

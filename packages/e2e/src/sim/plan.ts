@@ -1,6 +1,6 @@
 import type { DesiredState } from '@muster/core';
 import type { Random } from './random.ts';
-import type { Repertoire } from './specs.ts';
+import type { Repertoire, Scenario } from './specs.ts';
 
 /** The kinds of faults, with the relative frequency of each. */
 export const faultKinds = {
@@ -67,7 +67,12 @@ const operationKinds = {
   uncordon: 2,
   cordon: 0.5,
   rebalance: 1,
+  forget: 0.5,
 } as const;
+
+/** The scenario `sticky` has more of what takes a unit off its machine. */
+const stickyOperations = { ...operationKinds, move: 7, forget: 7, renew: 3, 'forced-drain': 2 };
+const stickyFaults: readonly FaultKind[] = ['power-cut', 'shutdown', 'cut', 'held-write'];
 
 /** A client's request. */
 export interface Operation {
@@ -81,7 +86,7 @@ export interface Operation {
    * Index of the machine that gets the request. `metadata` changes the metadata of that machine.
    */
   readonly via: number;
-  /** Index of the machine that is drained or cordoned, or that a unit moves to. */
+  /** Index of the machine that is drained, cordoned or forgotten, or that a unit moves to. */
   readonly machine: number;
 }
 
@@ -97,6 +102,7 @@ export interface Round {
 export interface PlanOptions {
   readonly machines: number;
   readonly minutes: number;
+  readonly scenario: Scenario;
   readonly repertoire: Repertoire;
   /** Kinds of faults that are left out. The other faults of the seed stay the same. */
   readonly without: ReadonlySet<FaultKind>;
@@ -119,22 +125,24 @@ export function drawRounds(random: Random, options: PlanOptions): Round[] {
 function drawRound(
   random: Random,
   ms: number,
-  { machines, repertoire, without, isFirst }: PlanOptions & { isFirst: boolean },
+  { machines, repertoire, without, scenario, isFirst }: PlanOptions & { isFirst: boolean },
 ): Round {
   const weights = drawWeights(random);
-  const faultEveryMs = random.spread(8_000, 120_000);
+  const isSticky = scenario === 'sticky';
+  if (isSticky) for (const kind of stickyFaults) weights[kind] += 40;
+  const faultEveryMs = isSticky ? 12_000 : random.spread(8_000, 120_000);
   const faults = drawTimes(random, faultEveryMs, ms).map((at): Fault => {
     const kind = random.weighted<FaultKind>(weights);
     return {
       kind,
       at,
-      ms: durationOf(kind, random),
+      ms: isSticky ? random.between(2_000, 30_000) : durationOf(kind, random),
       machine: random.below(machines),
       seed: random.below(0x1_0000_0000),
     };
   });
-  const operations = drawTimes(random, random.spread(5_000, 90_000), ms).map((at) =>
-    drawOperation(random, at, { machines, repertoire }),
+  const operations = drawTimes(random, isSticky ? 3_000 : random.spread(5_000, 90_000), ms).map(
+    (at) => drawOperation(random, at, { machines, repertoire, scenario }),
   );
   return {
     ms,
@@ -188,11 +196,13 @@ function firstOperations(random: Random, { specs }: Repertoire, machines: number
 function drawOperation(
   random: Random,
   at: number,
-  { machines, repertoire }: Pick<PlanOptions, 'machines' | 'repertoire'>,
+  { machines, repertoire, scenario }: Pick<PlanOptions, 'scenario' | 'machines' | 'repertoire'>,
 ): Operation {
   const units = [...repertoire.specs.keys()];
   return {
-    type: random.weighted<Operation['type']>(operationKinds),
+    type: random.weighted<Operation['type']>(
+      scenario === 'sticky' ? stickyOperations : operationKinds,
+    ),
     at,
     unit: random.pick(units),
     desiredState: random.weighted<DesiredState>({ launched: 8, loaded: 1, inactive: 1 }),

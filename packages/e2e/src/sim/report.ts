@@ -3,6 +3,7 @@ import { faultKinds } from './plan.ts';
 import type { FaultKind } from './plan.ts';
 import type { Outcome } from './simulation.ts';
 import { formatTime } from './trace.ts';
+import type { Arguments } from './arguments.ts';
 
 /** Describes a violation for people, with the command that repeats it. */
 export function renderViolation(outcome: Outcome, command: string): string {
@@ -21,7 +22,7 @@ export function renderViolation(outcome: Outcome, command: string): string {
 /** Returns the command that repeats a seed with the same faults. */
 export function commandFor(
   seed: number,
-  { minutes, without }: { minutes: number; without: ReadonlySet<FaultKind> },
+  { minutes, scenario, without }: Pick<Arguments, 'minutes' | 'scenario' | 'without'>,
 ): string {
   const all = Object.keys(faultKinds) as FaultKind[];
   const left = all.filter((kind) => !without.has(kind));
@@ -31,7 +32,8 @@ export function commandFor(
       : without.size > left.length
         ? ` --faults ${left.join(',')}`
         : ` --without ${[...without].join(',')}`;
-  return `npm run sim -- --first ${seed} --seeds 1 --minutes ${minutes}${faults} --trace`;
+  const kind = scenario === 'all' ? '' : ` --scenario ${scenario}`;
+  return `npm run sim --${kind} --first ${seed} --seeds 1 --minutes ${minutes}${faults} --trace`;
 }
 
 /** Sums up the results of all seeds. */

@@ -8,9 +8,9 @@ import type { Outcome } from './simulation.ts';
  * Removes faults from a failing seed as long as it still violates the same invariant.
  * @returns a report for people, with the faults that are left
  */
-export async function shrink({ first, minutes, without }: Arguments): Promise<string> {
+export async function shrink({ first, scenario, minutes, without }: Arguments): Promise<string> {
   const run = (skip: ReadonlySet<number>): Promise<Outcome> =>
-    simulate({ seed: first, minutes, without, print: null, skip });
+    simulate({ seed: first, scenario, minutes, without, print: null, skip });
   const whole = await run(new Set());
   if (whole.violation === null) return `seed ${first} does not fail`;
   const { invariant } = whole.violation;
@@ -24,7 +24,7 @@ export async function shrink({ first, minutes, without }: Arguments): Promise<st
     `  ${small.violation?.seen ?? ''}`,
     ...small.trace.map((line) => `  | ${line.slice(0, 220)}`),
     `  faults that are needed: ${left.join(',')}`,
-    `  repeat with all faults: ${commandFor(first, { minutes, without })}`,
+    `  repeat with all faults: ${commandFor(first, { minutes, scenario, without })}`,
   ].join('\n');
 }
 

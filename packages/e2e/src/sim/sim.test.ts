@@ -14,6 +14,22 @@ test.each(Array.from({ length: 16 }, (_, i) => i + 1))('seed %i violates nothing
   expect({ violation, trace }).toEqual({ violation: null, trace: [] });
 });
 
+test('sticky units change their machine by move and by forget, and in no other way', async () => {
+  const seen = new Set<string>();
+  for (let seed = 1; seed <= 12; seed += 1) {
+    const { violation, trace, counts } = await simulate({
+      seed,
+      minutes: 3,
+      scenario: 'sticky',
+      without: new Set(),
+      print: null,
+    });
+    expect({ seed, violation, trace }).toEqual({ seed, violation: null, trace: [] });
+    for (const [what, count] of Object.entries(counts)) if (count > 0) seen.add(what);
+  }
+  expect([...seen]).toEqual(expect.arrayContaining(['new homes by move', 'new homes by forget']));
+});
+
 test('the same seed gives exactly the same trace', async () => {
   const first = await run(7);
   const second = await run(7);

@@ -17,15 +17,18 @@ import { Random } from './random.ts';
 import { differences, SettledWrites } from './checks/settled.ts';
 import { undrained } from './checks/settled-moves.ts';
 import { drawRepertoire } from './specs.ts';
-import type { Repertoire } from './specs.ts';
+import type { Repertoire, Scenario } from './specs.ts';
 import { Trace } from './trace.ts';
 import { FaultHistory } from './faults/fault-history.ts';
 import { World } from './world.ts';
+import { HomeChecker } from './checks/home-checker.ts';
 
 export interface SimulationOptions {
   readonly seed: number;
   /** Virtual minutes with faults. Settling takes additional time. */
   readonly minutes: number;
+  /** Default: `all`. */
+  readonly scenario?: Scenario;
   readonly without: ReadonlySet<FaultKind>;
   /** Single faults that are left out, numbered from 0 in the order of drawing. Default: none. */
   readonly skip?: ReadonlySet<number>;
@@ -81,6 +84,7 @@ class Simulation {
   readonly #reverts = new Set<() => void>();
   #drawn = 0;
   readonly #writes: SettledWrites;
+  readonly #homes: HomeChecker;
   readonly #requests: LastRequests;
 
   constructor(options: SimulationOptions) {
@@ -91,8 +95,11 @@ class Simulation {
     this.#random = random;
     this.#trace = new Trace(now, options.print);
     const { say } = this.#trace;
-    const ids = Array.from({ length: 2 + random.below(4) }, (_, i) => `m${i + 1}`);
-    this.#repertoire = drawRepertoire(random.fork('repertoire'), ids);
+    const ids = Array.from(
+      { length: 2 + random.below(options.scenario === 'sticky' ? 2 : 4) },
+      (_, i) => `m${i + 1}`,
+    );
+    this.#repertoire = drawRepertoire(random.fork('repertoire'), ids, options.scenario);
     const world = new World({ now, repertoire: this.#repertoire, prefix });
     this.#writes = new SettledWrites(world);
     this.#requests = new LastRequests(now, world);
@@ -100,6 +107,7 @@ class Simulation {
     const checker = new Checker({ now, world, faults });
     const downUnits = new DownUnits({ now, world, faults }, checker);
     const moveChecker = new MoveChecker({ now, world, faults }, checker, downUnits);
+    this.#homes = new HomeChecker({ now, world }, checker);
     const store = new MemoryStore({
       clock,
       onCommit: (events, revision, by) => {
@@ -111,6 +119,7 @@ class Simulation {
           say('store', `@${revision} ${by ?? '-'}: ${machine}/${unit} ${what}`);
         }
         for (const text of world.moves.describeNew()) say('store', `@${revision} ${text}`);
+        this.#homes.committed(changes);
         checker.committed(changes, by);
         moveChecker.committed(changes);
         if (by === null) for (const key of keys) checker.recordEnded(key.slice(prefix.length));
@@ -130,6 +139,7 @@ class Simulation {
         observer: {
           state: (machine, unit, activeState) => {
             say(machine.id, `${unit} is ${activeState}`);
+            this.#homes.stateChanged(machine.id, unit, activeState);
             checker.stateChanged(machine.id, unit, activeState);
           },
           jobRequested: (machine, unit, job) => {
@@ -172,6 +182,7 @@ class Simulation {
       machines: machines.length,
       minutes: this.#options.minutes,
       repertoire: this.#repertoire,
+      scenario: this.#options.scenario ?? 'all',
       without: this.#options.without,
     });
     for (const round of rounds) {
@@ -203,7 +214,7 @@ class Simulation {
       clock.after(operation.at, () => this.#request(operation));
     }
     await this.#advance(round.ms);
-    if (this.#violation() === null) await this.#settle();
+    if (this.#violation() === null && this.#options.scenario !== 'sticky') await this.#settle();
   }
 
   #request(operation: Operation): void {
@@ -321,6 +332,8 @@ class Simulation {
         ...Object.fromEntries([...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1))),
         starts: checker.starts,
         moves: checker.moves,
+        'new homes by move': this.#homes.counts.move,
+        'new homes by forget': this.#homes.counts.forget,
         checks: checker.checks,
       },
     };

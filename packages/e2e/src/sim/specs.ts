@@ -17,6 +17,9 @@ export interface Spec {
   readonly isGlobal: boolean;
   /** The unit has `OnPartition=stop`: two copies must never run. */
   readonly isLeaseBound: boolean;
+  readonly isSticky: boolean;
+  /** `Ports=`, which no other unit has; null: the unit has no name. */
+  readonly port: number | null;
   /** `MachineID=`; null: the unit may run on any machine. */
   readonly machineId: string | null;
   /** `MachineMetadata=`, one `key=value`; null: none. */
@@ -69,6 +72,8 @@ function makeSpec(unit: string, traits: Traits, version: number): Spec {
     kind: 'service' as const,
     isGlobal: false,
     isLeaseBound: false,
+    isSticky: false,
+    port: null,
     machineId: null,
     metadata: null,
     machineOf: null,
@@ -82,6 +87,8 @@ function makeSpec(unit: string, traits: Traits, version: number): Spec {
   const fleet = [
     ...(all.isGlobal ? ['Global=true'] : []),
     ...(all.isLeaseBound ? ['OnPartition=stop'] : []),
+    ...(all.isSticky ? ['Sticky=yes'] : []),
+    ...(all.port === null ? [] : [`Ports=${all.port}`]),
     ...(all.machineId === null ? [] : [`MachineID=${all.machineId}`]),
     ...(all.metadata === null ? [] : [`MachineMetadata=${all.metadata}`]),
     ...(all.machineOf === null ? [] : [`MachineOf=${all.machineOf}`]),
@@ -110,12 +117,30 @@ export function haveConflict(a: Spec, b: Spec): boolean {
   return a.conflicts.some((p) => matches(p, b.unit)) || b.conflicts.some((p) => matches(p, a.unit));
 }
 
+function drawSticky(random: Random): Record<string, Traits> {
+  const one: Traits = {
+    isSticky: true,
+    isLeaseBound: random.chance(0.3),
+    conflicts: random.chance(0.3) ? ['data@*'] : [],
+    metadata: random.chance(0.2) ? 'region=eu' : null,
+  };
+  const follower = random.chance(0.3) ? { 'backup.service': { machineOf: 'data@1.service' } } : {};
+  return { 'data@1.service': one, 'data@2.service': one, ...follower };
+}
+
 function drawAvailability(random: Random): Pick<Spec, 'maxUnavailable' | 'minReadySec'> {
   return {
     maxUnavailable: random.chance(0.4) ? random.pick(maxUnavailables) : null,
     minReadySec: random.chance(0.3) ? random.pick([0, 1, 5, 10]) : null,
   };
 }
+
+/**
+ * `sticky` has only sticky units and their companions, with many more faults and requests in a
+ * minute. It does not wait for the cluster to settle, so that a seed takes little time.
+ */
+export const scenarios = ['all', 'sticky'] as const;
+export type Scenario = (typeof scenarios)[number];
 
 /** The units of a run. `specs` has the contents that each unit can get, by name. */
 export interface Repertoire {
@@ -124,7 +149,11 @@ export interface Repertoire {
 }
 
 /** @param machines - ids, at least two */
-export function drawRepertoire(random: Random, machines: readonly string[]): Repertoire {
+export function drawRepertoire(
+  random: Random,
+  machines: readonly string[],
+  scenario: Scenario = 'all',
+): Repertoire {
   const specs = new Map<string, readonly Spec[]>();
   const groups: Group[] = [];
   const add = (name: string, traits: Readonly<Record<string, Traits>>): void => {
@@ -137,11 +166,17 @@ export function drawRepertoire(random: Random, machines: readonly string[]): Rep
       );
     }
   };
+  if (scenario === 'sticky') {
+    add('sticky', drawSticky(random));
+    return { groups, specs };
+  }
   const kinds = { service: 6, always: 3, oneshot: 2, failing: 1, rescheduled: 1 };
   const plain = 3 + random.below(4);
   for (let i = 1; i <= plain; i += 1) {
     const unit = `plain${i}.service`;
-    add(unit, { [unit]: { kind: random.weighted<Kind>(kinds) } });
+    add(unit, {
+      [unit]: { kind: random.weighted<Kind>(kinds), port: i % 2 === 0 ? 8000 + i : null },
+    });
   }
   const bound = random.below(4);
   for (let i = 1; i <= bound; i += 1) {
@@ -180,6 +215,7 @@ export function drawRepertoire(random: Random, machines: readonly string[]): Rep
         'new.service': { replaces: ['old.service'] },
         'old.service': {},
       }),
+    sticky: () => add('sticky', drawSticky(random)),
   };
   for (const [, act] of Object.entries(draw)) if (random.chance(0.5)) act();
   return { groups, specs };

@@ -60,6 +60,12 @@ export class World {
   /** `machine/unit` → when the state last got another ActiveState, or ended. */
   readonly reportedAt = new Map<string, number>();
   readonly placements = new Set<string>();
+  /** Unit → the machine in its `home/` record. */
+  readonly homes = new Map<string, string>();
+  /** Unit → the last home that a user has given it while no present machine had it. */
+  readonly chosenHomes = new Map<string, { readonly machine: string; readonly at: number }>();
+  /** Machine → when a user last had it forgotten. */
+  readonly forgottenAt = new Map<string, number>();
   readonly moves: MoveRecords;
   /** Machine → when its presence record ended; null: present. No entry: it never registered. */
   readonly absentSince = new Map<string, number | null>();
@@ -107,6 +113,10 @@ export class World {
   /** Whether the unit has `OnPartition=stop`. */
   isLeaseBound(unit: string): boolean {
     return this.#options.repertoire.specs.get(unit)?.[0]?.isLeaseBound === true;
+  }
+
+  isSticky(unit: string): boolean {
+    return this.#options.repertoire.specs.get(unit)?.[0]?.isSticky === true;
   }
 
   /** Whether the content that the unit has on this machine is a oneshot. */
@@ -251,6 +261,12 @@ export class World {
         if (value === null) this.placements.delete(name);
         else this.placements.add(name);
         break;
+      case 'home':
+        this.#readHome(name, value);
+        break;
+      case 'loss':
+        if (value?.['isForgotten'] === true) this.forgottenAt.set(name, now);
+        break;
       case 'moves':
       case 'rebalance':
         this.moves.readMoves(kind, value);
@@ -262,6 +278,15 @@ export class World {
         this.leader = value === null ? null : by;
         break;
     }
+  }
+
+  #readHome(unit: string, value: Fields | null): void {
+    if (value === null) return void this.homes.delete(unit);
+    const [machine, at] = [String(value['machine']), this.#options.now()];
+    this.homes.set(unit, machine);
+    if (value['origin'] === undefined) return;
+    this.chosenHomes.set(unit, { machine, at });
+    this.#requestedAt.set(this.groupOf(unit), at);
   }
 
   #assign(key: string, value: Fields | null, revision: number): AssignmentChange {

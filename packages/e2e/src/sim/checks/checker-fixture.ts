@@ -12,6 +12,7 @@ import { drawRepertoire } from '../specs.ts';
 import type { Repertoire } from '../specs.ts';
 import { FaultHistory } from '../faults/fault-history.ts';
 import { World } from '../world.ts';
+import { HomeChecker } from './home-checker.ts';
 
 const machines = ['m1', 'm2', 'm3'];
 
@@ -19,7 +20,14 @@ const machines = ['m1', 'm2', 'm3'];
 function wholeRepertoire(): Repertoire {
   for (let seed = 1; ; seed += 1) {
     const drawn = drawRepertoire(new Random(seed), machines);
-    const names = ['bound1.service', 'all.service', 'pin.service', 'new.service', 'web@1.service'];
+    const names = [
+      'bound1.service',
+      'all.service',
+      'pin.service',
+      'new.service',
+      'web@1.service',
+      'data@1.service',
+    ];
     const areServices = ['plain1.service', 'bound1.service'].every((name) => {
       return drawn.specs.get(name)?.[0]?.kind === 'service';
     });
@@ -47,6 +55,7 @@ export class CheckerFixture {
   readonly checker = new Checker(this.#options);
   readonly downUnits = new DownUnits(this.#options, this.checker);
   readonly #moveChecker = new MoveChecker(this.#options, this.checker, this.downUnits);
+  readonly #homeChecker = new HomeChecker(this.#options, this.checker);
   readonly clock = new VirtualClock({ turns: 1 });
   /** Their systemds are not connected to the checker. */
   readonly machines = machines.map((id) => ({
@@ -83,6 +92,7 @@ export class CheckerFixture {
     const changes = this.world.commit(events, by);
     this.checker.committed(changes, by);
     this.#moveChecker.committed(changes);
+    this.#homeChecker.committed(changes);
   }
 
   put(path: string, value: object | null, by: string | null = 'm3.1'): void {

@@ -291,6 +291,7 @@ export class Checker {
   ): void {
     const { world, now } = this.#options;
     if (before === null || this.#reasons.isUnwanted(unit)) return;
+    if (this.#reasons.isForgotten(machine)) return;
     if (before.role === 'released') {
       if (this.up.get(machine)?.has(unit) !== true) return;
       const isElsewhere = world.assignmentsOf(unit).some(({ machine: other, assignment }) => {

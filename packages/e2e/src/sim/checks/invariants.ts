@@ -54,6 +54,8 @@ export const invariants = {
    * failover.
    */
   M2: 'muster stopped more units at once than MaxUnavailable= allows',
+  /** A unit with `Sticky=yes` comes to a second machine only by `move` or `machine forget`. */
+  H1: 'a sticky unit has left its data without a request',
   /** The leader's incremental plan equals a plan that is computed from scratch. */
   P1: 'the incremental plan differs from a plan from scratch',
   /** A settled cluster writes nothing to etcd except lease renewals. */

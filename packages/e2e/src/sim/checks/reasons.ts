@@ -28,6 +28,12 @@ export class Reasons {
     return faults.lastFaultAt(machine) >= when - reactionMs || world.parked.has(machine);
   }
 
+  /** Whether a user has had the machine forgotten, and it has not been back since. */
+  isForgotten(machine: string): boolean {
+    const { forgottenAt, absentSince } = this.#options.world;
+    return (forgottenAt.get(machine) ?? -Infinity) >= (absentSince.get(machine) ?? Infinity);
+  }
+
   isUnwanted(unit: string): boolean {
     const desired = this.#options.world.units.get(unit);
     return desired === undefined || desired.desiredState === 'inactive' || unit.includes('@.');

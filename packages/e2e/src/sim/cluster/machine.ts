@@ -158,7 +158,12 @@ export class SimMachine {
         planChecked: (isRight) => {
           if (!isRight) observer.planDiffered(this);
         },
-        machine: { id, bootId: this.bootId, metadata: this.#options.metadata },
+        machine: {
+          id,
+          bootId: this.bootId,
+          address: `10.0.0.${id.slice(1)}`,
+          metadata: this.#options.metadata,
+        },
       },
       stop.signal,
     );
