@@ -68,7 +68,7 @@ export class SimulatedMachine {
     const facts = factsOf(number);
     this.systemd = new SimulatedSystemd(options);
     this.#prefix = prefix;
-    this.#store = new EtcdStore({ endpoints: [endpoint], clock, log: noLog });
+    this.#store = new EtcdStore({ endpoints: [endpoint] });
     this.#registry = openRegistryOn(this.#store, {
       prefix,
       machineId: facts.id,

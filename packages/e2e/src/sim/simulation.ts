@@ -220,13 +220,22 @@ class Simulation {
   #request(operation: Operation): void {
     const { machines, clock, say } = this.#scene;
     this.#count(`operation ${operation.type}`);
-    void sendRequest(operation, {
+    void sendRequest(this.#aimed(operation), {
       machines,
       repertoire: this.#repertoire,
       requests: this.#requests,
       clock,
       say,
     });
+  }
+
+  /** Only an absent machine can be forgotten, and only through one that is present. */
+  #aimed(operation: Operation): Operation {
+    if (operation.type !== 'forget') return operation;
+    const { machines, world } = this.#scene;
+    const arePresent = machines.map(({ id }) => world.absentSince.get(id) === null);
+    const [machine, via] = [arePresent.indexOf(false), arePresent.indexOf(true)];
+    return machine < 0 || via < 0 ? operation : { ...operation, machine, via };
   }
 
   /** Reverts all faults, waits until the cluster has settled, and checks that it writes nothing. */

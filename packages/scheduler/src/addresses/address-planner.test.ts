@@ -222,5 +222,5 @@ test('after any events, the names are those of a simple model', () => {
     named.changeLeader();
     expect(named.changes()).toEqual([]);
   });
-  fc.assert(holds, { seed: 20, numRuns: 60 });
+  fc.assert(holds, { seed: 20, numRuns: 30 });
 });

@@ -7,7 +7,6 @@ import type {
   EtcdMembers,
   Leadership,
   Log,
-  Loss,
   MachineLeases,
   PassEnd,
   PlacementChange,
@@ -40,6 +39,8 @@ import { Rebalancer } from '../moves/rebalancer.ts';
 import type { RebalanceStep } from '../moves/rebalancer.ts';
 import { catchUpMs } from './until-seen.ts';
 import { writeAddresses } from './write-addresses.ts';
+import { writeLosses } from './write-losses.ts';
+import type { LossesStep } from './write-losses.ts';
 
 export interface SchedulerOptions {
   readonly campaign: Campaign;
@@ -103,15 +104,11 @@ interface PassParts {
 }
 
 /** What one pass has decided. */
-interface Decided {
+interface Decided extends LossesStep {
   readonly plan: Plan;
   readonly addresses: readonly AddressChange[];
   /** The revision of the snapshot from which it was decided. */
   readonly revision: Revision;
-  /** The new content of the `brake` record; null: it stays as it is. */
-  readonly record: ReturnType<typeof brakeRecord>;
-  readonly recordRevision: Revision;
-  readonly endedLosses: readonly Loss[];
   readonly rebalance: RebalanceStep;
   readonly rebalanceRevision: Revision;
   readonly moves: MoverStep & { readonly movesRevision: Revision };
@@ -294,7 +291,7 @@ export class Scheduler {
     wakeTimer.set(earliest([plan.wakeAt, rolloutsAt]));
     this.#report.log(plan);
     if (signal.aborted) return;
-    await this.#writeLosses(leadership, rest);
+    await writeLosses(this.#options, leadership, rest);
     // The plan depends on the records of the moves. If they cannot be written, its changes are not
     // written either.
     const access = { view, leadership, signal };
@@ -383,25 +380,5 @@ export class Scheduler {
       rebalanceRevision: snapshot.rebalance?.modRevision ?? 0,
       moves: { ...moves, movesRevision: snapshot.moves?.modRevision ?? 0 },
     };
-  }
-
-  /** Writes whether the brake stops failover, and removes loss records that are over. */
-  async #writeLosses(
-    leadership: Leadership,
-    {
-      record,
-      recordRevision,
-      endedLosses: ended,
-    }: Omit<Decided, 'plan' | 'revision' | 'addresses'>,
-  ): Promise<void> {
-    const { clock, log } = this.#options;
-    if (record !== null) {
-      const result = await leadership.writeBrake({ ...record, at: clock.now() }, recordRevision);
-      const message = record.isOn
-        ? 'the brake is on: units of absent machines stay where they are'
-        : 'the brake is off';
-      if (result === 'committed') log.warn({ ...record }, message);
-    }
-    if (ended.length > 0) await leadership.endLosses(ended);
   }
 }

@@ -1,9 +1,10 @@
 import type { Clock, Log, MachineLeases, StoreConnectivity } from '@muster/core';
 import { updateAbsences } from './absence.ts';
 import type { Absences } from '../placement/plan.ts';
-import { decideBrake, delayRelease, isOverdue, needsLeaseCheck, readBrakeInput } from './brake.ts';
+import { decideBrake, delayRelease, needsLeaseCheck, readBrakeInput } from './brake.ts';
 import type { BrakeDecision, BrakeInput, ReleaseDelay } from './brake.ts';
 import type { Model } from '../model/model.ts';
+import { LeaseCheck } from './lease-check.ts';
 
 export interface FailureDetectorOptions {
   readonly contact: StoreConnectivity;
@@ -46,6 +47,7 @@ interface Observation extends Omit<LivenessReport, 'brake'> {
  */
 export class FailureDetector {
   readonly #options: FailureDetectorOptions;
+  readonly #leaseCheck: LeaseCheck;
   #absentSince: Absences = new Map();
   /** Failed machines that are known to have failed alone. */
   #cleared: ReadonlySet<string> = new Set();
@@ -54,6 +56,7 @@ export class FailureDetector {
 
   constructor(options: FailureDetectorOptions) {
     this.#options = options;
+    this.#leaseCheck = new LeaseCheck(options);
   }
 
   /**
@@ -65,7 +68,7 @@ export class FailureDetector {
   async check<T>(read: () => Model, decide: (report: LivenessReport) => T): Promise<T> {
     const first = this.#observe(read());
     if (!needsLeaseCheck(first.input, this.#cleared)) return decide(this.#decide(first, new Set()));
-    const suspects = await this.#readOverdue(first.input.others);
+    const suspects = await this.#leaseCheck.suspects(first.input);
     const second = this.#observe(read());
     // If more machines have vanished meanwhile, the leases that were read do not tell whether
     // others will follow.
@@ -129,31 +132,6 @@ export class FailureDetector {
       decision === 'off' && isOn ? delayRelease(this.#releaseDelay, { lost, now, graceMs }) : null;
     this.#releaseDelay = releaseDelay;
     return releaseDelay?.isOver === false ? 'waits' : decision;
-  }
-
-  /** Which of these machines have a lease that is overdue or has ended; null: not known. */
-  async #readOverdue(machines: readonly string[]): Promise<ReadonlySet<string> | null> {
-    const { leases, log } = this.#options;
-    try {
-      const ages = await leases.ages(machines);
-      const suspects = machines.filter((machine) => {
-        const age = ages.get(machine);
-        return age === undefined || isOverdue(age);
-      });
-      if (suspects.length > 0) {
-        log.info(
-          { machines: suspects },
-          'a machine has vanished, and the leases of these are overdue',
-        );
-      }
-      return new Set(suspects);
-    } catch (err) {
-      log.warn(
-        { err },
-        'cannot read the leases of machines: units of absent machines are not moved',
-      );
-      return null;
-    }
   }
 }
 
