@@ -149,11 +149,51 @@ describe('while values cannot be fetched', () => {
     expect([jobs, await problem()]).toEqual([['start one', 'restart two'], null]);
   });
 
+  test('a start that comes while the unit still stops waits for the new value', async () => {
+    const text = service('LoadCredential=db\nExecStop=/bin/sleep 20');
+    await launch(text);
+    await cluster.write('a.service', text, 'loaded');
+    const end = refuseValues();
+    await cluster.setCredential('db', 'two');
+    await pass(3_000);
+    await cluster.write('a.service', text);
+    await pass(25_000);
+    end();
+    await pass(35_000);
+    expect(jobs.at(-1)).toBe('start two');
+  });
+
+  test('a failure of long ago does not make the next one a problem at once', async () => {
+    refuseValues();
+    await launch();
+    await cluster.destroy('a.service');
+    await pass(180_000);
+    await cluster.write('a.service', service());
+    expect(await problem()).toBeFalsy();
+    await pass(30_000);
+    expect(await problem()).toMatch(/^cannot get/);
+  });
+
   test('a unit starts with the value that the machine has, if that is new enough', async () => {
     await launch();
     refuseValues();
     await cluster.setCredential('db', 'two', false);
     await cluster.write('b.service', service());
     expect(jobs).toEqual(['start one', 'start one']);
+  });
+});
+
+describe('a file that the start itself may create', () => {
+  const made = 'ExecStartPre=/bin/true /run/credstore/db\nEnvironment=KEY=/run/credstore/db';
+
+  test('holds up no start', async () => {
+    await cluster.write('a.service', service(made));
+    expect([jobs, await problem()]).toEqual([['start without'], null]);
+  });
+
+  test('is no reason to end a unit that runs', async () => {
+    await cluster.write('a.service', service(''));
+    await cluster.write('a.service', service(made));
+    expect([jobs.length, await problem()]).toEqual([1, `${notSet}. It runs on as it was`]);
   });
 });

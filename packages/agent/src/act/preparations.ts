@@ -3,6 +3,7 @@ import type { AgentRegistry, Containers, QuadletSource, Revision } from '@muster
 import type { CredentialKeeper } from '../credentials/credential-keeper.ts';
 import { credentialNeeds } from '../credentials/credential-use.ts';
 import type { CredentialNeeds } from '../credentials/credential-use.ts';
+import { madeAtStart } from '../credentials/made-at-start.ts';
 import { isUp } from '../decide/plan.ts';
 import { holdBack } from '../decide/hold-back.ts';
 import type { Obstacle, SortedTasks } from '../decide/hold-back.ts';
@@ -87,8 +88,10 @@ export class Preparations {
           obstacles.set(unit, { error: outage, isNew: true });
         return task;
       }
-      const runsOn = isUp(inputs.get(unit)?.loaded ?? null) && task.job !== 'restart';
-      const needs = this.#credentialNeeds(task, text, runsOn);
+      const loaded = inputs.get(unit)?.loaded ?? null;
+      const isRunning = isUp(loaded);
+      const runsOn = isRunning && task.job !== 'restart';
+      const needs = this.#credentialNeeds(task, text, { isRunning, runsOn });
       const containers = isQuadlet(unit, text) ? this.#providers.containers : undefined;
       if (containers === undefined && needs.length === 0) return { ...task, text };
       const preparation = this.#attemptFor(task, { unit, hash, text }, containers, needs);
@@ -111,10 +114,18 @@ export class Preparations {
   }
 
   /** A launched unit that runs on, or is healed, has had its credentials and waits for none. */
-  #credentialNeeds(task: UnitTask, text: string, runsOn: boolean): CredentialNeeds {
+  #credentialNeeds(
+    task: UnitTask,
+    text: string,
+    { isRunning, runsOn }: { isRunning: boolean; runsOn: boolean },
+  ): CredentialNeeds {
     const hasThem = task.isHealing || (runsOn && task.checkpoint?.desiredState === 'launched');
     if (hasThem || this.#providers.credentials === undefined) return [];
-    return credentialNeeds(task.unit, text);
+    const needs = credentialNeeds(task.unit, text);
+    // A running unit is not ended in the hope that its next start creates a missing file.
+    if (isRunning || needs.length === 0) return needs;
+    const made = madeAtStart(task.unit, text);
+    return needs.map((need) => (made.has(need.name) ? { ...need, isOptional: true } : need));
   }
 
   /** A pull goes on while its unit has no task for a time, as when the lease is lost. */

@@ -27,6 +27,8 @@ export interface HeldValuesOptions {
  * no problem of a unit, which would stop a rolling change.
  */
 const patienceMs = 10_000;
+/** Retries come sooner than this. A failure after a longer pause counts as the first one. */
+const forgetMs = 90_000;
 
 /** Fetches values, and knows which revision of each is installed. No value stays in memory. */
 export class HeldValues {
@@ -35,7 +37,7 @@ export class HeldValues {
   #revisions: Map<string, Revision> | null = null;
   #lastStep: Promise<unknown> = Promise.resolve();
   readonly #fetches = new Map<string, Promise<void>>();
-  readonly #failingSince = new Map<string, number>();
+  readonly #failures = new Map<string, { since: number; latest: number }>();
   readonly #unkept = new Set<string>();
 
   constructor(options: HeldValuesOptions) {
@@ -68,7 +70,7 @@ export class HeldValues {
     return this.#inTurn(async (revisions) => {
       if (!revisions.has(name) || !isUnused()) return;
       await this.#options.files.remove(name);
-      for (const known of [revisions, this.#unkept, this.#failingSince]) known.delete(name);
+      for (const known of [revisions, this.#unkept, this.#failures]) known.delete(name);
     });
   }
 
@@ -78,7 +80,7 @@ export class HeldValues {
       throw this.#fetchError(name, cause instanceof Error ? cause.message : String(cause));
     });
     if (found === null) throw this.#fetchError(name, 'the server does not have it');
-    this.#failingSince.delete(name);
+    this.#failures.delete(name);
     await this.#inTurn(async (revisions) => {
       if (!(await files.install(name, found.value)))
         log.warn({ credential: name }, 'a file of the host in /run/credstore hides a credential');
@@ -91,8 +93,9 @@ export class HeldValues {
 
   #fetchError(name: string, reason: string): Error {
     const now = this.#options.clock.monotonic();
-    const since = this.#failingSince.get(name) ?? now;
-    this.#failingSince.set(name, since);
+    const known = this.#failures.get(name);
+    const since = known !== undefined && now - known.latest < forgetMs ? known.since : now;
+    this.#failures.set(name, { since, latest: now });
     const text = `cannot get the credential ${name}: ${reason}`;
     return now - since < patienceMs ? new StoreUnavailableError(text) : new Error(text);
   }

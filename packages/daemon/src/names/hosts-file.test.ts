@@ -1,6 +1,7 @@
+import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import fc from 'fast-check';
 import { HostsFile } from './hosts-file.ts';
 import { linesIn, patchesFor } from './hosts-text.ts';
@@ -132,4 +133,30 @@ test('in place, no line of others moves, and the file does not keep growing', as
 test('in place, each page ends with a whole line', () => {
   const text = local + patchesFor(local, many(250)).tail.text;
   expect([text[4095], text[8191]]).toEqual(['\n', '\n']);
+});
+
+test.each([
+  ['it has more than 20000 lines with names in .muster', 20_001],
+  ['it is larger than 4 MiB', 400_000],
+])("a container's file is left alone if %s", async (reason, count) => {
+  const copy = join(directory, 'containers/storage/overlay-containers/ab12/userdata/hosts');
+  fs.mkdirSync(dirname(copy), { recursive: true });
+  fs.writeFileSync(copy, '::2 a.muster\n'.repeat(count) + local);
+  expect(await writeNames({ file, run: directory }, [db])).toBe(`cannot write ${copy}: ${reason}`);
+  expect(read()).toBe(`${db}\n`);
+});
+
+test('with SELinux the file keeps its extended attributes, but not its time', async () => {
+  // tar can set and read attributes, and is installed everywhere.
+  const tar = (...args: string[]): string =>
+    execFileSync('tar', ['--xattrs', ...args, 'hosts'], { cwd: directory }).toString();
+  file = new HostsFile(path, true);
+  put(local);
+  tar('--pax-option=SCHILY.xattr.user.label:=net_conf_t', '-cf', 'labeled.tar');
+  tar('-xf', 'labeled.tar');
+  fs.utimesSync(path, 1, 1);
+  await set(db);
+  expect(tar('-cf', '-')).toContain('user.label=net_conf_t');
+  expect(read()).toBe(`${local}${db}\n`);
+  expect(fs.statSync(path).mtimeMs).toBeGreaterThan(1_000);
 });

@@ -7,6 +7,7 @@ import { syncDirectory } from '../state-files/atomic-file.ts';
 import { hasLines, linesIn, withLateEdit, withLines } from './hosts-text.ts';
 import { isUnchanged, openHosts, readHosts, writeInPlace } from './open-hosts.ts';
 import type { OpenHosts } from './open-hosts.ts';
+import { copyLabel, hasSelinux } from './selinux-label.ts';
 import type { Watch } from './watches.ts';
 
 /** The file is a mount point, its directory is read-only, or there is no room for a second copy. */
@@ -22,9 +23,12 @@ const maxReplaced = 16;
  */
 export class HostsFile {
   readonly path: string;
+  readonly #hasLabel: boolean;
   #replaced: OpenHosts[] = [];
 
-  constructor(path: string) {
+  /** @param hasLabel - the file has an SELinux label; keeping it costs a process for each change */
+  constructor(path: string, hasLabel = hasSelinux()) {
+    this.#hasLabel = hasLabel;
     this.path = path;
   }
 
@@ -60,7 +64,8 @@ export class HostsFile {
       }
       if ((file.stats.mode & 0o222) === 0) throw new Error('it is read-only');
       if (/^(?:\xff\xfe|\xfe\xff)/.test(text)) throw new Error('it is in UTF-16');
-      if (!(await replace(target, withLines(text, lines), file.stats))) return false;
+      if (!(await replace(target, withLines(text, lines), file.stats, this.#hasLabel)))
+        return false;
       this.#replaced = [...replaced, file];
       await this.release(maxReplaced);
       return true;
@@ -97,12 +102,19 @@ export class HostsFile {
 }
 
 /** After a crash or a power cut the file is the old or the new one. */
-async function replace(path: string, text: string, before: Stats | undefined): Promise<boolean> {
+async function replace(
+  path: string,
+  text: string,
+  before: Stats | undefined,
+  hasLabel = false,
+): Promise<boolean> {
   // The name is always the same, so that crashes leave one such file at most.
   const temporary = join(dirname(path), `.${basename(path)}.muster-new`);
   await rm(temporary, { force: true });
   const file = await open(temporary, 'wx', 0o600);
   try {
+    // This comes first, because Go programs notice a change by the time of the last write.
+    if (hasLabel) await copyLabel(path, file);
     await file.writeFile(text, 'latin1');
     if (before !== undefined) await file.chown(before.uid, before.gid);
     await file.chmod(before === undefined ? 0o644 : before.mode & 0o7777);

@@ -5,7 +5,10 @@ import type { FileHandle } from 'node:fs/promises';
 import { hasLines, patchesFor } from './hosts-text.ts';
 import type { Patch } from './hosts-text.ts';
 
-const maxMiB = 32;
+const maxHostMiB = 32;
+
+/** A container can write its own copy, and must not be able to stall musterd with it. */
+export const containerLimits = { maxMiB: 4, maxLines: 20_000 };
 
 /** An open hosts file, and its content when it was read. */
 export interface OpenHosts {
@@ -15,17 +18,21 @@ export interface OpenHosts {
 }
 
 /** Follows no link, and does not wait for the writer of a pipe. The caller closes the file. */
-export async function openHosts(path: string, access: 'O_RDONLY' | 'O_RDWR'): Promise<OpenHosts> {
+export async function openHosts(
+  path: string,
+  access: 'O_RDONLY' | 'O_RDWR',
+  maxMiB = maxHostMiB,
+): Promise<OpenHosts> {
   const handle = await open(path, constants[access] | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
-    return await readHosts(handle);
+    return await readHosts(handle, maxMiB);
   } catch (error) {
     await handle.close();
     throw error;
   }
 }
 
-export async function readHosts(handle: FileHandle): Promise<OpenHosts> {
+export async function readHosts(handle: FileHandle, maxMiB = maxHostMiB): Promise<OpenHosts> {
   const stats = await handle.stat();
   if (!stats.isFile()) throw new Error('it is not a regular file');
   if (stats.size > maxMiB * 2 ** 20) throw new Error(`it is larger than ${maxMiB} MiB`);
@@ -48,9 +55,15 @@ export function isUnchanged(before: Stats | undefined, now: Stats | undefined): 
  * Sets musterd's lines in a file that cannot be replaced, such as a bind mount.
  * @returns false: somebody else has just changed the file, and nothing was written
  */
-export async function writeInPlace(path: string, lines: readonly string[]): Promise<boolean> {
-  const { handle, stats, text } = await openHosts(path, 'O_RDWR');
+export async function writeInPlace(
+  path: string,
+  lines: readonly string[],
+  { maxMiB, maxLines } = { maxMiB: maxHostMiB, maxLines: Infinity },
+): Promise<boolean> {
+  const { handle, stats, text } = await openHosts(path, 'O_RDWR', maxMiB);
   try {
+    if ((text.match(/\.muster.*/g)?.length ?? 0) > maxLines)
+      throw new Error(`it has more than ${maxLines} lines with names in .muster`);
     if (hasLines(text, lines)) return true;
     const { fd } = handle;
     const { tail, blanks } = patchesFor(text, lines);

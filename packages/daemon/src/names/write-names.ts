@@ -2,7 +2,7 @@ import { isNativeError } from 'node:util/types';
 import type { Config } from '../config/config-model.ts';
 import { findContainerHosts, ifGone } from './container-hosts.ts';
 import { HostsFile } from './hosts-file.ts';
-import { writeInPlace } from './open-hosts.ts';
+import { containerLimits, writeInPlace } from './open-hosts.ts';
 import type { Watch } from './watches.ts';
 
 const attempts = 5;
@@ -33,7 +33,9 @@ export async function writeNames(
   if (run !== null) {
     await attempt('the hosts files of containers', async () => {
       for (const path of await findContainerHosts(run, watch))
-        await attempt(path, () => writeInPlace(path, lines).catch((error) => ifGone(error, true)));
+        await attempt(path, () =>
+          writeInPlace(path, lines, containerLimits).catch((error) => ifGone(error, true)),
+        );
       return true;
     });
   }

@@ -1,0 +1,45 @@
+import { namedCredentials, optionValues, parseUnitFile } from '@muster/core';
+import type { UnitFile } from '@muster/core';
+
+/** The path follows a redirection or an output flag, or is the last argument of a copy. */
+const writePatterns = [
+  /(?:>|\s(?:-o|--?out(?:put)?)[\s=]|\btee\s)\s*["']?((?:\/run|%t)\/credstore\/\S+)/g,
+  /\b(?:cp|install|ln|mv)\s[^;|&]{1,500}\s((?:\/run|%t)\/credstore\/[\w.@%-]+)["']?\s*(?:$|[;&])/g,
+];
+
+/**
+ * Returns the files in /run/credstore that the start of a unit may create. A start that waited for
+ * one of them would wait for ever. Pure.
+ *
+ * It is not known what another service creates. So that counts only for files without which systemd
+ * refuses the start: a wrong guess then cannot run a program without its secret.
+ */
+export function madeAtStart(unit: string, text: string): ReadonlySet<string> {
+  const file = parseUnitFile(text);
+  const named = (options: UnitFile['options']): ReturnType<typeof namedCredentials> =>
+    namedCredentials({ options }, unit);
+  const only = (pattern: RegExp): UnitFile['options'] =>
+    file.options.filter(({ name }) => pattern.test(name));
+  const writes = only(/^ExecStart(?:Post)?$/).flatMap((option) =>
+    writePatterns
+      .flatMap((pattern) => [...option.value.matchAll(pattern)])
+      .map(([, value = '']) => ({ ...option, value })),
+  );
+  const own = named([...only(/^Exec(?:Condition|StartPre)$/), ...writes]);
+  const made = new Set(own.map(({ name }) => name));
+  const loaded = named(only(/^(?:LoadCredential|EnvironmentFile)/));
+  const hasHelper = startsOtherUnit(file);
+  const isContainer = file.options.some(({ section }) => section === 'Container');
+  for (const { name, isPath } of loaded.filter(({ isOptional }) => !isOptional)) {
+    if (isPath && hasHelper) made.add(name);
+    // systemd reads the file before the unit's first command runs. podman reads it later.
+    else if (!isPath || !isContainer) made.delete(name);
+  }
+  return made;
+}
+
+function startsOtherUnit(file: UnitFile): boolean {
+  return ['Requires', 'Wants', 'BindsTo']
+    .flatMap((option) => optionValues(file, 'Unit', option))
+    .some((value) => /\.(?:service|mount)(?:\s|$)/.test(value));
+}
