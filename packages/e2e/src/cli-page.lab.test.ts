@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster } from './cluster.ts';
-import { normalise, quoteOutputs, readRecordings, writeRecordings } from './cli-page.ts';
+import { cliPages, normalise, quoteOutputs, readRecordings, writeRecordings } from './cli-page.ts';
 import type { Recording } from './cli-page.ts';
 
 // The commands of cli-session.md run in order on the first machine of a cluster of three, in a
@@ -16,7 +16,7 @@ const repository = path.resolve(__dirname, '../../..');
 const sessionPath = path.join(__dirname, 'cli-session.md');
 const session = readFileSync(sessionPath, 'utf8');
 const recordings = readRecordings(session);
-const quotingPages = ['docs/cli.md', 'docs/getting-started.md', 'docs/operations.md'];
+const quotingPages = [...cliPages, 'getting-started.md', 'operations.md'];
 const isRecording = process.env['RECORD'] === '1';
 /** Commands that only read. They are repeated until the cluster has reached the expected state. */
 const isReading = /^\S+ (?:cat|list-\S+|status|journal|events|verify|version|help|explain|brake)\b/;
@@ -59,7 +59,7 @@ afterAll(async () => {
 
 function writeOutputs(): void {
   for (const name of quotingPages) {
-    const pagePath = path.join(repository, name);
+    const pagePath = path.join(repository, 'docs', name);
     const page = readFileSync(pagePath, 'utf8');
     writeFileSync(pagePath, writeRecordings(page, quoteOutputs(page, recordings, outputs)));
   }

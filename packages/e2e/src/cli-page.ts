@@ -108,3 +108,12 @@ function inOrder(lines: readonly string[]): string[] {
   }
   return [...ordered, ...run.sort()];
 }
+
+/** The reference of musterctl, in docs. */
+export const cliPages = [
+  'cli.md',
+  'cli-units.md',
+  'cli-projects.md',
+  'cli-looking.md',
+  'cli-machines.md',
+];
