@@ -50,7 +50,7 @@ export interface Ended {
 }
 
 /**
- * Runs musterctl as a process, bundled as in a release. It talks to the API of a cluster in memory
+ * Runs musterctl as a process, bundled into one file. It talks to the API of a cluster in memory
  * with two machines. Each test has its own cluster, server and working directory.
  */
 export class CliCluster {

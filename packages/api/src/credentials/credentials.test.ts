@@ -1,0 +1,124 @@
+import { maxCredentialBytes, recordVersion } from '@muster/core';
+import { get, keysUnder } from '../../../registry/src/store/store.ts';
+import type { ApiClient } from '../client/client.ts';
+import { operations } from '../operations.ts';
+import { requestAt } from '../testing/fixture.ts';
+import { firstId, TrustedCluster } from '../testing/trusted-cluster.ts';
+import type { Served } from '../testing/trusted-cluster.ts';
+
+const workerId = 'b'.repeat(32);
+const secret = Buffer.from('swordfish');
+const leak = new RegExp(`swordf|${secret.toString('base64').slice(0, 8)}`);
+const loading = (name: string): string => `[Service]\nExecStart=/bin/a\nLoadCredential=${name}\n`;
+const forbidden = { status: 403 };
+let cluster: TrustedCluster;
+let worker: Served;
+let asWorker: ApiClient;
+
+beforeEach(async () => {
+  cluster = await TrustedCluster.open();
+  worker = await cluster.serve(workerId, 'worker', await cluster.enrol('worker', workerId));
+  asWorker = cluster.client(worker.tls);
+  for (const id of [firstId, workerId])
+    cluster.placed.addMachine(id, '127.0.0.1', { recordVersion });
+  await cluster.root.writeUnits(
+    ['db@1.service', 'db@2.service'].map((name) => ({
+      name,
+      file: loading('key-%i'),
+      desiredState: 'launched',
+    })),
+  );
+  await cluster.placed.assign('db@1.service', workerId);
+  await cluster.placed.assign('db@2.service', firstId);
+});
+afterEach(() => cluster.close());
+
+test('a machine gets what its own units name, as long as it has them', async () => {
+  expect(await asWorker.credentialValue('key-1')).toBeNull();
+  const { revision } = await cluster.root.setCredential('key-1', secret);
+  await cluster.root.setCredential('key-2', secret);
+  expect(await asWorker.credentialValue('key-1')).toEqual({ revision, value: secret });
+  await expect(asWorker.credentialValue('key-2')).rejects.toMatchObject(forbidden);
+  await expect(asWorker.credentialValue('unknown')).rejects.toMatchObject(forbidden);
+  await cluster.placed.withdraw('db@1.service', workerId);
+  await expect(asWorker.credentialValue('key-1')).rejects.toMatchObject(forbidden);
+});
+
+test('the file that a machine has counts, until its turn for a new one', async () => {
+  await cluster.root.setCredential('key-1', secret);
+  await cluster.root.writeUnits([{ name: 'db@1.service', file: loading('next'), replace: true }]);
+  expect(await asWorker.credentialValue('key-1')).not.toBeNull();
+  await expect(asWorker.credentialValue('next')).rejects.toMatchObject(forbidden);
+  await expect(cluster.root.removeCredential('key-1')).rejects.toThrow('named by db@1.service');
+});
+
+test('people, sockets and revoked machines get no value', async () => {
+  await cluster.root.setCredential('key-1', secret);
+  const headers = { 'Muster-User': workerId };
+  for (const socket of [cluster.first.socket, cluster.first.readSocket, worker.socket]) {
+    expect(await requestAt(socket, 'GET', '/v1/credentials/key-1', { headers })).toMatchObject(
+      forbidden,
+    );
+  }
+  const clients = [
+    cluster.client(await cluster.enrol('admin', 'kim')),
+    cluster.client(await cluster.enrol('reader', 'board')),
+    cluster.client(worker.tls, worker),
+    cluster.client(worker.tls, await cluster.serve('c'.repeat(32), null, cluster.first.tls)),
+  ];
+  for (const client of clients)
+    await expect(client.credentialValue('key-1')).rejects.toMatchObject(forbidden);
+  await cluster.root.revokeCertificates(workerId);
+  await expect(asWorker.credentialValue('key-1')).rejects.toMatchObject(forbidden);
+});
+
+test('a value is in no answer, event, audit line or public key of etcd', async () => {
+  await cluster.root.setCredential('key-1', secret);
+  await asWorker.credentialValue('key-1');
+  const texts: string[] = [];
+  for (const route of Object.keys(operations)) {
+    const path = route
+      .replace('{credential}', 'key-1')
+      .replace('{name}', 'db@1.service')
+      .replace(/\{\w+\}/, firstId);
+    texts.push((await requestAt(cluster.first.socket, 'GET', `${path}?follow=false`)).text);
+  }
+  const { gets } = await cluster.placed.store
+    .connect('test')
+    .txn({ success: [get(keysUnder('/muster/'))] });
+  const all = JSON.stringify([texts, cluster.audit, gets]);
+  for (const part of [
+    'has set the credential key-1',
+    'PUT /v1/credentials/key-1',
+    '/muster/credential/key-1',
+  ])
+    expect(all).toContain(part);
+  expect(all).not.toMatch(leak);
+});
+
+test.each(['swordfish', '{"value":swordfish}', '{"swordfish":1}', '{"value":"swordfish!"}'])(
+  'the body %s is refused, and not quoted',
+  async (body) => {
+    const headers = { 'content-type': 'application/json' };
+    const { status, text } = await requestAt(cluster.first.socket, 'PUT', '/v1/credentials/a', {
+      body,
+      headers,
+    });
+    expect(status).toBe(400);
+    expect(text).not.toMatch(leak);
+  },
+);
+
+test('the largest value arrives whole, and writes nothing the second time', async () => {
+  const value = Buffer.alloc(maxCredentialBytes, Uint8Array.of(0, 255, 10));
+  const { revision } = await cluster.root.setCredential('key-1', value);
+  expect((await asWorker.credentialValue('key-1'))?.value.equals(value)).toBe(true);
+  expect(await cluster.root.setCredential('key-1', value)).toMatchObject({
+    revision,
+    result: 'unchanged',
+  });
+  await expect(cluster.root.setCredential('a', Buffer.alloc(value.length + 1))).rejects.toThrow(
+    'systemd allows',
+  );
+  await expect(cluster.root.setCredential('../a', secret)).rejects.toThrow('cannot be the name');
+});
