@@ -17,7 +17,11 @@ let cli: CliCluster;
 
 beforeEach(() => {
   cli = current();
-  cli.cluster.addMachine(m1, '10.0.0.1', { recordVersion, metadata: { 'disk-type': 'ssd' } });
+  cli.cluster.addMachine(m1, '10.0.0.1', {
+    recordVersion,
+    bootId: 'boot',
+    metadata: { 'disk-type': 'ssd' },
+  });
   cli.cluster.addMachine(m2, '10.0.0.2', { recordVersion });
 });
 
@@ -145,7 +149,7 @@ describe('credentials', () => {
     expect(err).not.toContain('swordfish');
   });
 
-  test.each(['plan', 'start --dry-run', 'start'])(
+  test.each(['plan --project shop', 'start --dry-run', 'start'])(
     '%s warns of one that is not set',
     async (verb) => {
       cli.unitFile('shop/a.service', `${loading}[Service]\nEnvironmentFile=-/run/credstore/more\n`);
@@ -188,7 +192,7 @@ test('beside an older musterd, credentials and Sticky= are refused on every way 
   for (const args of [
     ['credential', 'set', 'key', file],
     ['submit', file],
-    ['apply', '--yes', 'shop'],
+    ['apply', '--yes', '--project=shop', 'shop'],
   ]) {
     const { status, out, err } = await cli.musterctl(...args);
     expect([status, out + err]).toEqual([1, has('(host-56) is too old')]);
@@ -232,7 +236,7 @@ describe('a sticky unit', () => {
   });
 
   test('keeps its home through destroy and leave, until the machine is forgotten', async () => {
-    expect((await cli.musterctl('destroy', 'db')).err).toContain('the data of db.service stay');
+    expect((await cli.musterctl('destroy', 'db')).err).toContain('any data of db.service stay');
     await cli.cluster.removeMachine(m1);
     const { units } = cli.cluster;
     expect(await cli.musterctl('machine', 'forget', 'host-12')).toMatchObject({

@@ -183,6 +183,9 @@ export const destroyResult = Type.Object(
     }),
     revision: count({ description: 'Of the write. 0 if nothing was written.' }),
     project,
+    isSticky: Type.Optional(
+      Type.Literal(true, { description: 'A unit of the same name returns to its machine.' }),
+    ),
   },
   { title: 'DestroyResult' },
 );

@@ -19,6 +19,7 @@ import { checkRequests, UnitFileReader } from './check-requests.ts';
 import type { DestroyResultBody, UnitRequest, UnitResultBody } from '../v1/types.ts';
 import { checkInCluster, withWarnings } from './check-in-cluster.ts';
 import type { Warnings } from './check-in-cluster.ts';
+import { isSticky } from './sticky-files.ts';
 
 /** How often to try again when another client has changed a unit in the meantime. */
 const maxAttempts = 5;
@@ -160,6 +161,7 @@ export async function destroyUnits(
               result: 'destroyed',
               revision: result.revision,
               ...renderOwner(stored.get(name)?.unit ?? {}),
+              ...(isSticky(name, stored.get(name)?.file ?? '') ? { isSticky: true } : {}),
             }
           : { name, result: 'conflict', revision: 0 },
       );

@@ -68,10 +68,10 @@ async function destroyUnits(
       : await client.destroyUnits(units.map(({ name }) => name));
   printProjectNotice(context, results);
   const ended = new Map(results.map(({ name, result }) => [name, result]));
-  const sticky = units.filter(({ home }) => home !== undefined).map(({ name }) => name);
+  const sticky = results.filter(({ isSticky }) => isSticky === true).map(({ name }) => name);
   if (sticky.length > 0) {
     context.terminal.printError(
-      `note: the data of ${foldNames(sticky).join(', ')} stay on the machine, and a unit of the same name returns to them`,
+      `note: any data of ${foldNames(sticky).join(', ')} stay on the machine, and a unit of the same name returns to them`,
     );
   }
   const { waited, triggered } = sortUnits(
