@@ -165,6 +165,14 @@ test('an instance that is down for another reason uses up the budget', () => {
   expect(waiting(world, 'web@1.service')?.isStuck).toBe(true);
 });
 
+test('so does one that has just been destroyed and submitted again', () => {
+  const world = start(instances);
+  set(world);
+  world.cluster.units.delete('web@6.service');
+  const { changes } = world.cluster.file('web@6.service', textOf()).plan();
+  expect(changes.map(({ unit }) => unit)).toEqual(['web@6.service']);
+});
+
 test('a second credential does not spread the wrong value of the first', () => {
   const world = start(['b.service', 'c.service'], textOf('', 'LoadCredential=other'));
   world.cluster.file('a.service', textOf());

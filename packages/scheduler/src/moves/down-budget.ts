@@ -150,6 +150,7 @@ function hasToRestart({ snapshot }: Model, name: string, machine: string): boole
   const unit = snapshot.units.get(name);
   const stored = snapshot.assignments.get(name)?.get(machine);
   if (unit === undefined || stored === undefined || !isHolder(stored)) return false;
+  if (stored.incarnation !== unit.createRevision) return true;
   if (waitsForTurn(unit, stored)) return false;
   return stored.hash !== unit.hash || stored.restarts < countersFor(unit, machine).restarts;
 }

@@ -62,7 +62,11 @@ export function decideTurns(plan: PlanState): RollingChanges {
   };
   const rolling = new Turns(context).decide();
   const credentials = decideCredentialTurns(context, rolling.settling);
-  for (const turn of credentials.turns) plan.credentialTurns.add(turn);
+  for (const turn of credentials.turns) {
+    plan.credentialTurns.add(turn);
+    // The next plan may see the copy up again already. Its time has to begin anew.
+    plan.arrivals.delete(turn);
+  }
   return { settling: credentials.settling, toMove: [...rolling.toMove, ...credentials.toMove] };
 }
 
