@@ -1,3 +1,4 @@
+// needs: strace
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';

@@ -4,15 +4,21 @@ import { seconds } from './row.ts';
 import type { Row } from './row.ts';
 
 const machine = 2;
-const targetMs = 60_000;
 
 /** Measures how long it takes until all units of a machine run on others, without a gap. */
-export async function drainRow(cluster: Cluster, units: number): Promise<Row> {
+export async function drainRow(
+  cluster: Cluster,
+  units: number,
+  { hasNames = false } = {},
+): Promise<Row> {
+  // With a name, each of the 10 rounds of 50 moves waits 4 s longer for clients.
+  const targetMs = hasNames ? 100_000 : 60_000;
   const { id } = await cluster.lab.machine(machine);
   const api = await cluster.api();
   await api.patchMetadata(id, { full: 'yes' });
   const names = Array.from({ length: units }, (_, i) => `drain-${i}.service`);
-  await cluster.launch(names.map((name) => sleeper(name, 'PreferMetadata=full=yes')));
+  const port = (i: number): string => (hasNames ? `\nPorts=${10_000 + i}` : '');
+  await cluster.launch(names.map((name, i) => sleeper(name, `PreferMetadata=full=yes${port(i)}`)));
   const began = performance.now();
   const { status, stdout, stderr } = await cluster.lab.musterctl(['drain', id]);
   const took = performance.now() - began;
@@ -22,7 +28,7 @@ export async function drainRow(cluster: Cluster, units: number): Promise<Row> {
   await api.patchMetadata(id, { full: null });
   await cluster.destroy(names);
   return {
-    what: `drain of a machine with ${units} services, which run on meanwhile`,
+    what: `drain of a machine with ${units} ${hasNames ? 'named ' : ''}services, which run on meanwhile`,
     measured: seconds(took),
     floor: null,
     ratio: null,

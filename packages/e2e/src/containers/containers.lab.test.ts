@@ -1,6 +1,9 @@
+// needs: caddy
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Cluster } from '../cluster.ts';
+import { failuresOf } from '../discovery/name-clients.ts';
+import { NamedService } from '../discovery/named-service.ts';
 import { Lab, testLabName } from '../lab.ts';
 import {
   container,
@@ -138,7 +141,7 @@ test('a long pull is shown, outlives musterd, and ends with its unit', async () 
 test('a directory with a pod and drop-ins is applied and changed', async () => {
   await put({
     'shop/muster.yaml': 'project: shop\n',
-    'shop/shop.pod': `[Pod]\nPublishPort=8080:80\nNetwork=pod.network\n${onSecond}\n`,
+    'shop/shop.pod': `[Pod]\nPublishPort=8080:80\nNetwork=pod.network\n${onSecond}\nMinReadySec=2\n`,
     'shop/pod.network': '[Network]\n',
     'shop/pod.network.d/subnet.conf': '[Network]\nSubnet=172.22.0.0/24\n',
     'shop/front.container': container('1', 'Pod=shop.pod'),
@@ -176,7 +179,11 @@ test('a container ends with SIGKILL for its unit, and with the lease', async () 
 test('a stop-first move stops the old copy only when the next machine has the image', async () => {
   await pushImage(lab, '6');
   await put({
-    'db.container': container('6', 'PublishPort=8080:80', '[X-Fleet]\nOnPartition=stop'),
+    'db.container': container(
+      '6',
+      'PublishPort=8080:80',
+      '[X-Fleet]\nOnPartition=stop\nMinReadySec=2',
+    ),
   });
   await ctl('start db');
   const before = await cluster.running(['db.service']);
@@ -188,6 +195,31 @@ test('a stop-first move stops the old copy only when the next machine has the im
   await untilPrinted(lab, 1, 'musterctl list-units --no-legend db | wc -l', '1');
   await ctl(`move db ${next.id}`);
   await answers(next.machine, 8080, '6');
+});
+
+test('no connection from a container to a name fails during a drain', async () => {
+  const web = new NamedService(cluster);
+  await web.launch();
+  try {
+    await web.clients.startContainers(1);
+    expect(failuresOf(await web.drain())).toEqual([]);
+  } finally {
+    await lab.sh(1, 'systemctl stop "client-*"');
+  }
+});
+
+test('a container gets a credential as its environment, and is restarted for a new value', async () => {
+  const environment = 'EnvironmentFile=/run/credstore/shop.env';
+  await put({
+    'shop.container': container('1', environment, onSecond, 'MinReadySec=0'),
+    old: 'KEY=old\n',
+    new: 'KEY=new\n',
+  });
+  const key = (): Promise<string> => lab.sh(2, 'podman exec systemd-shop busybox env | grep ^KEY');
+  await ctl('credential set shop.env old && musterctl start shop.container');
+  expect(await key()).toBe('KEY=old');
+  await ctl('credential set shop.env new');
+  expect(await key()).toBe('KEY=new');
 });
 
 test('with a global image, failover and a reboot need no registry', async () => {

@@ -1,0 +1,77 @@
+import { setTimeout as pause } from 'node:timers/promises';
+import { Cluster } from '../cluster.ts';
+import { interruptWrites } from '../discovery/interrupted-writes.ts';
+import { failuresOf } from '../discovery/name-clients.ts';
+import type { Attempt } from '../discovery/name-clients.ts';
+import { NamedService } from '../discovery/named-service.ts';
+import type { Lab } from '../lab.ts';
+import { seconds } from './row.ts';
+import type { Row } from './row.ts';
+
+const noFloor = { floor: null, ratio: null };
+
+/** Measures what clients of a name notice of a drain and of a power cut, also in containers. */
+export async function nameRows(lab: Lab): Promise<Row[]> {
+  const onMachines = await moveRows(await serviceWithClients(lab), 'on 5 machines');
+  await lab.down();
+  const web = new NamedService(await Cluster.up(3, { system: 'podman' }, lab));
+  await web.launch();
+  await Promise.all(web.machines.map((machine) => web.clients.startContainers(machine)));
+  return [...onMachines, ...(await moveRows(web, 'in 6 containers'))];
+}
+
+/** Checks that names outlast a long outage and many crashes. This takes a quarter of an hour. */
+export async function nameOutageRows(lab: Lab): Promise<Row[]> {
+  const [minutes, kills] = [10, 200];
+  const web = await serviceWithClients(lab);
+  process.stderr.write(`bench: ${minutes} min without musterd and etcd\n`);
+  const attempts = await web.outage(() => pause(minutes * 60_000));
+  process.stderr.write(`bench: ${kills} kills of musterd\n`);
+  const { early, faults } = await interruptWrites(lab, 5, kills);
+  return [
+    failureRow(`${minutes} min without musterd and etcd, then a restart of each`, attempts),
+    {
+      what: `musterd killed in ${kills} writes of /etc/hosts, ${early} of them unfinished`,
+      measured: `${faults.length} damaged`,
+      ...noFloor,
+      target: 'none',
+      isMet: faults.length === 0,
+    },
+  ];
+}
+
+async function serviceWithClients(lab: Lab): Promise<NamedService> {
+  const web = new NamedService(await Cluster.up(5, {}, lab));
+  await web.launch();
+  await Promise.all(web.machines.map((machine) => web.clients.start(machine)));
+  return web;
+}
+
+async function moveRows(web: NamedService, where: string): Promise<Row[]> {
+  const drain = failureRow(`a drain, clients ${where}`, await web.drain());
+  const { delays } = await web.powerCut();
+  const delayRow = (resolver: string, targetMs: number): Row => {
+    const own = [...delays].filter(([client]) => client.endsWith(`/${resolver.toLowerCase()}`));
+    const slowest = Math.max(...own.map(([, ms]) => ms));
+    return {
+      what: `power cut: new copy up until all ${resolver} clients ${where} are connected`,
+      measured: seconds(slowest),
+      ...noFloor,
+      target: `<= ${targetMs / 1000} s`,
+      isMet: slowest <= targetMs,
+    };
+  };
+  return [drain, delayRow('glibc', 1000), delayRow('Go', 6000)];
+}
+
+function failureRow(during: string, attempts: readonly Attempt[]): Row {
+  for (const line of failuresOf(attempts)) process.stderr.write(`bench: ${line}\n`);
+  const failed = attempts.filter(({ error }) => error !== null).length;
+  return {
+    what: `failed connections to a name during ${during}`,
+    measured: `${failed} of ${attempts.length}`,
+    ...noFloor,
+    target: 'none',
+    isMet: failed === 0,
+  };
+}

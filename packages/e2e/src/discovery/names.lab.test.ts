@@ -1,0 +1,81 @@
+// needs: caddy nginx
+import { Cluster, sleeper } from '../cluster.ts';
+import { untilPrinted } from '../containers/podman-cluster.ts';
+import { Lab } from '../lab.ts';
+import { interruptWrites } from './interrupted-writes.ts';
+import { failuresOf } from './name-clients.ts';
+import { examples, NamedService } from './named-service.ts';
+
+jest.setTimeout(120_000);
+
+const lab = new Lab();
+let cluster: Cluster;
+let web: NamedService;
+
+/** The proxies of units/names, which run on machines 1 and 2. */
+const proxies = {
+  caddy: { host: '127.0.0.1', port: 80, headers: { host: 'shop.example.com' } },
+  nginx: { host: '127.0.0.1', port: 8000 },
+};
+
+beforeAll(async () => {
+  cluster = await Cluster.up(5, { binds: [examples] }, lab);
+  web = new NamedService(cluster);
+  await Promise.all([web.launch(), lab.sh(1, `musterctl apply --yes ${examples}/names`)]);
+  for (const machine of [1, 2]) {
+    await untilPrinted(lab, machine, 'grep -c web.muster /etc/hosts', '1');
+    await lab.sh(
+      machine,
+      `cp ${examples}/names/Caddyfile /etc/caddy && rm -f /etc/nginx/sites-enabled/* &&
+       cp ${examples}/names/nginx-site /etc/nginx/sites-enabled && systemctl start caddy nginx`,
+    );
+  }
+  await Promise.all(web.machines.map((each) => web.clients.start(each, each <= 2 ? proxies : {})));
+});
+afterAll(() => lab.down());
+
+test('no connection fails during a drain, with glibc, Go, Caddy and nginx', async () => {
+  expect(failuresOf(await web.drain())).toEqual([]);
+});
+
+test('the local entry follows the database, and a name ends with its unit', async () => {
+  const ask = 'timeout 2 bash -c "cat </dev/tcp/127.0.0.1/15432"';
+  const serve = `node -e "require('net').createServer((s) => s.end('%H')).listen(5432)"`;
+  for (const machine of [4, 5]) {
+    const { id, name } = await lab.machine(machine);
+    const file = `[Service]\nExecStart=${serve}\n[X-Fleet]\nPorts=5432\nMachineID=${id}\n`;
+    await cluster.launch([{ name: 'db.service', file }]);
+    await untilPrinted(lab, 3, ask, name);
+    expect(await lab.sh(3, 'getent hosts db.muster')).toContain(` ${name}.machine.muster `);
+    await cluster.destroy(['db.service']);
+    await untilPrinted(lab, 3, 'grep db.muster /etc/hosts || true', '');
+  }
+});
+
+test('no lookup fails and no file is written while musterd and etcd stop and start', async () => {
+  const files = (): Promise<string[]> =>
+    Promise.all(web.machines.map((machine) => lab.sh(machine, 'stat -c "%i %y" /etc/hosts')));
+  const machine = await web.untilReached();
+  const before = await files();
+  expect(failuresOf(await web.outage(() => web.clients.untilAnswered(machine)))).toEqual([]);
+  expect(await files()).toEqual(before);
+});
+
+test("the operator's lines stay the same bytes when musterd is killed while it writes", async () => {
+  expect((await interruptWrites(lab, 5, 3)).faults).toEqual([]);
+});
+
+test('after a power cut all clients find the new copy, and a sticky unit waits for its data', async () => {
+  const { id, name, address } = await lab.machine(await web.untilReached());
+  await (await cluster.api()).patchMetadata(id, { data: 'yes' });
+  await cluster.launch([sleeper('db.service', 'Sticky=yes\nPorts=5432\nPreferMetadata=data=yes')]);
+  const { machine } = await web.powerCut();
+  const via = machine === 1 ? 2 : 1;
+  expect((await lab.musterctl(['explain', 'db'], via)).stdout).toContain(`data are on ${name}`);
+  expect(await cluster.running(['db.service'])).toEqual([]);
+  expect(await lab.sh(via, 'getent hosts db.muster')).toContain(address);
+  await lab.boot(machine);
+  await cluster.waitForActive('db.service', [machine], 30_000, via);
+  const lookup = 'getent hosts web.muster localhost';
+  await untilPrinted(lab, machine, lookup, await lab.sh(via, lookup));
+});
