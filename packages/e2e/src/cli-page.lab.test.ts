@@ -19,7 +19,8 @@ const recordings = readRecordings(session);
 const quotingPages = [...cliPages, 'getting-started.md', 'operations.md'];
 const isRecording = process.env['RECORD'] === '1';
 /** Commands that only read. They are repeated until the cluster has reached the expected state. */
-const isReading = /^\S+ (?:cat|list-\S+|status|journal|events|verify|version|help|explain|brake)\b/;
+const isReading =
+  /^\S+ (?:cat|names|list-\S+|status|journal|events|verify|version|help|explain|brake)\b/;
 
 let cluster: Cluster;
 const outputs: string[] = [];
@@ -31,7 +32,9 @@ beforeAll(async () => {
   await cluster.lab.sh(1, 'mkdir -p /root/units');
   // The program as docs/install.md installs it by hand, instead of the lab's wrapper script.
   await cluster.lab.sh(1, 'ln -sf /opt/muster/musterctl.cjs /usr/local/bin/musterctl');
-  for (const name of readdirSync(units).filter((each) => !each.endsWith('.d'))) {
+  for (const { name } of readdirSync(units, { withFileTypes: true }).filter((each) =>
+    each.isFile(),
+  )) {
     const text = readFileSync(path.join(units, name), 'utf8');
     const { stderr } = await cluster.lab.try(1, `cat >/root/units/${name}`, text);
     if (stderr !== '') throw new Error(`${name} was not written: ${stderr}`);

@@ -112,6 +112,7 @@ function inOrder(lines: readonly string[]): string[] {
 /** The reference of musterctl, in docs. */
 export const cliPages = [
   'cli.md',
+  'credentials.md',
   'cli-units.md',
   'cli-projects.md',
   'cli-looking.md',
