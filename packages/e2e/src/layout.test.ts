@@ -8,9 +8,9 @@ const packages = resolve(__dirname, '../..');
  * Files directly in `src` may import from all folders. A new folder needs a place here.
  */
 const order: Readonly<Record<string, string>> = {
-  core: 'runtime text model unit-file quadlet interfaces options names credentials projects updates',
+  core: 'runtime text model unit-file quadlet interfaces options names projects updates',
   registry: 'store etcd memory records view history presence leader members discovery',
-  systemd: 'dbus files lease-guard fake manager podman host credentials',
+  systemd: 'dbus files lease-guard fake manager podman host',
   agent: 'decide credentials act report outages',
   scheduler:
     'collections hosts constraints model selection placement moves liveness rollouts reboots addresses planner explain leader',

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 
 /** The cases that can be measured alone. */
-const cases = ['apply', 'containers', 'join', 'sync'] as const;
+const cases = ['apply', 'containers', 'drain', 'join', 'names', 'outage', 'sync'] as const;
 
 export interface Arguments {
   /** Fewer samples and a shorter idle time. The results are not saved. */

@@ -12,9 +12,11 @@ export async function compare(
   say: (text: string) => void,
 ): Promise<string> {
   const rounds: Record<'other' | 'this', Figures[]> = { other: [], this: [] };
-  for (const build of isQuick ? turns.slice(0, 2) : turns) {
+  for (const build of turns) {
     say(`${build} build, round ${rounds[build].length + 1}`);
-    rounds[build].push(await measureRound(build === 'this' ? 'dist' : other, isQuick));
+    // Measuring the cluster at rest takes most of the time.
+    const withRest = !isQuick || rounds[build].length === 0;
+    rounds[build].push(await measureRound(build === 'this' ? 'dist' : other, withRest));
   }
   const cells = Object.keys(rounds.this[0] ?? {}).map((name) => [
     name,
@@ -25,7 +27,7 @@ export async function compare(
 }
 
 function summary(rounds: readonly Figures[], name: string): string {
-  const values = rounds.map((figures) => figures[name] ?? Number.NaN);
+  const values = rounds.flatMap((figures) => figures[name] ?? []);
   const mean = values.reduce((sum, value) => sum + value, 0) / values.length;
   const format = (value: number): string => value.toFixed(mean < 10 ? 2 : 1);
   return `${format(mean)} (${values.map(format).join(' ')})`;

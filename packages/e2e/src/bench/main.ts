@@ -13,6 +13,7 @@ import { failoverRow, shutdownRow } from './failover.ts';
 import { latencyRows } from './latency.ts';
 import { destroyAll, launch, launchRows } from './launch.ts';
 import { listRow } from './list.ts';
+import { nameOutageRows, nameRows } from './names.ts';
 import { idleMemoryRow, restRows } from './rest.ts';
 import { renderTable } from './row.ts';
 import type { Row } from './row.ts';
@@ -24,7 +25,13 @@ const present = 2500;
 const few = 10;
 const rounds = 2;
 /** Cases that boot the machines that they need. */
-const withOwnMachines = { containers: containerRows, join: setupRows, sync: syncRows };
+const withOwnMachines = {
+  containers: containerRows,
+  join: setupRows,
+  names: nameRows,
+  outage: nameOutageRows,
+  sync: syncRows,
+};
 
 function say(text: string): void {
   process.stderr.write(`bench: ${text}\n`);
@@ -45,7 +52,8 @@ async function main(args: readonly string[]): Promise<void> {
     rows.push(...more);
   };
   for (const [name, measure] of Object.entries(withOwnMachines)) {
-    if (only !== null && only !== name) continue;
+    // The outage takes a quarter of an hour, and is measured only on request.
+    if (only === null ? name === 'outage' : only !== name) continue;
     const lab = new Lab('bench');
     try {
       add(...(await measure(lab)));
@@ -53,10 +61,11 @@ async function main(args: readonly string[]): Promise<void> {
       await lab.down();
     }
   }
-  if (only !== null && only !== 'apply') return report(rows, options);
+  if (only !== null && only in withOwnMachines) return report(rows, options);
   const cluster = await Cluster.up(machines, {}, new Lab('bench'));
   try {
     if (only === 'apply') await measureApply(cluster, isQuick, add);
+    else if (only === 'drain') add(await drainRow(cluster, 500, { hasNames: true }));
     else await measureAll(cluster, isQuick, add);
   } finally {
     await cluster.lab.down();

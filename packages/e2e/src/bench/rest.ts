@@ -48,7 +48,7 @@ export async function etcdCounters(cluster: Cluster): Promise<EtcdCounters> {
 }
 
 /** In per cent of a core. */
-export const restTargets = { leader: 0.8, other: 0.4 };
+const restTargets = { leader: 0.8, other: 0.4 };
 
 type AtRest = Readonly<Record<'leaderCpu' | 'otherCpu' | 'writes' | 'renewals' | 'rss', number>>;
 

@@ -13,8 +13,8 @@ export type Figures = Readonly<Record<string, number>>;
 const machines = [1, 2, 3, 4];
 const samples = 50;
 
-/** Measures one build on new machines. @param isQuick - leaves out the cluster at rest */
-export async function measureRound(dist: string, isQuick: boolean): Promise<Figures> {
+/** Measures one build on new machines. */
+export async function measureRound(dist: string, withRest: boolean): Promise<Figures> {
   const lab = new Lab('bench');
   try {
     const cluster = await Cluster.up(machines.length, { dist }, lab);
@@ -22,7 +22,7 @@ export async function measureRound(dist: string, isQuick: boolean): Promise<Figu
     const launched = await manyUnits(cluster, 2000);
     await launch(cluster, 2500);
     const many = await oneUnit(cluster, '2500 others');
-    return { ...launched, ...few, ...many, ...(isQuick ? {} : await atRest(cluster)) };
+    return { ...launched, ...few, ...many, ...(withRest ? await atRest(cluster) : {}) };
   } finally {
     await lab.down();
   }
