@@ -6,7 +6,8 @@ const rowSignature = 'ssssssouso';
 const listSignature = `a(${rowSignature})`;
 
 // dbus-next decodes each message at once. For a list of units it now hands over its reader instead,
-// as the only field of the only row.
+// as the only field of the only row. This holds for all connections, so the answer of every
+// ListUnits… method has to go through `UnitRows`.
 const { read } = DBusBuffer.prototype;
 DBusBuffer.prototype.read = function (signature) {
   return signature === listSignature ? [[[this]]] : read.call(this, signature);

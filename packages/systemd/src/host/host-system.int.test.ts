@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { SystemdRefusedError } from '@muster/core';
 import { Message, sessionBus } from 'dbus-next';
 import type { MessageBus } from 'dbus-next';
@@ -39,6 +40,13 @@ describeHere('fakes of update_engine and logind on a real message bus', () => {
       return true;
     });
   }
+
+  test('the failed units of systemd are listed', async () => {
+    expect(await host.failedUnits()).not.toContain('broken.service');
+    const env = { ...process.env, ...manager.env };
+    spawnSync('systemd-run', ['--user', '--wait', '--unit=broken', '/bin/false'], { env });
+    expect(await host.failedUnits()).toContain('broken.service');
+  });
 
   test('update_engine has a version for the reboot only in its last state', async () => {
     expect(await host.stagedVersion()).toBeNull();

@@ -2,6 +2,7 @@ import { SystemdRefusedError } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
 import { MessageBusLink } from '../dbus/bus.ts';
 import { asArray, asString } from '../dbus/dbus-values.ts';
+import { UnitRows } from '../dbus/unit-rows.ts';
 import { defaultBusAddress } from '../files/locations.ts';
 import type { Environment } from '../files/locations.ts';
 
@@ -79,7 +80,7 @@ export class BusHostSystem implements HostSystem {
 
   async failedUnits(): Promise<readonly string[]> {
     const units = await this.#call(systemd, 'ListUnitsFiltered', 'as', [['failed']]);
-    return asArray(units).map((unit) => asString(asArray(unit)[0]));
+    return new UnitRows().decode([units]).map(({ unit }) => unit.name);
   }
 
   async blockers(): Promise<readonly Inhibitor[]> {
