@@ -126,6 +126,7 @@ test.each<[string, (cluster: PlannedCluster) => unknown]>([
   ['runs', (c) => c.unit(db, 'Sticky=yes')],
   ['has its turn', (c) => c.roll(db, textOf('Sticky=yes'))],
   ['is on an absent machine', (c) => c.lose('m1').unit(db, 'Sticky=yes')],
+  ['waits for its turn on an absent machine', (c) => c.lose('m1').roll(db, textOf('Sticky=yes'))],
   ['has to leave', (c) => c.unit(db, otherDisk)],
 ])('a unit that gains the option while it %s is at home where it was', (_, change) => {
   const world = start('');

@@ -21,6 +21,16 @@ export function presentContent(unit: Unit, records: Records): Unit {
   return old === undefined ? unit : { ...unit, hash: old };
 }
 
+/**
+ * A new `Sticky=yes` holds before the unit has its turn. Otherwise a failover or a drain would start
+ * it empty with its old file, and that machine would become its home.
+ */
+export function withStickyOf(next: UnitSpec | undefined, present: UnitSpec): UnitSpec {
+  const { isSticky, isGlobal } = present.requirements;
+  if (next?.requirements.isSticky !== true || isSticky || isGlobal) return present;
+  return { ...present, requirements: { ...present.requirements, isSticky: true } };
+}
+
 /** Whether the unit, or one of its copies, waits for its turn in a rolling change. */
 export function isAnyWaiting(unit: Unit, records: Records): boolean {
   if (unit.rolling === undefined || unit.desiredState !== 'launched') return false;

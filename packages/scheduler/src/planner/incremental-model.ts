@@ -1,7 +1,7 @@
 import { templateOf, takesNoUnits } from '@muster/core';
 import type { ChangedRecords, ClusterSnapshot, CorruptRecord, Packing } from '@muster/core';
 import { isSettled } from './is-settled.ts';
-import { isAnyWaiting, presentContent } from '../model/rolling-units.ts';
+import { isAnyWaiting, presentContent, withStickyOf } from '../model/rolling-units.ts';
 import { readUnitSpec } from '../model/read-unit-spec.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { allRecordsOf } from './changed-records.ts';
@@ -227,7 +227,7 @@ export class IncrementalModel {
     else this.#unreadableFiles.delete(name);
     this.#updateUnreadable(name);
     this.#markDirty(name);
-    const spec = typeof read === 'string' ? undefined : read;
+    const spec = typeof read === 'object' ? withStickyOf(this.#pending.get(name), read) : undefined;
     // The file is the same as before. An unreadable unit is always processed, and so is a rolling
     // change, in which machines have different files.
     const isSame = spec !== undefined && spec === this.#specs.get(name);
