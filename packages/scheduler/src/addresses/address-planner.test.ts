@@ -98,6 +98,7 @@ test.each<[string, string, (named: NamedCluster) => unknown]>([
   ['moves, and starts on the new machine', 'm1', (n) => handOver(n).state(db, 'm2', 'activating')],
   ['moves, and is up on both machines', 'm2', (n) => handOver(n).state(db, 'm2', 'active')],
   ['moves, and is up on neither', '(m2)', (n) => handOver(n).state(db, 'm1', 'failed')],
+  ['moves, and loses both machines', '(m1)', (n) => handOver(n).lose('m1').lose('m2')],
   ['has an unreadable file', 'm1', (n) => n.cluster.files.clear()],
   ['is destroyed', '', (n) => n.cluster.units.delete(db)],
   ['is unloaded', '', (n) => n.cluster.unit(db, 'Ports=5432', 'inactive')],

@@ -52,7 +52,9 @@ function listedCopies(
     ({ isUp }) => isUp,
   );
   if (old.length > 0) return old;
-  if (copies.some(isHolder)) return holders;
+  // A holder can vanish before its address is stored.
+  const isHolderPresent = copies.some((copy) => isHolder(copy) && machines.has(copy.machine));
+  if (holders.length > 0 || isHolderPresent) return holders;
   return copies.length > 0 || isOnItsWay(name) ? [...(stored?.values() ?? [])].map(asDown) : [];
 }
 
