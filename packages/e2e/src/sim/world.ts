@@ -50,8 +50,6 @@ export class World {
   readonly #specOf = new Map<string, Spec>();
   readonly #groupOf = new Map<string, string>();
   readonly units = new Map<string, DesiredUnit>();
-  /** Unit → when it was last created. */
-  readonly createdAt = new Map<string, number>();
   /** `machine/unit` → the assignment. */
   readonly assignments = new Map<string, Assignment>();
   /** `machine/unit` → the last assignment, even if it has been removed. */
@@ -234,7 +232,6 @@ export class World {
         this.#requestedAt.set(this.groupOf(name), now);
         if (value === null) this.units.delete(name);
         else {
-          if (!this.units.has(name)) this.createdAt.set(name, now);
           this.units.set(name, {
             hash: String(value['hash']),
             desiredState: String(value['desiredState']),

@@ -110,8 +110,6 @@ export class DownUnits {
 
   #isDown(unit: string): boolean {
     const { world, now } = this.#options;
-    // The leader may have decided while the unit did not exist, and was no part of the group.
-    if ((world.createdAt.get(unit) ?? -Infinity) > now() - flightMs) return false;
     const places = world.assignmentsOf(unit);
     const up = places.filter(({ machine }) => this.#checker.isReady(machine, unit));
     if (up.length === 0) {

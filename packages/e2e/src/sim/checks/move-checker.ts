@@ -48,8 +48,6 @@ export class MoveChecker {
     if (before.desiredState !== 'launched') return 'asked';
     if (after !== null && !after.isLeaving) {
       if (!this.#isNewRestart(change)) return null;
-      // A user has destroyed the unit and submitted it again, whatever request came afterwards.
-      if (after.incarnation !== before.incarnation) return 'asked';
       return desired.isRolling ? 'rolling' : 'asked';
     }
     const move = this.#reasons.moveBetween(unit, [machine]);
