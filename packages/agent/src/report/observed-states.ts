@@ -12,7 +12,7 @@ export interface PassEvents {
   readonly ended: ReadonlySet<string>;
   /** Units that the agent started again without a request. */
   readonly healed: ReadonlySet<string>;
-  /** The pass has new assignments. Another pass has to follow. */
+  /** The pass has new assignments. Restarts of active units are looked for in a later pass. */
   readonly isBusy: boolean;
   readonly problems: ReadonlyMap<string, Problem>;
   /** unit → the image that it waits for */

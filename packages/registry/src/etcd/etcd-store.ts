@@ -294,7 +294,7 @@ function clientOptions({ endpoints, tls }: EtcdOptions, generation: number): IOp
       'grpc-node.flow_control_window': 1 << 20,
       // etcd is never behind a proxy, even if http_proxy is set.
       'grpc.enable_http_proxy': 0,
-      // Nobody reads these statistics of each call.
+      // channelz keeps statistics of each call, which muster does not use.
       'grpc.enable_channelz': 0,
       callInvocationTransformer: withRawMessages,
     },
