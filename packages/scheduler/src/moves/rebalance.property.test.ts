@@ -91,6 +91,18 @@ function withNewMachines(
   return cluster;
 }
 
+/** A move takes away the unit whose `Conflicts=` has kept a global unit off a machine. */
+const roomForGlobalUnit: Parameters<typeof withNewMachines> = [
+  [1, 2, 3].map(() => ({ zone: 'z1', rack: 'r1', gibibytes: 2 })),
+  [
+    ...Array<string>(2).fill('Conflicts=w@*.service'),
+    'Ports=80\nMemoryReservation=2G',
+    ...Array<string>(5).fill(''),
+    'Global=true',
+  ].map((fleet) => ({ fleet, state: 'active' })),
+  { first: 2, isPacked: false },
+];
+
 /** Nine units cannot need more moves than this. */
 const mostMoves = 200;
 
@@ -158,12 +170,19 @@ test('every move is allowed, and after the last one there is nothing to move', (
         }
         moves += planned.length;
         expect(planOf(cluster)).toEqual([]);
-        // Units that had no machine may find one now. None may lose its machine.
-        const lost = cluster.plan().changes.filter(({ unit }) => cluster.assignments.has(unit));
+        // Units that had no machine may find one now, and global units one more. None may lose one.
+        const lost = cluster.plan().changes.filter(({ unit, assign, withdraw }) => {
+          const held = cluster.assignments.get(unit);
+          if (held === undefined) return false;
+          const isGlobal = contents[names.indexOf(unit)]?.fleet === 'Global=true';
+          return (
+            !isGlobal || withdraw.length > 0 || assign.some(({ machine }) => held.has(machine))
+          );
+        });
         expect(lost).toEqual([]);
       },
     ),
-    { numRuns: 70 },
+    { numRuns: 70, examples: [roomForGlobalUnit] },
   );
   expect(moves).toBeGreaterThan(50);
 });
