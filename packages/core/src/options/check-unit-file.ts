@@ -1,6 +1,6 @@
 import { firstFewSentences } from '../text/first-few.ts';
 import { readInstallSection } from '../unit-file/install-section.ts';
-import { manualJobWarnings } from './manual-jobs.ts';
+import { manualJobWarnings } from '../unit-file/manual-jobs.ts';
 import { isMisspelt, misreadText } from './misread-text.ts';
 import { parseRequirements } from './requirements.ts';
 import { isOneshot, remainsAfterExit } from './service-type.ts';

@@ -1,5 +1,5 @@
-import { lastOption } from '../unit-file/parser.ts';
-import type { UnitFile } from '../unit-file/parser.ts';
+import { lastOption } from './parser.ts';
+import type { UnitFile } from './parser.ts';
 
 const refusals = ['RefuseManualStart', 'RefuseManualStop'] as const;
 
