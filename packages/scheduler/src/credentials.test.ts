@@ -240,3 +240,96 @@ test('a unit that can neither be down nor move waits for a person', () => {
     isStuck: true,
   });
 });
+
+test('a unit that fails before and with the new value holds up the rest, and is named', () => {
+  const world = start(['b.service', 'c.service']);
+  world.broken.add('a.service');
+  world.cluster.file('a.service', textOf());
+  world.finish();
+  set(world);
+  world.finish();
+  expect(world.started).toEqual([]);
+  expect(waiting(world, 'b.service')).toEqual({ reason: 'a.service has failed', isStuck: true });
+  world.broken.clear();
+  world.finish();
+  expect(world.started).toEqual(unrelated);
+});
+
+describe('a failed unit without a machine', () => {
+  /** The unit fails on one machine after the other, and then all that may take it are lost. */
+  function strand(fail: (world: MovingCluster) => void): MovingCluster {
+    const world = start(['b.service', 'c.service']);
+    const { cluster } = world;
+    const spare = ['m4', 'm5'];
+    for (const id of machines) cluster.cordon(id);
+    for (const id of spare) cluster.machine(id);
+    cluster.file('a.service', textOf('Reschedule=on-failure\nRescheduleLimit=1'));
+    fail(world);
+    world.finish();
+    for (const id of spare) cluster.lose(id).accept(id, true);
+    cluster.states.delete('a.service');
+    world.changeLeader();
+    world.started.length = 0;
+    world.finish();
+    expect(cluster.placements.get('a.service')).toMatchObject({
+      machines: [],
+      failures: { attempts: 1 },
+    });
+    return world;
+  }
+
+  test('does not hold up a value that it never had', () => {
+    const world = strand(({ broken }) => broken.add('a.service'));
+    set(world);
+    expect(fewestUp(world, unrelated)).toBe(1);
+    expect(world.started).toEqual(['b.service', 'c.service']);
+  });
+
+  test('holds up the value with which it has failed, until a user stops it', () => {
+    const world = strand((before) => {
+      before.finish();
+      before.badValue = set(before);
+    });
+    expect(countUp(world, unrelated)).toBe(2);
+    expect(waiting(world, 'b.service')).toEqual({
+      reason: expect.stringContaining('musterctl stop a.service'),
+      isStuck: true,
+    });
+    world.badValue = null;
+    world.cluster.file('a.service', textOf(), 'loaded');
+    world.finish();
+    expect(world.started).toEqual(['b.service', 'c.service']);
+  });
+});
+
+function changedUnits({ cluster }: MovingCluster): string[] {
+  return cluster.plan().changes.map(({ unit }) => unit);
+}
+
+test.each([
+  ['other is not set: musterctl credential set other', ['b.service']],
+  ['key is not set: musterctl credential set key', []],
+  ['the disk is full', []],
+])('after a unit was not started because "%s", the turn goes to %j', (problem, next) => {
+  const world = start(unrelated, textOf('', 'LoadCredential=other'));
+  set(world);
+  world.lead();
+  world.cluster.state('a.service', world.copies('a.service').join(), 'inactive', { problem });
+  expect(changedUnits(world)).toEqual(next);
+});
+
+describe.each(['active', 'reloading'])('a copy that is %s and has a problem', (activeState) => {
+  const name = 'web@1.service';
+
+  test.each([
+    { when: 'all others are up', fleet: '', isOneDown: false, next: [name] },
+    { when: 'another instance is down', fleet: '', isOneDown: true, next: [] },
+    { when: 'it may not be down', fleet: 'MaxUnavailable=0', isOneDown: false, next: [] },
+  ])('keeps to the budget when $when', ({ fleet, isOneDown, next }) => {
+    const world = start(instances, textOf(fleet));
+    if (isOneDown) world.cluster.unit('web@7.service', 'MachineMetadata=zone=none');
+    world.cluster.state(name, world.copies(name).join(), activeState, { problem: 'no image' });
+    set(world);
+    expect(changedUnits(world)).toEqual(next);
+  });
+});

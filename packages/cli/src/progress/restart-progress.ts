@@ -52,7 +52,12 @@ function failureOf(copies: readonly (Copy & { readonly label: string })[]): stri
   const failed = copies.find(({ state }) => state === 'failed');
   const stuck = copies.filter(({ state }) => state === 'stuck');
   const left = `${stuck.length} of ${copies.length} ${stuck.length === 1 ? 'is' : 'are'} not restarted`;
-  if (failed === undefined) return stuck.length === 0 ? null : `${left}: ${stuck[0]?.reason}`;
-  const others = stuck.length === 0 ? '' : `, so ${left}`;
-  return `${failed.label}: ${failed.reason}${others}. If the value is wrong, set the old one again`;
+  if (failed === undefined) {
+    if (stuck.length === 0) return null;
+    return `${left}: ${stuck[0]?.reason}. The value is stored, and "musterctl restart" gives it to a unit at once`;
+  }
+  const cause = `${failed.label}: ${failed.reason}`;
+  const undo = 'If the value is wrong, set the old one again';
+  if (stuck.length === 0) return `${cause}. ${undo}`;
+  return `${cause}, so ${left}. ${undo}. Otherwise repair or stop ${failed.unit}, and the restarts go on`;
 }

@@ -54,16 +54,18 @@ function conditionOf(model: Model, { unit, machine }: Assignment): Condition {
   const state = answeringState(model, unit, machine);
   if (state === null) return 'changing';
   if (isDownOn(model, unit, machine) || hasEndedWell(model, unit, machine)) return 'idle';
+  // A copy can serve in spite of a problem, as after a failed pull. Its restart needs the budget.
+  if (isRunning(model, unit, machine) && state.flapping === undefined)
+    return isUpOn(model, unit, machine) ? 'up' : 'changing';
   if (isStartingOn(model, unit, machine) || hasFailedOn(model, unit, machine)) return 'troubled';
-  if (state.activeState === 'activating') return 'working';
-  return isUpOn(model, unit, machine) ? 'up' : 'changing';
+  return state.activeState === 'activating' ? 'working' : 'changing';
 }
 
 /** The reasons for which the copies that name one credential wait. */
 interface Queue {
   /** A copy with the new value has failed, or is not proven yet. All others wait for this. */
   trial: Obstacle | null;
-  /** A copy moves or is restarted for another reason. Only those that are up wait for this. */
+  /** A unit moves, is restarted or has lost its machine. Only copies that are up wait for this. */
   unrest: Obstacle | null;
 }
 
@@ -206,7 +208,10 @@ class Decision {
     const copies = users
       .flatMap((name) => holdersOf(model, name))
       .filter((copy) => credentialsOf(model, copy).includes(credential));
-    const restarted = copies.filter((copy) => !newerCredentials(model, copy).includes(credential));
+    const restarted = copies.filter(
+      (copy) =>
+        !newerCredentials(model, copy).includes(credential) && !lacksCredential(model, copy),
+    );
     const unsteady =
       users.find((name) => this.#busy.has(name) || isBetweenMachines(model, name)) ??
       copies.find((copy) => conditionOf(model, copy) === 'changing')?.unit;
@@ -216,7 +221,10 @@ class Decision {
         failedMoveOf(model, waiting) ??
         failureOf(model, credential, restarted) ??
         this.#unproven(restarted),
-      unrest: unsteady === undefined ? null : busyObstacle(unsteady),
+      unrest:
+        unsteady === undefined
+          ? unplacedFailureOf(model, credential, users)
+          : busyObstacle(unsteady),
     };
   }
 
@@ -245,7 +253,18 @@ class Decision {
   }
 }
 
-/** The failure of a unit that a user has stopped since does not count, nor that of a timer's job. */
+/** Whether the agent does not start the copy until a credential is set. It has tried no value. */
+function lacksCredential(model: Model, copy: Assignment): boolean {
+  const problem = answeringState(model, copy.unit, copy.machine)?.problem ?? '';
+  return credentialsOf(model, copy).some(
+    (name) => !model.snapshot.credentials.has(name) && problem.startsWith(`${name} is not set: `),
+  );
+}
+
+/**
+ * A copy that had failed with the previous value too counts, because both values may be wrong. The
+ * failure of a unit that a user has stopped since does not count, nor that of a timer's job.
+ */
 function failureOf(
   model: Model,
   credential: string,
@@ -267,10 +286,33 @@ function failureOf(
 
 /** Whether the unit has left its machine, perhaps because the new value made it fail there. */
 function isBetweenMachines(model: Model, name: string): boolean {
-  const { units, states, placements } = model.snapshot;
-  if (units.get(name)?.desiredState !== 'launched' || holdersOf(model, name).length > 0)
-    return false;
-  return states.has(name) || placements.get(name)?.failures !== undefined;
+  return lacksMachine(model, name) && model.snapshot.states.has(name);
+}
+
+/**
+ * Looks for a failed unit without a machine that may have had the value. A placement is written with
+ * each assignment, so one that is older than the value shows that the unit had no turn with it.
+ */
+function unplacedFailureOf(
+  model: Model,
+  credential: string,
+  users: readonly string[],
+): Obstacle | null {
+  const { placements, credentials } = model.snapshot;
+  const setAt = credentials.get(credential)?.restartRevision ?? 0;
+  const unit = users.find((name) => {
+    const placement = placements.get(name);
+    if (placement?.failures === undefined || !lacksMachine(model, name)) return false;
+    return placement.machines.length > 0 || placement.modRevision > setAt;
+  });
+  if (unit === undefined) return null;
+  const reason = `${unit} has failed and has no machine; if the value is right, musterctl stop ${unit} lets the others go on`;
+  return { type: 'failed', unit, reason };
+}
+
+function lacksMachine(model: Model, name: string): boolean {
+  const isLaunched = model.snapshot.units.get(name)?.desiredState === 'launched';
+  return isLaunched && holdersOf(model, name).length === 0;
 }
 
 function mayBeDown(unit: UnitSpec | undefined): boolean {

@@ -1,5 +1,11 @@
 import { countersFor, templateOf, unitsThatMayBeDown, waitsForTurn } from '@muster/core';
-import { answeringState, hasEndedWell, isHolder, isRunning } from '../hosts/unit-status.ts';
+import {
+  answeringState,
+  hasEndedWell,
+  isActive,
+  isHolder,
+  isRunning,
+} from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 
@@ -130,7 +136,9 @@ export function isDownOn(model: Model, name: string, machine: string): boolean {
   const isOver = activeState === 'inactive' || activeState === 'failed';
   // After a failed pull there is a problem, but the old container runs on.
   return (
-    isOver || (problem !== null && activeState !== 'active') || subState.startsWith('auto-restart')
+    isOver ||
+    (problem !== null && !isActive(model, name, machine)) ||
+    subState.startsWith('auto-restart')
   );
 }
 
