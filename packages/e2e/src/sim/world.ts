@@ -32,6 +32,9 @@ export interface DesiredUnit {
   readonly hash: string;
   readonly desiredState: string;
   readonly revision: number;
+  /** The create revision of the record. */
+  readonly incarnation: number;
+  readonly createdAt: number;
   /** The last change reaches one copy after the other. */
   readonly isRolling: boolean;
 }
@@ -232,10 +235,13 @@ export class World {
         this.#requestedAt.set(this.groupOf(name), now);
         if (value === null) this.units.delete(name);
         else {
+          const before = this.units.get(name);
           this.units.set(name, {
             hash: String(value['hash']),
             desiredState: String(value['desiredState']),
             revision,
+            incarnation: before?.incarnation ?? revision,
+            createdAt: before?.createdAt ?? now,
             isRolling: value['rolling'] !== undefined,
           });
         }

@@ -108,7 +108,21 @@ export class DownUnits {
     return hadFault || faults.mayBeOutdated(leader);
   }
 
+  /**
+   * Whether the leader may have seen that the unit was destroyed, but not yet that it was submitted
+   * again. To that leader it is no part of the group.
+   */
+  #mayLookDestroyed(unit: string): boolean {
+    const { world, now } = this.#options;
+    const desired = world.units.get(unit);
+    if (desired === undefined || desired.createdAt <= now() - flightMs) return false;
+    return world
+      .assignmentsOf(unit)
+      .every(({ assignment }) => assignment.incarnation !== desired.incarnation);
+  }
+
   #isDown(unit: string): boolean {
+    if (this.#mayLookDestroyed(unit)) return false;
     const { world, now } = this.#options;
     const places = world.assignmentsOf(unit);
     const up = places.filter(({ machine }) => this.#checker.isReady(machine, unit));

@@ -35,6 +35,13 @@ function restart(p: CheckerFixture, number: number): void {
   p.checker.stateChanged(`m${number}`, web(number), 'active');
 }
 
+/** A user destroys the instance and submits it again. @returns its new incarnation */
+function resubmit(p: CheckerFixture, number: number): number | undefined {
+  p.put(`unit/${web(number)}`, null, 'm1.1');
+  p.submit(web(number));
+  return p.world.units.get(web(number))?.incarnation;
+}
+
 function drain(p: CheckerFixture, machine: string, more: object = {}): void {
   const task = { type: 'drain', state: 'draining', ...more };
   p.put(`maintenance/${machine}`, { task }, 'm1.1');
@@ -167,6 +174,41 @@ test.each<[string, Invariant[], (planted: CheckerFixture) => void]>([
   const planted = withInstances();
   plant(planted);
   expect(planted.seen()).toEqual(expected);
+});
+
+describe('while the second instance is down', () => {
+  function withOneDown(): CheckerFixture {
+    const planted = withInstances();
+    planted.checker.stateChanged('m2', web(2), 'failed');
+    planted.now += 2_000;
+    return planted;
+  }
+
+  test.each([
+    { afterMs: 10, isAssigned: false, expected: [] },
+    { afterMs: 10, isAssigned: true, expected: ['M2'] },
+    { afterMs: 1_000, isAssigned: false, expected: ['M2'] },
+  ])('it is submitted anew, and another is restarted: %j', ({ afterMs, isAssigned, expected }) => {
+    const p = withOneDown();
+    requestRollingRestart(p);
+    const incarnation = resubmit(p, 2);
+    if (isAssigned) p.assign('m2', web(2), { incarnation });
+    p.now += afterMs;
+    decideRestart(p, 1);
+    expect(p.seen()).toEqual(expected);
+  });
+
+  test('another may be submitted anew, but its next rolling restart has to wait', () => {
+    const p = withOneDown();
+    const incarnation = resubmit(p, 1);
+    requestRollingRestart(p);
+    p.assign('m1', web(1), { incarnation });
+    restart(p, 1);
+    expect(p.seen()).toEqual([]);
+    p.now += 5_000;
+    p.assign('m1', web(1), { incarnation, restarts: 1 });
+    expect(p.seen()).toEqual(['M2']);
+  });
 });
 
 test.each<[string, Invariant[], (planted: CheckerFixture) => void]>([

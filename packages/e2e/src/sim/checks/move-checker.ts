@@ -48,7 +48,10 @@ export class MoveChecker {
     if (before.desiredState !== 'launched') return 'asked';
     if (after !== null && !after.isLeaving) {
       if (!this.#isNewRestart(change)) return null;
-      return desired.isRolling ? 'rolling' : 'asked';
+      // The copy of a destroyed unit ends at once, even if a rolling change was requested since.
+      const isReplaced =
+        before.incarnation !== desired.incarnation && after.incarnation === desired.incarnation;
+      return desired.isRolling && !isReplaced ? 'rolling' : 'asked';
     }
     const move = this.#reasons.moveBetween(unit, [machine]);
     if (move === null || move.from !== machine) return 'asked';
