@@ -1,23 +1,26 @@
 import { isHeld, ReconcileLoop } from '@muster/core';
 import type {
   AgentRegistry,
+  AgentSnapshot,
   Clock,
   Containers,
   JobEnd,
-  LoadedUnit,
   Log,
   CheckpointStore,
   Systemd,
 } from '@muster/core';
 import { Applier } from './act/applier.ts';
-import type { AgentState, AwaitedJob } from './act/applier.ts';
 import { Checkpoints } from './act/checkpoints.ts';
 import { FileComparison } from './act/file-comparison.ts';
+import { FirstStarts } from './act/first-starts.ts';
+import type { Known } from './act/first-starts.ts';
+import { JobEnds } from './act/job-ends.ts';
 import type { CredentialKeeper } from './credentials/credential-keeper.ts';
 import { Healing } from './decide/healing.ts';
 import { SelfFencing, clearFencedMarks } from './outages/self-fencing.ts';
 import { isUp, planUnit } from './decide/plan.ts';
-import type { JobType, UnitInput, UnitTask } from './decide/plan.ts';
+import type { UnitInput, UnitTask } from './decide/plan.ts';
+import type { PassEvents } from './report/observed-states.ts';
 import { Publisher } from './report/publisher.ts';
 import { planOffline } from './outages/offline-start.ts';
 import type { AssignmentReader, OfflineStart } from './outages/offline-start.ts';
@@ -55,12 +58,6 @@ const filesEveryMs = 30_000;
 const maxRestMs = 50;
 
 /**
- * The end of a job is not reported if the connection to D-Bus was lost. If systemd lists no job for
- * the unit this long after the request, the job counts as done.
- */
-const lostEndMs = 3_000;
-
-/**
  * The assignments that a pass carries out: those in etcd, or the cached ones of an offline start.
  */
 interface AssignmentSource {
@@ -94,17 +91,15 @@ export class Agent {
   readonly #planner: TaskPlanner;
   readonly #inputs = new UnitInputs();
   readonly #readAhead = new ReadAhead();
-  /** Jobs that have ended since the last complete pass. */
-  readonly #ended: JobEnd[] = [];
-  /** Those of them that are in the checkpoints already. A failed pass leaves them in `#ended`. */
-  readonly #recordedEnds = new WeakSet<JobEnd>();
+  readonly #firstStarts: FirstStarts;
+  readonly #jobs: JobEnds;
   /** Units that the previous pass started again without a request. */
   #healed: ReadonlySet<string> = new Set();
   #wasRegistered = false;
+  /** The last pass was one of the few that a request for a single unit takes. */
+  #isForRequest = false;
   /** What the last pass read, if it left nothing to do or to publish. Else null. */
   #settled: PassInputs | null = null;
-  readonly #awaited = new Map<string, AwaitedJob>();
-  readonly #marksAtRequest: AgentState['marksAtRequest'] = new Map();
 
   constructor(options: AgentOptions) {
     const { clock, log, observer } = options;
@@ -114,7 +109,7 @@ export class Agent {
       pass: (signal) => this.#pass(signal),
       resyncMs: options.pollMs,
       maxBackoffMs: 2_000,
-      restMs: (passMs) => Math.min(maxRestMs, passMs),
+      restMs: (passMs) => Math.min(maxRestMs, this.#isForRequest ? passMs / 4 : passMs),
       savedRestMs: 100,
       ...(observer === undefined ? {} : { onPass: observer.passed }),
       onFailure: (err, failures) => {
@@ -127,6 +122,8 @@ export class Agent {
       },
     });
     this.#applier = new Applier(options);
+    this.#jobs = new JobEnds(options, this.#applier);
+    this.#firstStarts = new FirstStarts(options);
     this.#preparations = new Preparations(options, () => {
       this.#settled = null;
       this.#loop.kick();
@@ -147,9 +144,12 @@ export class Agent {
       credentials?.onChange(() => {
         if (this.#preparations.forgetCredentialFailures()) this.#applier.retryNow();
       }),
-      systemd.onChange(() => this.#loop.kick()),
+      systemd.onChange(() => {
+        this.#firstStarts.cancel();
+        this.#loop.kick();
+      }),
       systemd.onJobEnd((end) => {
-        this.#ended.push(end);
+        this.#jobs.add(end);
         this.#loop.kick();
       }),
     ];
@@ -171,14 +171,9 @@ export class Agent {
       this.#files,
     );
     await this.#publisher.publish(inputs, {
-      ended: new Set(),
+      ...this.#events(snapshot, [], checkpoints),
       healed: new Set(),
-      isBusy: false,
-      problems: this.#applier.problems,
-      pulling: this.#preparations.pulling(),
       awaited: new Map(),
-      unreadable: new Set(snapshot.unreadable),
-      unwritten: checkpoints.unwritten,
     });
   }
 
@@ -211,19 +206,25 @@ export class Agent {
     const checkpoints = this.#checkpoints;
     await checkpoints.retry();
     // Copied before the units are listed, so that the list shows the effect of each of these jobs.
-    const ended = [...this.#ended];
+    const ended = this.#jobs.list();
     const texts =
       this.#settled?.snapshot === snapshot
         ? source.reader
         : this.#readAhead.begin(snapshot.assignments, this.#files, source.reader);
+    const known = { checkpoints, files: this.#files, isHeld: source.isHeld };
+    await this.#reportFirstStarts(snapshot, ended, known);
+    const starts = ended.length > 0 ? [] : await this.#firstStarts.tasks(snapshot, texts, known);
+    this.#isForRequest = starts.length > 0;
+    if (starts.length > 0 && !signal.aborted) return this.#act(starts, source, checkpoints);
     const listed = await systemd.listUnits();
     const passInputs = { snapshot, listed, session: registry.session(), isHeld: this.#isHeld() };
     if (ended.length === 0 && !this.#areFilesDue() && isSame(this.#settled, passInputs)) return;
     this.#settled = null;
+    this.#firstStarts.cancel();
     const loaded = byName(listed);
-    const newEnds = ended.filter((end) => !this.#recordedEnds.has(end));
-    this.#healing.observe(newEnds, loaded);
-    await this.#recordEnds(newEnds, loaded, checkpoints);
+    this.#healing.observe(ended, loaded);
+    await this.#jobs.record(ended, checkpoints);
+    await this.#jobs.recordLost(loaded, checkpoints);
     this.#applier.forgetEnded((unit) => isUp(loaded.get(unit) ?? null));
     if (this.#areFilesDue()) await this.#readFiles();
     const inputs = this.#inputs.read(snapshot, loaded, checkpoints, this.#files);
@@ -232,17 +233,9 @@ export class Agent {
     if (source.isHeld()) await this.#comparison.read(inputs, source.reader);
     const isBusy = this.#inputs.hasNewAssignments;
     const wasPulling = this.#preparations.pulling().size > 0;
-    const isAllPublished = await this.#publisher.publish(inputs, {
-      ended: new Set(ended.map((end) => end.unit)),
-      healed: this.#healed,
-      isBusy,
-      problems: this.#applier.problems,
-      pulling: this.#preparations.pulling(),
-      unwritten: checkpoints.unwritten,
-      awaited: this.#awaited,
-      unreadable: new Set(snapshot.unreadable),
-    });
-    this.#ended.splice(0, ended.length);
+    const events = { ...this.#events(snapshot, ended, checkpoints), isBusy };
+    const isAllPublished = await this.#publisher.publish(inputs, events);
+    this.#jobs.remove(ended);
     this.#healed = new Set();
     const isStopping = await this.#isStopping(inputs);
     if (signal.aborted) return;
@@ -262,15 +255,46 @@ export class Agent {
     const sorted = await this.#preparations.sort(tasks, present, texts);
     if (this.#applier.postpone(sorted)) this.#loop.kick();
     await this.#act(sorted.ready, source, checkpoints);
+    this.#isForRequest = (isBusy || ended.length > 0) && this.#jobs.awaited.size <= 1;
+    const isIdle = tasks.length + fenced.size === 0 && this.#preparations.isIdle();
+    if (isIdle && facts.isHeld && source.reader === registry) this.#firstStarts.allow(latest);
     const isSettled =
       isAllPublished &&
       tasks.length === 0 &&
       !wasPulling &&
       !isBusy &&
       inputs.every((input) => this.#comparison.compare(input) !== null) &&
-      this.#awaited.size === 0 &&
+      this.#jobs.awaited.size === 0 &&
       checkpoints.unwritten.size === 0;
     if (isSettled && !this.#applier.hasDelays()) this.#settled = passInputs;
+  }
+
+  /** Publishes the states of units from the fast path, before the pass reads all other units. */
+  async #reportFirstStarts(
+    snapshot: AgentSnapshot,
+    ended: readonly JobEnd[],
+    known: Known,
+  ): Promise<void> {
+    const finished = this.#firstStarts.takeFinished(snapshot, ended);
+    if (finished.length === 0) return;
+    await this.#jobs.record(ended, known.checkpoints);
+    const inputs = await this.#firstStarts.read(finished, known);
+    const events = this.#events(snapshot, ended, known.checkpoints);
+    await this.#publisher.publish(inputs, { ...events, isPartial: true });
+  }
+
+  #events(snapshot: AgentSnapshot, ended: readonly JobEnd[], checkpoints: Checkpoints): PassEvents {
+    return {
+      ended: new Set(ended.map((end) => end.unit)),
+      healed: this.#healed,
+      isBusy: false,
+      isPartial: false,
+      problems: this.#applier.problems,
+      pulling: this.#preparations.pulling(),
+      unwritten: checkpoints.unwritten,
+      awaited: this.#jobs.awaited,
+      unreadable: new Set(snapshot.unreadable),
+    };
   }
 
   /** Returns null if there are no assignments that the agent may carry out now. */
@@ -303,8 +327,8 @@ export class Agent {
     const outcome = await this.#applier.apply(tasks, {
       checkpoints,
       files: this.#files,
-      awaited: this.#awaited,
-      marksAtRequest: this.#marksAtRequest,
+      awaited: this.#jobs.awaited,
+      marksAtRequest: this.#jobs.marksAtRequest,
       isHeld,
       beforeStops: (units) => this.#publisher.announceStops(units),
     });
@@ -312,57 +336,6 @@ export class Agent {
     const more = all.length > tasks.length || outcome.doneWithoutJob > 0;
     if (more) this.#loop.kick();
     if (outcome.failed > 0) this.#filesReadAt = -Infinity;
-  }
-
-  async #recordEnds(
-    ended: readonly JobEnd[],
-    loaded: ReadonlyMap<string, LoadedUnit>,
-    checkpoints: Checkpoints,
-  ): Promise<void> {
-    const now = this.#options.clock.monotonic();
-    for (const end of ended) {
-      await this.#recordEnd(end, checkpoints);
-      this.#recordedEnds.add(end);
-    }
-    for (const [unit, { since }] of this.#awaited) {
-      const hasJob = loaded.get(unit)?.job != null;
-      const isReported = this.#ended.some((end) => end.unit === unit);
-      if (hasJob || isReported || now - since <= lostEndMs) continue;
-      await this.#recordEnd({ unit, result: 'done' }, checkpoints);
-    }
-  }
-
-  async #recordEnd(
-    { unit, type, result }: { unit: string; type?: JobType; result: string },
-    checkpoints: Checkpoints,
-  ): Promise<void> {
-    const { systemd, log } = this.#options;
-    // The agent has requested another job since, which may have replaced this one.
-    const awaited = this.#awaited.get(unit);
-    if (awaited !== undefined && type !== undefined && type !== awaited.type) return;
-    const isStopped = type !== 'stop' || result === 'done' || result === 'canceled';
-    if (awaited !== undefined && !isStopped) {
-      this.#applier.couldNotStop(unit, awaited.revision, result);
-    }
-    const checkpoint = checkpoints.get(unit);
-    // The start may have been refused because the machine had no lease then. The mark makes the
-    // agent start the unit again.
-    const mayBeRefused = result === 'dependency' && checkpoint?.desiredState === 'launched';
-    if (mayBeRefused) {
-      await systemd.markFenced([unit]).catch((err: unknown) => {
-        log.warn({ err, unit }, 'cannot record that the unit has to be started again');
-      });
-    }
-    // A canceled start keeps the mark: the lease may have been lost while the unit was starting.
-    else if ((type === 'start' || type === 'restart') && result !== 'canceled') {
-      // If the unit was fenced again since the start was requested, the newer mark stays.
-      const mark = this.#marksAtRequest.get(unit);
-      if (mark !== null) await systemd.clearFenced(unit, mark);
-    }
-    if (checkpoint !== null && checkpoint.jobResult !== result) {
-      await checkpoints.keep({ ...checkpoint, jobResult: result });
-    }
-    this.#awaited.delete(unit);
   }
 
   #areFilesDue(): boolean {

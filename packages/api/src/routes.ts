@@ -296,10 +296,11 @@ async function postWait(exchange: Exchange, context: Context): Promise<void> {
   view.snapshot();
   res.writeHead(200, { 'Content-Type': 'application/x-ndjson' });
   res.flushHeaders();
-  const send = (line: WaitLine): void => {
+  const send = (lines: readonly WaitLine[]): void => {
     // A client that does not read gets no more lines about waiting. They would fill the memory.
-    const isIdle = line.type === 'waiting' && res.writableNeedDrain;
-    if (!signal.aborted && !isIdle) res.write(`${JSON.stringify(line)}\n`);
+    const isIdle = lines[0]?.type === 'waiting' && res.writableNeedDrain;
+    if (signal.aborted || isIdle) return;
+    res.write(lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
   };
   await waitForUnits({ view, globals, explainer, clock, request, send, signal });
   res.end();

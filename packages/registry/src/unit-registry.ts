@@ -110,6 +110,10 @@ export class StoreUnitRegistry implements UnitRegistry {
     );
   }
 
+  seemsAbsent(name: string): boolean {
+    return this.#options.view.lacksUnit(name);
+  }
+
   async detail(name: string): Promise<UnitDetail | null> {
     await this.#options.identity.ensure();
     for (let attempt = 1; ; attempt += 1) {

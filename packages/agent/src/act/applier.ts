@@ -7,6 +7,7 @@ import {
 } from '@muster/core';
 import type { Clock, Log, Systemd } from '@muster/core';
 import type { Checkpoints } from './checkpoints.ts';
+import { logTasks } from './log-tasks.ts';
 import type { AgentObserver } from './observer.ts';
 import { checkpointBefore } from '../decide/checkpoint-before.ts';
 import type { JobType, UnitTask } from '../decide/plan.ts';
@@ -198,8 +199,10 @@ export class Applier {
       if (!isFailed) this.#succeed(task);
       this.#options.observer?.taskEnded(task.job ?? 'none', isFailed ? 'failed' : 'done');
     }
-    const doneWithoutJob = tasks.filter((t) => t.job === null && !failed.has(t.unit)).length;
-    const healed = tasks.filter((t) => t.isHealing && !failed.has(t.unit)).map((t) => t.unit);
+    const done = tasks.filter(({ unit }) => !failed.has(unit));
+    logTasks(this.#options.log, done);
+    const doneWithoutJob = done.filter((t) => t.job === null).length;
+    const healed = done.filter((t) => t.isHealing).map((t) => t.unit);
     return { doneWithoutJob, failed: failed.size, healed };
   }
 
@@ -303,7 +306,7 @@ export class Applier {
   }
 
   #succeed(task: UnitTask): void {
-    const { unit, reason, job, write, remove } = task;
+    const { unit, job, write, remove } = task;
     if (task.isHealing) this.#delay(task, 1_000, 60_000);
     // A stop keeps its delay until it is known whether the unit has ended.
     else if ((job !== null && job !== 'stop') || write !== null || remove) {
@@ -311,8 +314,6 @@ export class Applier {
     }
     this.#problems.delete(unit);
     this.#unstopped.delete(unit);
-    const details = { unit, job, reason, wrote: write !== null, removed: remove };
-    this.#options.log.info(details, 'carried out a task for a unit');
   }
 
   /** Doubles the delay after each failure in a row. @returns milliseconds */

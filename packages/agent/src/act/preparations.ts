@@ -48,6 +48,11 @@ export class Preparations {
     this.#onChange = onChange;
   }
 
+  /** Returns whether no unit is being prepared, or has failed in that. */
+  isIdle(): boolean {
+    return this.#all.size === 0;
+  }
+
   /** Returns unit → the image that it waits for. */
   pulling(): ReadonlyMap<string, string> {
     return new Map(
@@ -93,7 +98,7 @@ export class Preparations {
       const runsOn = isRunning && task.job !== 'restart';
       const needs = this.#credentialNeeds(task, text, { isRunning, runsOn });
       const containers = isQuadlet(unit, text) ? this.#providers.containers : undefined;
-      if (containers === undefined && needs.length === 0) return { ...task, text };
+      if (containers === undefined && needs.length === 0) return { text, ...task };
       const preparation = this.#attemptFor(task, { unit, hash, text }, containers, needs);
       const { state, service, error, providedRevision } = preparation;
       const assignment = inputs.get(unit)?.assignment ?? null;

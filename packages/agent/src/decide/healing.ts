@@ -24,6 +24,8 @@ export class Healing {
   readonly #declined = new Set<string>();
   /** inactive unit → all units that were active together with it */
   readonly #upBefore = new Map<string, ReadonlySet<string>>();
+  /** After a failed pass, the next one brings the same ends again. */
+  readonly #observed = new WeakSet<JobEnd>();
   #listedBefore: ReadonlyMap<string, LoadedUnit> = new Map();
 
   constructor(log: Pick<Log, 'debug'>) {
@@ -34,7 +36,10 @@ export class Healing {
    * Has to be called with each list of loaded units, and with the jobs that had ended before it.
    */
   observe(ended: readonly JobEnd[], loaded: ReadonlyMap<string, LoadedUnit>): void {
-    for (const { unit, type, result } of ended) {
+    for (const end of ended) {
+      if (this.#observed.has(end)) continue;
+      this.#observed.add(end);
+      const { unit, type, result } = end;
       const isStart = type === 'start' || type === 'restart';
       if (isStart && !transientEnds.has(result)) this.#declined.add(unit);
     }

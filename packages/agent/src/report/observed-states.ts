@@ -14,6 +14,8 @@ export interface PassEvents {
   readonly healed: ReadonlySet<string>;
   /** The pass has new assignments. Restarts of active units are looked for in a later pass. */
   readonly isBusy: boolean;
+  /** The inputs are only some of the units. The states of the others stay as they are. */
+  readonly isPartial: boolean;
   readonly problems: ReadonlyMap<string, Problem>;
   /** unit → the image that it waits for */
   readonly pulling: ReadonlyMap<string, string>;
@@ -43,7 +45,7 @@ export class ObservedStates {
   readonly #log: Log;
   readonly #bootId: string;
   readonly #flaps = new Map<string, Flaps>();
-  #states: ReadonlyMap<string, Observed> = new Map();
+  #states = new Map<string, Observed>();
 
   constructor(options: { systemd: Systemd; clock: Clock; log: Log; bootId: string }) {
     this.#systemd = options.systemd;
@@ -73,7 +75,7 @@ export class ObservedStates {
     const eventful = new Set(
       [awaited, problems, unwritten, events.pulling, this.#flaps].flatMap((map) => [...map.keys()]),
     );
-    const states = new Map<string, Observed>();
+    const states = events.isPartial ? this.#states : new Map<string, Observed>();
     for (const input of inputs) {
       const { unit, checkpoint } = input;
       const before = this.#states.get(unit) ?? null;

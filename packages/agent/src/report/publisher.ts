@@ -48,11 +48,12 @@ export class Publisher {
     const { registry, clock, log } = this.#options;
     await this.#observed.update(inputs, events);
     const session = registry.session();
-    if (session === null) return false;
+    // A new session begins with all states.
+    if (session === null || (events.isPartial && session !== this.#session)) return false;
     try {
       if (session !== this.#session) await this.#beginSession(session);
       const now = clock.monotonic();
-      const { changes, delayed } = this.#changes(events, now);
+      const { changes, delayed } = this.#changes(inputs, events, now);
       if (changes.size > 0) {
         await registry.publishStates(new Map([...changes].map(([u, t]) => [u, t?.report ?? null])));
       }
@@ -123,12 +124,16 @@ export class Publisher {
 
   /** Returns the states to write now, and the number of units whose change has to wait. */
   #changes(
+    inputs: readonly UnitInput[],
     events: PassEvents,
     now: number,
   ): { changes: Map<string, PublishedState | null>; delayed: number } {
     const changes = new Map<string, PublishedState | null>();
     let delayed = 0;
-    for (const [unit, { report, unchangedSince }] of this.#observed.states) {
+    for (const { unit } of inputs) {
+      const observed = this.#observed.states.get(unit);
+      if (observed === undefined) continue;
+      const { report, unchangedSince } = observed;
       const published = this.#published.get(unit);
       if (published !== undefined && sameReport(published.report, report)) continue;
       const requestedAt = events.awaited.get(unit)?.since;
@@ -143,6 +148,7 @@ export class Publisher {
       if (next === null) delayed += 1;
       else changes.set(unit, next);
     }
+    if (events.isPartial) return { changes, delayed };
     for (const unit of [...this.#published.keys(), ...this.#leftover]) {
       if (!this.#observed.states.has(unit) && !events.unreadable.has(unit)) changes.set(unit, null);
     }

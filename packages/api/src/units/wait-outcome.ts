@@ -101,7 +101,7 @@ function whenPlaced(
         note: note ?? 'no machine matches it',
       };
     }
-    return { ...pending('not placed on any machine yet'), isUnplaced: true };
+    return { isUnplaced: true, ...pending('not placed on any machine yet') };
   }
   const outcome = onMachines(placed, records, until);
   return outcome.type === 'done' ? { ...outcome, note } : outcome;

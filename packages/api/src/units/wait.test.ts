@@ -171,7 +171,7 @@ test.each<[ChangedPart, WaitTarget, (before: Cluster) => void, (then: Cluster) =
     explainer: createExplainer(),
     clock,
     request: { units: ['a.service'], until, machines: only, afterRevision: 0, timeoutMs: 60_000 },
-    send: (line) => lines.push(line),
+    send: (some) => lines.push(...some),
     signal: new AbortController().signal,
   });
   await clock.advance(5_000);

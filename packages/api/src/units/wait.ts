@@ -13,7 +13,7 @@ export interface WaitOptions {
   readonly explainer: Explainer;
   readonly clock: Clock;
   readonly request: Required<WaitRequest>;
-  readonly send: (line: WaitLine) => void;
+  readonly send: (lines: readonly WaitLine[]) => void;
   /** Aborts when the client disconnects. */
   readonly signal: AbortSignal;
 }
@@ -51,7 +51,7 @@ export async function waitForUnits(options: WaitOptions): Promise<void> {
   unsubscribe();
   await view.close();
   signal.removeEventListener('abort', stop);
-  if (!signal.aborted) send(wait.end());
+  if (!signal.aborted) send([wait.end()]);
 }
 
 /** The progress of one wait. */
@@ -88,9 +88,10 @@ class Wait {
     // `snapshot()` can throw. It must come before `changed()`, which returns each change only once.
     const snapshot = view.snapshot();
     const lines = this.#lines(snapshot, this.#affected(view.changed()));
-    for (const line of lines) send(line);
-    if (lines.length > 0) this.#lastLine = clock.monotonic();
-    else if (clock.monotonic() - this.#lastLine >= 2000) this.sendWaiting();
+    if (lines.length > 0) {
+      send(lines);
+      this.#lastLine = clock.monotonic();
+    } else if (clock.monotonic() - this.#lastLine >= 2000) this.sendWaiting();
   }
 
   /** Reports some of the pending units. An error replaces the reasons why they are pending. */
@@ -103,7 +104,7 @@ class Wait {
       error === undefined
         ? this.#withReasons(first)
         : first.map(([unit]) => ({ unit, why: describe(error) }));
-    send({ type: 'waiting', pending: this.#pending.size, examples });
+    send([{ type: 'waiting', pending: this.#pending.size, examples }]);
   }
 
   end(): WaitLine {

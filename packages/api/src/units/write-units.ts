@@ -47,6 +47,8 @@ export async function writeUnits(
   if (checked.some(({ rolling }) => rolling)) assertHeeded((await registry.cluster()).snapshot());
   const results = new Map<string, UnitResultBody>();
   const requestId = randomUUID();
+  const created = await createUnread(registry, checked, reader, { origin, requestId });
+  if (created !== null) return [created];
   let remaining = checked;
   let warnings: Warnings = new Map();
   for (let attempt = 1; remaining.length > 0; attempt += 1) {
@@ -71,6 +73,31 @@ export async function writeUnits(
     if (attempt === maxAttempts) break;
   }
   return checked.flatMap(({ name }) => results.get(name) ?? []);
+}
+
+/**
+ * Creates a single unit that seems to be new without reading it first, which saves a round trip.
+ * etcd refuses the write if the unit exists. @returns null if nothing was written
+ */
+async function createUnread(
+  registry: UnitRegistry,
+  requests: readonly CheckedRequest[],
+  reader: UnitFileReader,
+  context: Pick<UnitContext, 'origin' | 'requestId'>,
+): Promise<UnitResultBody | null> {
+  const [request] = requests;
+  // An instance depends on its template, which the write does not compare.
+  if (requests.length > 1 || request?.template !== null) return null;
+  if (!registry.seemsAbsent(request.name)) return null;
+  const decided = decideAll(requests, new Map(), {
+    stored: new Map(),
+    placements: new Map(),
+    ...context,
+  });
+  if (problemsOf(decided, reader).length > 0) return null;
+  const warnings = await checkInCluster(registry, decided);
+  const result = (await carryOut(registry, decided, reader)).get(request.name);
+  return result?.result === 'created' ? withWarnings(result, warnings) : null;
 }
 
 /** What a request would do to one unit. */

@@ -64,6 +64,8 @@ export interface Systemd {
    * the result is the same array as before. A change without any sign is found after some seconds.
    */
   listUnits(): Promise<readonly LoadedUnit[]>;
+  /** Returns those of the units that are loaded. It loads none, and uses no cache. */
+  findUnits(names: readonly string[]): Promise<readonly LoadedUnit[]>;
   /**
    * Returns the runs of units that were just listed. This is cheaper than `details`, and free for
    * active units. A unit that is no longer loaded is missing from the result, or its `invocationId`

@@ -75,6 +75,11 @@ export interface UnitRegistry {
     names: readonly string[],
   ): Promise<ReadonlyMap<string, { readonly unit: Unit; readonly file: string | null }>>;
   /**
+   * Returns whether this process has a copy of the cluster, and the unit is not in it. The copy may
+   * be out of date.
+   */
+  seemsAbsent(name: string): boolean;
+  /**
    * Reads single keys only, which is cheap even in a large cluster. Returns null if there is no
    * such unit.
    */

@@ -14,7 +14,8 @@ export function misspeltFleetSections(file: UnitFile): string[] {
 
 /** Returns whether `[X-Fleet]` may be meant. No section of systemd has a similar name. */
 export function isMisspelt(section: string): boolean {
-  if (section === fleetSection) return false;
+  // The comparison is slow, and nearly every file has a `[Service]`.
+  if (section === fleetSection || section === 'Service') return false;
   return /^x-?muster$/i.test(section) || closestWithin(section, [fleetSection], 2) !== null;
 }
 

@@ -4,18 +4,14 @@ import { percentile, seconds } from './row.ts';
 import type { Row } from './row.ts';
 
 /** Launches one unit after the other. @returns ms from each PUT until the API reports `active` */
-export async function startLatencies(
-  cluster: Cluster,
-  samples: number,
-  via = 1,
-): Promise<number[]> {
+export async function startLatencies(cluster: Cluster, samples: number): Promise<number[]> {
   const took: number[] = [];
   for (let i = 0; i < samples; i += 1) {
     const name = `one-${i}.service`;
     const began = performance.now();
-    await cluster.launch([sleeper(name)], 'launched', via);
+    await cluster.launch([sleeper(name)]);
     took.push(performance.now() - began);
-    await cluster.destroy([name], via);
+    await cluster.destroy([name]);
   }
   return took;
 }

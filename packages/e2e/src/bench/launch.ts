@@ -36,10 +36,10 @@ async function systemdAlone(lab: Lab, machines: number, count: number): Promise<
 }
 
 /** Launches `count` units. @returns ms from the request until the API reports all as active */
-export async function launch(cluster: Cluster, count: number, via = 1): Promise<number> {
+export async function launch(cluster: Cluster, count: number): Promise<number> {
   const units = names(count).map((name) => sleeper(name));
   const began = performance.now();
-  await cluster.launch(units, 'launched', via);
+  await cluster.launch(units);
   return performance.now() - began;
 }
 
@@ -47,15 +47,23 @@ export async function destroyAll(cluster: Cluster, count: number): Promise<void>
   await cluster.destroy(names(count));
 }
 
-/** Measures systemd alone, while every musterd is stopped. @returns ms */
-export async function measureFloor(cluster: Cluster, total: number): Promise<number> {
+/** Measures while every musterd is stopped. Afterwards the last machine leads. */
+export async function withoutMusterd<T>(cluster: Cluster, measure: () => Promise<T>): Promise<T> {
   const { lab, machines } = cluster;
   const each = Array.from({ length: machines }, (_, i) => i + 1);
   await Promise.all(each.map((m) => lab.sh(m, 'systemctl stop musterd')));
-  const took = await systemdAlone(lab, machines, total / machines);
+  const result = await measure();
+  await lab.sh(machines, 'systemctl start musterd');
+  await cluster.waitForMembers(1, machines);
   await Promise.all(each.map((m) => lab.sh(m, 'systemctl start musterd')));
   await cluster.waitForMembers(machines);
-  return took;
+  return result;
+}
+
+/** Measures systemd alone. @returns ms */
+export function measureFloor(cluster: Cluster, total: number): Promise<number> {
+  const { lab, machines } = cluster;
+  return withoutMusterd(cluster, () => systemdAlone(lab, machines, total / machines));
 }
 
 /**

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { Cluster } from '../cluster.ts';
 import { Lab } from '../lab.ts';
 import { startLatencies, systemctlLatencies } from './latency.ts';
-import { destroyAll, launch, measureFloor } from './launch.ts';
+import { destroyAll, launch, measureFloor, withoutMusterd } from './launch.ts';
 import { listRow } from './list.ts';
 import { cpuMsIn, measureRest } from './rest.ts';
 import { percentile } from './row.ts';
@@ -11,35 +11,48 @@ import { percentile } from './row.ts';
 export type Figures = Readonly<Record<string, number>>;
 
 const machines = [1, 2, 3, 4];
-const samples = 50;
+const samples = 100;
 
-/** Measures one build on new machines. */
+/** Measures one build on new machines. The one that is asked does not lead, which is slower. */
 export async function measureRound(dist: string, withRest: boolean): Promise<Figures> {
   const lab = new Lab('bench');
   try {
     const cluster = await Cluster.up(machines.length, { dist }, lab);
-    const few = { ...(await oneUnit(cluster, 'no others')), ...(await list(cluster, dist)) };
-    const launched = await manyUnits(cluster, 2000);
+    const floor = await oneUnitAlone(cluster);
+    const few = oneUnit('no others', await startLatencies(cluster, samples), floor);
+    const listed = await list(cluster, dist);
+    const first = await manyUnits(cluster, 2000);
+    await destroyAll(cluster, 2000);
+    const launched = meanOf(first, await manyUnits(cluster, 2000));
     await launch(cluster, 2500);
-    const many = await oneUnit(cluster, '2500 others');
-    return { ...launched, ...few, ...many, ...(withRest ? await atRest(cluster) : {}) };
+    const rest = withRest ? await atRest(cluster) : {};
+    const took = await startLatencies(cluster, samples);
+    const many = oneUnit('2500 others', took, await oneUnitAlone(cluster));
+    const cold = withRest
+      ? { 'one unit, 2500 others: the first after the rest, ms': took[0] ?? Number.NaN }
+      : {};
+    return { ...launched, ...few, ...many, ...cold, ...listed, ...rest };
   } finally {
     await lab.down();
   }
 }
 
-/** Requests go to a machine that does not lead, which is the slower case. */
-async function follower(cluster: Cluster): Promise<number> {
-  const { leader } = await (await cluster.api()).cluster();
-  return cluster.numbers.get(leader?.machine ?? '') === 1 ? 2 : 1;
+function meanOf(a: Figures, b: Figures): Figures {
+  return Object.fromEntries(
+    Object.entries(a).map(([name, value]) => [name, (value + (b[name] ?? value)) / 2]),
+  );
 }
 
-async function oneUnit(cluster: Cluster, where: string): Promise<Figures> {
-  const floor = await systemctlLatencies(cluster, samples);
-  const took = await startLatencies(cluster, samples, await follower(cluster));
+function oneUnitAlone(cluster: Cluster): Promise<number[]> {
+  return withoutMusterd(cluster, () => systemctlLatencies(cluster, samples));
+}
+
+function oneUnit(where: string, took: number[], floor: number[]): Figures {
+  const [ms, floorMs] = [percentile(took, 0.5), percentile(floor, 0.5)];
   return {
-    [`one unit, ${where}: PUT to active, p50, ms`]: percentile(took, 0.5),
-    [`one unit, ${where}: systemctl start, p50, ms`]: percentile(floor, 0.5),
+    [`one unit, ${where}: PUT to active, p50, ms`]: ms,
+    [`one unit, ${where}: systemctl start, p50, ms`]: floorMs,
+    [`one unit, ${where}: difference, ms`]: ms - floorMs,
   };
 }
 
@@ -53,9 +66,8 @@ async function list(cluster: Cluster, dist: string): Promise<Figures> {
 
 async function manyUnits(cluster: Cluster, count: number): Promise<Figures> {
   const floorMs = await measureFloor(cluster, count);
-  const via = await follower(cluster);
   const before = await cpuSeconds(cluster);
-  const ms = await launch(cluster, count, via);
+  const ms = await launch(cluster, count);
   const after = await cpuSeconds(cluster);
   const used = (name: string): number => (after[name] ?? 0) - (before[name] ?? 0);
   const cpu = Object.keys(after).map((name) => [`${count} units: CPU of ${name}, s`, used(name)]);

@@ -21,7 +21,8 @@ export function placementWrite(
     // The home comes first, so that no part of a large change assigns the unit without it.
     ...(home === undefined ? [] : [homeOperation(keys.home(unit), home, nonce)]),
     ...change.assign.map((assignment): Put => {
-      const value = encodeAssignment({ ...assignment, at }, nonce);
+      // On Node 20, a new field after a spread takes ten times as long.
+      const value = encodeAssignment(Object.assign({}, assignment, { at }), nonce);
       return { type: 'put', key: keys.assignment(assignment.machine, unit), value, lease: null };
     }),
     ...change.withdraw.map(({ machine }): Delete => ({

@@ -120,7 +120,7 @@ export interface WriteOptions {
  * @throws {InvalidInputError} one change exceeds etcd's limits; those before it were written
  */
 export async function writeChanges(options: WriteOptions): Promise<readonly WriteOutcome[]> {
-  const numbered = options.changes.map((change, index) => ({ ...change, index }));
+  const numbered = options.changes.map((change, index) => ({ index, ...change }));
   const outcomes: WriteOutcome[] = numbered.map(() => ({ type: 'fenced' }));
   let full: StoreFullError | null = null;
   for (const packed of batchWrites(numbered, etcdLimits)) {

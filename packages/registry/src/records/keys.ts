@@ -46,19 +46,19 @@ export interface Keys {
   path(key: string): KeyPath;
 }
 
+const singleKeys = [
+  'cluster',
+  'leader',
+  'audit',
+  'brake',
+  'policy',
+  'rebalance',
+  'moves',
+  'last-cordon',
+] as const;
+
 export type KeyPath =
-  | {
-      readonly type:
-        | 'cluster'
-        | 'leader'
-        | 'audit'
-        | 'brake'
-        | 'policy'
-        | 'rebalance'
-        | 'moves'
-        | 'last-cordon'
-        | 'unknown';
-    }
+  | { readonly type: (typeof singleKeys)[number] | 'unknown' }
   | { readonly type: 'updates'; readonly group: string }
   | { readonly type: 'project'; readonly project: string }
   | { readonly type: 'revision'; readonly project: string; readonly number: number }
@@ -125,62 +125,57 @@ export function keysOf(prefix: string): Keys {
 }
 
 function parsePath(path: string): KeyPath {
-  const [kind, first = '', second = '', ...rest] = path.split('/');
-  if (rest.length > 0) return { type: 'unknown' };
-  const depth = second !== '' ? 2 : first !== '' ? 1 : 0;
+  const slash = path.indexOf('/');
+  if (slash < 0) return { type: singleKeys.find((key) => key === path) ?? 'unknown' };
   if (path.endsWith('/')) return { type: 'unknown' };
-  switch (`${kind}:${depth}`) {
-    case 'cluster:0':
-      return { type: 'cluster' };
-    case 'leader:0':
-      return { type: 'leader' };
-    case 'audit:0':
-      return { type: 'audit' };
-    case 'brake:0':
-      return { type: 'brake' };
-    case 'policy:0':
-      return { type: 'policy' };
-    case 'rebalance:0':
-      return { type: 'rebalance' };
-    case 'moves:0':
-      return { type: 'moves' };
-    case 'last-cordon:0':
-      return { type: 'last-cordon' };
-    case 'updates:1':
-      return { type: 'updates', group: first };
-    case 'project:1':
-      return { type: 'project', project: first };
-    case 'revision:2':
+  const kind = path.slice(0, slash);
+  const next = path.indexOf('/', slash + 1);
+  if (next < 0) return withOneName(kind, path.slice(slash + 1));
+  if (path.includes('/', next + 1)) return { type: 'unknown' };
+  return withTwoNames(kind, path.slice(slash + 1, next), path.slice(next + 1));
+}
+
+function withOneName(kind: string, name: string): KeyPath {
+  switch (kind) {
+    case 'unit':
+      return { type: 'unit', unit: name };
+    case 'placement':
+      return { type: 'placement', unit: name };
+    case 'home':
+      return { type: 'home', unit: name };
+    case 'file':
+      return { type: 'file', hash: name };
+    case 'machine':
+    case 'loss':
+    case 'maintenance':
+    case 'told':
+      return { type: kind, machine: name };
+    case 'machine-settings':
+      return { type: 'settings', machine: name };
+    case 'updates':
+      return { type: 'updates', group: name };
+    case 'project':
+      return { type: 'project', project: name };
+    case 'certificate':
+      return { type: 'holder', name };
+    case 'credential':
+      return { type: 'credential', name };
+    default:
+      return { type: 'unknown' };
+  }
+}
+
+function withTwoNames(kind: string, first: string, second: string): KeyPath {
+  switch (kind) {
+    case 'assignment':
+      return { type: 'assignment', machine: first, unit: second };
+    case 'state':
+      return { type: 'state', machine: first, unit: second };
+    case 'address':
+      return { type: 'address', unit: first, machine: second };
+    case 'revision':
       if (!/^[1-9]\d{0,14}$/.test(second)) return { type: 'unknown' };
       return { type: 'revision', project: first, number: Number(second) };
-    case 'certificate:1':
-      return { type: 'holder', name: first };
-    case 'address:2':
-      return { type: 'address', unit: first, machine: second };
-    case 'home:1':
-      return { type: 'home', unit: first };
-    case 'credential:1':
-      return { type: 'credential', name: first };
-    case 'file:1':
-      return { type: 'file', hash: first };
-    case 'unit:1':
-      return { type: 'unit', unit: first };
-    case 'placement:1':
-      return { type: 'placement', unit: first };
-    case 'machine:1':
-      return { type: 'machine', machine: first };
-    case 'machine-settings:1':
-      return { type: 'settings', machine: first };
-    case 'loss:1':
-      return { type: 'loss', machine: first };
-    case 'maintenance:1':
-      return { type: 'maintenance', machine: first };
-    case 'told:1':
-      return { type: 'told', machine: first };
-    case 'assignment:2':
-      return { type: 'assignment', machine: first, unit: second };
-    case 'state:2':
-      return { type: 'state', machine: first, unit: second };
     default:
       return { type: 'unknown' };
   }

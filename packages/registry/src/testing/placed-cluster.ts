@@ -62,6 +62,7 @@ export class PlacedCluster {
         this.calls.push(`units ${names.length}`);
         return units.units(names);
       },
+      seemsAbsent: (name) => units.seemsAbsent(name),
       detail: (name) => units.detail(name),
       write: (writes) => this.#write(writes),
       machine: (id) => units.machine(id),

@@ -115,13 +115,19 @@ export class ClusterModel {
     };
   }
 
+  hasUnit(name: string): boolean {
+    return this.#units.has(name);
+  }
+
   /** @returns the records that have become corrupt */
-  apply(changes: readonly Change[]): readonly CorruptRecord[] {
+  apply(changes: readonly Change[], onChange?: (path: KeyPath) => void): readonly CorruptRecord[] {
     const corrupt: CorruptRecord[] = [];
     let hadProblem = false;
     for (const { key, stored } of changes) {
       hadProblem = this.#problems.delete(key) || hadProblem;
-      const problem = this.#put(this.#keys.path(key), stored);
+      const path = this.#keys.path(key);
+      onChange?.(path);
+      const problem = this.#put(path, stored);
       if (problem === null) continue;
       this.#problems.set(key, problem);
       corrupt.push({ key, problem });

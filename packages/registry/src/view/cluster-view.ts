@@ -4,7 +4,7 @@ import { ChangedKeys } from './changed-keys.ts';
 import { ClusterModel } from './cluster-model.ts';
 import type { ConnectivityTracker } from '../store/connectivity.ts';
 import type { StoreIdentityCheck } from './store-identity.ts';
-import type { Keys } from '../records/keys.ts';
+import type { KeyPath, Keys } from '../records/keys.ts';
 import { Informer } from './informer.ts';
 import { Listeners } from '../store/listeners.ts';
 import type { Store } from '../store/store.ts';
@@ -87,6 +87,12 @@ export class SharedView {
     };
   }
 
+  /** Returns false if there is no copy. It does not make one. */
+  lacksUnit(name: string): boolean {
+    const cached = this.#cached;
+    return cached !== null && cached.informer.revision > 0 && !cached.model.hasUnit(name);
+  }
+
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#cached?.informer.close();
@@ -145,10 +151,10 @@ export class SharedView {
       clusterKey: keys.cluster,
       apply: (changes) => {
         cached.lastSnapshot = null;
-        for (const collector of this.#collectors) {
-          for (const { key } of changes) collector.add(keys.path(key));
-        }
-        for (const { key, problem } of model.apply(changes)) {
+        const collect = (path: KeyPath): void => {
+          for (const collector of this.#collectors) collector.add(path);
+        };
+        for (const { key, problem } of model.apply(changes, collect)) {
           log.warn({ key, problem }, 'a record in etcd does not parse; it is left alone');
         }
       },

@@ -100,7 +100,7 @@ export function scorerFor(
     return found;
   };
   return {
-    of: (host) => ({ ...computeTerms(({ on }) => on(host)), host, load: load(host) }),
+    of: (host) => ({ host, load: load(host), ...computeTerms(({ on }) => on(host)) }),
     isBetter: (host, than) => {
       for (const { name, on } of terms) {
         const value = on(host);

@@ -7,6 +7,7 @@ import { DBusError, Message, MessageFlag, MessageType, Variant, sessionBus } fro
 import type { MessageBus } from 'dbus-next';
 import { busError } from './bus-errors.ts';
 import { CallEncoder } from './call-encoder.ts';
+import { ReadPacer } from './read-pacer.ts';
 
 export interface BusCall {
   readonly destination: string;
@@ -40,6 +41,7 @@ export interface ConnectionOptions {
 const callLimitMs = 5_000;
 const slowLimitMs = 30_000;
 const helloSerial = 1;
+const unbatchedCalls = 2;
 
 /**
  * Converts a body to plain data without Variant and BigInt. 64-bit numbers become numbers, which
@@ -68,6 +70,7 @@ export class BusConnection {
   readonly #bus: MessageBus;
   readonly #inner: EventEmitter;
   readonly #stream: Socket;
+  readonly #pacer: ReadPacer;
   readonly #pending = new Set<(error: SystemdUnavailableError) => void>();
   readonly #down: Promise<SystemdUnavailableError>;
   #announceDown: (error: SystemdUnavailableError) => void = () => undefined;
@@ -87,6 +90,7 @@ export class BusConnection {
     // dbus-next does not report it when the other side closes the connection normally.
     this.#inner = requireInstance(Reflect.get(this.#bus, '_connection'), EventEmitter);
     this.#stream = requireInstance(Reflect.get(this.#inner, 'stream'), Socket);
+    this.#pacer = new ReadPacer(this.#stream);
     this.#inner.on('end', () => this.#fail('it closed the connection'));
     this.#stream.on('close', () => this.#fail('the connection was closed'));
     this.#inner.once('connect', () => this.#useCallEncoder());
@@ -143,9 +147,9 @@ export class BusConnection {
     });
   }
 
-  /** Sends all calls of one turn of the event loop in one write. */
+  /** Sends the first calls at once, and the others of this turn of the event loop in one write. */
   #batchWrites(): void {
-    if (this.#stream.writableCorked > 0) return;
+    if (this.#pending.size < unbatchedCalls || this.#stream.writableCorked > 0) return;
     this.#stream.cork();
     setImmediate(() => this.#stream.uncork());
   }
@@ -176,13 +180,14 @@ export class BusConnection {
       let timer = setTimeout(onTime, limitMs);
       const settle = (): void => {
         clearTimeout(timer);
-        this.#pending.delete(onDown);
+        if (this.#pending.delete(onDown)) this.#pacer.answered();
       };
       const onDown = (error: SystemdUnavailableError): void => {
         settle();
         reject(error);
       };
       this.#pending.add(onDown);
+      this.#pacer.sent();
       begin(
         (value) => {
           settle();

@@ -172,6 +172,10 @@ export class FakeSystemd implements Systemd {
     }));
   }
 
+  async findUnits(names: readonly string[]): Promise<readonly LoadedUnit[]> {
+    return (await this.listUnits()).filter(({ name }) => names.includes(name));
+  }
+
   async runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitRun>> {
     this.#answer();
     return this.#pick(

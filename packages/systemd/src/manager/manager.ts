@@ -138,6 +138,13 @@ class LocalSystemd implements Systemd {
     return this.#list.get(() => this.#fetchUnits());
   }
 
+  async findUnits(names: readonly string[]): Promise<readonly LoadedUnit[]> {
+    if (names.length === 0) return [];
+    // ListUnitsByNames would load them. No character of a unit name is special in a pattern.
+    const answer = await this.#calls.call('ListUnitsByPatterns', 'asas', [[], names]);
+    return new UnitRows().decode(answer).map(({ unit }) => unit);
+  }
+
   async #fetchUnits(): Promise<readonly LoadedUnit[]> {
     const before = this.#jobs.paths();
     const rows = this.#rows.decode(await this.#calls.callUnlimited('ListUnits'));

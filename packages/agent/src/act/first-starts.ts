@@ -1,0 +1,110 @@
+import { mayBeQuadlet, mayNameCredentials } from '@muster/core';
+import type { AgentRegistry, AgentSnapshot, Assignment, JobEnd, Systemd } from '@muster/core';
+import { addedAssignments } from '../decide/added-assignments.ts';
+import { planUnit } from '../decide/plan.ts';
+import type { UnitInput, UnitTask } from '../decide/plan.ts';
+import type { AgentState } from './applier.ts';
+import { byName } from './pass-inputs.ts';
+
+interface FirstStartsOptions {
+  readonly registry: Pick<AgentRegistry, 'snapshot'>;
+  readonly systemd: Pick<Systemd, 'findUnits' | 'isStopping'>;
+  readonly bootId: string;
+}
+
+export type Known = Pick<AgentState, 'checkpoints' | 'files' | 'isHeld'>;
+
+/** With more units, a complete pass costs little more. */
+const maxUnits = 10;
+
+/**
+ * The fast path for a few new units on a machine that has nothing else to do. It reads only these
+ * units, so that the time until they are reported as active does not depend on the number of others.
+ * It stores nothing, and leaves every special case to a complete pass.
+ */
+export class FirstStarts {
+  readonly #options: FirstStartsOptions;
+  /** The assignments of the last pass, if it had no tasks. Else null. */
+  #idleAt: AgentSnapshot | null = null;
+  /** The units that the last pass has started on this path. */
+  #started: readonly Assignment[] = [];
+
+  constructor(options: FirstStartsOptions) {
+    this.#options = options;
+  }
+
+  /** Call this after a complete pass in which no unit had a task or waited for something. */
+  allow(snapshot: AgentSnapshot): void {
+    this.#idleAt = snapshot;
+  }
+
+  /** Call this when other units may need attention. */
+  cancel(): void {
+    this.#idleAt = null;
+    this.#started = [];
+  }
+
+  /** Returns the starts of all new units, or none. After them, the next pass is a complete one. */
+  async tasks(
+    snapshot: AgentSnapshot,
+    reader: Pick<AgentRegistry, 'unitFiles'>,
+    known: Known,
+  ): Promise<readonly UnitTask[]> {
+    const { registry, systemd, bootId } = this.#options;
+    const added = this.#idleAt === null ? [] : addedAssignments(this.#idleAt, snapshot);
+    if (added.length === 0 || added.length > maxUnits || !added.every(isOrdinary)) return [];
+    this.#idleAt = null;
+    const [inputs, isStopping, texts] = await Promise.all([
+      this.read(added, known),
+      systemd.isStopping(),
+      // The complete pass deals with an outage of etcd.
+      reader.unitFiles(added.map(({ hash }) => hash)).catch(() => null),
+    ]);
+    if (registry.snapshot() !== snapshot) return [];
+    const fenced = new Set<string>();
+    const facts = { bootId, isStopping, isHeld: known.isHeld(), fenced, mustStayUp: () => false };
+    const tasks = inputs.filter(isUnknown).flatMap((input) => {
+      const task = planUnit(input, facts);
+      const text = texts?.get(task?.write ?? '');
+      if (task === null || text === undefined) return [];
+      return mayBeQuadlet(text) || mayNameCredentials(text) ? [] : [{ text, ...task }];
+    });
+    if (tasks.length < added.length) return [];
+    this.#started = added;
+    return tasks.sort((a, b) => a.revision - b.revision);
+  }
+
+  /**
+   * Returns the assignments of the units that the last pass has started, if these jobs are theirs
+   * and have succeeded. Otherwise it returns none.
+   */
+  takeFinished(snapshot: AgentSnapshot, ended: readonly JobEnd[]): readonly Assignment[] {
+    const finished = this.#started.filter(
+      (assignment) =>
+        ended.some(({ unit, result }) => unit === assignment.unit && result === 'done') &&
+        snapshot.assignments.includes(assignment),
+    );
+    this.#started = [];
+    return finished.length === ended.length ? finished : [];
+  }
+
+  async read(assignments: readonly Assignment[], known: Known): Promise<UnitInput[]> {
+    const loaded = byName(await this.#options.systemd.findUnits(assignments.map((a) => a.unit)));
+    return assignments.map((assignment) => ({
+      unit: assignment.unit,
+      assignment,
+      checkpoint: known.checkpoints.get(assignment.unit),
+      fileHash: known.files.get(assignment.unit) ?? null,
+      loaded: loaded.get(assignment.unit) ?? null,
+    }));
+  }
+}
+
+function isOrdinary({ role, desiredState, isLeaving, onPartition }: Assignment): boolean {
+  const isLaunched = role === 'holder' && desiredState === 'launched' && isLeaving !== true;
+  return isLaunched && onPartition !== 'stop';
+}
+
+function isUnknown({ checkpoint, fileHash, loaded }: UnitInput): boolean {
+  return checkpoint === null && fileHash === null && loaded === null;
+}

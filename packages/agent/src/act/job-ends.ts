@@ -1,0 +1,97 @@
+import type { JobEnd, LoadedUnit } from '@muster/core';
+import type { JobType } from '../decide/plan.ts';
+import type { AgentState, Applier, ApplierOptions, AwaitedJob } from './applier.ts';
+import type { Checkpoints } from './checkpoints.ts';
+
+/**
+ * The end of a job is not reported if the connection to D-Bus was lost. If systemd lists no job for
+ * the unit this long after the request, the job counts as done.
+ */
+const lostEndMs = 3_000;
+
+/** Keeps the jobs that the agent has requested, and records their results in the checkpoints. */
+export class JobEnds {
+  /** See `AgentState` for these two. */
+  readonly awaited = new Map<string, AwaitedJob>();
+  readonly marksAtRequest: AgentState['marksAtRequest'] = new Map();
+  readonly #options: ApplierOptions;
+  readonly #applier: Pick<Applier, 'couldNotStop'>;
+  /** Jobs that have ended since the last complete pass. */
+  readonly #ended: JobEnd[] = [];
+  /** Those of them that are in the checkpoints already. A failed pass leaves them in `#ended`. */
+  readonly #recorded = new WeakSet<JobEnd>();
+
+  constructor(options: ApplierOptions, applier: Pick<Applier, 'couldNotStop'>) {
+    this.#options = options;
+    this.#applier = applier;
+  }
+
+  add(end: JobEnd): void {
+    this.#ended.push(end);
+  }
+
+  /** Returns a copy of the ends that no pass has dealt with. */
+  list(): readonly JobEnd[] {
+    return [...this.#ended];
+  }
+
+  /** @param handled - a result of `list` */
+  remove(handled: readonly JobEnd[]): void {
+    this.#ended.splice(0, handled.length);
+  }
+
+  /** Records each end only once. */
+  async record(ended: readonly JobEnd[], checkpoints: Checkpoints): Promise<void> {
+    for (const end of ended) {
+      if (this.#recorded.has(end)) continue;
+      await this.#recordEnd(end, checkpoints);
+      this.#recorded.add(end);
+    }
+  }
+
+  /** Records the jobs that have disappeared without a signal. */
+  async recordLost(
+    loaded: ReadonlyMap<string, LoadedUnit>,
+    checkpoints: Checkpoints,
+  ): Promise<void> {
+    const now = this.#options.clock.monotonic();
+    for (const [unit, { since }] of this.awaited) {
+      if (loaded.get(unit)?.job != null || now - since <= lostEndMs) continue;
+      if (this.#ended.some((end) => end.unit === unit)) continue;
+      await this.#recordEnd({ unit, result: 'done' }, checkpoints);
+    }
+  }
+
+  async #recordEnd(
+    { unit, type, result }: { unit: string; type?: JobType; result: string },
+    checkpoints: Checkpoints,
+  ): Promise<void> {
+    const { systemd, log } = this.#options;
+    // The agent has requested another job since, which may have replaced this one.
+    const awaited = this.awaited.get(unit);
+    if (awaited !== undefined && type !== undefined && type !== awaited.type) return;
+    const isStopped = type !== 'stop' || result === 'done' || result === 'canceled';
+    if (awaited !== undefined && !isStopped) {
+      this.#applier.couldNotStop(unit, awaited.revision, result);
+    }
+    const checkpoint = checkpoints.get(unit);
+    // The start may have been refused because the machine had no lease then. The mark makes the
+    // agent start the unit again.
+    const mayBeRefused = result === 'dependency' && checkpoint?.desiredState === 'launched';
+    if (mayBeRefused) {
+      await systemd.markFenced([unit]).catch((err: unknown) => {
+        log.warn({ err, unit }, 'cannot record that the unit has to be started again');
+      });
+    }
+    // A canceled start keeps the mark: the lease may have been lost while the unit was starting.
+    else if ((type === 'start' || type === 'restart') && result !== 'canceled') {
+      // If the unit was fenced again since the start was requested, the newer mark stays.
+      const mark = this.marksAtRequest.get(unit);
+      if (mark !== null) await systemd.clearFenced(unit, mark);
+    }
+    if (checkpoint !== null && checkpoint.jobResult !== result) {
+      await checkpoints.keep({ ...checkpoint, jobResult: result });
+    }
+    this.awaited.delete(unit);
+  }
+}
