@@ -74,6 +74,7 @@ interface AssignmentSource {
  * Each pass compares a snapshot of the assignments with a list of systemd's units. `planUnit`
  * decides the next step of each unit, and `Applier` carries it out. If a read fails, the pass does
  * nothing. If musterd dies in between, the next one continues from the checkpoints in /run/muster.
+ * `FirstStarts` lets a few new units go ahead of that comparison.
  */
 export class Agent {
   readonly #options: AgentOptions;
@@ -96,7 +97,9 @@ export class Agent {
   /** Units that the previous pass started again without a request. */
   #healed: ReadonlySet<string> = new Set();
   #wasRegistered = false;
-  /** The last pass was one of the few that a request for a single unit takes. */
+  /** systemd has reported a change since the last list of all units was requested. */
+  #hasSystemdChanged = false;
+  /** The last pass served a request and left at most one job open, so few passes will follow. */
   #isForRequest = false;
   /** What the last pass read, if it left nothing to do or to publish. Else null. */
   #settled: PassInputs | null = null;
@@ -145,7 +148,7 @@ export class Agent {
         if (this.#preparations.forgetCredentialFailures()) this.#applier.retryNow();
       }),
       systemd.onChange(() => {
-        this.#firstStarts.cancel();
+        this.#hasSystemdChanged = true;
         this.#loop.kick();
       }),
       systemd.onJobEnd((end) => {
@@ -213,9 +216,11 @@ export class Agent {
         : this.#readAhead.begin(snapshot.assignments, this.#files, source.reader);
     const known = { checkpoints, files: this.#files, isHeld: source.isHeld };
     await this.#reportFirstStarts(snapshot, ended, known);
-    const starts = ended.length > 0 ? [] : await this.#firstStarts.tasks(snapshot, texts, known);
+    const hasNews = ended.length > 0 || this.#hasSystemdChanged;
+    const starts = hasNews ? [] : await this.#firstStarts.tasks(snapshot, texts, known);
     this.#isForRequest = starts.length > 0;
     if (starts.length > 0 && !signal.aborted) return this.#act(starts, source, checkpoints);
+    this.#hasSystemdChanged = false;
     const listed = await systemd.listUnits();
     const passInputs = { snapshot, listed, session: registry.session(), isHeld: this.#isHeld() };
     if (ended.length === 0 && !this.#areFilesDue() && isSame(this.#settled, passInputs)) return;
@@ -256,17 +261,18 @@ export class Agent {
     if (this.#applier.postpone(sorted)) this.#loop.kick();
     await this.#act(sorted.ready, source, checkpoints);
     this.#isForRequest = (isBusy || ended.length > 0) && this.#jobs.awaited.size <= 1;
-    const isIdle = tasks.length + fenced.size === 0 && this.#preparations.isIdle();
-    if (isIdle && facts.isHeld && source.reader === registry) this.#firstStarts.allow(latest);
-    const isSettled =
+    const isIdle =
       isAllPublished &&
       tasks.length === 0 &&
       !wasPulling &&
-      !isBusy &&
-      inputs.every((input) => this.#comparison.compare(input) !== null) &&
+      present.every((input) => this.#comparison.compare(input) !== null) &&
       this.#jobs.awaited.size === 0 &&
-      checkpoints.unwritten.size === 0;
-    if (isSettled && !this.#applier.hasDelays()) this.#settled = passInputs;
+      checkpoints.unwritten.size === 0 &&
+      !this.#applier.hasDelays();
+    if (!isIdle) return;
+    if (!isBusy) this.#settled = passInputs;
+    if (facts.isHeld && fenced.size === 0 && this.#preparations.isIdle())
+      this.#firstStarts.allow(latest);
   }
 
   /** Publishes the states of units from the fast path, before the pass reads all other units. */
@@ -279,6 +285,7 @@ export class Agent {
     if (finished.length === 0) return;
     await this.#jobs.record(ended, known.checkpoints);
     const inputs = await this.#firstStarts.read(finished, known);
+    this.#healing.observeEnds(ended, byName(inputs.flatMap(({ loaded }) => loaded ?? [])));
     const events = this.#events(snapshot, ended, known.checkpoints);
     await this.#publisher.publish(inputs, { ...events, isPartial: true });
   }

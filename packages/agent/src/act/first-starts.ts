@@ -20,7 +20,7 @@ const maxUnits = 10;
 /**
  * The fast path for a few new units on a machine that has nothing else to do. It reads only these
  * units, so that the time until they are reported as active does not depend on the number of others.
- * It stores nothing, and leaves every special case to a complete pass.
+ * It plans like a complete pass, and leaves every special case to one.
  */
 export class FirstStarts {
   readonly #options: FirstStartsOptions;
@@ -38,10 +38,9 @@ export class FirstStarts {
     this.#idleAt = snapshot;
   }
 
-  /** Call this when other units may need attention. */
+  /** Call this when a complete pass finds that something has changed. */
   cancel(): void {
     this.#idleAt = null;
-    this.#started = [];
   }
 
   /** Returns the starts of all new units, or none. After them, the next pass is a complete one. */

@@ -32,10 +32,8 @@ export class Healing {
     this.#log = log;
   }
 
-  /**
-   * Has to be called with each list of loaded units, and with the jobs that had ended before it.
-   */
-  observe(ended: readonly JobEnd[], loaded: ReadonlyMap<string, LoadedUnit>): void {
+  /** @param loaded - at least the units of these jobs, listed after their end */
+  observeEnds(ended: readonly JobEnd[], loaded: ReadonlyMap<string, LoadedUnit>): void {
     for (const end of ended) {
       if (this.#observed.has(end)) continue;
       this.#observed.add(end);
@@ -46,6 +44,13 @@ export class Healing {
     for (const unit of this.#declined) {
       if (isUp(loaded.get(unit) ?? null)) this.#declined.delete(unit);
     }
+  }
+
+  /**
+   * Has to be called with each list of loaded units, and with the jobs that had ended before it.
+   */
+  observe(ended: readonly JobEnd[], loaded: ReadonlyMap<string, LoadedUnit>): void {
+    this.observeEnds(ended, loaded);
     const isActive = (unit: string): boolean => loaded.get(unit)?.activeState === 'active';
     for (const unit of this.#upBefore.keys()) if (isActive(unit)) this.#upBefore.delete(unit);
     let wereUp: ReadonlySet<string> | null = null;

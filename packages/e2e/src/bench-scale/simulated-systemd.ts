@@ -88,6 +88,11 @@ export class SimulatedSystemd extends FakeSystemd {
     return this.#list;
   }
 
+  override async findUnits(names: readonly string[]): Promise<readonly LoadedUnit[]> {
+    await turns.next();
+    return super.findUnits(names);
+  }
+
   #changed(): void {
     this.#list = null;
   }

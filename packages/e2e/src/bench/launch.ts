@@ -60,6 +60,13 @@ export async function withoutMusterd<T>(cluster: Cluster, measure: () => Promise
   return result;
 }
 
+/** @throws if the leader has changed since `withoutMusterd`, which would distort a comparison */
+export async function assertSameLeader(cluster: Cluster): Promise<void> {
+  const { leader } = await (await cluster.api()).cluster();
+  if (cluster.numbers.get(leader?.machine ?? '') === cluster.machines) return;
+  throw new Error('the leader changed during the measurement: run nothing else, and try again');
+}
+
 /** Measures systemd alone. @returns ms */
 export function measureFloor(cluster: Cluster, total: number): Promise<number> {
   const { lab, machines } = cluster;

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { Cluster } from '../cluster.ts';
 import { Lab } from '../lab.ts';
 import { startLatencies, systemctlLatencies } from './latency.ts';
-import { destroyAll, launch, measureFloor, withoutMusterd } from './launch.ts';
+import { assertSameLeader, destroyAll, launch, measureFloor, withoutMusterd } from './launch.ts';
 import { listRow } from './list.ts';
 import { cpuMsIn, measureRest } from './rest.ts';
 import { percentile } from './row.ts';
@@ -20,6 +20,7 @@ export async function measureRound(dist: string, withRest: boolean): Promise<Fig
     const cluster = await Cluster.up(machines.length, { dist }, lab);
     const floor = await oneUnitAlone(cluster);
     const few = oneUnit('no others', await startLatencies(cluster, samples), floor);
+    await assertSameLeader(cluster);
     const listed = await list(cluster, dist);
     const first = await manyUnits(cluster, 2000);
     await destroyAll(cluster, 2000);
@@ -27,6 +28,7 @@ export async function measureRound(dist: string, withRest: boolean): Promise<Fig
     await launch(cluster, 2500);
     const rest = withRest ? await atRest(cluster) : {};
     const took = await startLatencies(cluster, samples);
+    await assertSameLeader(cluster);
     const many = oneUnit('2500 others', took, await oneUnitAlone(cluster));
     const cold = withRest
       ? { 'one unit, 2500 others: the first after the rest, ms': took[0] ?? Number.NaN }
@@ -69,6 +71,7 @@ async function manyUnits(cluster: Cluster, count: number): Promise<Figures> {
   const before = await cpuSeconds(cluster);
   const ms = await launch(cluster, count);
   const after = await cpuSeconds(cluster);
+  await assertSameLeader(cluster);
   const used = (name: string): number => (after[name] ?? 0) - (before[name] ?? 0);
   const cpu = Object.keys(after).map((name) => [`${count} units: CPU of ${name}, s`, used(name)]);
   return {

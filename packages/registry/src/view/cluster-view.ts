@@ -87,10 +87,11 @@ export class SharedView {
     };
   }
 
-  /** Returns false if there is no copy. It does not make one. */
+  /** Returns false if there is no copy, or if it is cut off from etcd. It makes no copy. */
   lacksUnit(name: string): boolean {
     const cached = this.#cached;
-    return cached !== null && cached.informer.revision > 0 && !cached.model.hasUnit(name);
+    if (cached === null || this.#options.contact.unbrokenSince() === null) return false;
+    return cached.informer.syncedSince !== null && !cached.model.hasUnit(name);
   }
 
   async close(): Promise<void> {

@@ -95,6 +95,17 @@ export function describeSystemdContract(name: string, make: () => Promise<System
       await seen.becomes('life.service', 'unloaded');
     });
 
+    test('units are found by their exact names, and none is loaded by that', async () => {
+      const [up, down] = [String.raw`found\x2da@b:c.service`, 'found.service'];
+      await start(up, sleeper);
+      await seen.write(down, sleeper);
+      const found = await systemd.findUnits([up, down, 'never-written.service']);
+      expect(found).toEqual([await seen.find(up)]);
+      expect(found).toMatchObject([{ name: up, activeState: 'active' }]);
+      expect(await systemd.findUnits([down])).toEqual([]);
+      expect(await systemd.findUnits([])).toEqual([]);
+    });
+
     test('starting an active unit ends at once and leaves its process alone', async () => {
       await start('twice.service', sleeper);
       const before = (await systemd.details(['twice.service'])).get('twice.service');

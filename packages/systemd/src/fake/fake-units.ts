@@ -1,4 +1,4 @@
-import type { Clock, JobEnd, ProcessExit, UnitRun } from '@muster/core';
+import type { Clock, JobEnd, LoadedUnit, ProcessExit, UnitRun } from '@muster/core';
 import { resultInterface, unitType } from '../dbus/unit-names.ts';
 import { scriptOf } from './unit-script.ts';
 import type { RestartScript, UnitScript } from './unit-script.ts';
@@ -66,6 +66,12 @@ export class FakeUnits {
 
   all(): readonly FakeUnit[] {
     return [...this.#units.values()];
+  }
+
+  list(): LoadedUnit[] {
+    return this.all().map(({ name, activeState, subState, job }) => {
+      return { name, loadState: 'loaded', activeState, subState, job: job?.type ?? null };
+    });
   }
 
   get(name: string): FakeUnit | undefined {

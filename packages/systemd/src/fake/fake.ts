@@ -163,17 +163,12 @@ export class FakeSystemd implements Systemd {
 
   async listUnits(): Promise<readonly LoadedUnit[]> {
     this.#answer();
-    return this.#units.all().map((unit) => ({
-      name: unit.name,
-      loadState: 'loaded',
-      activeState: unit.activeState,
-      subState: unit.subState,
-      job: unit.job?.type ?? null,
-    }));
+    return this.#units.list();
   }
 
   async findUnits(names: readonly string[]): Promise<readonly LoadedUnit[]> {
-    return (await this.listUnits()).filter(({ name }) => names.includes(name));
+    this.#answer();
+    return this.#units.list().filter(({ name }) => names.includes(name));
   }
 
   async runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitRun>> {

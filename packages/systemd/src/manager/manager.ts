@@ -140,7 +140,7 @@ class LocalSystemd implements Systemd {
 
   async findUnits(names: readonly string[]): Promise<readonly LoadedUnit[]> {
     if (names.length === 0) return [];
-    // ListUnitsByNames would load them. No character of a unit name is special in a pattern.
+    // ListUnitsByNames would load them. In these patterns, even a backslash matches itself.
     const answer = await this.#calls.call('ListUnitsByPatterns', 'asas', [[], names]);
     return new UnitRows().decode(answer).map(({ unit }) => unit);
   }
