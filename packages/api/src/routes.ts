@@ -38,7 +38,6 @@ import {
   readPolicyRequest,
   readRebalanceRequest,
   readUnitName,
-  readWaitRequest,
 } from './v1/read-request.ts';
 import { readJson } from './http/request-body.ts';
 import {
@@ -52,7 +51,7 @@ import type { HandlersOf, Route } from './http/router.ts';
 import { ResourceCache } from './render/allocated-resources.ts';
 import { StreamLimit } from './http/stream-limit.ts';
 import { GlobalUnits } from './render/global-units.ts';
-import { waitForUnits } from './units/wait.ts';
+import { postWait } from './units/wait-handler.ts';
 import { operations } from './operations.ts';
 import { projectHandlers } from './projects/handlers.ts';
 import { updateHandlers } from './updates/handlers.ts';
@@ -66,7 +65,6 @@ import type {
   StatesBody,
   UnitsBody,
   VersionBody,
-  WaitLine,
 } from './v1/types.ts';
 import { acceptLosses, forgetMachine } from './machines/write-losses.ts';
 import { writePolicy } from './cluster/write-policy.ts';
@@ -285,25 +283,6 @@ function parseStored(text: string | null): UnitFile | null {
 
 function requestOrigin(req: IncomingMessage, { self, clock }: Context): Origin {
   return originOf(req, self.hostname, clock.now());
-}
-
-async function postWait(exchange: Exchange, context: Context): Promise<void> {
-  const { res, signal } = exchange;
-  const { units, globals, explainer, clock } = context;
-  const request = readWaitRequest(await readJson(exchange));
-  const view = await units.cluster();
-  // Throws when there is no snapshot. Once the response has begun, no error status can be sent.
-  view.snapshot();
-  res.writeHead(200, { 'Content-Type': 'application/x-ndjson' });
-  res.flushHeaders();
-  const send = (lines: readonly WaitLine[]): void => {
-    // A client that does not read gets no more lines about waiting. They would fill the memory.
-    const isIdle = lines[0]?.type === 'waiting' && res.writableNeedDrain;
-    if (signal.aborted || isIdle) return;
-    res.write(lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
-  };
-  await waitForUnits({ view, globals, explainer, clock, request, send, signal });
-  res.end();
 }
 
 async function patchMachine(exchange: Exchange, context: Context): Promise<void> {

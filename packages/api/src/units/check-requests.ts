@@ -32,7 +32,7 @@ export interface CheckedContent {
  */
 export class UnitFileReader {
   readonly #parsed = new Map<string, Parsed | UnitFileSyntaxError>();
-  /** text → unit name → result */
+  /** text → unit name or `likenessOf` → result */
   readonly #checked = new Map<string, Map<string, CheckedContent>>();
 
   read(text: string): Parsed | UnitFileSyntaxError {
@@ -48,10 +48,27 @@ export class UnitFileReader {
     this.#checked.set(text, byName);
     const known = byName.get(name);
     if (known !== undefined) return known;
-    const checked = checkContent(name, this.read(text));
+    const parsed = this.read(text);
+    const likeness = likenessOf(name, parsed);
+    const checked = byName.get(likeness) ?? checkContent(name, parsed);
+    // Sentences can name the unit, so only a result without any is shared.
+    if (checked.problems.length + checked.warnings.length === 0) byName.set(likeness, checked);
     byName.set(name, checked);
     return checked;
   }
+}
+
+/** Returns a key that all names share which make no difference to the check, or else the name. */
+function likenessOf(name: string, parsed: Parsed | UnitFileSyntaxError): string {
+  if (parsed instanceof UnitFileSyntaxError) return name;
+  const { type, isTemplate, prefix } = parseUnitName(name);
+  const isPlain = parsed.file.options.every(
+    ({ section, value }) =>
+      !value.includes('%') &&
+      (section === 'Service' || (section === 'Unit' && !value.includes(prefix))),
+  );
+  if (!isPlain || isTemplate || type !== 'service') return name;
+  return name.includes('@') ? 'any instance' : 'any service';
 }
 
 function parse(text: string): Parsed | UnitFileSyntaxError {

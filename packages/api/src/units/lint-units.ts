@@ -53,7 +53,7 @@ async function withinTimeout<T>(
   const end = new AbortController();
   const limit = clock.sleep(graceMs, end.signal).then(() => undefined);
   const result = await Promise.race([work, limit]);
-  end.abort();
+  end.abort('over');
   return result;
 }
 

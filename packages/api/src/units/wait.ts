@@ -36,7 +36,7 @@ export async function waitForUnits(options: WaitOptions): Promise<void> {
     clock,
     resyncMs: 1000,
     // Many changes arrive at once when many units start. After the pause one pass handles them.
-    restMs: (passMs) => Math.min(200, Math.max(5, 10 * passMs)),
+    restMs: (passMs) => Math.min(200, Math.max(5, 4 * passMs)),
     savedRestMs: 100,
     // There may be no snapshot for a while. The `waiting` lines then give the reason.
     onFailure: (error) => wait.sendWaiting(error),

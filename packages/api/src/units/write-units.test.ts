@@ -28,8 +28,8 @@ test('a single new unit is written without a read', async () => {
 
 test('nothing is written without a read while etcd does not answer', async () => {
   cluster.store.outage(true);
-  await expect(cluster.units.detail(name)).rejects.toThrow('etcd');
-  await expect(write({ name, file })).rejects.toThrow('etcd');
+  await expect(cluster.units.detail(name)).rejects.toThrow('does not answer');
+  await expect(write({ name, file })).rejects.toThrow('does not answer');
   expect(cluster.calls).toEqual(['units 1']);
 });
 

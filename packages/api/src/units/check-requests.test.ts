@@ -1,0 +1,38 @@
+import fc from 'fast-check';
+import { UnitFileReader } from './check-requests.ts';
+
+const names = [
+  'a.service',
+  'db.service',
+  'db@1.service',
+  'db@x:y.service',
+  'db@.service',
+  'A_b.service',
+  'machine.service',
+  'db.timer',
+];
+const options = [
+  '[Service]\nStateDirectory=data',
+  '[Service]\nLoadCredential=key-%i',
+  '[Service]\nType=oneshot',
+  '[Unit]\nRequires=db.service',
+  '[Unit]\nConflicts=db@1.service',
+  '[Install]\nAlias=other.service',
+  '[Install]\nDefaultInstance=1',
+  '[X-Fleet]\nMachineOf=db.service',
+  '[X-Fleet]\nPorts=80',
+  '[X-Fleet]\nGlobal=true',
+];
+
+test('a unit gets the same result, whichever units with its file were checked before', () => {
+  const order = fc.shuffledSubarray(names, { minLength: names.length });
+  fc.assert(
+    fc.property(order, fc.subarray(options, { maxLength: 2 }), (units, some) => {
+      const text = ['[Service]\nExecStart=/bin/true', ...some].join('\n');
+      const reader = new UnitFileReader();
+      for (const name of units)
+        expect(reader.check(name, text)).toEqual(new UnitFileReader().check(name, text));
+    }),
+    { numRuns: 300 },
+  );
+});

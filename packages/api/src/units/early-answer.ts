@@ -1,0 +1,82 @@
+import { MusterError } from '@muster/core';
+import type { Clock, UnitRegistry } from '@muster/core';
+import type { GlobalUnits } from '../render/global-units.ts';
+import type { WaitLine, WaitRequest } from '../v1/types.ts';
+import { waitOutcome } from './wait-outcome.ts';
+
+interface Sources {
+  readonly units: Pick<UnitRegistry, 'detail' | 'machine'>;
+  readonly globals: GlobalUnits;
+  readonly clock: Pick<Clock, 'sleep'>;
+}
+
+const maxUnits = 10;
+const firstPauseMs = 10;
+const maxPauseMs = 200;
+
+/**
+ * Polls the records of a few units while this process still reads the whole cluster, which takes
+ * long in a large one. Failures, global units and removals are left to the ordinary wait.
+ * @param opening - that read
+ * @returns all lines of the wait if the units have reached the state before it ended, else null
+ */
+export async function earlyAnswer(
+  sources: Sources,
+  request: Required<WaitRequest>,
+  opening: Promise<unknown>,
+): Promise<readonly WaitLine[] | null> {
+  const isPlaced = request.until === 'launched' || request.until === 'loaded';
+  if (!isPlaced || request.machines !== null || request.units.length > maxUnits) return null;
+  const over = new AbortController();
+  try {
+    return await Promise.race([opening.then(() => null), poll(sources, request, over.signal)]);
+  } catch (error) {
+    // The ordinary wait reports an outage, or goes on through it.
+    if (error instanceof MusterError) return null;
+    throw error;
+  } finally {
+    over.abort('over');
+  }
+}
+
+async function poll(
+  sources: Sources,
+  request: Required<WaitRequest>,
+  signal: AbortSignal,
+): Promise<readonly WaitLine[] | null> {
+  const names = [...new Set(request.units)];
+  for (let attempt = 1; ; attempt += 1) {
+    await sources.clock.sleep(Math.min(maxPauseMs, attempt * firstPauseMs), signal);
+    if (signal.aborted) return null;
+    const lines = await Promise.all(names.map((name) => doneLine(sources, request, name)));
+    if (lines.every((line) => line !== null))
+      return [...lines, { type: 'end', done: lines.length, failed: 0, pending: [] }];
+  }
+}
+
+async function doneLine(
+  { units, globals }: Sources,
+  request: Required<WaitRequest>,
+  name: string,
+): Promise<WaitLine | null> {
+  const detail = await units.detail(name);
+  if (detail === null || detail.revision < request.afterRevision) return null;
+  if (globals.constraintsOf(detail.unit, detail.file) !== null) return null;
+  const subject = {
+    unit: detail.unit,
+    assignments: new Map(detail.assignments.map((each) => [each.machine, each])),
+    states: new Map(detail.states.map((each) => [each.machine, each])),
+    isGlobal: false,
+    hasMatchingMachine: true,
+    machines: new Map<string, never>(),
+  };
+  const outcome = waitOutcome(subject, request);
+  if (outcome.type !== 'done') return null;
+  const machines = await Promise.all(
+    outcome.machines.map(async (id) => ({
+      id,
+      address: (await units.machine(id))?.address ?? null,
+    })),
+  );
+  return { type: 'done', unit: name, machines, hasEnded: outcome.hasEnded, note: outcome.note };
+}
