@@ -1,14 +1,43 @@
+import type { LoadedUnit } from '@muster/core';
+import { FakeSystemd } from '@muster/systemd';
 import { MemoryCluster } from './in-memory.ts';
+
+class CountingSystemd extends FakeSystemd {
+  lists = 0;
+  finds = 0;
+  /** Can delay the answer of `findUnits`, or make it fail. */
+  beforeFind: () => Promise<void> = () => Promise.resolve();
+  /** The shutdown has begun, but no unit has been stopped yet. */
+  isAboutToStop = false;
+
+  override listUnits(): Promise<readonly LoadedUnit[]> {
+    this.lists += 1;
+    return super.listUnits();
+  }
+
+  override async findUnits(names: readonly string[]): Promise<readonly LoadedUnit[]> {
+    this.finds += 1;
+    await this.beforeFind();
+    return super.findUnits(names);
+  }
+
+  override async isStopping(): Promise<boolean> {
+    return this.isAboutToStop;
+  }
+}
 
 const sleeper = '[Service]\nExecStart=/bin/sleep infinity\n';
 let cluster: MemoryCluster;
-let systemd: ReturnType<MemoryCluster['machine']>['systemd'];
+let systemd: CountingSystemd;
 
 beforeEach(async () => {
   cluster = new MemoryCluster(1);
-  ({ systemd } = cluster.machine(1));
+  systemd = new CountingSystemd(cluster.clock);
+  cluster.machine(1).systemd = systemd;
   await cluster.start();
   await cluster.write('old.service', sleeper);
+  systemd.lists = 0;
+  systemd.finds = 0;
 });
 afterEach(() => cluster.stop());
 
@@ -26,9 +55,8 @@ function onFirstState(name: string, act: () => void): void {
 
 test('a new unit is started once and reported before the other units are listed', async () => {
   const before = await cluster.states('old.service');
-  const lists = jest.spyOn(systemd, 'listUnits');
   let listsUntilReported = -1;
-  onFirstState('new.service', () => (listsUntilReported = lists.mock.calls.length));
+  onFirstState('new.service', () => (listsUntilReported = systemd.lists));
   await cluster.write('new.service', sleeper);
   expect(listsUntilReported).toBe(0);
   expect(jobsOf('new.service')).toEqual(['start']);
@@ -47,14 +75,14 @@ test('a new unit does not go ahead while another one waits for its next attempt'
   systemd.addHostUnit('db.service', 'mask');
   await cluster.write('db.service', sleeper);
   await cluster.clock.advance(10_000);
-  const finds = jest.spyOn(systemd, 'findUnits');
+  const { finds } = systemd;
   await cluster.write('new.service', sleeper);
-  expect(finds).not.toHaveBeenCalled();
+  expect(systemd.finds).toBe(finds);
   expect(await cluster.where('new.service')).toEqual([1]);
 });
 
 test('a new unit is not started while the machine shuts down', async () => {
-  jest.spyOn(systemd, 'isStopping').mockResolvedValue(true);
+  systemd.isAboutToStop = true;
   await cluster.write('new.service', sleeper);
   expect(jobsOf('new.service')).toEqual([]);
 });
@@ -69,27 +97,23 @@ test('a new unit is not started without its credential', async () => {
 
 test('a new unit that is destroyed while systemd is asked about it is not started', async () => {
   let answer = (): void => undefined;
-  const late = new Promise<never[]>((resolve) => (answer = () => resolve([])));
-  const finds = jest.spyOn(systemd, 'findUnits').mockReturnValueOnce(late);
+  systemd.beforeFind = () => new Promise((resolve) => (answer = resolve));
   await cluster.write('new.service', sleeper);
   await cluster.destroy('new.service');
   answer();
   await cluster.clock.advance(1_500);
-  expect(finds).toHaveBeenCalledTimes(1);
+  expect(systemd.finds).toBe(1);
   expect(jobsOf('new.service')).toEqual([]);
 });
 
 test.each([1, 2])(
   'if question %i about a new unit fails, it still starts once',
   async (failing) => {
-    const find = systemd.findUnits.bind(systemd);
-    let calls = 0;
-    jest.spyOn(systemd, 'findUnits').mockImplementation((names) => {
-      calls += 1;
-      return calls === failing ? Promise.reject(new Error('no answer')) : find(names);
-    });
+    systemd.beforeFind = async () => {
+      if (systemd.finds === failing) throw new Error('no answer');
+    };
     await cluster.write('new.service', sleeper);
-    expect(calls).toBe(failing);
+    expect(systemd.finds).toBe(failing);
     expect(jobsOf('new.service')).toEqual(['start']);
     expect(await cluster.states('new.service')).toMatchObject([{ activeState: 'active' }]);
   },

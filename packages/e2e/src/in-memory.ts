@@ -24,7 +24,8 @@ const log = {
 /** A machine in memory. Its systemd and its disk outlive the musterd that runs on it. */
 export class MemoryMachine {
   readonly id: string;
-  readonly systemd: FakeSystemd;
+  /** A test may replace it before musterd starts. */
+  systemd: FakeSystemd;
   /** The machine's podman, from the next start of musterd on. */
   containers: FakeContainers | undefined;
   readonly credentials = new MemoryCredentialFiles();

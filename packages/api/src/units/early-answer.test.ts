@@ -8,8 +8,10 @@ const name = 'web.service';
 const machine = '1'.repeat(32);
 let cluster: PlacedCluster;
 let clock: VirtualClock;
+let reads: number;
 
 beforeEach(() => {
+  reads = 0;
   clock = new VirtualClock();
   cluster = new PlacedCluster();
   cluster.addMachine(machine, '10.0.0.1');
@@ -28,8 +30,12 @@ async function wait(
   more: Partial<WaitRequest> = {},
   meanwhile?: () => void,
 ): ReturnType<typeof earlyAnswer> {
+  const detail: PlacedCluster['units']['detail'] = (unit) => {
+    reads += 1;
+    return cluster.units.detail(unit);
+  };
   const answer = earlyAnswer(
-    { units: cluster.units, globals: new GlobalUnits(), clock },
+    { units: { ...cluster.units, detail }, globals: new GlobalUnits(), clock },
     {
       units: [name],
       until: 'launched',
@@ -58,9 +64,10 @@ test('a unit that comes up while the cluster is read is reported', async () => {
 test('polling ends when the cluster has been read', async () => {
   await place();
   expect(await wait()).toBeNull();
-  const reads = jest.spyOn(cluster.units, 'detail');
+  const before = reads;
+  expect(before).toBeGreaterThan(0);
   await clock.advance(5_000);
-  expect(reads).not.toHaveBeenCalled();
+  expect(reads).toBe(before);
 });
 
 describe('the ordinary wait is left to deal with', () => {

@@ -6,8 +6,10 @@ const name = 'web.service';
 const file = '[Service]\nExecStart=/bin/sleep 1\n';
 const other = '[Service]\nExecStart=/bin/sleep 2\n';
 let cluster: PlacedCluster;
+let isCopyEmpty: boolean;
 
 beforeEach(async () => {
+  isCopyEmpty = false;
   cluster = new PlacedCluster();
   await cluster.units.cluster();
   await write({ name: 'first.service', file });
@@ -18,7 +20,8 @@ afterEach(() => cluster.close());
 function write(...requests: UnitRequest[]): ReturnType<typeof writeUnits> {
   const refuse = (): Promise<never> => Promise.reject(new Error('no machine answers'));
   const machines = { inspector: { status: refuse }, forward: refuse, self: { machineId: '' } };
-  return writeUnits({ units: cluster.units, ...machines }, requests, { by: 'test' });
+  const units = isCopyEmpty ? { ...cluster.units, seemsAbsent: () => true } : cluster.units;
+  return writeUnits({ units, ...machines }, requests, { by: 'test' });
 }
 
 test('a single new unit is written without a read', async () => {
@@ -36,7 +39,7 @@ test('nothing is written without a read while etcd does not answer', async () =>
 describe('with a copy of the cluster that lacks a stored unit', () => {
   beforeEach(async () => {
     await write({ name, file });
-    jest.spyOn(cluster.units, 'seemsAbsent').mockReturnValue(true);
+    isCopyEmpty = true;
   });
 
   test.each([

@@ -110,7 +110,7 @@ export class DownUnits {
 
   /**
    * Whether the leader may have seen that the unit was destroyed, but not yet that it was submitted
-   * again. To that leader it is no part of the group.
+   * again. That leader does not count it as down.
    */
   #mayLookDestroyed(unit: string): boolean {
     const { world, now } = this.#options;
