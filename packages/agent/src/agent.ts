@@ -51,7 +51,7 @@ export interface AgentOptions {
 }
 
 /** How many units one pass changes. The states are published before the next pass changes more. */
-const tasksPerPass = 200;
+const tasksPerPass = 100;
 
 const filesEveryMs = 30_000;
 

@@ -71,6 +71,17 @@ test('a unit with Restart=always that is stopped right after its report is start
   expect(await cluster.where('new.service')).toEqual([1]);
 });
 
+test('it stays down if it was stopped with a unit of the host that it is bound to', async () => {
+  systemd.addHostUnit('host.service', 'fragment');
+  onFirstState('new.service', () => {
+    systemd.exit('new.service');
+    systemd.exit('host.service');
+  });
+  await cluster.write('new.service', `${sleeper}Restart=always\n[Unit]\nBindsTo=host.service\n`);
+  expect(jobsOf('new.service')).toEqual(['start']);
+  expect(await cluster.where('new.service')).toEqual([]);
+});
+
 test('a new unit does not go ahead while another one waits for its next attempt', async () => {
   systemd.addHostUnit('db.service', 'mask');
   await cluster.write('db.service', sleeper);
@@ -84,6 +95,7 @@ test('a new unit does not go ahead while another one waits for its next attempt'
 test('a new unit is not started while the machine shuts down', async () => {
   systemd.isAboutToStop = true;
   await cluster.write('new.service', sleeper);
+  expect(systemd.finds).toBe(1);
   expect(jobsOf('new.service')).toEqual([]);
 });
 

@@ -3,6 +3,7 @@ import type { AgentRegistry, AgentSnapshot, Assignment, JobEnd, Systemd } from '
 import { addedAssignments } from '../decide/added-assignments.ts';
 import { planUnit } from '../decide/plan.ts';
 import type { UnitInput, UnitTask } from '../decide/plan.ts';
+import { readContent } from '../decide/unit-options.ts';
 import type { AgentState } from './applier.ts';
 import { byName } from './pass-inputs.ts';
 
@@ -66,7 +67,7 @@ export class FirstStarts {
       const task = planUnit(input, facts);
       const text = texts?.get(task?.write ?? '');
       if (task === null || text === undefined) return [];
-      return mayBeQuadlet(text) || mayNameCredentials(text) ? [] : [{ text, ...task }];
+      return needsCompletePass(text) ? [] : [{ text, ...task }];
     });
     if (tasks.length < added.length) return [];
     this.#started = added;
@@ -106,4 +107,11 @@ function isOrdinary({ role, desiredState, isLeaving, onPartition }: Assignment):
 
 function isUnknown({ checkpoint, fileHash, loaded }: UnitInput): boolean {
   return checkpoint === null && fileHash === null && loaded === null;
+}
+
+function needsCompletePass(text: string): boolean {
+  if (mayBeQuadlet(text) || mayNameCredentials(text)) return true;
+  // `Healing` has to see such a unit in one list with those that it is bound to.
+  const { restartsAlways, boundTo } = readContent(text);
+  return restartsAlways && boundTo.length > 0;
 }

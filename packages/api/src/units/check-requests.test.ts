@@ -10,12 +10,15 @@ const names = [
   'A_b.service',
   'machine.service',
   'db.timer',
+  'db-pod.service',
 ];
 const options = [
   '[Service]\nStateDirectory=data',
   '[Service]\nLoadCredential=key-%i',
   '[Service]\nType=oneshot',
   '[Unit]\nRequires=db.service',
+  '[Unit]\nRequires=db.pod',
+  '[Unit]\nWants=db.service\nAfter=db.service',
   '[Unit]\nConflicts=db@1.service',
   '[Install]\nAlias=other.service',
   '[Install]\nDefaultInstance=1',

@@ -58,14 +58,16 @@ export class UnitFileReader {
   }
 }
 
+const plainUnitOptions = new Set(['Description', 'Documentation', 'After', 'Before', 'Wants']);
+
 /** Returns a key that all names share which make no difference to the check, or else the name. */
 function likenessOf(name: string, parsed: Parsed | UnitFileSyntaxError): string {
   if (parsed instanceof UnitFileSyntaxError) return name;
-  const { type, isTemplate, prefix } = parseUnitName(name);
+  const { type, isTemplate } = parseUnitName(name);
   const isPlain = parsed.file.options.every(
-    ({ section, value }) =>
+    ({ section, name: option, value }) =>
       !value.includes('%') &&
-      (section === 'Service' || (section === 'Unit' && !value.includes(prefix))),
+      (section === 'Service' || (section === 'Unit' && plainUnitOptions.has(option))),
   );
   if (!isPlain || isTemplate || type !== 'service') return name;
   return name.includes('@') ? 'any instance' : 'any service';

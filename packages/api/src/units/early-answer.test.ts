@@ -77,6 +77,11 @@ describe('the ordinary wait is left to deal with', () => {
     expect(await wait()).toBeNull();
   });
 
+  test('a revision that etcd has not reached', async () => {
+    cluster.report(await place());
+    expect(await wait({ afterRevision: cluster.store.revision + 1 })).toBeNull();
+  });
+
   test('a failure', async () => {
     cluster.report(await place(), { activeState: 'failed', result: 'exit-code' });
     expect(await wait()).toBeNull();
@@ -85,6 +90,7 @@ describe('the ordinary wait is left to deal with', () => {
   test('a global unit', async () => {
     cluster.report(await place('[X-Fleet]\nGlobal=true\n'));
     expect(await wait()).toBeNull();
+    expect(reads).toBe(1);
   });
 
   test('several units of which only one is up', async () => {

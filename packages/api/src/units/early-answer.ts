@@ -49,7 +49,8 @@ async function poll(
     await sources.clock.sleep(Math.min(maxPauseMs, attempt * firstPauseMs), signal);
     if (signal.aborted) return null;
     const lines = await Promise.all(names.map((name) => doneLine(sources, request, name)));
-    if (lines.every((line) => line !== null))
+    if (lines.includes('give-up')) return null;
+    if (lines.every((line) => typeof line === 'object'))
       return [...lines, { type: 'end', done: lines.length, failed: 0, pending: [] }];
   }
 }
@@ -58,10 +59,10 @@ async function doneLine(
   { units, globals }: Sources,
   request: Required<WaitRequest>,
   name: string,
-): Promise<WaitLine | null> {
+): Promise<WaitLine | 'pending' | 'give-up'> {
   const detail = await units.detail(name);
-  if (detail === null || detail.revision < request.afterRevision) return null;
-  if (globals.constraintsOf(detail.unit, detail.file) !== null) return null;
+  if (detail === null || detail.revision < request.afterRevision) return 'give-up';
+  if (globals.constraintsOf(detail.unit, detail.file) !== null) return 'give-up';
   const subject = {
     unit: detail.unit,
     assignments: new Map(detail.assignments.map((each) => [each.machine, each])),
@@ -71,7 +72,7 @@ async function doneLine(
     machines: new Map<string, never>(),
   };
   const outcome = waitOutcome(subject, request);
-  if (outcome.type !== 'done') return null;
+  if (outcome.type !== 'done') return outcome.type === 'pending' ? 'pending' : 'give-up';
   const machines = await Promise.all(
     outcome.machines.map(async (id) => ({
       id,

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { StoreFullError } from '@muster/core';
 import type { Origin, Unit, UnitRegistry, UnitWrite } from '@muster/core';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { needsPlacements, decideUnitWrite } from './decide-unit-write.ts';
@@ -9,7 +10,7 @@ import type {
   UnitContext,
   UnitDecision,
 } from './decide-unit-write.ts';
-import { UnitsRefusedError } from '../http/http-error.ts';
+import { HttpError, UnitsRefusedError } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
 import { renderOwner } from '../render/render.ts';
 import type { LiveStateOptions } from './live-states.ts';
@@ -95,9 +96,15 @@ async function createUnread(
     ...context,
   });
   if (problemsOf(decided, reader).length > 0) return null;
-  const warnings = await checkInCluster(registry, decided);
-  const result = (await carryOut(registry, decided, reader)).get(request.name);
-  return result?.result === 'created' ? withWarnings(result, warnings) : null;
+  try {
+    const warnings = await checkInCluster(registry, decided);
+    const result = (await carryOut(registry, decided, reader)).get(request.name);
+    return result?.result === 'created' ? withWarnings(result, warnings) : null;
+  } catch (error) {
+    // These refusals do not apply if the unit is stored already.
+    if (error instanceof HttpError || error instanceof StoreFullError) return null;
+    throw error;
+  }
 }
 
 /** What a request would do to one unit. */
