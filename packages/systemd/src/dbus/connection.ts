@@ -119,7 +119,8 @@ export class BusConnection {
     const described = what.join(' ');
     const isSlow = call.isSlow === true;
     if (isSlow) this.#slowCalls += 1;
-    this.#batchWrites();
+    // Jobs are always sent together, because systemd orders only those that are queued together.
+    if (isSlow || this.#pending.size >= unbatchedCalls) this.#batchWrites();
     const answer = this.#limited<readonly unknown[]>(
       described,
       isSlow ? slowLimitMs : callLimitMs,
@@ -147,9 +148,9 @@ export class BusConnection {
     });
   }
 
-  /** Sends the first calls at once, and the others of this turn of the event loop in one write. */
+  /** Sends all further calls of this turn of the event loop in one write. */
   #batchWrites(): void {
-    if (this.#pending.size < unbatchedCalls || this.#stream.writableCorked > 0) return;
+    if (this.#stream.writableCorked > 0) return;
     this.#stream.cork();
     setImmediate(() => this.#stream.uncork());
   }
