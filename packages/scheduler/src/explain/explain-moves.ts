@@ -22,7 +22,10 @@ export function explainDrain(
     found.set(unit, { unit, type: 'failed', to: null, order: null, reason });
   }
   for (const { units, from, to, order, reason, asker } of movesUnderWay(snapshot.moves)) {
-    if (from !== machine && !(asker.type === 'drain' && asker.machine === machine)) continue;
+    const isOfDrain = asker.type === 'drain' && asker.machine === machine;
+    if (from !== machine && !isOfDrain) continue;
+    // The leader writes `drained` before it removes the last moves, which are complete by then.
+    if (isOfDrain && task?.state === 'drained') continue;
     for (const unit of units) found.set(unit, { unit, type: 'moves', to, order, reason });
   }
   const host = hosts.get(machine);
