@@ -18,7 +18,7 @@ export class JobEnds {
   readonly #applier: Pick<Applier, 'couldNotStop'>;
   /** Jobs that have ended since the last complete pass. */
   readonly #ended: JobEnd[] = [];
-  /** Those of them that are in the checkpoints already. A failed pass leaves them in `#ended`. */
+  /** These ends are in the checkpoints already. A failed pass leaves them in `#ended`. */
   readonly #recorded = new WeakSet<JobEnd>();
 
   constructor(options: ApplierOptions, applier: Pick<Applier, 'couldNotStop'>) {
