@@ -209,24 +209,26 @@ export class Agent {
     const checkpoints = this.#checkpoints;
     await checkpoints.retry();
     // Copied before the units are listed, so that the list shows the effect of each of these jobs.
-    const ended = this.#jobs.list();
+    const endedBefore = this.#jobs.list();
     const texts =
       this.#settled?.snapshot === snapshot
         ? source.reader
         : this.#readAhead.begin(snapshot.assignments, this.#files, source.reader);
     const known = { checkpoints, files: this.#files, isHeld: source.isHeld };
-    await this.#reportFirstStarts(snapshot, ended, known);
-    const hasNews = ended.length > 0 || this.#hasSystemdChanged;
+    await this.#reportFirstStarts(snapshot, endedBefore, known);
+    const hasNews = endedBefore.length > 0 || this.#hasSystemdChanged;
     const starts = hasNews ? [] : await this.#firstStarts.tasks(snapshot, texts, known);
     this.#isForRequest = starts.length > 0;
     if (starts.length > 0 && !signal.aborted) return this.#act(starts, source, checkpoints);
     this.#hasSystemdChanged = false;
     const listed = await systemd.listUnits();
     const passInputs = { snapshot, listed, session: registry.session(), isHeld: this.#isHeld() };
-    if (ended.length === 0 && !this.#areFilesDue() && isSame(this.#settled, passInputs)) return;
+    if (endedBefore.length === 0 && !this.#areFilesDue() && isSame(this.#settled, passInputs))
+      return;
     this.#settled = null;
     this.#firstStarts.cancel();
     const loaded = byName(listed);
+    const ended = this.#jobs.shownIn(loaded, endedBefore);
     this.#healing.observe(ended, loaded);
     await this.#jobs.record(ended, checkpoints);
     await this.#jobs.recordLost(loaded, checkpoints);

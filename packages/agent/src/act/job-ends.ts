@@ -35,7 +35,19 @@ export class JobEnds {
     return [...this.#ended];
   }
 
-  /** @param handled - a result of `list` */
+  /**
+   * Returns the ends whose effect a list of units shows. A job that ended while the list was on its
+   * way is among them if it was requested before, and the list does not have it any more.
+   * @param before - the result of `list` when the list of units was requested
+   */
+  shownIn(loaded: ReadonlyMap<string, LoadedUnit>, before: readonly JobEnd[]): readonly JobEnd[] {
+    const isShown = ({ unit, type }: JobEnd): boolean =>
+      this.awaited.get(unit)?.type === type && loaded.get(unit)?.job == null;
+    const firstLate = this.#ended.findIndex((end, i) => i >= before.length && !isShown(end));
+    return firstLate < 0 ? this.list() : this.#ended.slice(0, firstLate);
+  }
+
+  /** @param handled - a result of `shownIn` */
   remove(handled: readonly JobEnd[]): void {
     this.#ended.splice(0, handled.length);
   }
