@@ -130,3 +130,15 @@ test.each([1, 2])(
     expect(await cluster.states('new.service')).toMatchObject([{ activeState: 'active' }]);
   },
 );
+
+test.each([
+  ['is started again', '', ['start', 'start']],
+  ['and OnPartition=stop stays down', '[X-Fleet]\nOnPartition=stop\n', ['start', 'stop']],
+])('without etcd, a new unit with Restart=always %s', async (_, options, jobs) => {
+  await cluster.write('new.service', `${sleeper}Restart=always\n${options}`);
+  cluster.store.outage(true, 'm1');
+  await cluster.clock.advance(30_000);
+  if (options === '') systemd.exit('new.service');
+  await cluster.clock.advance(30_000);
+  expect(jobsOf('new.service')).toEqual(jobs);
+});

@@ -17,6 +17,7 @@ import type { ConnectivityTracker } from './store/connectivity.ts';
 import type { StoreIdentityCheck } from './view/store-identity.ts';
 import type { Keys } from './records/keys.ts';
 import { Informer } from './view/informer.ts';
+import { RecentFiles } from './view/recent-files.ts';
 import type { Change } from './view/diff.ts';
 import { Listeners } from './store/listeners.ts';
 import type { Presence } from './presence/presence.ts';
@@ -47,6 +48,7 @@ export class StoreAgentRegistry implements AgentRegistry {
   readonly #options: AgentRegistryOptions;
   readonly #informer: Informer;
   readonly #states: StateWriter;
+  readonly #recentFiles = new RecentFiles();
   readonly #changed = new Listeners();
   readonly #assignments = new Map<string, Assignment>();
   readonly #unreadable = new Set<string>();
@@ -129,15 +131,22 @@ export class StoreAgentRegistry implements AgentRegistry {
   async unitFiles(hashes: readonly string[]): Promise<ReadonlyMap<string, string>> {
     const { store, keys } = this.#options;
     const files = new Map<string, string>();
-    const unique = [...new Set(hashes)];
-    for (let i = 0; i < unique.length; i += filesPerTxn) {
-      const chunk = unique.slice(i, i + filesPerTxn);
+    const missing: string[] = [];
+    for (const hash of new Set(hashes)) {
+      const text = this.#recentFiles.get(hash);
+      if (text === undefined) missing.push(hash);
+      else files.set(hash, text);
+    }
+    for (let i = 0; i < missing.length; i += filesPerTxn) {
+      const chunk = missing.slice(i, i + filesPerTxn);
       const { gets } = await store.txn({
         success: chunk.map((hash) => get(oneKey(keys.file(hash)))),
       });
       for (const [n, hash] of chunk.entries()) {
         const stored = gets[n]?.keys[0];
-        if (stored !== undefined) files.set(hash, stored.value);
+        if (stored === undefined) continue;
+        files.set(hash, stored.value);
+        this.#recentFiles.add(hash, stored.value);
       }
     }
     return files;

@@ -32,6 +32,7 @@ export interface AgentRegistry {
   onChange(listener: () => void): Unsubscribe;
   /**
    * Returns the texts of unit files by hash. A hash that is not stored is missing from the result.
+   * A text that was read before may come from memory, so an answer does not show that etcd is there.
    * @throws {StoreUnavailableError}
    */
   unitFiles(hashes: readonly string[]): Promise<ReadonlyMap<string, string>>;
