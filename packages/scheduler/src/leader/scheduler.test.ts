@@ -184,3 +184,25 @@ test('a new leader plans nothing while the view is older than its leadership', a
 test('if the answer to a write is lost, the cluster is read again', async () => {
   expect(await leadFor(60_000, () => null)).toEqual(['commit', 'anew']);
 });
+
+test('a refused change in a large plan is not logged as written', async () => {
+  const cluster = new PlannedCluster().machine('m1').machine('m2');
+  for (let i = 10; i < 50; i += 1) cluster.unit(`u${i}.service`);
+  const isRefused = ({ unit }: PlacementChange): boolean => unit === 'u11.service';
+  const logged: unknown[] = [];
+  await lead(1000, {
+    fence: 1,
+    view: {
+      snapshot: () => cluster.snapshot(),
+      atLeast: () => Promise.resolve(cluster.snapshot()),
+      refresh: () => Promise.resolve(),
+    },
+    log: { ...silent, info: (fields) => void logged.push(fields) },
+    commit: (changes) => {
+      cluster.write(changes.filter((change) => !isRefused(change)));
+      return Promise.resolve(changes.map((each) => (isRefused(each) ? 'conflict' : 'committed')));
+    },
+  });
+  expect(JSON.stringify(logged)).toContain('u12.service');
+  expect(JSON.stringify(logged)).not.toContain('u11.service');
+});

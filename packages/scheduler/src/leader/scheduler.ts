@@ -29,6 +29,7 @@ import { Planner } from '../planner/planner.ts';
 import { Reboots } from './reboots.ts';
 import { Rollouts } from './rollouts.ts';
 import { writeMoves } from './write-moves.ts';
+import { writeOrder } from './write-order.ts';
 import { writeRebalanceRecord } from './write-rebalance.ts';
 import { countMoves } from './plan-counts.ts';
 import type { PlanCounts } from './plan-counts.ts';
@@ -307,12 +308,13 @@ export class Scheduler {
     }
     const writtenAt = clock.monotonic();
     readYourWrites.begin();
-    const results = await leadership.commit(plan.changes);
+    const changes = writeOrder(plan.changes);
+    const results = await leadership.commit(changes);
     observer?.committed(results);
-    const committed = plan.changes.filter((_, i) => results[i] === 'committed');
+    const committed = changes.filter((_, i) => results[i] === 'committed');
     readYourWrites.end(committed);
     logChanges(this.#options.log, committed);
-    const refused = plan.changes.filter((_, i) => results[i] === 'conflict');
+    const refused = changes.filter((_, i) => results[i] === 'conflict');
     if (refused.length > 0) planAgain();
     await writeAddresses(access, addresses);
     await readYourWrites.catchUp(signal);
