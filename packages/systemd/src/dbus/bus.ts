@@ -1,16 +1,13 @@
 import type { CallObserver, Clock, Log } from '@muster/core';
 import { SystemdRefusedError, SystemdUnavailableError, backoffMs } from '@muster/core';
 import { BusConnection } from './connection.ts';
-import type { BusCall, BusSignal } from './connection.ts';
+import type { BusCall, ConnectionOptions } from './connection.ts';
 
-export interface BusOptions {
-  readonly address: string;
+export interface BusOptions extends ConnectionOptions {
   /** Match rules, which are added on every new connection. */
   readonly matches: readonly string[];
   readonly clock: Clock;
   readonly log: Log;
-  /** Must not throw. */
-  readonly onSignal: (signal: BusSignal) => void;
   /** Called for every new connection. What was known before may be out of date. */
   readonly onConnected: () => void;
   readonly onLost: () => void;
@@ -72,8 +69,8 @@ export class MessageBusLink {
   }
 
   async #connect(): Promise<BusConnection> {
-    const { address, matches, onSignal } = this.#options;
-    const connection = openConnection(address, onSignal);
+    const { matches } = this.#options;
+    const connection = openConnection(this.#options);
     const giveUp = (): void => connection.close();
     this.#closing.signal.addEventListener('abort', giveUp);
     try {
@@ -127,11 +124,11 @@ export class MessageBusLink {
   }
 }
 
-function openConnection(address: string, onSignal: BusOptions['onSignal']): BusConnection {
+function openConnection(options: ConnectionOptions): BusConnection {
   try {
-    return new BusConnection({ address, onSignal });
+    return new BusConnection(options);
   } catch (cause) {
-    throw new SystemdUnavailableError(`the message bus address ${address} cannot be used`, {
+    throw new SystemdUnavailableError(`the message bus address ${options.address} cannot be used`, {
       cause,
     });
   }

@@ -19,7 +19,7 @@ export interface BusCall {
   readonly body?: readonly unknown[];
   /**
    * The call blocks the receiver, as a daemon-reload does. It may take 30 s, and calls that wait
-   * behind it get more time too.
+   * behind it get more time too. It is sent together with the other calls of this turn.
    */
   readonly isSlow?: boolean;
 }
@@ -36,6 +36,8 @@ export interface ConnectionOptions {
   readonly address: string;
   /** Called while a batch of messages is being parsed. It must not throw. */
   readonly onSignal: (signal: BusSignal) => void;
+  /** Returns how many signals are still due. If there are many, several are read at once. */
+  readonly expectedSignals?: () => number;
 }
 
 const callLimitMs = 5_000;
@@ -85,7 +87,9 @@ export class BusConnection {
     this.#bus = sessionBus({ busAddress: options.address });
     this.#bus.on('error', (error: unknown) => this.#fail(`its connection failed: ${text(error)}`));
     this.#bus.on('message', (message) => {
-      if (message.type === MessageType.SIGNAL) options.onSignal(toSignal(message));
+      if (message.type !== MessageType.SIGNAL) return;
+      options.onSignal(toSignal(message));
+      this.#pacer.signalled(options.expectedSignals?.() ?? 0);
     });
     // dbus-next does not report it when the other side closes the connection normally.
     this.#inner = requireInstance(Reflect.get(this.#bus, '_connection'), EventEmitter);
@@ -119,7 +123,7 @@ export class BusConnection {
     const described = what.join(' ');
     const isSlow = call.isSlow === true;
     if (isSlow) this.#slowCalls += 1;
-    // Jobs are always sent together, because systemd orders only those that are queued together.
+    // Jobs of one turn go out in one write, because systemd orders only those that are queued together.
     if (isSlow || this.#pending.size >= unbatchedCalls) this.#batchWrites();
     const answer = this.#limited<readonly unknown[]>(
       described,

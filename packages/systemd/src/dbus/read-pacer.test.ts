@@ -1,10 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { connect, createServer } from 'node:net';
-import type { Socket } from 'node:net';
+import { connect, createServer, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pauseMs, ReadPacer } from './read-pacer.ts';
+
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 test.each([
   ['half the time of the open calls', { ms: 100, answered: 50, open: 50 }, 50],
@@ -17,9 +18,28 @@ test.each([
   expect(pauseMs(burst)).toBe(ms);
 });
 
+test.each([
+  { calls: 1, expected: 50, pauses: 1 },
+  { calls: 1, expected: 9, pauses: 0 },
+  { calls: 0, expected: 50, pauses: 0 },
+])(
+  'a signal with $expected more to come and $calls open calls causes $pauses pauses',
+  async ({ calls, expected, pauses }) => {
+    jest.useFakeTimers({ doNotFake: ['setImmediate', 'nextTick'] });
+    const pacer = new ReadPacer(new Socket());
+    pacer.sent();
+    if (calls === 0) pacer.answered();
+    jest.advanceTimersByTime(50);
+    pacer.signalled(expected);
+    await turn();
+    const timers = jest.getTimerCount();
+    jest.useRealTimers();
+    expect(timers).toBe(pauses);
+  },
+);
+
 describe('during a pause', () => {
   const server = createServer();
-  const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
   let socket: Socket;
   let peer: Socket;
 

@@ -1,5 +1,6 @@
 import type { LoadedUnit } from '@muster/core';
 import DBusBuffer from 'dbus-next/lib/dbus-buffer.js';
+import { readValues, readVariant } from './cached-signatures.ts';
 import { asArray, asString } from './dbus-values.ts';
 
 const rowSignature = 'ssssssouso';
@@ -8,10 +9,10 @@ const listSignature = `a(${rowSignature})`;
 // dbus-next decodes each message at once. For a list of units it now hands over its reader instead,
 // as the only field of the only row. This holds for all connections, so the answer of every
 // ListUnits… method has to go through `UnitRows`.
-const { read } = DBusBuffer.prototype;
 DBusBuffer.prototype.read = function (signature) {
-  return signature === listSignature ? [[[this]]] : read.call(this, signature);
+  return signature === listSignature ? [[[this]]] : readValues(this, signature);
 };
+DBusBuffer.prototype.readVariant = readVariant;
 
 export interface UnitRow {
   readonly unit: LoadedUnit;

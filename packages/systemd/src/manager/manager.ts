@@ -123,6 +123,7 @@ class LocalSystemd implements Systemd {
         this.#list.invalidate();
         this.#onSignal(signal);
       },
+      expectedSignals: () => this.#jobs.size,
       onConnected: () => {
         this.#list.invalidate();
         this.#onNewPeer();
