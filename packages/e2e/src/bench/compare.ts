@@ -1,9 +1,11 @@
+import { LeaderChangedError } from './launch.ts';
 import { measureRound } from './round.ts';
 import type { Figures } from './round.ts';
 import { alignTable } from './row.ts';
 
 /** The order alternates, because the speed of a computer drifts. */
 const turns = ['other', 'this', 'this', 'other', 'other', 'this'] as const;
+const maxRepeats = 3;
 
 /** Measures this build and another one in turn. @returns a table */
 export async function compare(
@@ -12,17 +14,31 @@ export async function compare(
   say: (text: string) => void,
 ): Promise<string> {
   const rounds: Record<'other' | 'this', Figures[]> = { other: [], this: [] };
+  const repeats = { other: 0, this: 0 };
+  const measure = async (build: keyof typeof rounds, withRest: boolean): Promise<Figures> => {
+    try {
+      return await measureRound(build === 'this' ? 'dist' : other, withRest);
+    } catch (error) {
+      if (!(error instanceof LeaderChangedError) || repeats[build] === maxRepeats) throw error;
+      repeats[build] += 1;
+      say('the leader has changed, so the round is repeated');
+      return measure(build, withRest);
+    }
+  };
   for (const build of turns) {
     say(`${build} build, round ${rounds[build].length + 1}`);
     // Measuring the cluster at rest takes most of the time.
     const withRest = !isQuick || rounds[build].length === 0;
-    rounds[build].push(await measureRound(build === 'this' ? 'dist' : other, withRest));
+    const figures = await measure(build, withRest);
+    for (const [name, value] of Object.entries(figures)) say(`  ${name}: ${value.toFixed(2)}`);
+    rounds[build].push(figures);
   }
   const cells = Object.keys(rounds.this[0] ?? {}).map((name) => [
     name,
     summary(rounds.other, name),
     summary(rounds.this, name),
   ]);
+  cells.push(['rounds repeated after a change of leader', `${repeats.other}`, `${repeats.this}`]);
   return alignTable(['mean (rounds)', 'other build', 'this build'], cells);
 }
 

@@ -60,11 +60,15 @@ export async function withoutMusterd<T>(cluster: Cluster, measure: () => Promise
   return result;
 }
 
-/** @throws if the leader has changed since `withoutMusterd`, which would distort a comparison */
+export class LeaderChangedError extends Error {}
+
+/** @throws {LeaderChangedError} A new leader since `withoutMusterd` would distort a comparison. */
 export async function assertSameLeader(cluster: Cluster): Promise<void> {
   const { leader } = await (await cluster.api()).cluster();
   if (cluster.numbers.get(leader?.machine ?? '') === cluster.machines) return;
-  throw new Error('the leader changed during the measurement: run nothing else, and try again');
+  throw new LeaderChangedError(
+    'the leader changed during the measurement: run nothing else, and try again',
+  );
 }
 
 /** Measures systemd alone. @returns ms */
