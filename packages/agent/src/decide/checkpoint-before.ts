@@ -17,12 +17,6 @@ export function checkpointBefore(
   if (previous !== null && previous.incarnation === task.checkpoint.incarnation)
     return { ...previous, ...pending };
   // The empty hash makes systemd read the unit file again after a crash.
-  return {
-    ...task.checkpoint,
-    answers: 0,
-    hash: '',
-    desiredState: 'loaded',
-    ...pending,
-    wasStarted: false,
-  };
+  const untouched = { answers: 0, hash: '', desiredState: 'loaded', wasStarted: false } as const;
+  return Object.assign({}, task.checkpoint, untouched, pending);
 }

@@ -127,10 +127,10 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
     remove: false,
     checkpoint,
     isHealing: requested.isHealing,
+    revision: assignment.modRevision,
     ...(startsUnit(requested.job) && needsWrite && facts.fenced.has(input.unit)
       ? { wasFenced: true }
       : {}),
-    revision: assignment.modRevision,
   };
 }
 
@@ -361,15 +361,15 @@ function checkpointAfter({
     answers: assignment.modRevision,
     incarnation: assignment.incarnation,
     hash: assignment.hash,
-    ...(running === undefined || running === assignment.hash ? {} : { runsWith: running }),
     desiredState: assignment.desiredState,
     restarts: assignment.restarts,
-    ...(assignment.starts === undefined ? {} : { starts: assignment.starts }),
-    ...(assignment.createRevision === undefined ? {} : { stay: assignment.createRevision }),
-    ...credentialRevisions(assignment.credentialRevision, checkpoint?.providedRevision),
     pending: null,
     wasStarted:
       startsUnit(job) || checkpoint?.pending === 'start' || (checkpoint?.wasStarted ?? false),
     jobResult: job === null ? (checkpoint?.jobResult ?? null) : null,
+    ...(running === undefined || running === assignment.hash ? {} : { runsWith: running }),
+    ...(assignment.starts === undefined ? {} : { starts: assignment.starts }),
+    ...(assignment.createRevision === undefined ? {} : { stay: assignment.createRevision }),
+    ...credentialRevisions(assignment.credentialRevision, checkpoint?.providedRevision),
   };
 }

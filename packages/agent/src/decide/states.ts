@@ -50,16 +50,16 @@ export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
     activeState,
     subState: loaded?.subState ?? 'dead',
     result: deriveResult(input, evidence),
-    ...(exit === null ? {} : { exit }),
-    ...(flaps ? { flapping: evidence.flapping } : {}),
-    // Further attempts after a failure are not reported, because each would cost two writes.
-    ...(pulling === undefined || evidence.problem !== null ? {} : { pulling }),
     problem: deriveProblem(input, evidence),
     since: isSame ? previous.since : evidence.now,
     bootId: evidence.bootId,
     invocationId,
     hash: checkpoint?.hash ?? assignment?.hash ?? '',
     answers: deriveAnswers(input, evidence),
+    ...(exit === null ? {} : { exit }),
+    ...(flaps ? { flapping: evidence.flapping } : {}),
+    // Further attempts after a failure are not reported, because each would cost two writes.
+    ...(pulling === undefined || evidence.problem !== null ? {} : { pulling }),
   };
 }
 

@@ -1,4 +1,5 @@
 import { Writer } from 'protobufjs/minimal.js';
+import type { Long } from 'protobufjs/minimal.js';
 import type { Compare, Delete, Get, Put, Txn } from '../store/store.ts';
 
 /** The tags of protobuf, for a field with a number and for one with a length. */
@@ -43,7 +44,13 @@ function writeOp(writer: Writer, op: Put | Delete | Get): Writer {
 
 function writePut(writer: Writer, { key, value, lease }: Put): Writer {
   writer.uint32(sized(1)).string(key).uint32(sized(2)).string(value);
-  return lease === null ? writer : writer.uint32(varint(3)).int64(lease);
+  return lease === null ? writer : writer.uint32(varint(3)).int64(toLong(lease));
+}
+
+/** protobufjs would convert the digits in JavaScript, which takes longer than the rest of a put. */
+function toLong(digits: string): Long {
+  const value = BigInt(digits);
+  return { low: Number(value & 0xffff_ffffn), high: Number(value >> 32n), unsigned: false };
 }
 
 function writeGet(writer: Writer, { range, limit, revision, newestFirst }: Get): Writer {

@@ -74,12 +74,12 @@ export function parseUnit(name: string, stored: StoredKey): Parsed<Unit> {
     hash: f.matching('hash', hash, hashWords),
     desiredState: f.oneOf('desiredState', desiredStates),
     restarts: f.count('restarts'),
-    ...readPerMachine(f.optionalObjects('perMachine')),
-    ...readRolling(f.optionalObject('rolling')),
-    ...readOwner(f.optionalObject('project')),
     origin: readOrigin(f.object('origin')),
     createRevision: stored.createRevision,
     modRevision: stored.modRevision,
+    ...readPerMachine(f.optionalObjects('perMachine')),
+    ...readRolling(f.optionalObject('rolling')),
+    ...readOwner(f.optionalObject('project')),
   }));
 }
 
@@ -178,17 +178,17 @@ export function parseAssignment(
       hash: f.matching('hash', hash, hashWords),
       desiredState: f.oneOf('desiredState', assignedStates),
       restarts: f.count('restarts'),
-      ...(starts === undefined ? {} : { starts }),
-      ...(credentialRevision === undefined ? {} : { credentialRevision }),
       incarnation: f.count('incarnation'),
       role: f.oneOf('role', roles),
+      reason: f.text('reason'),
+      createRevision: stored.createRevision,
+      modRevision: stored.modRevision,
+      ...(starts === undefined ? {} : { starts }),
+      ...(credentialRevision === undefined ? {} : { credentialRevision }),
       // A later version may write other words. They count as absent.
       ...(f.optionalText('onPartition') === 'stop' ? { onPartition: 'stop' } : {}),
       ...(f.isMarked('isLeaving') ? { isLeaving: true } : {}),
-      reason: f.text('reason'),
       ...timeOf(f),
-      createRevision: stored.createRevision,
-      modRevision: stored.modRevision,
     };
   });
 }
@@ -206,9 +206,9 @@ export function parsePlacement(unit: string, stored: StoredKey): Parsed<Placemen
       machines: f
         .objects('machines')
         .map((m) => ({ machine: m.text('machine'), role: m.oneOf('role', roles) })),
+      modRevision: stored.modRevision,
       ...readFailures(f.optionalObject('failures')),
       ...(kept === undefined ? {} : { hash: kept }),
-      modRevision: stored.modRevision,
     };
   });
 }

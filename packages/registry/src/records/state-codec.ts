@@ -35,9 +35,6 @@ export function parseState(
     activeState: f.text('activeState'),
     subState: f.text('subState'),
     result: f.textOrNull('result'),
-    ...readExit(f.optionalObject('exit')),
-    ...readFlapping(f.optionalCount('flapping')),
-    ...readPulling(f.optionalText('pulling')),
     problem: f.textOrNull('problem'),
     since: f.amount('since'),
     bootId: f.text('bootId'),
@@ -45,6 +42,9 @@ export function parseState(
     hash: f.text('hash'),
     answers: f.count('answers'),
     modRevision: stored.modRevision,
+    ...readExit(f.optionalObject('exit')),
+    ...readFlapping(f.optionalCount('flapping')),
+    ...readPulling(f.optionalText('pulling')),
   }));
 }
 

@@ -98,6 +98,7 @@ export function allocate(
 }
 
 export function deallocate(hostResources: HostResources, reason: Reason, name: string): void {
+  if (!hostResources.allocations.has(name)) return;
   allocate(hostResources, reason, { name, requirements: { resources: null } });
 }
 

@@ -32,14 +32,12 @@ export function allocatePreviousContent(
   { unit, machine }: { readonly unit: string; readonly machine: string },
 ): void {
   const current = units.get(unit)?.hash;
-  for (const [reason, records] of [
-    ['assigned', assignments],
-    ['running', states],
-  ] as const) {
-    const hash = records.get(unit)?.get(machine)?.hash;
+  const update = (reason: 'assigned' | 'running', hash: string | undefined): void => {
     const isOther = hash !== undefined && hash !== current;
     const user = isOther ? readResourceUser(unit, files.get(hash)) : null;
     if (user === null) deallocate(hostResources, reason, unit);
     else allocate(hostResources, reason, user);
-  }
+  };
+  update('assigned', assignments.get(unit)?.get(machine)?.hash);
+  update('running', states.get(unit)?.get(machine)?.hash);
 }

@@ -72,11 +72,11 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
     placementRevision: placement?.modRevision ?? 0,
     assign,
     withdraw,
+    placement: placementOf(name, { machines, failures, hash }),
     ...(whileAbsent.length === 0 ? {} : { whileAbsent }),
     ...(whileShutDown.size === 0 ? {} : { whileShutDown }),
     ...(isNewSomewhere ? { lastCordon: snapshot.lastCordon } : {}),
     ...home,
-    placement: placementOf(name, { machines, failures, hash }),
   });
 }
 
@@ -195,11 +195,11 @@ export function assignmentFor(
     hash,
     desiredState: desiredState === 'launched' && place.role !== 'successor' ? 'launched' : 'loaded',
     restarts,
-    ...(starts === 0 ? {} : { starts }),
     incarnation: isKept ? stored.incarnation : unit.createRevision,
     role: place.role,
-    ...(isBound ? { onPartition: 'stop' } : {}),
     reason: place.reason,
+    ...(starts === 0 ? {} : { starts }),
+    ...(isBound ? { onPartition: 'stop' } : {}),
   };
   const credentialRevision = credentialRevisionFor(model, next, {
     stored,

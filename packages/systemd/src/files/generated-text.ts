@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash as digest } from 'node:crypto';
 
 /**
  * Puts a line before a generated service that ties it to its source. The generator cannot be run
@@ -14,5 +14,5 @@ export function matchesHash(text: string, hash: string): boolean {
 }
 
 function sha1(text: string): string {
-  return createHash('sha1').update(text).digest('hex');
+  return digest('sha1', text);
 }

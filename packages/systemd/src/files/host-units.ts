@@ -1,5 +1,4 @@
 import { lstatSync, readdirSync, readlinkSync, statSync } from 'node:fs';
-import { join } from 'node:path';
 import { templateOf } from '../dbus/unit-names.ts';
 
 /** Returns the load path without muster's directory, which may appear there under another path. */
@@ -25,7 +24,7 @@ export function hostUnitConflict(name: string, directories: readonly string[]): 
   if (listed !== null && !candidates.some((candidate) => listed.has(candidate))) return null;
   for (const directory of directories) {
     for (const candidate of candidates) {
-      const path = join(directory, candidate);
+      const path = `${directory}/${candidate}`;
       if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) return describe(path, name);
     }
   }

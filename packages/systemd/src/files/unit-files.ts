@@ -136,7 +136,7 @@ export class UnitFiles {
     }
     const conflict = hostUnitConflict(name, hostDirectories);
     if (conflict !== null) return { type: 'refused', reason: conflict };
-    const path = join(this.directory, name);
+    const path = `${this.directory}/${name}`;
     const hash = this.#hashAt(name);
     if (hash === null) return { type: 'refused', reason: this.#describe(name) };
     const links = this.#linksOf(name, file.text);
@@ -204,7 +204,7 @@ export class UnitFiles {
 
   /** null: there is something that is not muster's. undefined: there is nothing. */
   #hashAt(name: string): string | null | undefined {
-    const found = lstatSync(join(this.directory, name), { throwIfNoEntry: false });
+    const found = lstatSync(`${this.directory}/${name}`, { throwIfNoEntry: false });
     return found === undefined ? undefined : this.#hashOf(name, found);
   }
 
@@ -291,7 +291,7 @@ export class UnitFiles {
 
   #replace(path: string, content: string): void {
     this.#temporaries += 1;
-    const temporary = join(this.directory, `${temporaryPrefix}${process.pid}-${this.#temporaries}`);
+    const temporary = `${this.directory}/${temporaryPrefix}${process.pid}-${this.#temporaries}`;
     replaceFile(path, content, { temporary, mode: 0o644 });
   }
 
