@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 
 /** The cases that can be measured alone. */
-const cases = ['apply', 'containers', 'drain', 'join', 'names', 'outage', 'sync'] as const;
+const cases = ['apply', 'containers', 'drain', 'join', 'names', 'outage', 'start', 'sync'] as const;
 
 export interface Arguments {
   /** Fewer samples and a shorter idle time. The results are not saved. */
@@ -13,7 +13,7 @@ export interface Arguments {
   readonly against: string | null;
 }
 
-export const usage = `npm run bench -- [--quick] [--only ${cases.join('|')} | --against DIR]
+export const usage = `npm run bench -- [--quick] [--only ${cases.join('|')}] [--against DIR]
 
 How fast muster is and what it costs on four machines of a lab, with systemd alone measured in the
 same run. Needs root. Results go to bench/results/; with --quick, for a first look, nowhere.
@@ -35,7 +35,9 @@ export function readArguments(args: readonly string[]): Arguments {
     throw new Error(`--only ${values.only}: the cases that can run alone are ${cases.join(', ')}`);
   }
   const { against = null } = values;
-  if (against !== null && only !== null) throw new Error('use either --only or --against');
+  if (against !== null && only !== null && only !== 'start') {
+    throw new Error(`--only ${only}: with --against, only the case start can run alone`);
+  }
   if (against !== null && !existsSync(`${against}/musterd.cjs`)) {
     throw new Error(`--against ${against}: it has no musterd.cjs; scripts/build-release makes one`);
   }

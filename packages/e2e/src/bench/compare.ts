@@ -3,6 +3,8 @@ import { measureRound } from './round.ts';
 import type { Figures } from './round.ts';
 import { alignTable } from './row.ts';
 
+export type ByBuild<T> = Readonly<Record<'other' | 'this', T>>;
+
 /** The order alternates, because the speed of a computer drifts. */
 const turns = ['other', 'this', 'this', 'other', 'other', 'this'] as const;
 const maxRepeats = 3;
@@ -13,7 +15,7 @@ export async function compare(
   isQuick: boolean,
   say: (text: string) => void,
 ): Promise<string> {
-  const rounds: Record<'other' | 'this', Figures[]> = { other: [], this: [] };
+  const rounds: ByBuild<Figures[]> = { other: [], this: [] };
   const repeats = { other: 0, this: 0 };
   const measure = async (build: keyof typeof rounds, withRest: boolean): Promise<Figures> => {
     try {
@@ -33,13 +35,18 @@ export async function compare(
     for (const [name, value] of Object.entries(figures)) say(`  ${name}: ${value.toFixed(2)}`);
     rounds[build].push(figures);
   }
-  const cells = Object.keys(rounds.this[0] ?? {}).map((name) => [
+  const cells = summaryRows(rounds);
+  cells.push(['rounds repeated after a change of leader', `${repeats.other}`, `${repeats.this}`]);
+  return alignTable(['mean (rounds)', 'other build', 'this build'], cells);
+}
+
+/** Returns a row for each figure: its name, and its values in the other build and in this one. */
+export function summaryRows(rounds: ByBuild<readonly Figures[]>): string[][] {
+  return Object.keys(rounds.this[0] ?? {}).map((name) => [
     name,
     summary(rounds.other, name),
     summary(rounds.this, name),
   ]);
-  cells.push(['rounds repeated after a change of leader', `${repeats.other}`, `${repeats.this}`]);
-  return alignTable(['mean (rounds)', 'other build', 'this build'], cells);
 }
 
 function summary(rounds: readonly Figures[], name: string): string {

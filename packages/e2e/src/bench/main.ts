@@ -7,6 +7,7 @@ import { measureApply } from './apply.ts';
 import { readArguments, usage } from './arguments.ts';
 import type { Arguments } from './arguments.ts';
 import { compare } from './compare.ts';
+import { compareStarts } from './compare-starts.ts';
 import { containerRows } from './containers.ts';
 import { drainRow } from './drain.ts';
 import { failoverRow, shutdownRow } from './failover.ts';
@@ -42,7 +43,9 @@ async function main(args: readonly string[]): Promise<void> {
   if (options === null) return;
   const { isQuick, only, against } = options;
   if (against !== null) {
-    const table = await compare(against, isQuick, say);
+    const table = await (only === 'start'
+      ? compareStarts(against, say)
+      : compare(against, isQuick, say));
     process.stdout.write(`\n${describeRun(isQuick)}\n\n${table}\n`);
     return;
   }
@@ -66,6 +69,7 @@ async function main(args: readonly string[]): Promise<void> {
   try {
     if (only === 'apply') await measureApply(cluster, isQuick, add);
     else if (only === 'drain') add(await drainRow(cluster, 500, { hasNames: true }));
+    else if (only === 'start') add(...(await latencyRows(cluster, { samples: 100, present: 0 })));
     else await measureAll(cluster, isQuick, add);
   } finally {
     await cluster.lab.down();
