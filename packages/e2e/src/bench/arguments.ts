@@ -34,6 +34,8 @@ export function readArguments(args: readonly string[]): Arguments {
   if (only === null && values.only !== undefined) {
     throw new Error(`--only ${values.only}: the cases that can run alone are ${cases.join(', ')}`);
   }
+  if (only === 'start' && values.quick)
+    throw new Error('--only start has no quick form: leave out --quick');
   const { against = null } = values;
   if (against !== null && only !== null && only !== 'start') {
     throw new Error(`--only ${only}: with --against, only the case start can run alone`);

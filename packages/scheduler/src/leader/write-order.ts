@@ -18,7 +18,7 @@ export function writeOrder(changes: readonly PlacementChange[]): readonly Placem
   for (const [i, change] of changes.entries()) {
     const machine = onlyReceiver(change);
     const group = machine === null ? undefined : open.get(machine);
-    // Neighbours in the plan are not separated, because `MachineOf=` may tie them together.
+    // Neighbours for the same machine stay neighbours, because `MachineOf=` may tie them together.
     if (group !== undefined && (group.length < unitsInARow || group.at(-1) === changes[i - 1])) {
       group.push(change);
       continue;
