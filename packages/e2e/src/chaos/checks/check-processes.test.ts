@@ -302,6 +302,26 @@ describe('drains and moves', () => {
     expect([...checkCopies(moved), ...checkEnds(moved)]).toEqual([]);
   });
 
+  test.each([
+    ['is a reason if it was stored in this round', 'r1', [15], []],
+    ['is no reason if it was never stored', 'r1', [], ['I1', 'I2']],
+    ['is no reason if it was stored in its own round', 'r1', [11, 15], ['I1', 'I2']],
+    ['is no reason if another one was stored', 'r2', [15], ['I1', 'I2']],
+  ])('an unanswered drain of the last round %s', (_, id, storedAt, violated) => {
+    const task = { type: 'drain', origin: { by: `${id}@chaos-1` } };
+    const moved = history({
+      rounds: [
+        { number: 1, from: 0, until: 12_000, unsettled: [] },
+        { number: 2, from: 12_000, until: 100_000, unsettled: [] },
+      ],
+      requests: [requested({ action: 'drain', machine: 1 }, { outcome: 'unknown' })],
+      changes: storedAt.map((second) => wrote(second, 'maintenance/id1', { task })),
+      processes: [ran(1, [0, 25]), ran(2, [20, null])],
+    });
+    const found = [...checkCopies(moved), ...checkEnds(moved)];
+    expect(found.map(({ invariant }) => invariant)).toEqual(violated);
+  });
+
   test('an old copy that ends before the new one runs is noticed', () => {
     const moved = history({ requests: drained, processes: [ran(1, [0, 20]), ran(2, [25, null])] });
     expect(checkEnds(moved)).toMatchObject([{ invariant: 'I2' }]);

@@ -7,7 +7,7 @@ import {
   mayLoseLease,
 } from '../faults/fault.ts';
 import type { PastFault } from '../faults/fault.ts';
-import { requestedWrites } from './requested-writes.ts';
+import { drainStoredAt, requestedWrites } from './requested-writes.ts';
 import type { RequestedWrite } from './requested-writes.ts';
 import type { CastUnit, UnitKind } from '../units.ts';
 
@@ -123,12 +123,20 @@ function mayBeMoved(
   const round = roundAt(evidence, at);
   const followers = evidence.cast.filter((other) => other.follows === name);
   const group = [name, follows, ...followers.map((other) => other.name)];
-  return evidence.requests.some(({ wish, askedAt, outcome, round: number }) => {
-    const isOfRound = number === round?.number && askedAt <= at && outcome !== 'refused';
-    if (!isOfRound) return false;
+  return evidence.requests.some((request) => {
+    const { wish, askedAt, outcome } = request;
+    if (round === null || askedAt > at || outcome === 'refused') return false;
+    if (request.round !== round.number && !isLateDrain(evidence, request, round)) return false;
     if (wish.action === 'drain') return machine === null || wish.machine === machine;
     return wish.action === 'move' && group.includes(wish.unit);
   });
+}
+
+/** Like `wasStoredIn`, for a drain. */
+function isLateDrain({ changes }: Evidence, { id, wish, outcome }: Request, round: Round): boolean {
+  if (wish.action !== 'drain' || outcome !== 'unknown') return false;
+  const storedAt = drainStoredAt(changes, id);
+  return storedAt !== null && isWithin(storedAt, round);
 }
 
 /** Whether a request explains the end: one of this round, or an older one that was stored in it. */

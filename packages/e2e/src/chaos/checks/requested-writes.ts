@@ -17,6 +17,15 @@ export function requestedWrites(changes: readonly StoreChange[]): RequestedWrite
   return [...replay(changes)].flatMap(writesIn);
 }
 
+/** Returns when the drain of a request first appeared in the store; null: it never did. */
+export function drainStoredAt(changes: readonly StoreChange[], id: string): number | null {
+  const first = changes.find(
+    ({ key, record }) =>
+      key.startsWith('maintenance/') && userIn(fieldOf(record?.['task'], 'origin')) === id,
+  );
+  return first?.seenAt ?? null;
+}
+
 function writesIn({ changed }: StoreMoment): RequestedWrite[] {
   return changed.flatMap((change) => {
     const { key, record, revision, seenAt } = change;
