@@ -12,7 +12,7 @@ import { rejectionReason } from '../constraints/filter.ts';
 
 /**
  * Keeps the record of a released copy as long as the copy may run: until its machine reports that
- * it is down. A released copy is never started, so that its record is not needed after that.
+ * it is down. muster never starts a released copy, but its timer, socket or path unit may.
  */
 export function keepReleased(
   plan: PlanState,
@@ -24,8 +24,22 @@ export function keepReleased(
     void plan.withdrawalReasons.set(`${unit} on ${machine}`, reason);
   if (!plan.model.hosts.has(machine)) {
     if (isForgotten(plan, machine)) return leaves('its machine was forgotten');
-  } else if (isDown(plan, unit, machine)) return leaves('it does not run there any more');
+  } else if (isDown(plan, unit, machine) && !mayBeTriggered(plan, assignment)) {
+    return leaves('it does not run there any more');
+  }
   wanted.set(machine, assignment);
+}
+
+/** Whether the old copy of a timer, socket or path unit there would fail without this unit's file. */
+function mayBeTriggered(plan: PlanState, { unit, machine, desiredState }: Assignment): boolean {
+  if (desiredState !== 'loaded') return false;
+  const { affinity, snapshot } = plan.model;
+  return [...affinity.of(unit), ...(affinity.followers.get(unit) ?? [])].some(
+    (peer) =>
+      /\.(?:timer|socket|path)$/.test(peer) &&
+      snapshot.assignments.get(peer)?.get(machine)?.role === 'released' &&
+      !isDown(plan, peer, machine),
+  );
 }
 
 function isDown({ model }: PlanState, unit: string, machine: string): boolean {
