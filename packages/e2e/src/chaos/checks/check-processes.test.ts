@@ -306,6 +306,7 @@ describe('drains and moves', () => {
     ['is a reason if it was stored in this round', 'r1', [15], []],
     ['is no reason if it was never stored', 'r1', [], ['I1', 'I2']],
     ['is no reason if it was stored in its own round', 'r1', [11, 15], ['I1', 'I2']],
+    ['is no reason if it was stored afterwards', 'r1', [90], ['I1', 'I2']],
     ['is no reason if another one was stored', 'r2', [15], ['I1', 'I2']],
   ])('an unanswered drain of the last round %s', (_, id, storedAt, violated) => {
     const task = { type: 'drain', origin: { by: `${id}@chaos-1` } };

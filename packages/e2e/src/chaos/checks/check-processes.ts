@@ -16,6 +16,8 @@ const longRunning: readonly UnitKind[] = ['steady', 'everywhere', 'pinned', 'exc
 
 /** A process may have been seen for this long after its program logged its end. */
 const noteMs = 1000;
+/** A change of the store may be seen this long after its effect. */
+const watchLagMs = 1000;
 
 /**
  * I1: no unit runs twice. Only a machine that others cannot reach may run a second copy, but not if
@@ -126,7 +128,8 @@ function mayBeMoved(
   return evidence.requests.some((request) => {
     const { wish, askedAt, outcome } = request;
     if (round === null || askedAt > at || outcome === 'refused') return false;
-    if (request.round !== round.number && !isLateDrain(evidence, request, round)) return false;
+    const soFar = { ...round, until: at + watchLagMs };
+    if (request.round !== round.number && !isLateDrain(evidence, request, soFar)) return false;
     if (wish.action === 'drain') return machine === null || wish.machine === machine;
     return wish.action === 'move' && group.includes(wish.unit);
   });
