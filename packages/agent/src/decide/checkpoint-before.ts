@@ -18,5 +18,6 @@ export function checkpointBefore(
     return { ...previous, ...pending };
   // The empty hash makes systemd read the unit file again after a crash.
   const untouched = { answers: 0, hash: '', desiredState: 'loaded', wasStarted: false } as const;
+  // On Node 20, a spread that adds fields takes much longer.
   return Object.assign({}, task.checkpoint, untouched, pending);
 }
