@@ -72,6 +72,7 @@ export type {
 } from './model/maintenance.ts';
 export type { Capacity, Loss, Machine, MachineSettings, Metadata } from './model/machine.ts';
 export type { DesiredState, MachineCounts, Origin, Revision, Unit } from './model/unit.ts';
+export { waitsForRestart } from './model/unit-state.ts';
 export type { UnitState } from './model/unit-state.ts';
 export type { AgentRegistry, AgentSnapshot, StateReport } from './interfaces/agent-registry.ts';
 export type {

@@ -1,3 +1,4 @@
+import { waitsForRestart } from '@muster/core';
 import type { Clock, Log, StateReport, Systemd, UnitRun } from '@muster/core';
 import type { AwaitedJob } from '../act/applier.ts';
 import { flapping, isCounterDue, noFlaps, recordCounter, recordRestarts } from './flaps.ts';
@@ -175,9 +176,4 @@ export class ObservedStates {
     if (restarts === undefined || before?.flapping !== undefined) return;
     this.#log.warn({ unit, restarts }, 'a unit is flapping');
   }
-}
-
-/** Returns whether a service has failed and waits for systemd to start it again. */
-function waitsForRestart(subState: string): boolean {
-  return subState.startsWith('auto-restart');
 }

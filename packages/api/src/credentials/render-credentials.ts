@@ -1,3 +1,4 @@
+import { waitsForRestart } from '@muster/core';
 import type { Assignment, ClusterSnapshot, Credential, Explainer, UnitState } from '@muster/core';
 import { doesAnswer } from '../render/current-state.ts';
 import { failureOf, failureStatus } from '../render/unit-failure.ts';
@@ -55,7 +56,7 @@ function afterTurn(copy: Assignment, state: UnitState | undefined, credential: s
   const unset = /^(\S+) is not set: /.exec(problem ?? '')?.[1];
   if (unset !== undefined)
     return { state: unset === credential ? 'restarting' : 'skipped', reason: problem };
-  const failure = subState.startsWith('auto-restart')
+  const failure = waitsForRestart(subState)
     ? `it ended (${failureStatus(state) ?? subState})`
     : failureOf(state);
   if (failure !== null)

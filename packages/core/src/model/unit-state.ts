@@ -47,3 +47,8 @@ export interface UnitState {
   readonly answers: Revision;
   readonly modRevision: Revision;
 }
+
+/** Returns whether a service in this sub-state has ended and waits for systemd to start it again. */
+export function waitsForRestart(subState: string): boolean {
+  return subState.startsWith('auto-restart');
+}

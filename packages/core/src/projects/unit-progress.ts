@@ -4,6 +4,7 @@ import { execFailed, failureText } from '../model/exit-status.ts';
 import { hasCountersOf } from '../model/restart-counters.ts';
 import { waitsForTurn } from '../model/rolling.ts';
 import type { Unit } from '../model/unit.ts';
+import { waitsForRestart } from '../model/unit-state.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import { traitsOf } from './unit-traits.ts';
 
@@ -99,7 +100,7 @@ function runProgress(snapshot: ClusterSnapshot, unit: Unit, state: UnitState): U
     if (traitsOf(snapshot, unit).mayEnd) return progress('done', here);
     return progress('failed', here, 'it has ended, which only Type=oneshot should');
   }
-  if (subState.startsWith('auto-restart') && exit?.status === execFailed) {
+  if (waitsForRestart(subState) && exit?.status === execFailed) {
     return progress('failed', here, failureText(unit.name, 'exit-code', exit));
   }
   if (hasEnded || activeState === 'failed') {

@@ -1,4 +1,4 @@
-import { summarizeRefusals, updateGroupOf } from '@muster/core';
+import { summarizeRefusals, updateGroupOf, waitsForRestart } from '@muster/core';
 import type { MoveOrder } from '@muster/core';
 import { evictionReason, rejectionReason } from '../constraints/filter.ts';
 import { missingResources } from '../constraints/resources.ts';
@@ -183,7 +183,7 @@ function standingOf(
     const isJob = (specs.get(name)?.endsWhenDone === true || isStarted) && isService(name);
     return isJob ? { type: 'job', reason: `${name} runs now` } : { type: 'up' };
   }
-  if (activeState === 'inactive' || subState.startsWith('auto-restart')) return { type: 'down' };
+  if (activeState === 'inactive' || waitsForRestart(subState)) return { type: 'down' };
   // It starts, or it is a oneshot that runs. `deactivating` and others end soon as well.
   return { type: 'job', reason: `${name} runs now (${activeState})` };
 }

@@ -1,4 +1,10 @@
-import { countersFor, templateOf, unitsThatMayBeDown, waitsForTurn } from '@muster/core';
+import {
+  countersFor,
+  templateOf,
+  unitsThatMayBeDown,
+  waitsForRestart,
+  waitsForTurn,
+} from '@muster/core';
 import {
   answeringState,
   hasEndedWell,
@@ -136,9 +142,7 @@ export function isDownOn(model: Model, name: string, machine: string): boolean {
   const isOver = activeState === 'inactive' || activeState === 'failed';
   // After a failed pull there is a problem, but the old container runs on.
   return (
-    isOver ||
-    (problem !== null && !isActive(model, name, machine)) ||
-    subState.startsWith('auto-restart')
+    isOver || (problem !== null && !isActive(model, name, machine)) || waitsForRestart(subState)
   );
 }
 

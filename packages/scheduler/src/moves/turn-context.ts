@@ -1,4 +1,4 @@
-import { execFailed } from '@muster/core';
+import { execFailed, waitsForRestart } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { answeringState, arrivalFailure, isHolder } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -41,7 +41,7 @@ export function hasFailedOn(model: Model, name: string, machine: string): boolea
   const state = answeringState(model, name, machine);
   if (state === null) return false;
   // With a long `RestartSec=` such a unit neither flaps nor reaches its start limit.
-  const cannotRun = state.subState.startsWith('auto-restart') && state.exit?.status === execFailed;
+  const cannotRun = waitsForRestart(state.subState) && state.exit?.status === execFailed;
   return cannotRun || state.flapping !== undefined || arrivalFailure(model, name, machine) !== null;
 }
 

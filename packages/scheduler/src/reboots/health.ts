@@ -1,4 +1,4 @@
-import { anyOtherVersion } from '@muster/core';
+import { anyOtherVersion, waitsForRestart } from '@muster/core';
 import type { MachineSystem, RebootTask } from '@muster/core';
 import { arrivalFailure, hasArrived, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -75,7 +75,6 @@ function unitsOn({ hosts }: Model, id: string): string[] {
 
 function isFailing(model: Model, name: string, id: string): boolean {
   const state = presentState(model, name, id);
-  if (state?.flapping !== undefined || state?.subState.startsWith('auto-restart') === true)
-    return true;
+  if (state?.flapping !== undefined || waitsForRestart(state?.subState ?? '')) return true;
   return arrivalFailure(model, name, id) !== null;
 }
