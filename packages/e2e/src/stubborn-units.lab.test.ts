@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { fetchMetrics, total } from './bench-scale/prometheus.ts';
 import { Cluster, sleeper } from './cluster.ts';
 import { labSystems, waitFor } from './lab.ts';
 
@@ -43,6 +44,22 @@ async function musterctl(...args: string[]): Promise<string> {
   return stdout;
 }
 
+/** Waits for three more passes of the agent. By then it has a list of units that it keeps using. */
+async function untilListIsKept(): Promise<void> {
+  const socket = await cluster.lab.socket(1);
+  const passes = async (): Promise<number> =>
+    total(await fetchMetrics(socket), 'muster_loop_passes_total', 'agent');
+  const before = await passes();
+  await waitFor(
+    'three passes of the agent',
+    async () => {
+      const saw = (await passes()) - before;
+      return saw >= 3 ? { done: true, value: undefined } : { done: false, saw: `${saw} passes` };
+    },
+    30_000,
+  );
+}
+
 describe.each(labSystems)('on %s', (system) => {
   beforeAll(async () => {
     cluster = await Cluster.up(1, { system });
@@ -70,6 +87,47 @@ describe.each(labSystems)('on %s', (system) => {
     await becomes(unit, 'inactive dead');
     const said = await cluster.lab.sh(1, `journalctl -u ${unit} -o cat --no-pager`);
     expect(said.split('\n').filter((line) => line === 'begun')).toHaveLength(1);
+  });
+
+  // The agent gets no sign that the stop has begun, so its list of units still says `active`.
+  test('start starts a unit that systemctl is stopping', async () => {
+    const unit = 'stopping.service';
+    const file = [
+      '[Service]',
+      'ExecStart=/bin/sleep infinity',
+      'ExecStop=/bin/sh -c "until test -e /run/may-end; do sleep 0.05; done"',
+      '',
+    ].join('\n');
+    await cluster.lab.sh(1, 'rm -f /run/may-end');
+    await cluster.launch([{ name: unit, file }]);
+    await untilListIsKept();
+    await cluster.lab.sh(1, `systemctl stop --no-block ${unit}`);
+    await becomes(unit, 'deactivating stop');
+    await musterctl('start', '--no-block', unit);
+    await hasJob(unit, 'start');
+    await cluster.lab.sh(1, 'touch /run/may-end');
+    await becomes(unit, 'active running');
+    await cluster.destroy([unit]);
+  });
+
+  test('start starts a unit whose next restart would hit the start limit', async () => {
+    const unit = 'last-try.service';
+    const file = [
+      '[Unit]',
+      'StartLimitIntervalSec=1h',
+      'StartLimitBurst=2',
+      '[Service]',
+      'Restart=on-failure',
+      'RestartSec=3s',
+      'ExecStart=/bin/sleep infinity',
+      '',
+    ].join('\n');
+    await cluster.launch([{ name: unit, file }]);
+    await cluster.lab.sh(1, `systemctl restart ${unit}; systemctl kill --signal=KILL ${unit}`);
+    await becomes(unit, 'activating auto-restart');
+    await musterctl('start', unit);
+    expect(await stateOf(unit)).toBe('active running');
+    await cluster.destroy([unit]);
   });
 
   describe('a unit that was started too often', () => {

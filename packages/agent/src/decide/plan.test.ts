@@ -284,8 +284,8 @@ describe('a unit with a requested start', () => {
     ['inactive: it is started', loaded('inactive'), 'start save'],
     ['no longer loaded: it is started', null, 'start save'],
     ['stopping: it is started after that', loaded('deactivating'), 'start save'],
-    ['up: it is left alone', loaded('active'), 'save'],
-    ['starting: it is left alone', loaded('activating'), 'save'],
+    ['up in a list that may be old: systemd decides', loaded('active'), 'start save'],
+    ['waiting for a restart: it is started', loaded('activating'), 'start save'],
   ])('%s', (_name, state, expected) => {
     expect(gist({ ...again, loaded: state })).toBe(expected);
   });

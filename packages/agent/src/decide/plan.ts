@@ -197,7 +197,9 @@ function requestForLaunched(
   const isStartRequested =
     checkpoint.restarts === assignment.restarts &&
     (checkpoint.starts ?? 0) < (assignment.starts ?? 0);
-  if (isStartRequested && !isRunning) return request('start', 'start requested while it was down');
+  // The list of units may be too old to show that the unit is stopping. If it is up, systemd does
+  // nothing.
+  if (isStartRequested) return request('start', 'start requested while it was down');
   if (wasReassigned(checkpoint, assignment) && !isRunning)
     return request('start', 'launched here again');
   const isDown = loaded === null || loaded.activeState === 'inactive';

@@ -1,40 +1,25 @@
-import type { Machine, UnitDetail, UnitState } from '@muster/core';
+import type { Machine, UnitState } from '@muster/core';
 import { openFakeRegistry } from '../../../registry/src/fake-registry.ts';
 import { MemoryStore } from '../../../registry/src/memory/memory-store.ts';
-import { state as up } from '../testing/active-unit.ts';
-import { refreshStates } from './live-states.ts';
+import { assignment, state as up, unit } from '../testing/active-unit.ts';
+import { readLiveStates } from './live-states.ts';
+import type { LiveStateOptions } from './live-states.ts';
+import { readPlacements } from './unit-placements.ts';
 
 const registry = openFakeRegistry(new MemoryStore(), { machineId: 'm1' });
 afterAll(() => registry.close());
 
-function detail(...states: Partial<UnitState>[]): UnitDetail {
-  const unit = {
-    name: up.unit,
-    hash: 'h',
-    desiredState: 'launched' as const,
-    restarts: 0,
-    origin: { by: 'x' },
-    createRevision: 1,
-    modRevision: 1,
-  };
-  const reported = states.map((each) => ({ ...up, machine: 'm1', ...each }));
-  return { revision: 1, unit, file: null, failures: null, assignments: [], states: reported };
-}
+/** machine → the output of `systemctl status` there. A machine without one never answers. */
+type Answers = Readonly<Record<string, string | Error>>;
 
-/**
- * Returns `machine activeState` lines after a refresh. `answers` has the output of `systemctl
- * status` for each machine; a machine without one never answers.
- */
-async function refreshed(
-  known: UnitDetail,
-  answers: Readonly<Record<string, string | Error>>,
-): Promise<string[]> {
+function machinesWith(answers: Answers, asked: string[] = []): LiveStateOptions {
   const statusOf = (machine: string): Promise<string> => {
+    asked.push(machine);
     const answer = answers[machine];
     if (answer === undefined) return new Promise(() => {});
     return answer instanceof Error ? Promise.reject(answer) : Promise.resolve(answer);
   };
-  const [found] = await refreshStates([known], {
+  return {
     units: {
       ...registry.units,
       machine: async (id) => ({ apiUrl: `http://${id}` }) as Machine,
@@ -48,37 +33,61 @@ async function refreshed(
       return { status: 200, contentType: 'text/plain', body };
     },
     self: { machineId: 'm1' },
-  });
-  return (found?.states ?? []).map(({ machine, activeState }) => `${machine} ${activeState}`);
+  };
+}
+
+/** Returns a line for each machine that has answered. */
+async function read(machines: readonly string[], answers: Answers): Promise<string[]> {
+  const copies = machines.map((machine) => ({ unit: unit.name, machine }));
+  const found = (await readLiveStates(copies, machinesWith(answers))).get(unit.name) ?? [];
+  return [...found].map(([machine, now]) => `${machine} ${now.activeState} ${now.subState}`);
 }
 
 const status = (active: string): string => `● a.service\n     Active: ${active} since Fri\n`;
 
-test.each<[string, string | Error, string]>([
-  ['was stopped since', status('inactive (dead)'), 'inactive'],
-  ['is being stopped', status('deactivating (stop)'), 'deactivating'],
-  ['has failed since', status('failed (Result: signal)'), 'failed'],
-  ['is still up', status('active (running)'), 'active'],
-  ['is restarted', status('activating (auto-restart)'), 'active'],
-  ['cannot be read', new Error('no bus'), 'active'],
-])('one that %s', async (_, answer, expected) => {
-  expect(await refreshed(detail({}), { m1: answer })).toEqual([`m1 ${expected}`]);
-  expect(await refreshed(detail({ machine: 'm2' }), { m2: answer })).toEqual([`m2 ${expected}`]);
+test.each([
+  ['inactive (dead)', 'inactive dead'],
+  ['deactivating (stop-sigterm)', 'deactivating stop-sigterm'],
+  ['failed (Result: signal)', 'failed failed'],
+  ['active (running)', 'active running'],
+  ['active', 'active active'],
+  ['activating (auto-restart) (Result: exit-code)', 'activating auto-restart'],
+])('%s is read on this machine and on another one', async (active, expected) => {
+  expect(await read(['m1'], { m1: status(active) })).toEqual([`m1 ${expected}`]);
+  expect(await read(['m2'], { m2: status(active) })).toEqual([`m2 ${expected}`]);
 });
 
-test('a machine that does not answer does not delay the others', async () => {
-  const known = detail({}, { machine: 'm2' });
-  expect(await refreshed(known, { m2: status('inactive (dead)') })).toEqual([
-    'm1 active',
-    'm2 inactive',
-  ]);
+test('machines that fail or do not answer are left out', async () => {
+  const answers = { m2: status('inactive (dead)'), m3: new Error('no bus'), m4: '' };
+  expect(await read(['m1', 'm2', 'm3', 'm4'], answers)).toEqual(['m2 inactive dead']);
 });
 
-test('no machine is asked for units that are down, or for many units', async () => {
-  const down = detail({ activeState: 'inactive' });
-  expect(await refreshed(down, { m1: status('active (running)') })).toEqual(['m1 inactive']);
-  const many = detail(...Array.from({ length: 11 }, () => ({})));
-  expect(new Set(await refreshed(many, { m1: status('inactive (dead)') }))).toEqual(
-    new Set(['m1 active']),
-  );
+test('no machine is asked for many copies', async () => {
+  const many = Array.from({ length: 11 }, () => 'm1');
+  expect(await read(many, { m1: status('inactive (dead)') })).toEqual([]);
+});
+
+test.each<[string, Partial<UnitState>, readonly string[]]>([
+  ['is active', {}, ['m1']],
+  ['is starting', { activeState: 'activating', subState: 'start' }, ['m1']],
+  ['waits for a restart', { activeState: 'activating', subState: 'auto-restart' }, ['m1']],
+  ['has not got its start yet', { answers: 1 }, ['m1']],
+  ['has failed', { activeState: 'failed', subState: 'failed' }, []],
+  ['has ended', { activeState: 'inactive', subState: 'dead' }, []],
+])('a unit that %s by its report is found down after a failure', async (_, report, expected) => {
+  const asked: string[] = [];
+  const options = machinesWith({ m1: status('failed (Result: exit-code)') }, asked);
+  const states = [{ ...up, ...report }];
+  const detail = {
+    revision: 1,
+    unit,
+    file: null,
+    failures: null,
+    assignments: [assignment],
+    states,
+  };
+  const units = { ...options.units, detail: async () => detail };
+  const { failed = [], ended = [] } =
+    (await readPlacements(units, [unit], options)).get(unit.name) ?? {};
+  expect({ asked, down: [...failed, ...ended] }).toEqual({ asked: expected, down: ['m1'] });
 });

@@ -1,4 +1,4 @@
-import type { Inspector, UnitDetail, UnitRegistry, UnitState } from '@muster/core';
+import type { Inspector, UnitRegistry, UnitState } from '@muster/core';
 import type { Forwarder } from '../http/forwarder.ts';
 import { findApi } from '../http/find-api.ts';
 
@@ -9,49 +9,52 @@ export interface LiveStateOptions {
   readonly self: { readonly machineId: string };
 }
 
-/** If more units than this are active, the machines are not asked, and their last reports count. */
+/** A unit on one of its machines. */
+export type Copy = Pick<UnitState, 'unit' | 'machine'>;
+
+/** What the systemd of a machine says of a unit now. */
+export type LiveState = Pick<UnitState, 'activeState' | 'subState'>;
+
+/** For more copies than this, no machine is asked. */
 const maxReads = 10;
 const limitMs = 1000;
 
-const downStates = ['inactive', 'failed', 'deactivating'];
-
 /**
- * Asks the machines whether the units that they reported as active still are. A report is up to a
- * second late, and later for a flapping unit. If a script runs `systemctl stop` and then `musterctl
- * start`, the unit would still seem active and would stay down. Where a machine does not answer
- * within a second, its last report counts.
+ * Asks the machines for the present states of a few copies. A report in etcd is up to a second
+ * late, and later for a flapping unit. If a script runs `systemctl stop` and then `musterctl start`,
+ * the unit would still seem active and would stay down.
+ * @returns unit → machine → state, without the machines that did not answer within a second
  */
-export async function refreshStates(
-  details: readonly (UnitDetail | null)[],
+export async function readLiveStates(
+  copies: readonly Copy[],
   options: LiveStateOptions,
-): Promise<readonly (UnitDetail | null)[]> {
-  const active = details.flatMap((detail) =>
-    (detail?.states ?? []).filter(({ activeState }) => activeState === 'active'),
+): Promise<ReadonlyMap<string, ReadonlyMap<string, LiveState>>> {
+  const found = new Map<string, Map<string, LiveState>>();
+  if (copies.length > maxReads) return found;
+  await Promise.all(
+    copies.map(async (copy) => {
+      const state = await readState(copy, options);
+      if (state === null) return;
+      const ofUnit = found.get(copy.unit) ?? new Map<string, LiveState>();
+      found.set(copy.unit, ofUnit.set(copy.machine, state));
+    }),
   );
-  if (active.length === 0 || active.length > maxReads) return details;
-  const live = new Map(
-    await Promise.all(
-      active.map(async (state) => [state, await readState(state, options)] as const),
-    ),
-  );
-  return details.map((detail) => {
-    if (detail === null) return null;
-    return { ...detail, states: detail.states.map((state) => live.get(state) ?? state) };
-  });
+  return found;
 }
 
-async function readState(state: UnitState, options: LiveStateOptions): Promise<UnitState> {
+async function readState(copy: Copy, options: LiveStateOptions): Promise<LiveState | null> {
   const text = await Promise.race([
-    readStatus(state, options).catch(() => null),
+    readStatus(copy, options).catch(() => null),
     new Promise<null>((resolve) => setTimeout(() => resolve(null), limitMs).unref()),
   ]);
-  const activeState = /^ *Active: (\S+)/m.exec(text ?? '')?.[1] ?? state.activeState;
-  return downStates.includes(activeState) ? { ...state, activeState, result: 'success' } : state;
+  // A failed unit has `(Result: …)` in place of its sub-state.
+  const [, activeState, subState] = /^ *Active: (\S+)(?: \(([a-z-]+)\))?/m.exec(text ?? '') ?? [];
+  return activeState === undefined ? null : { activeState, subState: subState ?? activeState };
 }
 
 /** @returns the output of `systemctl status` on the unit's machine; '' for an error response */
 async function readStatus(
-  { unit, machine }: UnitState,
+  { unit, machine }: Copy,
   { units, inspector, forward, self }: LiveStateOptions,
 ): Promise<string> {
   if (machine === self.machineId) return inspector.status(unit);

@@ -1,6 +1,7 @@
 import type { Assignment, Unit, UnitState } from '@muster/core';
 import { failureOf } from '../render/unit-failure.ts';
 import { state as up } from '../testing/active-unit.ts';
+import type { LiveState } from './live-states.ts';
 import { placementsOf } from './unit-placements.ts';
 
 const unit: Unit = {
@@ -30,16 +31,20 @@ const state: UnitState = { ...up, activeState: 'failed', subState: 'failed', res
 interface Row {
   assignment?: Partial<Assignment>;
   state?: Partial<UnitState> | null;
+  live?: LiveState;
 }
 
 function summarize(row: Row): string {
   const placed = { ...assignment, ...row.assignment };
   const states = row.state === null ? [] : [{ ...state, ...row.state }];
-  const { holders, failed, ended } = placementsOf({
-    unit,
-    assignments: new Map([[placed.machine, placed]]),
-    states: new Map(states.map((each) => [each.machine, each])),
-  });
+  const { holders, failed, ended } = placementsOf(
+    {
+      unit,
+      assignments: new Map([[placed.machine, placed]]),
+      states: new Map(states.map((each) => [each.machine, each])),
+    },
+    new Map(row.live === undefined ? [] : [[placed.machine, row.live]]),
+  );
   const down = ended.size === 0 ? '' : ` ended: ${[...ended].join()}`;
   return `${[...holders].join()} failed: ${[...failed].join()}${down}`;
 }
@@ -75,6 +80,48 @@ test.each<[string, Row, string]>([
   ['a machine that has released it', { assignment: { role: 'released' } }, ' failed: '],
 ])('%s', (_, row, expected) => {
   expect(summarize(row)).toBe(expected);
+});
+
+describe('a report that the machine corrects', () => {
+  const states = {
+    active: { activeState: 'active', subState: 'running' },
+    starting: { activeState: 'activating', subState: 'start' },
+    restarting: { activeState: 'activating', subState: 'auto-restart' },
+    stopping: { activeState: 'deactivating', subState: 'stop' },
+    failed: { activeState: 'failed', subState: 'failed' },
+    inactive,
+  };
+  const outcomes = { failed: 'm1 failed: m1', ended: 'm1 failed:  ended: m1', up: 'm1 failed: ' };
+  type Name = keyof typeof states | 'nothing';
+
+  test.each<[Name, Name, keyof typeof outcomes]>([
+    ['active', 'active', 'up'],
+    ['active', 'nothing', 'up'],
+    ['active', 'starting', 'up'],
+    ['active', 'stopping', 'ended'],
+    ['active', 'inactive', 'ended'],
+    ['active', 'restarting', 'ended'],
+    ['active', 'failed', 'failed'],
+    ['starting', 'starting', 'up'],
+    ['starting', 'failed', 'failed'],
+    ['restarting', 'nothing', 'ended'],
+    ['restarting', 'active', 'up'],
+    ['restarting', 'failed', 'failed'],
+    ['nothing', 'failed', 'ended'],
+    ['nothing', 'restarting', 'ended'],
+    ['nothing', 'inactive', 'up'],
+    ['nothing', 'stopping', 'up'],
+  ])('reported %s, now %s: %s', (reported, now, expected) => {
+    const row = {
+      state: reported === 'nothing' ? null : { result: null, ...states[reported] },
+      ...(now === 'nothing' ? {} : { live: states[now] }),
+    };
+    expect(summarize(row)).toBe(outcomes[expected]);
+  });
+
+  test('does not count while a restart is on its way', () => {
+    expect(summarize({ assignment: { restarts: 1 }, live: states.failed })).toBe(outcomes.up);
+  });
 });
 
 test.each<[Partial<UnitState>, string]>([

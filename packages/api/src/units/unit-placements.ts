@@ -1,10 +1,10 @@
-import { hasCountersOf, waitsForTurn } from '@muster/core';
+import { hasCountersOf, waitsForRestart, waitsForTurn } from '@muster/core';
 import type { Unit, UnitRegistry, UnitState } from '@muster/core';
 import { doesAnswer, holders } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
 import { failureOf } from '../render/unit-failure.ts';
-import { refreshStates } from './live-states.ts';
-import type { LiveStateOptions } from './live-states.ts';
+import { readLiveStates } from './live-states.ts';
+import type { Copy, LiveState, LiveStateOptions } from './live-states.ts';
 
 /** The machines of a stored unit, and those of them on which it is down. */
 export interface UnitPlacements {
@@ -13,8 +13,9 @@ export interface UnitPlacements {
   /** Holders on which the unit has failed since its last change. */
   readonly failed: ReadonlySet<string>;
   /**
-   * Holders on which the unit ran and is down, or is going down, without a failure: it has
-   * finished, or it was stopped there.
+   * The other holders on which the unit is down or going down: it has finished, it was stopped
+   * there, or it waits for systemd to restart it. A oneshot may have done its work there, or may
+   * do it before another start arrives.
    */
   readonly ended: ReadonlySet<string>;
 }
@@ -32,41 +33,74 @@ const catchUpMs = 5000;
 
 const none: ReadonlyMap<string, never> = new Map<string, never>();
 
+/** A holder whose assignment has the last change of the unit. */
+interface Holder {
+  readonly machine: string;
+  /** null: the machine has not reported on this assignment yet. */
+  readonly report: UnitState | null;
+}
+
 /**
- * Derives the placements from the records of a unit. A machine that has not yet carried out the
- * last change of the unit counts neither as failed nor as ended.
+ * Derives the placements from the records of a unit. A machine that has not been assigned the last
+ * change of the unit counts neither as failed nor as ended.
  * @param records - `unit` may be newer than the other records, but must be the same incarnation
+ * @param live - machine → the state that it has just told, which is newer than its report
  */
-export function placementsOf(records: UnitRecords): UnitPlacements {
+export function placementsOf(
+  records: UnitRecords,
+  live: ReadonlyMap<string, LiveState> = none,
+): UnitPlacements {
+  const down = { failed: new Set<string>(), ended: new Set<string>() };
+  for (const { machine, report } of upToDateHolders(records)) {
+    const how = howDown(report, live.get(machine));
+    if (how !== null) down[how].add(machine);
+  }
+  return { holders: new Set(holders(records).map(({ machine }) => machine)), ...down };
+}
+
+function upToDateHolders(records: UnitRecords): Holder[] {
   const { unit, states } = records;
-  const held = holders(records);
-  const answers = held.flatMap((assignment) => {
-    const state = states.get(assignment.machine);
+  return holders(records).flatMap((assignment) => {
+    const { machine } = assignment;
+    const state = states.get(machine);
     const isSameContent = assignment.hash === unit.hash && hasCountersOf(unit, assignment);
     const isUpToDate =
       (isSameContent || waitsForTurn(unit, assignment)) &&
       assignment.desiredState === unit.desiredState;
-    return isUpToDate && doesAnswer(state, assignment) ? [state] : [];
+    return isUpToDate ? [{ machine, report: doesAnswer(state, assignment) ? state : null }] : [];
   });
-  return {
-    holders: new Set(held.map(({ machine }) => machine)),
-    failed: machinesWhere(answers, (state) => failureOf(state) !== null),
-    ended: machinesWhere(answers, hasEnded),
-  };
 }
 
-function machinesWhere(
-  states: readonly UnitState[],
-  test: (state: UnitState) => boolean,
-): ReadonlySet<string> {
-  return new Set(states.filter(test).map(({ machine }) => machine));
-}
-
-function hasEnded(state: UnitState): boolean {
-  const { activeState, result } = state;
+/** Returns null if the unit is up or starting on the machine, or if nothing is known. */
+function howDown(report: UnitState | null, live: LiveState | undefined): 'failed' | 'ended' | null {
+  if (report === null) {
+    // The failure may be older than the assignment, whose start is then still to come.
+    const hasFailed = live?.activeState === 'failed' || waitsForRestart(live?.subState ?? '');
+    return hasFailed ? 'ended' : null;
+  }
+  if (failureOf(report) !== null || live?.activeState === 'failed') return 'failed';
+  if (live !== undefined) return isDown(live) ? 'ended' : null;
   // Without a result it is not known yet whether the unit ever ran.
-  const isDown = activeState === 'inactive' && result !== null;
-  return (isDown || activeState === 'deactivating') && failureOf(state) === null;
+  const mayNotHaveRun = report.activeState === 'inactive' && report.result === null;
+  return isDown(report) && !mayNotHaveRun ? 'ended' : null;
+}
+
+function isDown({ activeState, subState }: LiveState): boolean {
+  return activeState === 'inactive' || activeState === 'deactivating' || waitsForRestart(subState);
+}
+
+/** Returns the copies that may have gone down since their last report. */
+function copiesToAsk(records: UnitRecords): Copy[] {
+  if (records.unit.desiredState !== 'launched') return [];
+  return upToDateHolders(records)
+    .filter(({ report }) => {
+      return (
+        report === null ||
+        report.activeState === 'activating' ||
+        howDown(report, undefined) === null
+      );
+    })
+    .map(({ machine }) => ({ unit: records.unit.name, machine }));
 }
 
 /**
@@ -82,17 +116,18 @@ export async function readPlacements(
   live: LiveStateOptions | null,
 ): Promise<ReadonlyMap<string, UnitPlacements>> {
   if (units.length > maxPointReads) return placementsInView(registry, units);
-  const reported = await Promise.all(units.map(({ name }) => registry.detail(name)));
-  const details = live === null ? reported : await refreshStates(reported, live);
-  const placements = new Map<string, UnitPlacements>();
-  for (const [i, unit] of units.entries()) {
+  const details = await Promise.all(units.map(({ name }) => registry.detail(name)));
+  const records = units.flatMap((unit, i) => {
     const detail = details[i];
-    if (detail == null) continue;
+    if (detail == null) return [];
     const assignments = new Map(detail.assignments.map((each) => [each.machine, each]));
     const states = new Map(detail.states.map((each) => [each.machine, each]));
-    placements.set(unit.name, placementsOf({ unit, assignments, states }));
-  }
-  return placements;
+    return [{ unit, assignments, states }];
+  });
+  const states = live === null ? none : await readLiveStates(records.flatMap(copiesToAsk), live);
+  return new Map(
+    records.map((each) => [each.unit.name, placementsOf(each, states.get(each.unit.name))]),
+  );
 }
 
 async function placementsInView(
