@@ -29,6 +29,7 @@ import { byName, isSame, UnitInputs } from './act/pass-inputs.ts';
 import type { PassInputs } from './act/pass-inputs.ts';
 import { Preparations } from './act/preparations.ts';
 import { ReadAhead } from './act/read-ahead.ts';
+import { recheckStarts } from './act/recheck-starts.ts';
 import { TaskPlanner } from './act/task-planner.ts';
 
 export interface AgentOptions {
@@ -254,8 +255,10 @@ export class Agent {
       // Units that were up at the start of the pass may have been fenced since, so list them again.
       await clearFencedMarks(systemd, fenced, byName(await systemd.listUnits()));
     }
-    const present =
-      latest === snapshot ? inputs : this.#inputs.read(latest, loaded, checkpoints, this.#files);
+    const present = await recheckStarts(
+      latest === snapshot ? inputs : this.#inputs.read(latest, loaded, checkpoints, this.#files),
+      systemd,
+    );
     if (source.reader === registry) this.#options.credentials?.setUnits(present);
     const mustStayUp = this.#healing.rule(present);
     const tasks = this.#planner.tasks(present, { ...facts, bootId, mustStayUp }, source.plan);

@@ -220,18 +220,16 @@ test('a requested start starts a unit that is down, and has no effect on one tha
   await cluster.write('all.service', `${sleeper}[X-Fleet]\nGlobal=true\n`);
   cluster.machine(2).systemd.crash('all.service');
   await cluster.clock.advance(2_000);
-  const runOnFirst = async (): Promise<string | null | undefined> =>
-    (await cluster.states('all.service')).find(({ machine }) => machine === 'm1')?.invocationId;
-  const before = await runOnFirst();
-  expect(before).toEqual(expect.any(String));
   const machines = ['m1', 'm2'];
   await cluster.changeCounters('all.service', (unit) =>
     countOnMachines('starts', unit, { machines, kept: new Set(machines) }),
   );
   expect(await cluster.where('all.service')).toEqual([1, 2]);
   await cluster.clock.advance(60_000);
-  expect(await runOnFirst()).toBe(before);
-  expect(jobsOf(2, 'all.service')).toEqual(['start', 'start']);
+  expect([jobsOf(1, 'all.service'), jobsOf(2, 'all.service')]).toEqual([
+    ['start'],
+    ['start', 'start'],
+  ]);
   cluster.machine(2).systemd.crash('all.service');
   await cluster.clock.advance(60_000);
   expect(await cluster.where('all.service')).toEqual([1]);

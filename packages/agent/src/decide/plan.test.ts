@@ -278,14 +278,16 @@ describe('a unit with a requested start', () => {
     assignment: assignment({ starts: 2, modRevision: 11 }),
     checkpoint: checkpoint({ starts: 1 }),
   };
+  const waiting = { ...loaded('activating'), subState: 'auto-restart' };
 
   test.each<[string, LoadedUnit | null, string]>([
     ['failed: it is started', loaded('failed'), 'start save'],
     ['inactive: it is started', loaded('inactive'), 'start save'],
     ['no longer loaded: it is started', null, 'start save'],
     ['stopping: it is started after that', loaded('deactivating'), 'start save'],
-    ['up in a list that may be old: systemd decides', loaded('active'), 'start save'],
-    ['waiting for a restart: it is started', loaded('activating'), 'start save'],
+    ['waiting for a restart: it is started', waiting, 'start save'],
+    ['up: it is left alone', loaded('active'), 'save'],
+    ['starting: it is left alone', loaded('activating'), 'save'],
   ])('%s', (_name, state, expected) => {
     expect(gist({ ...again, loaded: state })).toBe(expected);
   });
@@ -305,7 +307,16 @@ describe('a unit with a requested start', () => {
     const kept = checkpointBefore(again.checkpoint, task);
     expect(kept).toMatchObject({ pending: 'start', starts: 1 });
     expect(gist({ ...again, checkpoint: kept, loaded: loaded('failed') })).toBe('start save');
+    expect(gist({ ...again, checkpoint: kept, loaded: waiting })).toBe('start save');
     expect(gist({ ...again, checkpoint: kept, loaded: loaded('active') })).toBe('save');
+  });
+
+  test('gets a new epoch if it has failed, but not if systemd is about to restart it', () => {
+    const bound = { ...again, assignment: { ...again.assignment, onPartition: 'stop' as const } };
+    const epochs = [loaded('failed'), waiting].map(
+      (state) => planUnit(input({ ...bound, loaded: state }), facts)?.epoch,
+    );
+    expect(epochs).toEqual([11, null]);
   });
 });
 

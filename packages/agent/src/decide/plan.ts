@@ -1,6 +1,7 @@
-import { getsNoFile } from '@muster/core';
+import { getsNoFile, waitsForRestart } from '@muster/core';
 import type { Assignment, JobEnd, LoadedUnit, Revision, UnitCheckpoint } from '@muster/core';
 import { credentialRevisions, needsNewCredentials } from './new-credentials.ts';
+import { isStartRequested } from './requested-start.ts';
 import { isSameCheckpoint } from './same-checkpoint.ts';
 
 export type JobType = JobEnd['type'];
@@ -123,7 +124,7 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
       (needsWrite || (input.checkpoint?.hash ?? assignment.hash) !== assignment.hash),
     resetsFailed: startsUnit(requested.job) && !requested.isHealing && input.loaded !== null,
     job: requested.job,
-    epoch: isBound ? assignment.modRevision : null,
+    epoch: isBound && (needsWrite || requested.keepsEpoch !== true) ? assignment.modRevision : null,
     remove: false,
     checkpoint,
     isHealing: requested.isHealing,
@@ -142,6 +143,8 @@ interface RunRequest {
   readonly job: JobType | null;
   readonly reason: string;
   readonly isHealing: boolean;
+  /** systemd may restart the unit before the job, and the epoch of a running unit must not change. */
+  readonly keepsEpoch?: true;
 }
 
 /** A request that follows from the assignment, not from healing. */
@@ -163,7 +166,9 @@ function requestForLaunched(
   // If a job is pending, musterd ended before it could save systemd's answer. The unit's state
   // shows whether systemd had accepted the job.
   const isRunning = isUp(loaded) && loaded?.activeState !== 'deactivating';
-  if (checkpoint.pending === 'start' && isRunning)
+  const isStartDuringWait =
+    waitsForRestart(loaded?.subState ?? '') && isStartRequested(assignment, checkpoint);
+  if (checkpoint.pending === 'start' && isRunning && !isStartDuringWait)
     return requestForAdopted(input, checkpoint, assignment);
   if (checkpoint.pending === 'restart') return request('restart', 'a restart was pending');
   const isStopRequested = checkpoint.pending === 'stop' || checkpoint.desiredState === 'loaded';
@@ -194,12 +199,9 @@ function requestForLaunched(
   if (checkpoint.restarts < assignment.restarts) return request('restart', 'restart requested');
   if (needsNewCredentials(assignment, checkpoint, loaded)) return newCredentials;
   if (checkpoint.pending === 'stop') return request('start', 'launched again after a stop');
-  const isStartRequested =
-    checkpoint.restarts === assignment.restarts &&
-    (checkpoint.starts ?? 0) < (assignment.starts ?? 0);
-  // The list of units may be too old to show that the unit is stopping. If it is up, systemd does
-  // nothing.
-  if (isStartRequested) return request('start', 'start requested while it was down');
+  if (isStartDuringWait) return { ...request('start', 'start requested'), keepsEpoch: true };
+  if (isStartRequested(assignment, checkpoint) && !isRunning)
+    return request('start', 'start requested while it was down');
   if (wasReassigned(checkpoint, assignment) && !isRunning)
     return request('start', 'launched here again');
   const isDown = loaded === null || loaded.activeState === 'inactive';

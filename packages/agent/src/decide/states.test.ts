@@ -62,3 +62,33 @@ test.each<[what: string, unit: string, activeState: string | null, UnitRun | nul
   // If systemd is not asked again, the result stays the same.
   expect(deriveState(input, { ...evidence, run: null, previous: first }).result).toBe(expected);
 });
+
+test('a unit that waits for a restart keeps its exit status until it has run again', () => {
+  const unit = 'a.service';
+  const waiting = { ...loaded(unit, 'activating'), subState: 'auto-restart' };
+  const input = {
+    unit,
+    assignment: null,
+    checkpoint: checkpoint(unit),
+    fileHash: 'hash',
+    loaded: waiting,
+  };
+  const evidence = {
+    bootId: 'boot',
+    now: 1,
+    problem: null,
+    unwritten: null,
+    awaitsJob: false,
+    flapping: null,
+  };
+  const exit = { code: 'exited', status: 203 } as const;
+  const previous = deriveState(input, {
+    ...evidence,
+    run: { ...run('exit-code'), exit },
+    previous: null,
+  });
+  const exits = [run('success'), { ...run('success'), invocationId: 'b'.repeat(32) }].map(
+    (next) => deriveState(input, { ...evidence, run: next, previous }).exit,
+  );
+  expect(exits).toEqual([exit, undefined]);
+});

@@ -1,3 +1,4 @@
+import { waitsForRestart } from '@muster/core';
 import type { ProcessExit, StateReport, UnitRun } from '@muster/core';
 import { isUp } from './plan.ts';
 import type { UnitInput } from './plan.ts';
@@ -41,7 +42,7 @@ export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
   const { previous, run, pulling } = evidence;
   const activeState = loaded?.activeState ?? 'inactive';
   const invocationId = run === null ? (previous?.invocationId ?? null) : run.invocationId;
-  const exit = deriveExit(activeState, evidence);
+  const exit = deriveExit(loaded, evidence);
   const flaps = evidence.flapping !== null && activeState !== 'failed';
   const isSame = previous?.activeState === activeState && previous.invocationId === invocationId;
   return {
@@ -93,9 +94,14 @@ function deriveAnswers({ assignment, checkpoint, loaded }: UnitInput, evidence: 
   return checkpoint.answers;
 }
 
-function deriveExit(activeState: string, { run, previous }: Evidence): ProcessExit | null {
-  if (run !== null) return run.exit;
-  return previous?.activeState === activeState ? (previous.exit ?? null) : null;
+function deriveExit(loaded: UnitInput['loaded'], { run, previous }: Evidence): ProcessExit | null {
+  const isSameState = previous?.activeState === (loaded?.activeState ?? 'inactive');
+  const known = isSameState ? (previous.exit ?? null) : null;
+  if (run === null) return known;
+  // A reset of the start limit makes systemd forget the failure while the unit still waits.
+  const isSameWait =
+    waitsForRestart(loaded?.subState ?? '') && run.invocationId === previous?.invocationId;
+  return run.exit ?? (isSameWait ? known : null);
 }
 
 /** Unit types for which systemd has no `Result`. */

@@ -67,27 +67,35 @@ test('no machine is asked for many copies', async () => {
   expect(await read(many, { m1: status('inactive (dead)') })).toEqual([]);
 });
 
-test.each<[string, Partial<UnitState>, readonly string[]]>([
-  ['is active', {}, ['m1']],
-  ['is starting', { activeState: 'activating', subState: 'start' }, ['m1']],
-  ['waits for a restart', { activeState: 'activating', subState: 'auto-restart' }, ['m1']],
-  ['has not got its start yet', { answers: 1 }, ['m1']],
-  ['has failed', { activeState: 'failed', subState: 'failed' }, []],
-  ['has ended', { activeState: 'inactive', subState: 'dead' }, []],
-])('a unit that %s by its report is found down after a failure', async (_, report, expected) => {
+/** Returns who was asked, and where the unit counts as down if m1 says that it has failed. */
+async function locate(report: Partial<UnitState>, silentMachines = 0): Promise<object> {
   const asked: string[] = [];
   const options = machinesWith({ m1: status('failed (Result: exit-code)') }, asked);
-  const states = [{ ...up, ...report }];
-  const detail = {
-    revision: 1,
-    unit,
-    file: null,
-    failures: null,
-    assignments: [assignment],
-    states,
-  };
+  const silent = Array.from({ length: silentMachines }, (_, i) => ({
+    ...assignment,
+    machine: `silent-${i}`,
+  }));
+  const records = { assignments: [assignment, ...silent], states: [{ ...up, ...report }] };
+  const detail = { revision: 1, unit, file: null, failures: null, ...records };
   const units = { ...options.units, detail: async () => detail };
-  const { failed = [], ended = [] } =
-    (await readPlacements(units, [unit], options)).get(unit.name) ?? {};
-  expect({ asked, down: [...failed, ...ended] }).toEqual({ asked: expected, down: ['m1'] });
+  const found = (await readPlacements(units, [unit], options)).get(unit.name);
+  return { asked, failed: [...(found?.failed ?? [])], ended: [...(found?.ended ?? [])] };
+}
+
+const failed = { asked: ['m1'], failed: ['m1'], ended: [] };
+const ended = { asked: ['m1'], failed: [], ended: ['m1'] };
+
+test.each<[string, Partial<UnitState>, object]>([
+  ['is active', {}, failed],
+  ['is starting', { activeState: 'activating', subState: 'start' }, failed],
+  ['waits for a restart', { activeState: 'activating', subState: 'auto-restart' }, failed],
+  ['has not got its start yet', { answers: 1 }, ended],
+  ['has failed', { activeState: 'failed', subState: 'failed' }, { ...failed, asked: [] }],
+  ['has ended', { activeState: 'inactive', subState: 'dead' }, { ...ended, asked: [] }],
+])('a unit that %s by its report is found down after a failure', async (_, report, expected) => {
+  expect(await locate(report)).toEqual(expected);
+});
+
+test('many machines without a report do not keep the others from being asked', async () => {
+  expect(await locate({}, 10)).toEqual(failed);
 });

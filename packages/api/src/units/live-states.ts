@@ -16,7 +16,7 @@ export type Copy = Pick<UnitState, 'unit' | 'machine'>;
 export type LiveState = Pick<UnitState, 'activeState' | 'subState'>;
 
 /** For more copies than this, no machine is asked. */
-const maxReads = 10;
+export const maxLiveReads = 10;
 const limitMs = 1000;
 
 /**
@@ -30,7 +30,7 @@ export async function readLiveStates(
   options: LiveStateOptions,
 ): Promise<ReadonlyMap<string, ReadonlyMap<string, LiveState>>> {
   const found = new Map<string, Map<string, LiveState>>();
-  if (copies.length > maxReads) return found;
+  if (copies.length > maxLiveReads) return found;
   await Promise.all(
     copies.map(async (copy) => {
       const state = await readState(copy, options);

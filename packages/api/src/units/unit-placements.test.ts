@@ -91,26 +91,30 @@ describe('a report that the machine corrects', () => {
     failed: { activeState: 'failed', subState: 'failed' },
     inactive,
   };
-  const outcomes = { failed: 'm1 failed: m1', ended: 'm1 failed:  ended: m1', up: 'm1 failed: ' };
+  const outcomes = {
+    failed: 'm1 failed: m1',
+    ended: 'm1 failed:  ended: m1',
+    neither: 'm1 failed: ',
+  };
   type Name = keyof typeof states | 'nothing';
 
   test.each<[Name, Name, keyof typeof outcomes]>([
-    ['active', 'active', 'up'],
-    ['active', 'nothing', 'up'],
-    ['active', 'starting', 'up'],
+    ['active', 'active', 'neither'],
+    ['active', 'nothing', 'neither'],
+    ['active', 'starting', 'neither'],
     ['active', 'stopping', 'ended'],
     ['active', 'inactive', 'ended'],
     ['active', 'restarting', 'ended'],
     ['active', 'failed', 'failed'],
-    ['starting', 'starting', 'up'],
+    ['starting', 'starting', 'neither'],
     ['starting', 'failed', 'failed'],
     ['restarting', 'nothing', 'ended'],
-    ['restarting', 'active', 'up'],
+    ['restarting', 'active', 'neither'],
     ['restarting', 'failed', 'failed'],
     ['nothing', 'failed', 'ended'],
     ['nothing', 'restarting', 'ended'],
-    ['nothing', 'inactive', 'up'],
-    ['nothing', 'stopping', 'up'],
+    ['nothing', 'inactive', 'neither'],
+    ['nothing', 'stopping', 'neither'],
   ])('reported %s, now %s: %s', (reported, now, expected) => {
     const row = {
       state: reported === 'nothing' ? null : { result: null, ...states[reported] },
@@ -120,7 +124,7 @@ describe('a report that the machine corrects', () => {
   });
 
   test('does not count while a restart is on its way', () => {
-    expect(summarize({ assignment: { restarts: 1 }, live: states.failed })).toBe(outcomes.up);
+    expect(summarize({ assignment: { restarts: 1 }, live: states.failed })).toBe(outcomes.neither);
   });
 });
 

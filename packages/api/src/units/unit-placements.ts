@@ -3,7 +3,7 @@ import type { Unit, UnitRegistry, UnitState } from '@muster/core';
 import { doesAnswer, holders } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
 import { failureOf } from '../render/unit-failure.ts';
-import { readLiveStates } from './live-states.ts';
+import { maxLiveReads, readLiveStates } from './live-states.ts';
 import type { Copy, LiveState, LiveStateOptions } from './live-states.ts';
 
 /** The machines of a stored unit, and those of them on which it is down. */
@@ -72,7 +72,7 @@ function upToDateHolders(records: UnitRecords): Holder[] {
 }
 
 /** Returns null if the unit is up or starting on the machine, or if nothing is known. */
-function howDown(report: UnitState | null, live: LiveState | undefined): 'failed' | 'ended' | null {
+function howDown(report: UnitState | null, live?: LiveState): 'failed' | 'ended' | null {
   if (report === null) {
     // The failure may be older than the assignment, whose start is then still to come.
     const hasFailed = live?.activeState === 'failed' || waitsForRestart(live?.subState ?? '');
@@ -89,18 +89,16 @@ function isDown({ activeState, subState }: LiveState): boolean {
   return activeState === 'inactive' || activeState === 'deactivating' || waitsForRestart(subState);
 }
 
-/** Returns the copies that may have gone down since their last report. */
-function copiesToAsk(records: UnitRecords): Copy[] {
-  if (records.unit.desiredState !== 'launched') return [];
-  return upToDateHolders(records)
-    .filter(({ report }) => {
-      return (
-        report === null ||
-        report.activeState === 'activating' ||
-        howDown(report, undefined) === null
-      );
-    })
-    .map(({ machine }) => ({ unit: records.unit.name, machine }));
+/** Returns the copies that may have gone down since their last report, or that have none. */
+function copiesToAsk(units: readonly UnitRecords[]): readonly Copy[] {
+  const copies = units
+    .filter(({ unit }) => unit.desiredState === 'launched')
+    .flatMap((records) =>
+      upToDateHolders(records).map((each) => ({ unit: records.unit.name, ...each })),
+    )
+    .filter(({ report }) => report?.activeState === 'activating' || howDown(report) === null);
+  // A global unit has copies without a report on absent machines. They must not crowd out the others.
+  return copies.length > maxLiveReads ? copies.filter(({ report }) => report !== null) : copies;
 }
 
 /**
@@ -124,7 +122,7 @@ export async function readPlacements(
     const states = new Map(detail.states.map((each) => [each.machine, each]));
     return [{ unit, assignments, states }];
   });
-  const states = live === null ? none : await readLiveStates(records.flatMap(copiesToAsk), live);
+  const states = live === null ? none : await readLiveStates(copiesToAsk(records), live);
   return new Map(
     records.map((each) => [each.unit.name, placementsOf(each, states.get(each.unit.name))]),
   );

@@ -1,0 +1,25 @@
+import type { Systemd } from '@muster/core';
+import { isUp } from '../decide/plan.ts';
+import type { UnitInput } from '../decide/plan.ts';
+import { isStartRequested } from '../decide/requested-start.ts';
+import { byName } from './pass-inputs.ts';
+
+/**
+ * Reads the units again that are to be started and seem to be up. The list of all units can be too
+ * old to show that a unit is stopping, and the request would then be lost.
+ */
+export async function recheckStarts(
+  inputs: readonly UnitInput[],
+  systemd: Pick<Systemd, 'findUnits'>,
+): Promise<readonly UnitInput[]> {
+  const doubtful = new Set(
+    inputs.filter(
+      (each) => isStartRequested(each.assignment, each.checkpoint) && isUp(each.loaded),
+    ),
+  );
+  if (doubtful.size === 0) return inputs;
+  const found = byName(await systemd.findUnits([...doubtful].map(({ unit }) => unit)));
+  return inputs.map((input) =>
+    doubtful.has(input) ? { ...input, loaded: found.get(input.unit) ?? null } : input,
+  );
+}
