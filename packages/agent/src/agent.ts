@@ -20,6 +20,7 @@ import { Healing } from './decide/healing.ts';
 import { SelfFencing, clearFencedMarks } from './outages/self-fencing.ts';
 import { isUp, planUnit } from './decide/plan.ts';
 import type { UnitInput, UnitTask } from './decide/plan.ts';
+import { isStartRequested } from './decide/requested-start.ts';
 import type { PassEvents } from './report/observed-states.ts';
 import { Publisher } from './report/publisher.ts';
 import { planOffline } from './outages/offline-start.ts';
@@ -361,7 +362,9 @@ export class Agent {
 
   async #isStopping(inputs: readonly UnitInput[]): Promise<boolean> {
     const mayStart = inputs.some(
-      (input) => input.assignment?.desiredState === 'launched' && !isUp(input.loaded),
+      ({ assignment, checkpoint, loaded }) =>
+        assignment?.desiredState === 'launched' &&
+        (!isUp(loaded) || isStartRequested(assignment, checkpoint)),
     );
     return mayStart ? await this.#options.systemd.isStopping() : false;
   }

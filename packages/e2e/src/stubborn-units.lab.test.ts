@@ -124,7 +124,15 @@ describe.each(labSystems)('on %s', (system) => {
     ].join('\n');
     await cluster.launch([{ name: unit, file }]);
     await cluster.lab.sh(1, `systemctl restart ${unit}; systemctl kill --signal=KILL ${unit}`);
-    await becomes(unit, 'activating auto-restart');
+    // On a slow computer the wait may be over by then. The start has to work in that case too.
+    await waitFor(
+      `${unit} to end`,
+      async () => {
+        const saw = await stateOf(unit);
+        return saw === 'active running' ? { done: false, saw } : { done: true, value: undefined };
+      },
+      30_000,
+    );
     await musterctl('start', unit);
     expect(await stateOf(unit)).toBe('active running');
     await cluster.destroy([unit]);

@@ -1,4 +1,4 @@
-import { countRestart } from '@muster/core';
+import { countOnMachines, countRestart } from '@muster/core';
 import { MemoryCluster } from './in-memory.ts';
 import type { MemoryMachine } from './in-memory.ts';
 
@@ -266,4 +266,22 @@ test('a stop that is requested right after the start is done when the unit has e
     activeState: 'inactive',
     answers: stopped,
   });
+});
+
+test('a requested start is not lost if the list of units does not show yet that the unit is stopping', async () => {
+  await begin(1);
+  const { systemd } = cluster.machine(1);
+  systemd.script('a.service', { stopMs: 10_000 });
+  await cluster.write('a.service', sleeper);
+  const old = await systemd.listUnits();
+  const listUnits = systemd.listUnits.bind(systemd);
+  systemd.listUnits = async () => old;
+  await systemd.stop('a.service');
+  await cluster.changeCounters('a.service', (unit) =>
+    countOnMachines('starts', unit, { machines: ['m1'], kept: new Set(['m1']) }),
+  );
+  systemd.listUnits = listUnits;
+  await cluster.clock.advance(60_000);
+  expect(jobsOf(1, 'a.service')).toEqual(['start', 'stop', 'start']);
+  expect(await cluster.where('a.service')).toEqual([1]);
 });

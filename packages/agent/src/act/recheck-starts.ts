@@ -12,14 +12,16 @@ export async function recheckStarts(
   inputs: readonly UnitInput[],
   systemd: Pick<Systemd, 'findUnits'>,
 ): Promise<readonly UnitInput[]> {
-  const doubtful = new Set(
-    inputs.filter(
-      (each) => isStartRequested(each.assignment, each.checkpoint) && isUp(each.loaded),
-    ),
-  );
+  const doubtful = new Set(inputs.filter(isDoubtful));
   if (doubtful.size === 0) return inputs;
   const found = byName(await systemd.findUnits([...doubtful].map(({ unit }) => unit)));
   return inputs.map((input) =>
     doubtful.has(input) ? { ...input, loaded: found.get(input.unit) ?? null } : input,
   );
+}
+
+function isDoubtful({ assignment, checkpoint, loaded }: UnitInput): boolean {
+  // A pending start has been carried out if the unit was up since, even if it has ended by now.
+  if (checkpoint?.pending === 'start') return false;
+  return isStartRequested(assignment, checkpoint) && isUp(loaded);
 }

@@ -14,8 +14,8 @@ export interface UnitPlacements {
   readonly failed: ReadonlySet<string>;
   /**
    * The other holders on which the unit is down or going down: it has finished, it was stopped
-   * there, or it waits for systemd to restart it. A oneshot may have done its work there, or may
-   * do it before another start arrives.
+   * there, or it waits for systemd to restart it. A oneshot without `RemainAfterExit=` is not
+   * started there, because it may have done its work, or may do it before the start arrives.
    */
   readonly ended: ReadonlySet<string>;
 }
@@ -74,7 +74,8 @@ function upToDateHolders(records: UnitRecords): Holder[] {
 /** Returns null if the unit is up or starting on the machine, or if nothing is known. */
 function howDown(report: UnitState | null, live?: LiveState): 'failed' | 'ended' | null {
   if (report === null) {
-    // The failure may be older than the assignment, whose start is then still to come.
+    // The failure may be older than the assignment, whose start is then still to come. A oneshot
+    // must not get a second one, so this does not count as `failed`.
     const hasFailed = live?.activeState === 'failed' || waitsForRestart(live?.subState ?? '');
     return hasFailed ? 'ended' : null;
   }
