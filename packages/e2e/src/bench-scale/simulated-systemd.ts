@@ -1,7 +1,7 @@
-import { setImmediate } from 'node:timers/promises';
 import type { Clock, LoadedUnit } from '@muster/core';
 import { FakeSystemd } from '@muster/systemd';
 import type { Random } from '../sim/random.ts';
+import { Turns } from './turns.ts';
 
 /** How the units of a simulated systemd behave. Changes apply from the next start on. */
 export interface Behaviour {
@@ -15,20 +15,6 @@ export interface SimulatedSystemdOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly behaviour: Readonly<Behaviour>;
-}
-
-/**
- * Lets the machines of a process work in turn, one in each turn of the event loop. Otherwise
- * hundreds of machines that get units at the same time would delay the timers of the process, and
- * with them lease renewals.
- */
-class Turns {
-  #last: Promise<void> = Promise.resolve();
-
-  next(): Promise<void> {
-    this.#last = this.#last.then(() => setImmediate());
-    return this.#last;
-  }
 }
 
 const turns = new Turns();

@@ -1,11 +1,15 @@
+import { setTimeout as pause } from 'node:timers/promises';
 import { seconds } from '../../bench/row.ts';
 import type { Row } from '../../bench/row.ts';
 import { waitFor } from '../../lab.ts';
+import { total } from '../prometheus.ts';
 import { machineId } from '../simulated-machine.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
 
 /** The longest failover, in addition to the TTL of the machines' leases. */
 const targetMs = 7000;
+/** Each query costs the leader some ms. */
+const pollEveryMs = 250;
 
 /** Measures a power cut of a tenth of the machines, until their units are active elsewhere. */
 export async function failoverRow(cluster: SimulatedCluster, ttlSeconds: number): Promise<Row> {
@@ -20,6 +24,10 @@ export async function failoverRow(cluster: SimulatedCluster, ttlSeconds: number)
   await waitFor(
     `the leases of ${count} machines to end`,
     async () => {
+      await pause(pollEveryMs);
+      // Listing the machines keeps the leader busy for 0.1 s, so the metric is read first.
+      const counted = total(await cluster.leader.metrics(), 'muster_scheduler_machines');
+      if (counted > cluster.machines - count) return { done: false, saw: `${counted} machines` };
       const left = (await api.machines()).filter(({ id }) => ids.has(id)).length;
       return left === 0
         ? { done: true, value: undefined }
