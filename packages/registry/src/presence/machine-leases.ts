@@ -3,10 +3,8 @@ import type { Keys } from '../records/keys.ts';
 import { get, oneKey } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 
-/** etcd's limit of operations in one transaction. */
+/** etcd's limit of operations in one transaction. Their leases are read in parallel. */
 const getsPerTxn = 128;
-/** The maximum number of leases that are read in parallel. */
-const maxParallelReads = 32;
 
 /** Reads the leases of machines' presence records. Nothing is cached. */
 export class StoreMachineLeases implements MachineLeases {
@@ -22,14 +20,12 @@ export class StoreMachineLeases implements MachineLeases {
     const ages = new Map<string, LeaseAge>();
     for (let i = 0; i < machines.length; i += getsPerTxn) {
       const leases = await this.#leasesOf(machines.slice(i, i + getsPerTxn));
-      for (let j = 0; j < leases.length; j += maxParallelReads) {
-        await Promise.all(
-          leases.slice(j, j + maxParallelReads).map(async ({ machine, lease }) => {
-            const left = await this.#store.leaseLeft(lease);
-            if (left !== null) ages.set(machine, left);
-          }),
-        );
-      }
+      await Promise.all(
+        leases.map(async ({ machine, lease }) => {
+          const left = await this.#store.leaseLeft(lease);
+          if (left !== null) ages.set(machine, left);
+        }),
+      );
     }
     return ages;
   }

@@ -31,7 +31,7 @@ test('half of the leases of a healthy cluster are read, and few a moment later',
   expect(read.splice(0)).toHaveLength(512);
   await clock.advance(1500);
   expect(decideBrake(input, await check.suspects(input))).toBe('off');
-  expect(read).toHaveLength(64);
+  expect(read).toHaveLength(128);
 });
 
 test('the brake decides as if all leases were read each time', async () => {

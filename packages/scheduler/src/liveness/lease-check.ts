@@ -8,8 +8,8 @@ interface LeaseCheckOptions {
   readonly log: Log;
 }
 
-/** Each check reads at least this many leases, or all. */
-const batchSize = 64;
+/** So many leases are read together. Round trips are slow while a failover keeps etcd busy. */
+const batchSize = 128;
 
 /**
  * Finds out whether other machines are about to vanish. etcd answers for one lease at a time, so in
