@@ -31,7 +31,7 @@ function laggingOnce(store: Store): Store {
 
 function informerOf(
   store: Store,
-  options: Pick<InformerOptions, 'ranges' | 'apply' | 'onRead'>,
+  options: Pick<InformerOptions, 'ranges' | 'apply'> & Partial<InformerOptions>,
 ): Informer {
   const knownStore = new MemoryKnownStore();
   const identity = new StoreIdentityCheck({
@@ -86,5 +86,46 @@ test('keys that were created and removed while the watch was broken are absent a
   await informer.atLeast(memory.revision, 10_000);
   expect([...there]).toEqual([keys.cluster, keys.unit('new.service')]);
   expect(reads).toBe(1);
+  await informer.close();
+});
+
+test('an event in one range postpones the check of another range that is silent', async () => {
+  const memory = new MemoryStore();
+  const connected = memory.connect('test');
+  let reads = 0;
+  const store: Store = {
+    ...connected,
+    txn: (txn) => {
+      reads += 1;
+      return connected.txn(txn);
+    },
+  };
+  let now = 0;
+  let answer = (_revision: number): void => undefined;
+  const informer = informerOf(store, {
+    ranges: [oneKey(keys.cluster), oneKey(keys.unit('a.service'))],
+    apply: () => undefined,
+    clock: { ...clock, monotonic: () => now },
+    contact: {
+      onRevision: (listener) => {
+        answer = listener;
+        return () => undefined;
+      },
+    },
+  });
+  informer.start();
+  await until('it to be current', () => informer.syncedSince !== null);
+  memory.put('/muster/unit/other.service', '');
+  answer(memory.revision);
+  now = 4_000;
+  memory.put(keys.unit('a.service'), '');
+  await until('the event', () => informer.revision === memory.revision);
+  reads = 0;
+  const checks = [6_000, 9_000].map((ms) => {
+    now = ms;
+    answer(memory.revision);
+    return reads;
+  });
+  expect(checks).toEqual([0, 1]);
   await informer.close();
 });

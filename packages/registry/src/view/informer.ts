@@ -3,6 +3,7 @@ import type { Clock, Log, Revision } from '@muster/core';
 import type { ConnectivityTracker } from '../store/connectivity.ts';
 import { changesIn, difference } from './diff.ts';
 import type { Change, Revisions } from './diff.ts';
+import { nextPage } from './next-page.ts';
 import type { StoreIdentityCheck } from './store-identity.ts';
 import { Listeners } from '../store/listeners.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
@@ -51,9 +52,9 @@ const maxDelayMs = 1000;
  * Keeps a copy of some key ranges, like a Kubernetes informer: it lists all keys at one revision
  * and watches from the next one. After an error the watch resumes after the last event. It lists
  * again after a compaction, if the watch cannot be resumed, and every 5 minutes, because etcd
- * servers have lost watch events. If the revision grows while the watch is silent, it compares the
- * newest key of each range and lists again if they differ. During an outage the copy stays as it
- * is.
+ * servers have lost watch events. If the revision grows while a range is silent (`isSilent`), it
+ * compares the newest key of each range and lists again if they differ. During an outage the copy
+ * stays as it is.
  */
 export class Informer {
   readonly #options: InformerOptions;
@@ -77,6 +78,7 @@ export class Informer {
   #readsBegun = 0;
   #lastRead = 0;
   #lag: WatchLag | null = null;
+  #deliveredAt = -Infinity;
   #isChecking = false;
   #syncedSince: number | null = null;
   #endStream: (() => void) | null = null;
@@ -230,7 +232,11 @@ export class Informer {
       let page = first.gets[i + 1];
       while (page !== undefined) {
         for (const stored of page.keys) fresh.set(stored.key, stored);
-        page = await this.#nextPage(page, range, first.revision);
+        page = await nextPage(store, page, {
+          range,
+          revision: first.revision,
+          limit: this.#pageSize,
+        });
       }
     }
     // The `cluster` key was created after this read, by `look.end`.
@@ -245,16 +251,6 @@ export class Informer {
     this.#lastRead = reading;
     this.#applyChanges(changes, first.revision);
     this.#changed.call();
-  }
-
-  async #nextPage(page: Page, range: KeyRange, revision: Revision): Promise<Page | undefined> {
-    const last = page.keys.at(-1);
-    if (!page.more || last === undefined) return undefined;
-    const rest = { key: `${last.key}\0`, end: range.end };
-    const { gets } = await this.#options.store.txn({
-      success: [get(rest, { limit: this.#pageSize, revision })],
-    });
-    return gets[0];
   }
 
   /** Applies events until the watch fails or everything has to be read again. */
@@ -304,7 +300,7 @@ export class Informer {
    * Returns a function that applies batches in order. Before removals it checks the `cluster` key.
    */
   #deliverer(end: AbortSignal, fail: (error: unknown) => void): (batch: Batch) => void {
-    const { identity, ranges } = this.#options;
+    const { identity, ranges, clock } = this.#options;
     const backlog: Batch[] = [];
     let isBusy = false;
     const deliver = async (batch: Batch): Promise<void> => {
@@ -315,6 +311,7 @@ export class Informer {
       if (end.aborted) return;
       const next = this.#next[batch.range] ?? 0;
       this.#next[batch.range] = Math.max(next, batch.revision + 1);
+      this.#deliveredAt = clock.monotonic();
       identity.seen(batch.revision);
       const fresh = batch.events.filter((event) => revisionAt(event) >= next);
       this.#applyChanges(changesIn(fresh, this.#entries), batch.revision);
@@ -338,7 +335,7 @@ export class Informer {
     const now = this.#options.clock.monotonic();
     if (this.#next.length === 0 || this.#isChecking) return;
     this.#lag = updateLag(this.#lag, { revision, completeTo: this.completeTo, now });
-    if (!isSilent(this.#lag, now)) return;
+    if (!isSilent(this.#lag, now, this.#deliveredAt)) return;
     this.#lag = null;
     this.#isChecking = true;
     void this.#checkForMissed().finally(() => {

@@ -12,7 +12,7 @@ function silentAt(answers: readonly [revision: number, completeTo: number][]): n
   for (const [i, [revision, completeTo]] of answers.entries()) {
     const now = i * 2_000;
     lag = updateLag(lag, { revision, completeTo, now });
-    if (isSilent(lag, now)) return now;
+    if (isSilent(lag, now, -Infinity)) return now;
   }
   return null;
 }
@@ -45,6 +45,14 @@ test.each<[string, number | null, [number, number][]]>([
   ],
 ])('%s: silent at %j', (_, expected, answers) => {
   expect(silentAt(answers)).toBe(expected);
+});
+
+test.each<[string, number, number, boolean]>([
+  ['is not checked while its last event is recent', 6_000, 4_000, false],
+  ['is checked 5 s after its last event', 9_000, 4_000, true],
+  ['is checked after 15 s, even if events keep coming', 15_000, 14_900, true],
+])('a watch that lags in one range and delivers in another %s', (_, now, deliveredAt, expected) => {
+  expect(isSilent({ revision: 8, since: 0 }, now, deliveredAt)).toBe(expected);
 });
 
 describe('a digest changes with the content of its range', () => {

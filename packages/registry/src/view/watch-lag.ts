@@ -20,6 +20,8 @@ export interface WatchProgress {
 
 /** A watch that lags for this long may be dead, or nothing in its ranges has changed. */
 const silentMs = 5_000;
+/** Events in other ranges show that the watch is not dead, but one range may still have lost some. */
+const maxLagMs = 15_000;
 
 /** Returns how the watch lags after another answer of the store. null: it does not lag. */
 export function updateLag(
@@ -30,9 +32,13 @@ export function updateLag(
   return revision > completeTo ? { revision, since: now } : null;
 }
 
-/** Whether the watch has lagged for so long that the store has to be checked for missed changes. */
-export function isSilent(lag: WatchLag | null, now: number): boolean {
-  return lag !== null && now - lag.since >= silentMs;
+/**
+ * Whether the watch has lagged for so long that the store has to be checked for missed changes.
+ * @param deliveredAt - boot-clock ms of the last event in any range
+ */
+export function isSilent(lag: WatchLag | null, now: number, deliveredAt: number): boolean {
+  if (lag === null) return false;
+  return now - Math.max(lag.since, deliveredAt) >= silentMs || now - lag.since >= maxLagMs;
 }
 
 /**
