@@ -183,3 +183,42 @@ test.each<[ChangedPart, WaitTarget, (before: Cluster) => void, (then: Cluster) =
   await waiting;
   expect(view.isClosed).toBe(true);
 });
+
+test.each([
+  [1, 2_000],
+  [20_000, 10_000],
+])('among %d units, one without a machine is explained after %d ms', async (count, expectedMs) => {
+  const cluster = createCluster();
+  cluster.assignments.clear();
+  for (let i = 1; i < count; i += 1) cluster.units.set(`other-${i}.service`, unit);
+  const clock = new VirtualClock();
+  const began = clock.monotonic();
+  const explainedAt: number[] = [];
+  const pending = (): [] => {
+    explainedAt.push(clock.monotonic() - began);
+    return [];
+  };
+  const lines: WaitLine[] = [];
+  const waiting = waitForUnits({
+    view: new View(cluster, 'a.service').view(),
+    globals: new GlobalUnits(),
+    explainer: { ...createExplainer(), pending },
+    clock,
+    request: {
+      units: ['a.service'],
+      until: 'launched',
+      machines: null,
+      afterRevision: 0,
+      timeoutMs: 15_000,
+    },
+    send: (some) => lines.push(...some),
+    signal: new AbortController().signal,
+  });
+  await clock.advance(3_000);
+  expect(lines).toMatchObject([
+    { type: 'waiting', examples: [{ why: 'not placed on any machine yet' }] },
+  ]);
+  await clock.advance(13_000);
+  await waiting;
+  expect(explainedAt[0]).toBeCloseTo(expectedMs, -3);
+});

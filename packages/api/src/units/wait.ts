@@ -18,7 +18,21 @@ export interface WaitOptions {
   readonly signal: AbortSignal;
 }
 
+type PendingEntry = readonly [unit: string, why: string];
+
+interface Example {
+  readonly unit: string;
+  readonly why: string;
+}
+
 const none: ReadonlyMap<string, never> = new Map<string, never>();
+
+/**
+ * An explanation plans the whole cluster, which blocks the process: with 20,000 units for so long
+ * that a leader can lose its lease. A `waiting` line therefore has one only when no unit has had a
+ * result for this long for each unit of the cluster.
+ */
+const patienceMsPerUnit = 0.5;
 
 /**
  * Watches the cluster until every unit has reached the state or failed, or until the timeout. Sends
@@ -39,7 +53,7 @@ export async function waitForUnits(options: WaitOptions): Promise<void> {
     restMs: (passMs) => Math.min(200, Math.max(5, 4 * passMs)),
     savedRestMs: 100,
     // There may be no snapshot for a while. The `waiting` lines then give the reason.
-    onFailure: (error) => wait.sendWaiting(error),
+    onFailure: (error) => wait.sendError(error),
     pass: async () => {
       await wait.check();
       if (wait.isOver()) stop();
@@ -67,12 +81,14 @@ class Wait {
   #done = 0;
   #failed = 0;
   #lastLine: number;
+  #lastResult: number;
 
   constructor(options: WaitOptions) {
     this.#options = options;
     this.#pending = new Map(options.request.units.map((name) => [name, 'not checked yet']));
     this.#hasCaughtUp = options.request.afterRevision === 0;
     this.#lastLine = options.clock.monotonic();
+    this.#lastResult = this.#lastLine;
   }
 
   isOver(): boolean {
@@ -91,19 +107,27 @@ class Wait {
     if (lines.length > 0) {
       send(lines);
       this.#lastLine = clock.monotonic();
-    } else if (clock.monotonic() - this.#lastLine >= 2000) this.sendWaiting();
+      this.#lastResult = this.#lastLine;
+    } else if (clock.monotonic() - this.#lastLine >= 2000) {
+      const patienceMs = snapshot.units.size * patienceMsPerUnit;
+      const isStuck = clock.monotonic() - this.#lastResult >= patienceMs;
+      this.#sendWaiting((some) =>
+        isStuck ? this.#withReasons(some) : some.map(([unit, why]) => ({ unit, why })),
+      );
+    }
   }
 
-  /** Reports some of the pending units. An error replaces the reasons why they are pending. */
-  sendWaiting(error?: unknown): void {
+  /** Reports that the cluster cannot be read, as the reason why units are pending. */
+  sendError(error: unknown): void {
+    this.#sendWaiting((some) => some.map(([unit]) => ({ unit, why: describe(error) })));
+  }
+
+  /** Reports some of the pending units. */
+  #sendWaiting(explain: (some: readonly PendingEntry[]) => Example[]): void {
     if (this.isOver()) return;
     const { send, clock } = this.#options;
     this.#lastLine = clock.monotonic();
-    const first = [...this.#pending].slice(0, 5);
-    const examples =
-      error === undefined
-        ? this.#withReasons(first)
-        : first.map(([unit]) => ({ unit, why: describe(error) }));
+    const examples = explain([...this.#pending].slice(0, 5));
     send([{ type: 'waiting', pending: this.#pending.size, examples }]);
   }
 
@@ -120,9 +144,7 @@ class Wait {
    * Adds why no machine has a unit, or why it waits for its turn. This is computed only here,
    * because it is expensive.
    */
-  #withReasons(
-    pending: readonly (readonly [unit: string, why: string])[],
-  ): { readonly unit: string; readonly why: string }[] {
+  #withReasons(pending: readonly PendingEntry[]): Example[] {
     const isExplained = (unit: string): boolean => {
       return this.#unplaced.has(unit) || this.#inTurn.has(unit);
     };
