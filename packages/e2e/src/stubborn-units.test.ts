@@ -285,3 +285,19 @@ test('a requested start is not lost if the list of units does not show yet that 
   expect(jobsOf(1, 'a.service')).toEqual(['start', 'stop', 'start']);
   expect(await cluster.where('a.service')).toEqual([1]);
 });
+
+test('a musterd that starts during a restart answers no assignment until that is over', async () => {
+  await begin(1);
+  const machine = cluster.machine(1);
+  const answers = async (): Promise<number | undefined> =>
+    (await cluster.states('a.service'))[0]?.answers;
+  machine.systemd.script('a.service', { stopMs: 60_000 });
+  await cluster.write('a.service', sleeper);
+  await cluster.changeCounters('a.service', countRestart);
+  await machine.kill();
+  machine.start();
+  await cluster.clock.advance(5_000);
+  expect(await answers()).toBe(0);
+  await cluster.clock.advance(60_000);
+  expect(await answers()).toBe(machine.registry.agent.snapshot().assignments[0]?.modRevision);
+});

@@ -42,7 +42,8 @@ export interface UnitState {
   readonly hash: string;
   /**
    * Mod revision of the latest assignment that the agent has carried out. A state that answers an
-   * older assignment says nothing about the present one.
+   * older assignment says nothing about the present one. 0: none, or musterd has started while the
+   * unit had a job.
    */
   readonly answers: Revision;
   readonly modRevision: Revision;

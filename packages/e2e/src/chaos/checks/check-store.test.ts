@@ -142,6 +142,13 @@ describe('I9: reported assignments', () => {
     expect(checkAnswers(history({ changes }))).toEqual([]);
   });
 
+  test('a new musterd reports 0 during a job: good, but what follows is still compared', () => {
+    const changes = [5, 0, 3].map((answers, i) => wrote(6 + i, 'state/id1/a.service', { answers }));
+    const text =
+      'at revision 8 machine 1 reported assignment 3 of a.service as carried out, after 5';
+    expect(checkAnswers(history({ changes }))).toEqual([{ invariant: 'I9', text }]);
+  });
+
   test('the number decreases: a violation', () => {
     const changes = [
       wrote(6, 'state/id1/a.service', { answers: 5 }),

@@ -144,6 +144,8 @@ export function checkAnswers({ changes, machines }: Evidence): Violation[] {
   return changes.flatMap(({ key, record, revision }) => {
     if (!key.startsWith('state/') || record === null) return [];
     const answers = Number(record['answers']);
+    // 0 names no assignment. A new musterd reports it for a unit whose job has not ended yet.
+    if (answers === 0) return [];
     const inBoot = `${key} ${String(record['bootId'])}`;
     const before = answered.get(inBoot) ?? 0;
     answered.set(inBoot, answers);
