@@ -58,6 +58,16 @@ test('units that were up when the lease ended are marked as fenced', () => {
   expect(String(noted)).toBe('a\\x2d1.service\n');
 });
 
+test('the guard notes that it ends before it calls systemctl, until a new one has a lease', () => {
+  run('watch', '[ ! -e "$own/ending" ] || : >"$own/noted-before"');
+  expect(readdirSync(directory)).toContain('noted-before');
+  expect(() => run('check', ':')).toThrow('Command failed');
+  expect(readdirSync(directory)).toContain('ending');
+  writeFileSync(join(directory, 'lease'), '99999999999 99999999999\n');
+  run('check', ':');
+  expect(readdirSync(directory)).not.toContain('ending');
+});
+
 test('the guard calls systemctl twice, however many units there are', () => {
   const many = Array.from({ length: 2_500 }, (_, i) => `u${i}.service`);
   const { calls } = run(

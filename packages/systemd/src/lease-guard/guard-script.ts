@@ -8,6 +8,7 @@ import { escapeSpecifiers, guardName } from '../files/lease-binding.ts';
  * The file `lease` contains two times of the boot clock (/proc/uptime, which counts suspend) in
  * hundredths of a second. At the first one the script ends, and at the second one it kills the
  * units that are still up. As long as the machine has its lease, musterd writes later times.
+ * The file `ending` exists from the decision to end until the next guard starts.
  */
 export const guardScript = `# Arguments: check, watch or end; musterd's directory; the command that calls systemctl.
 verb=$1 directory=$2
@@ -59,9 +60,11 @@ case $verb in
       echo 'This machine has no lease now: units with OnPartition=stop are not started.'
       exit 1
     fi
+    rm -f "$directory/ending" || true
     ;;
   watch)
     while read_lease && ! is_past "$stop"; do nap; done
+    printf '' >"$directory/ending"
     echo 'The lease of this machine has not been renewed: units with OnPartition=stop are stopped.'
     bound_in 'active activating reloading refreshing' | while read -r unit; do
       printf '' >"$directory/fenced/$unit"

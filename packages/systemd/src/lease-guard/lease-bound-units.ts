@@ -107,6 +107,11 @@ export class LeaseBoundUnits {
     this.#upBefore = isGuardUp ? up.filter((name) => this.files.bound.has(name)) : null;
   }
 
+  /** Returns whether the unit is bound to the lease, and the last guard has decided to end. */
+  hasEndingGuard(name: string): boolean {
+    return this.files.bound.has(name) && this.#guard.isEnding();
+  }
+
   noteFenced(names: readonly string[]): void {
     this.#guard.noteFenced(names.filter((name) => this.files.bound.has(name)));
   }

@@ -1,4 +1,12 @@
-import { mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { earlier } from '@muster/core';
 import type { LeaseDeadlines, Revision } from '@muster/core';
@@ -46,7 +54,9 @@ export class LeaseGuard {
     const { directory, unitDirectory, systemctl } = this.#options;
     mkdirSync(join(directory, 'fenced'), { recursive: true, mode: 0o755 });
     mkdirSync(join(directory, 'epoch'), { recursive: true, mode: 0o755 });
-    replaceIfOther(join(directory, 'lease-guard'), guardScript);
+    const isReplaced = replaceIfOther(join(directory, 'lease-guard'), guardScript);
+    // The script of another version does not remove this file when it starts.
+    if (isReplaced) rmSync(join(directory, 'ending'), { force: true });
     replaceIfOther(join(unitDirectory, guardName), guardUnit(directory, systemctl));
     this.#isInstalled = true;
     this.#writeDeadlines();
@@ -64,12 +74,18 @@ export class LeaseGuard {
     for (const path of [join(unitDirectory, guardName), lease, `${lease}${spareSuffix}`]) {
       rmSync(path, { force: true });
     }
+    rmSync(join(directory, 'ending'), { force: true });
     rmSync(join(directory, 'fenced'), { force: true, recursive: true });
     rmSync(join(directory, 'epoch'), { force: true, recursive: true });
   }
 
   setEpoch(unit: string, epoch: Revision): void {
     replaceIfOther(epochPath(this.#options.directory, unit), `MUSTER_EPOCH=${epoch}\n`);
+  }
+
+  /** Returns whether the guard has decided to end, and no new one has started since. */
+  isEnding(): boolean {
+    return existsSync(join(this.#options.directory, 'ending'));
   }
 
   noteFenced(units: readonly string[]): void {
@@ -134,11 +150,13 @@ export class LeaseGuard {
   }
 }
 
-function replaceIfOther(path: string, content: string): void {
+/** @returns whether the file was written */
+function replaceIfOther(path: string, content: string): boolean {
   if (statSync(path, { throwIfNoEntry: false })?.isFile() === true) {
-    if (readFileSync(path, 'utf8') === content) return;
+    if (readFileSync(path, 'utf8') === content) return false;
   }
   replace(path, content);
+  return true;
 }
 
 function replace(path: string, content: string): void {

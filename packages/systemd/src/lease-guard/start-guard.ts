@@ -5,6 +5,8 @@ import { unitInterface } from '../dbus/unit-run.ts';
 
 const timeoutMs = 5_000;
 const checkIntervalMs = 10;
+/** Each unit that is to start asks by itself, so this is longer. */
+const endingIntervalMs = 100;
 
 /**
  * Starts the lease guard. Resolves when it is active or has failed because there is no lease, but
@@ -17,5 +19,23 @@ export async function startGuard(calls: ManagerCalls, clock: Clock): Promise<voi
     const state = await calls.property(guardName, unitInterface, 'ActiveState');
     if (state === 'active' || state === 'failed') return;
     await clock.sleep(checkIntervalMs, new AbortController().signal);
+  }
+}
+
+/**
+ * Waits while a guard that has decided to end is still active, but for some seconds at most. If the
+ * lease is back at once, a unit could start under that guard, and systemd would stop it for good.
+ * Afterwards, a start waits for a new guard.
+ * @param isEnding - returns false as soon as a new guard has started
+ */
+export async function outlastGuard(
+  calls: Pick<ManagerCalls, 'property'>,
+  clock: Clock,
+  isEnding: () => boolean,
+): Promise<void> {
+  const end = clock.monotonic() + timeoutMs;
+  while (isEnding() && clock.monotonic() < end) {
+    if ((await calls.property(guardName, unitInterface, 'ActiveState')) !== 'active') return;
+    await clock.sleep(endingIntervalMs, new AbortController().signal);
   }
 }

@@ -31,7 +31,7 @@ import {
 } from '../files/locations.ts';
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { ManagerCalls, managerInterface, managerPath, service } from '../dbus/manager-calls.ts';
-import { startGuard } from '../lease-guard/start-guard.ts';
+import { outlastGuard, startGuard } from '../lease-guard/start-guard.ts';
 import { UnitList } from './unit-list.ts';
 import { UnitReader } from './unit-reader.ts';
 
@@ -291,6 +291,8 @@ class LocalSystemd implements Systemd {
 
   async #job(type: JobEnd['type'], name: string): Promise<void> {
     await this.#rejectHostUnit(name);
+    const isEnding = (): boolean => type !== 'stop' && this.#units.hasEndingGuard(name);
+    if (isEnding()) await outlastGuard(this.#calls, this.#clock, isEnding);
     const permit = await this.#jobPermits.acquire();
     this.#jobs.requesting();
     this.#list.invalidate();
