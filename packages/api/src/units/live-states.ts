@@ -12,7 +12,7 @@ export interface LiveStateOptions {
 /** A unit on one of its machines. */
 export type Copy = Pick<UnitState, 'unit' | 'machine'>;
 
-/** What the systemd of a machine says of a unit now. */
+/** The state of a unit as the systemd of its machine reports it now. */
 export type LiveState = Pick<UnitState, 'activeState' | 'subState'>;
 
 /** For more copies than this, no machine is asked. */
