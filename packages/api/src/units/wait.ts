@@ -29,8 +29,8 @@ const none: ReadonlyMap<string, never> = new Map<string, never>();
 
 /**
  * An explanation plans the whole cluster, which blocks the process: with 20,000 units for so long
- * that a leader can lose its lease. A `waiting` line therefore has one only when no unit has had a
- * result for this long for each unit of the cluster.
+ * that a leader can lose its lease. A `waiting` line therefore has one only after a time without
+ * results, which grows with the cluster: 10 s for 20,000 units.
  */
 const patienceMsPerUnit = 0.5;
 

@@ -3,7 +3,7 @@ import type { Keys } from '../records/keys.ts';
 import { get, oneKey } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 
-/** etcd's limit of operations in one transaction. Their leases are read in parallel. */
+/** etcd's limit of operations in one transaction. The leases that one finds are read in parallel. */
 const getsPerTxn = 128;
 
 /** Reads the leases of machines' presence records. Nothing is cached. */

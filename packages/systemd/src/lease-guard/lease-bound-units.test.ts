@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LeaseBoundUnits } from './lease-bound-units.ts';
@@ -51,6 +51,20 @@ test('the guard stays until systemd has read the new file of a unit that is no l
   expect(isGuarded()).toBe(true);
   ended();
   expect(isGuarded()).toBe(false);
+});
+
+test('a guard that has decided to end concerns only lease-bound units', () => {
+  expect(units.hasEndingGuard('a.service')).toBe(false);
+  writeFileSync(join(scratch, 'muster/ending'), '');
+  expect(units.hasEndingGuard('a.service')).toBe(true);
+  expect(units.hasEndingGuard('other.service')).toBe(false);
+});
+
+test('a new musterd knows of that decision, unless another version has run the guard since', () => {
+  writeFileSync(join(scratch, 'muster/ending'), '');
+  expect(open().hasEndingGuard('a.service')).toBe(true);
+  writeFileSync(join(scratch, 'muster/lease-guard'), '# another version\n');
+  expect(open().hasEndingGuard('a.service')).toBe(false);
 });
 
 test('the guard is removed at once if that unit is not loaded', async () => {

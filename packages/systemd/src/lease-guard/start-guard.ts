@@ -5,7 +5,7 @@ import { unitInterface } from '../dbus/unit-run.ts';
 
 const timeoutMs = 5_000;
 const checkIntervalMs = 10;
-/** Each unit that is to start asks by itself, so this is longer. */
+/** This interval is longer, because each unit that is to start polls the guard by itself. */
 const endingIntervalMs = 100;
 
 /**
