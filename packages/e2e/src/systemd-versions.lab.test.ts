@@ -118,6 +118,23 @@ describe.each(labSystems)('on machines of %s', (system) => {
     await cluster.destroy([unit]);
   });
 
+  // With Type=simple, systemd calls such a service active until its process has ended.
+  test.each([
+    ['program', 'ExecStart=/usr/bin/no-such-program', '203/EXEC'],
+    ['user', 'ExecStart=/bin/sleep infinity\nUser=no-such-user', '217/USER'],
+    ['directory', 'ExecStart=/bin/sleep infinity\nWorkingDirectory=/no/such', '200/CHDIR'],
+  ])('start and restart fail if the %s of a service is missing', async (what, lines, failure) => {
+    const unit = `no-${what}.service`;
+    await cluster.lab.try(1, `cat >/root/${unit}`, `[Service]\n${lines}\n`);
+    for (const command of [`start /root/${unit}`, `start ${unit}`, `restart ${unit}`]) {
+      const { status, stdout, stderr } = await cluster.lab.try(1, `musterctl ${command}`);
+      expect(`${command}: ${status} ${stdout}${stderr}`).toMatch(
+        new RegExp(`^${command}: 1 .*${failure}`),
+      );
+    }
+    await cluster.destroy([unit]);
+  });
+
   test('a unit with MachineID= runs again after a reboot of its machine', async () => {
     const unit = 'here.service';
     const { id } = await cluster.lab.machine(2);

@@ -150,6 +150,10 @@ export interface Systemd {
   fenced(): Promise<ReadonlyMap<string, number>>;
   /** @param mark - the mark to remove, as `fenced` returned it; a newer mark stays */
   clearFenced(name: string, mark?: number): Promise<void>;
+  /**
+   * If few jobs were requested together, the start of a service may be reported some milliseconds
+   * after its job has ended: when it is known whether its program could be executed.
+   */
   onJobEnd(listener: (end: JobEnd) => void): Unsubscribe;
   /** Calls back when units may have changed, or when there is a new connection to systemd. */
   onChange(listener: () => void): Unsubscribe;

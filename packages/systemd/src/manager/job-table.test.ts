@@ -68,3 +68,16 @@ test('jobs that disappear without a signal release their permits', () => {
   jobs.lost(jobs.paths());
   expect([jobs.size, gone]).toEqual([0, ['a.service']]);
 });
+
+test('a batch has the requests that overlap, and its size is known until the next one', () => {
+  const jobs = new JobTable();
+  jobs.requesting();
+  jobs.requesting();
+  jobs.refused();
+  jobs.requesting();
+  jobs.accepted('/job/1', makeRequest('a.service').request);
+  jobs.accepted('/job/2', makeRequest('b.service').request);
+  expect(jobs.batchSize).toBe(3);
+  jobs.requesting();
+  expect(jobs.batchSize).toBe(1);
+});

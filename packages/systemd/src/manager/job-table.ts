@@ -18,13 +18,20 @@ export class JobTable {
   readonly #requests = new Map<string, JobRequest[]>();
   readonly #early = new Map<string, string>();
   #outstanding = 0;
+  #batchSize = 0;
 
   get size(): number {
     return this.#requests.size;
   }
 
+  /** The size of the last batch. A request joins a batch if an answer of it is outstanding. */
+  get batchSize(): number {
+    return this.#batchSize;
+  }
+
   /** Call this before a job is requested, and then either `accepted` or `refused`. */
   requesting(): void {
+    this.#batchSize = this.#outstanding === 0 ? 1 : this.#batchSize + 1;
     this.#outstanding += 1;
   }
 

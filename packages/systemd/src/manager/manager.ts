@@ -22,6 +22,8 @@ import type { BusSignal } from '../dbus/connection.ts';
 import { Semaphore } from '../dbus/semaphore.ts';
 import { UnitRows } from '../dbus/unit-rows.ts';
 import { foreignDirectories, hostUnitConflict } from '../files/host-units.ts';
+import { isBeforeExec } from './before-exec.ts';
+import { ExecWaits } from './exec-waits.ts';
 import { JobTable } from './job-table.ts';
 import { Listeners } from './listeners.ts';
 import {
@@ -90,6 +92,7 @@ class LocalSystemd implements Systemd {
   readonly #jobPermits: Semaphore;
   readonly #list: UnitList;
   readonly #reader: UnitReader;
+  readonly #execWaits: ExecWaits;
   readonly #jobListeners: Listeners<JobEnd>;
   readonly #changeListeners: Listeners<void>;
   #hostDirectories: Promise<readonly string[]> | null = null;
@@ -133,6 +136,16 @@ class LocalSystemd implements Systemd {
     });
     this.#calls = new ManagerCalls(this.#bus);
     this.#reader = new UnitReader({ calls: this.#calls, exportDirectory, log });
+    this.#execWaits = new ExecWaits({
+      mainPid: (unit) => this.#reader.mainPid(unit),
+      isBeforeExec,
+      report: (end) => {
+        this.#list.invalidate();
+        this.#jobListeners.call(end);
+      },
+      clock,
+      log,
+    });
   }
 
   listUnits(): Promise<readonly LoadedUnit[]> {
@@ -284,12 +297,14 @@ class LocalSystemd implements Systemd {
   }
 
   async close(): Promise<void> {
+    this.#execWaits.close();
     await this.#bus.close();
     this.#jobPermits.releaseAll();
     this.#jobPermits.close();
   }
 
   async #job(type: JobEnd['type'], name: string): Promise<void> {
+    this.#execWaits.release(name);
     await this.#rejectHostUnit(name);
     const isEnding = (): boolean => type !== 'stop' && this.#units.hasEndingGuard(name);
     if (isEnding()) await outlastGuard(this.#calls, this.#clock, isEnding);
@@ -301,7 +316,7 @@ class LocalSystemd implements Systemd {
       const request = { unit: name, type, onGone: () => permit.release() };
       const end = this.#jobs.accepted(asString(path), request);
       this.#list.invalidate();
-      if (end !== null) this.#jobListeners.call(end);
+      if (end !== null) this.#execWaits.add(end, this.#jobs.batchSize);
     } catch (error) {
       this.#jobs.refused();
       permit.release();
@@ -355,7 +370,7 @@ class LocalSystemd implements Systemd {
     if (signal.member !== 'JobRemoved') return;
     const [, path, unit, result] = signal.body;
     const ends = this.#jobs.removed(asString(path), asString(unit), asString(result));
-    for (const end of ends) this.#jobListeners.call(end);
+    for (const end of ends) this.#execWaits.add(end, this.#jobs.batchSize);
     if (ends.length === 0) this.#changeListeners.call();
   }
 

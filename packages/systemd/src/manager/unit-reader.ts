@@ -47,6 +47,13 @@ export class UnitReader {
     });
   }
 
+  /** Returns 0 if the service has no main process. */
+  async mainPid(name: string): Promise<number> {
+    // Reading the property would load a service that has ended.
+    if (exportedInvocation(this.#exportDirectory, name) === null) return 0;
+    return Number(await this.#calls.property(name, serviceInterface, 'MainPID'));
+  }
+
   details(names: readonly string[]): Promise<ReadonlyMap<string, UnitDetails>> {
     return this.#forEach(names, async (name) => {
       const isService = name.endsWith('.service');
