@@ -95,15 +95,9 @@ describe('a lab of two machines', () => {
 
   test('after systemctl poweroff a machine is off until it is booted', async () => {
     await lab.sh(1, 'systemctl poweroff');
-    await waitFor(
-      'machine 1 to be off',
-      async () => {
-        const { state } = await lab.machine(1);
-        return state === 'off' ? { done: true, value: null } : { done: false, saw: state };
-      },
-      20_000,
-    );
+    await lab.untilOff(1);
     await lab.boot(1);
+    expect((await lab.machine(1)).state).toBe('running');
   });
 
   test('cut unplugs a machine, also during a reboot, and mend plugs it in again', async () => {

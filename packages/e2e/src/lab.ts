@@ -163,6 +163,15 @@ export class Lab {
     await this.#lab(['kill', String(machine)]);
   }
 
+  /** Waits until a machine that shuts down can be booted. Just before, its state is `booting`. */
+  async untilOff(machine: number): Promise<void> {
+    const probe = async (): Promise<Probed<void>> => {
+      const { state } = await this.machine(machine);
+      return state === 'off' ? { done: true, value: undefined } : { done: false, saw: state };
+    };
+    await waitFor(`machine ${machine} to be off`, probe, 120_000);
+  }
+
   /**
    * Boots a machine that is off, with its old disk and an empty /run. Returns when systemd answers.
    */

@@ -73,17 +73,6 @@ async function placeOf(unit: string): Promise<number> {
   throw new Error(`${unit} runs on ${JSON.stringify([found, ...more])}`);
 }
 
-async function off(machine: number): Promise<void> {
-  await waitFor(
-    `machine ${machine} to be off`,
-    async (): Promise<Probed<void>> => {
-      const { state } = await cluster.lab.machine(machine);
-      return state === 'off' ? { done: true, value: undefined } : { done: false, saw: state };
-    },
-    60_000,
-  );
-}
-
 /** Waits until each unit has logged a start on another machine, after `since`. */
 async function upElsewhere(
   units: readonly string[],
@@ -126,7 +115,7 @@ describe.each(labSystems)('on %s', (system) => {
     const began = await uptime(machine);
     await cluster.lab.sh(machine, 'systemctl poweroff');
     const up = await upElsewhere(units, machine, began);
-    await off(machine);
+    await cluster.lab.untilOff(machine);
     const there = await signs(machine);
     const ended = there.filter(({ what, at }) => what === 'down' && at > began);
     expect(ended.map(({ unit }) => unit).sort()).toEqual([...units].sort());

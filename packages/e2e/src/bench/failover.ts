@@ -66,14 +66,7 @@ async function loseMachine(
     60_000,
   );
   const took = performance.now() - began;
-  await waitFor(
-    `machine ${victim} to be off`,
-    async () => {
-      const { state } = await cluster.lab.machine(victim);
-      return state === 'off' ? { done: true, value: undefined } : { done: false, saw: state };
-    },
-    60_000,
-  );
+  await cluster.lab.untilOff(victim);
   await cluster.lab.boot(victim);
   await cluster.waitForMembers(cluster.machines, via);
   await cluster.destroy(names, via);

@@ -203,7 +203,7 @@ test('certificates are renewed after half a year; an expired one needs a new joi
 
 test('a worker hands its units over when it shuts down, and is back after the boot', async () => {
   await lab.try(worker, 'systemctl poweroff');
-  await untilText(async () => (await lab.machine(worker)).state, /^(?!running)/);
+  await lab.untilOff(worker);
   expect(await machines.etcdctl(1, 1, 'get', `/muster/loss/${machines.at(worker).id}`)).toContain(
     'hasShutDown',
   );

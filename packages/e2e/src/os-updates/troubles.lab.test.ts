@@ -111,7 +111,7 @@ test('a machine that does not come back keeps its slot', async () => {
   await lab.sh(1, 'echo 2.0 > /var/lib/next-version');
   await setUpdatesKey(1, 'reboot: systemctl poweroff');
   await Promise.all([2, 3].map((machine) => lab.sh(machine, 'systemctl kill -s CONT member')));
-  await untilTrue('machine 1 to be off', async () => (await lab.machine(1)).state === 'off');
+  await lab.untilOff(1);
   await untilFirst('rebooting', /not back/);
 });
 

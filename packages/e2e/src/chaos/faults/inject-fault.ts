@@ -111,14 +111,7 @@ function wayOf(kind: string): 'in' | 'out' | undefined {
 
 async function powerOff({ lab }: Cluster, machine: number): Promise<void> {
   await lab.sh(machine, 'systemctl poweroff');
-  await waitFor(
-    `machine ${machine} to be off`,
-    async () => {
-      const { state } = await lab.machine(machine);
-      return state === 'off' ? { done: true, value: null } : { done: false, saw: state };
-    },
-    120_000,
-  );
+  await lab.untilOff(machine);
 }
 
 const bootId = 'cat /proc/sys/kernel/random/boot_id';

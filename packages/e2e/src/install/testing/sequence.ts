@@ -16,7 +16,8 @@ export function sequenceIn(lab: Lab): (name: string, body: () => Promise<void>) 
         await body();
         isBroken = false;
       } catch (cause) {
-        throw new Error(await logsOf(lab), { cause });
+        // jest prints the cause last, where a shortened output loses it.
+        throw new Error(`${String(cause)}\n\n${await logsOf(lab)}`, { cause });
       }
     });
 }
