@@ -151,8 +151,8 @@ export interface Systemd {
   /** @param mark - the mark to remove, as `fenced` returned it; a newer mark stays */
   clearFenced(name: string, mark?: number): Promise<void>;
   /**
-   * If few jobs were requested together, the start of a service may be reported some milliseconds
-   * after its job has ended: when it is known whether its program could be executed.
+   * If few jobs were requested together, the start of a service may last until it is known whether its
+   * program could be executed. `listUnits` shows the job for that long.
    */
   onJobEnd(listener: (end: JobEnd) => void): Unsubscribe;
   /** Calls back when units may have changed, or when there is a new connection to systemd. */

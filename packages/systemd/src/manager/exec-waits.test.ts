@@ -1,4 +1,4 @@
-import type { JobEnd } from '@muster/core';
+import type { JobEnd, LoadedUnit } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { memoryLog } from '../testing/real-clock.ts';
 import { ExecWaits } from './exec-waits.ts';
@@ -18,7 +18,12 @@ function setUp(execAtMs: number, options: Partial<ExecWaitsOptions> = {}) {
     log: memoryLog(),
     ...options,
   });
-  return { clock, waits, reports };
+  const runJob = (end: JobEnd, batchSize = 1): void => {
+    waits.requesting(end.unit, end.type);
+    waits.accepted(end.unit, batchSize);
+    waits.ended(end);
+  };
+  return { clock, waits, reports, runJob };
 }
 
 function refuse(): never {
@@ -34,9 +39,9 @@ test.each<[string, Partial<JobEnd>, number, number]>([
   ['a failed start does not', { result: 'failed' }, 1, 0],
   ['the start of a timer does not', { unit: 'a.timer' }, 1, 0],
 ])('%s', async (_, change, batchSize, atMs) => {
-  const { clock, waits, reports } = setUp(7);
+  const { clock, runJob, reports } = setUp(7);
   const end = { ...started, ...change };
-  waits.add(end, batchSize);
+  runJob(end, batchSize);
   await clock.advance(5_000);
   expect(reports).toEqual([`${end.type} ${end.unit} at ${atMs}`]);
 });
@@ -46,38 +51,71 @@ test.each<[string, Partial<ExecWaitsOptions>]>([
   ['systemd does not answer', { mainPid: async () => refuse() }],
   ['the process cannot be seen', { isBeforeExec: refuse }],
 ])('the end is reported at once if %s', async (_, options) => {
-  const { clock, waits, reports } = setUp(Infinity, options);
-  waits.add(started, 1);
+  const { clock, runJob, reports } = setUp(Infinity, options);
+  runJob(started);
   await clock.advance(5_000);
   expect(reports).toEqual(['start a.service at 0']);
 });
 
 test('a wait ends after about 2 s', async () => {
-  const { clock, waits, reports } = setUp(Infinity);
-  waits.add(started, 1);
+  const { clock, runJob, reports } = setUp(Infinity);
+  runJob(started);
   await clock.advance(5_000);
   expect(reports).toEqual([expect.stringMatching(/^start a.service at 2[01]\d\d$/)]);
 });
 
-test('the ends of one unit keep their order, and each is reported once', async () => {
-  const { clock, waits, reports } = setUp(9);
-  waits.add(started, 1);
+test.each<[JobEnd['type'], string[]]>([
+  ['stop', ['start a.service at 2', 'stop a.service at 2']],
+  ['restart', ['start a.service at 2', 'restart a.service at 9']],
+  ['start', ['start a.service at 9']],
+])('a %s during the wait ends it, and no end can be taken for its own', async (type, expected) => {
+  const { clock, runJob, reports } = setUp(9);
+  runJob(started);
   await clock.advance(2);
-  waits.release(started.unit);
-  waits.add({ ...started, type: 'restart' }, 1);
-  await clock.advance(2);
-  waits.add(started, 1);
+  runJob({ ...started, type });
+  await clock.advance(5_000);
+  expect(reports).toEqual(expected);
+});
+
+test('a restart that replaces a start waits, whatever is requested for other units', async () => {
+  const { clock, waits, runJob, reports } = setUp(9);
+  for (const type of ['start', 'restart'] as const) {
+    waits.requesting(started.unit, type);
+    waits.accepted(started.unit, 1);
+  }
+  runJob({ ...started, unit: 'b.service' }, 100);
+  waits.ended({ ...started, result: 'canceled' });
+  waits.ended({ ...started, type: 'restart' });
   await clock.advance(5_000);
   expect(reports).toEqual([
-    'start a.service at 2',
-    'restart a.service at 4',
-    'start a.service at 9',
+    'start b.service at 0',
+    'start a.service at 0',
+    'restart a.service at 9',
   ]);
 });
 
+test.each<[string, number, number, string | null]>([
+  ['within the wait', 3, 5, 'start'],
+  ['from before the wait until after it', 0, 20, 'start'],
+  ['from within the wait until after it', 5, 20, 'start'],
+  ['after the wait', 10, 20, null],
+])('the job in a list that is read %s', async (_, fromMs, toMs, job) => {
+  const { clock, waits, runJob } = setUp(9);
+  const state = { loadState: 'loaded', activeState: 'active', subState: 'running', job: null };
+  const fetch = async (): Promise<LoadedUnit[]> => {
+    await clock.sleep(toMs - fromMs, new AbortController().signal);
+    return ['a.service', 'b.service'].map((name) => ({ name, ...state }));
+  };
+  clock.after(1, () => runJob(started));
+  await clock.advance(fromMs);
+  const listed = waits.list(fetch);
+  await clock.advance(5_000);
+  expect((await listed).map((unit) => unit.job)).toEqual([job, null]);
+});
+
 test('nothing is reported after the close', async () => {
-  const { clock, waits, reports } = setUp(7);
-  waits.add(started, 1);
+  const { clock, waits, runJob, reports } = setUp(7);
+  runJob(started);
   waits.close();
   await clock.advance(5_000);
   expect(reports).toEqual([]);

@@ -1,4 +1,4 @@
-import type { Clock, JobEnd, Log } from '@muster/core';
+import type { Clock, JobEnd, LoadedUnit, Log } from '@muster/core';
 
 export interface ExecWaitsOptions {
   /** Returns 0 if the service has no main process. */
@@ -15,44 +15,83 @@ const maxBatchSize = 10;
 const limitMs = 2_000;
 
 /**
- * Holds back the end of a start job until the service's program has been executed, or until systemd
- * has noticed that it cannot be. With `Type=simple` the job ends earlier, and a service whose program
- * is missing is active for some milliseconds.
+ * Makes the start job of a service appear to last until its program has been executed, or until
+ * systemd has noticed that it cannot be. With `Type=simple` the real job ends earlier, and a service
+ * whose program is missing is active for some milliseconds.
  */
 export class ExecWaits {
   readonly #options: ExecWaitsOptions;
+  /** Services whose next end is to be held back. */
+  readonly #expected = new Set<string>();
   readonly #held = new Map<string, JobEnd>();
+  /** For each list of units that is on its way, the ends that were held since it was requested. */
+  readonly #heldDuringLists = new Set<Map<string, JobEnd>>();
 
   constructor(options: ExecWaitsOptions) {
     this.#options = options;
   }
 
   /**
-   * Reports the end of a job once, now or later.
-   * @param batchSize - the number of jobs that were last requested together
+   * Call this before a job is requested. It ends the wait for the unit's last job. If that has the
+   * same type, its end is dropped, because it would be taken for the end of the new one.
    */
-  add(end: JobEnd, batchSize: number): void {
-    this.release(end.unit);
-    const hasStarted = end.type !== 'stop' && end.result === 'done';
-    if (!hasStarted || !end.unit.endsWith('.service') || batchSize > maxBatchSize) {
+  requesting(unit: string, type: JobEnd['type']): void {
+    if (this.#held.get(unit)?.type === type) this.#held.delete(unit);
+    this.#release(unit);
+    if (type !== 'stop' && unit.endsWith('.service')) this.#expected.add(unit);
+    else this.#expected.delete(unit);
+  }
+
+  /** @param batchSize - the number of jobs that were requested together */
+  accepted(unit: string, batchSize: number): void {
+    if (batchSize > maxBatchSize) this.#expected.delete(unit);
+  }
+
+  refused(unit: string): void {
+    this.#expected.delete(unit);
+  }
+
+  /** Returns whether a start of this service was requested, and its end is to be held back. */
+  expects(unit: string): boolean {
+    return this.#expected.has(unit);
+  }
+
+  /** Reports the end of a job, now or later. */
+  ended(end: JobEnd): void {
+    const { unit, type, result } = end;
+    // A job is canceled when the next one replaces it, and that one is still expected.
+    const isExpected = type !== 'stop' && result !== 'canceled' && this.#expected.delete(unit);
+    if (!isExpected || result !== 'done') {
       this.#options.report(end);
       return;
     }
-    this.#held.set(end.unit, end);
+    this.#held.set(unit, end);
+    for (const held of this.#heldDuringLists) held.set(unit, end);
     void this.#wait(end);
   }
 
-  /** Reports the unit's end now, if one is held back. Call this before its next job is requested. */
-  release(unit: string): void {
-    const end = this.#held.get(unit);
-    if (end === undefined) return;
-    this.#held.delete(unit);
-    this.#options.report(end);
+  /** Returns the result of `fetch`, in which a unit keeps its job if it may be from before the exec. */
+  async list(fetch: () => Promise<readonly LoadedUnit[]>): Promise<readonly LoadedUnit[]> {
+    const held = new Map(this.#held);
+    this.#heldDuringLists.add(held);
+    const units = await fetch().finally(() => this.#heldDuringLists.delete(held));
+    if (held.size === 0) return units;
+    return units.map((unit) => {
+      const job = held.get(unit.name)?.type;
+      return job === undefined || unit.job !== null ? unit : { ...unit, job };
+    });
   }
 
   /** Ends all waits without a report. */
   close(): void {
     this.#held.clear();
+  }
+
+  #release(unit: string): void {
+    const end = this.#held.get(unit);
+    if (end === undefined) return;
+    this.#held.delete(unit);
+    this.#options.report(end);
   }
 
   async #wait(end: JobEnd): Promise<void> {
@@ -69,6 +108,6 @@ export class ExecWaits {
     } catch (err) {
       log.debug({ err, unit: end.unit }, 'cannot see whether the program has been executed');
     }
-    if (isHeld()) this.release(end.unit);
+    if (isHeld()) this.#release(end.unit);
   }
 }

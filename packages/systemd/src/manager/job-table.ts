@@ -24,7 +24,7 @@ export class JobTable {
     return this.#requests.size;
   }
 
-  /** The size of the last batch. A request joins a batch if an answer of it is outstanding. */
+  /** The size of the last batch. A batch lasts until all of its requests have been answered. */
   get batchSize(): number {
     return this.#batchSize;
   }

@@ -149,7 +149,7 @@ class LocalSystemd implements Systemd {
   }
 
   listUnits(): Promise<readonly LoadedUnit[]> {
-    return this.#list.get(() => this.#fetchUnits());
+    return this.#list.get(() => this.#execWaits.list(() => this.#fetchUnits()));
   }
 
   async findUnits(names: readonly string[]): Promise<readonly LoadedUnit[]> {
@@ -304,8 +304,8 @@ class LocalSystemd implements Systemd {
   }
 
   async #job(type: JobEnd['type'], name: string): Promise<void> {
-    this.#execWaits.release(name);
     await this.#rejectHostUnit(name);
+    this.#execWaits.requesting(name, type);
     const isEnding = (): boolean => type !== 'stop' && this.#units.hasEndingGuard(name);
     if (isEnding()) await outlastGuard(this.#calls, this.#clock, isEnding);
     const permit = await this.#jobPermits.acquire();
@@ -314,11 +314,13 @@ class LocalSystemd implements Systemd {
     try {
       const [path] = await this.#calls.job(verbs[type], name);
       const request = { unit: name, type, onGone: () => permit.release() };
+      this.#execWaits.accepted(name, this.#jobs.batchSize);
       const end = this.#jobs.accepted(asString(path), request);
       this.#list.invalidate();
-      if (end !== null) this.#execWaits.add(end, this.#jobs.batchSize);
+      if (end !== null) this.#execWaits.ended(end);
     } catch (error) {
       this.#jobs.refused();
+      this.#execWaits.refused(name);
       permit.release();
       if (type !== 'stop' || !isNoSuchUnit(error)) throw error;
       this.#jobListeners.call({ unit: name, type, result: 'done' });
@@ -370,8 +372,9 @@ class LocalSystemd implements Systemd {
     if (signal.member !== 'JobRemoved') return;
     const [, path, unit, result] = signal.body;
     const ends = this.#jobs.removed(asString(path), asString(unit), asString(result));
-    for (const end of ends) this.#execWaits.add(end, this.#jobs.batchSize);
-    if (ends.length === 0) this.#changeListeners.call();
+    for (const end of ends) this.#execWaits.ended(end);
+    // The end of an expected job can arrive before its answer is handled, and is reported then.
+    if (ends.length === 0 && !this.#execWaits.expects(asString(unit))) this.#changeListeners.call();
   }
 
   #onNewPeer(): void {
