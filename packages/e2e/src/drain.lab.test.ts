@@ -3,17 +3,10 @@ import { dirname, join } from 'node:path';
 import { Cluster } from './cluster.ts';
 import { waitFor } from './lab.ts';
 import type { Ran } from './lab.ts';
+import { server } from './os-updates/update-lab.ts';
 import { ServicePoller } from './service-poller.ts';
 
 jest.setTimeout(300_000);
-
-/** A service that answers on a port. */
-const server = (port: string, fleet: string): string => `[Service]
-Environment=PORT=${port}
-ExecStart=node -e "require('net').createServer((s) => s.end('here')).listen(Number(process.env.PORT))"
-[X-Fleet]
-${fleet}
-`;
 
 let cluster: Cluster;
 beforeAll(async () => {
@@ -33,8 +26,8 @@ async function uncordon(machine: number): Promise<void> {
 test('five machines are drained in turn, and no service misses a poll', async () => {
   const group = [1, 2, 3, 4, 5, 6].map((i) => `web@${i}.service`);
   await cluster.launch([
-    { name: 'single.service', file: server('8000', '') },
-    ...group.map((name) => ({ name, file: server('800%i', 'MaxUnavailable=0') })),
+    server('single.service', '8000'),
+    ...group.map((name) => server(name, '800%i', 'MaxUnavailable=0')),
   ]);
   const { machines } = await cluster.lab.status();
   const ports = [8000, 8001, 8002, 8003, 8004, 8005, 8006];

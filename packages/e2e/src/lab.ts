@@ -169,7 +169,7 @@ export class Lab {
       const { state } = await this.machine(machine);
       return state === 'off' ? { done: true, value: undefined } : { done: false, saw: state };
     };
-    await waitFor(`machine ${machine} to be off`, probe, 120_000);
+    await waitFor(`machine ${machine} to be off`, probe, 110_000);
   }
 
   /**

@@ -68,7 +68,7 @@ test('a unit keeps running where it is if it exits with status 0 on another mach
     'the unit to have ended elsewhere',
     async () => {
       const states = (await cluster.states(3)).filter((state) => state.unit === unit);
-      const isOver = states.some(({ result }) => result === 'success');
+      const isOver = states.some((s) => s.activeState === 'inactive' && s.result === 'success');
       return isOver
         ? { done: true, value: undefined }
         : { done: false, saw: JSON.stringify(states) };

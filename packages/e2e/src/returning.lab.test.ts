@@ -124,6 +124,7 @@ test('when a machine returns, its old copy runs until the new one is active, and
   );
   expect(await cluster.running([unit])).toEqual(before);
   await cluster.lab.sh(3, 'rm /run/hold');
+  await cluster.waitForActive(unit, [3], 30_000, 1);
   const [now] = await waitForOneEach([unit]);
   expect(now?.machine).toBe(3);
   const started = (await loggedAt(3, unit, 'Started')) ?? Infinity;

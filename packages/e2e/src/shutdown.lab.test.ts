@@ -137,7 +137,9 @@ describe.each(labSystems)('on %s', (system) => {
     const files = Object.entries(late).map(([name, file]) => {
       return { name, file: `${file}[X-Fleet]\n${fleet}\n` };
     });
+    const earlier = await countStarts(machine, 0);
     await cluster.launch([service('pinned.service', fleet), ...files]);
+    await untilStarts(machine, 0, earlier + 1);
     return id;
   }
 
@@ -146,6 +148,15 @@ describe.each(labSystems)('on %s', (system) => {
     return said.filter(
       ({ what, unit, at }) => what === 'up' && unit === 'pinned.service' && at > since,
     ).length;
+  }
+
+  /** Waits for at least this number of starts, and returns how many there are. */
+  function untilStarts(machine: number, since: number, count: number): Promise<number> {
+    const probe = async (): Promise<Probed<number>> => {
+      const starts = await countStarts(machine, since);
+      return starts >= count ? { done: true, value: starts } : { done: false, saw: `${starts}` };
+    };
+    return waitFor(`${count} starts of pinned.service`, probe, 30_000);
   }
 
   const reboots = system === 'host' ? ['reboot'] : ['reboot', 'soft-reboot'];
@@ -173,7 +184,7 @@ describe.each(labSystems)('on %s', (system) => {
       expect(after.endsWith('+1')).toBe(how === 'soft-reboot');
       await cluster.waitForActive('pinned.service', [2], 30_000, 1);
       await cluster.waitForMembers(3);
-      const starts = await countStarts(2, began);
+      const starts = await untilStarts(2, began, 1);
       // systemd-nspawn mounts an empty directory there at each boot.
       expect({ how, starts }).toEqual({ how, starts: 1 });
       await cluster.destroy(['pinned.service', 'late.service', ...Object.keys(late)]);
@@ -196,15 +207,6 @@ describe.each(labSystems)('on %s', (system) => {
     );
     await cluster.lab.sh(2, 'systemctl start musterd');
     await cluster.waitForMembers(3);
-    await waitFor(
-      'pinned.service to be started again',
-      async (): Promise<Probed<void>> => {
-        const starts = await countStarts(2, began);
-        return starts === 1
-          ? { done: true, value: undefined }
-          : { done: false, saw: `${starts} starts` };
-      },
-      30_000,
-    );
+    expect(await untilStarts(2, began, 1)).toBe(1);
   });
 });

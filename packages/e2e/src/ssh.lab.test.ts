@@ -176,7 +176,7 @@ describe('through a tunnel', () => {
 
   test('a journal is followed line by line, and no process is left', async () => {
     const file =
-      '[Service]\nExecStart=/bin/sh -c "mkfifo /run/say; while true; do cat /run/say; done"\n';
+      '[Service]\nExecStartPre=mkfifo /run/say\nExecStart=/bin/sh -c "while true; do cat /run/say; done"\n';
     await cluster.launch([
       { name: 'talk.service', file: `${file}[X-Fleet]\nMachineID=${machineOf(1).id}\n` },
     ]);

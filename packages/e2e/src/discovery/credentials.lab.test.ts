@@ -121,6 +121,7 @@ describe.each(labSystems)('credentials and an instance that leads on %s', (syste
     expect([down, more]).toEqual([expect.stringMatching(/^down/), []]);
     expect(await set('third', '--no-block')).toMatchObject({ status: 0 });
     await untilLines(/^down (\S+)\n(?:down \1\n)*up \1 third/);
+    await untilLines(/(?:up \S+ third.*){6}/s);
   });
 
   test('a machine that boots without etcd starts its units with their credentials', async () => {
