@@ -94,6 +94,15 @@ test('a restart that replaces a start waits, whatever is requested for other uni
   ]);
 });
 
+test('the ends of requests that systemd has merged into one job all wait, in order', async () => {
+  const { clock, waits, reports } = setUp(9);
+  const types = ['start', 'restart'] as const;
+  for (const type of types) waits.requesting(started.unit, type);
+  for (const type of types) waits.ended({ ...started, type });
+  await clock.advance(5_000);
+  expect(reports).toEqual(['start a.service at 9', 'restart a.service at 9']);
+});
+
 test.each<[string, number, number, string | null]>([
   ['within the wait', 3, 5, 'start'],
   ['from before the wait until after it', 0, 20, 'start'],

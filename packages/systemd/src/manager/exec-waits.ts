@@ -23,9 +23,10 @@ export class ExecWaits {
   readonly #options: ExecWaitsOptions;
   /** Services whose next end is to be held back. */
   readonly #expected = new Set<string>();
-  readonly #held = new Map<string, JobEnd>();
+  /** A unit has several ends if systemd has merged requests into one job. */
+  readonly #held = new Map<string, JobEnd[]>();
   /** For each list of units that is on its way, the ends that were held since it was requested. */
-  readonly #heldDuringLists = new Set<Map<string, JobEnd>>();
+  readonly #heldDuringLists = new Set<Map<string, JobEnd[]>>();
 
   constructor(options: ExecWaitsOptions) {
     this.#options = options;
@@ -36,8 +37,7 @@ export class ExecWaits {
    * same type, its end is dropped, because it would be taken for the end of the new one.
    */
   requesting(unit: string, type: JobEnd['type']): void {
-    if (this.#held.get(unit)?.type === type) this.#held.delete(unit);
-    this.#release(unit);
+    this.#release(unit, type);
     if (type !== 'stop' && unit.endsWith('.service')) this.#expected.add(unit);
     else this.#expected.delete(unit);
   }
@@ -47,7 +47,8 @@ export class ExecWaits {
     if (batchSize > maxBatchSize) this.#expected.delete(unit);
   }
 
-  refused(unit: string): void {
+  /** Call this if no end will come: the request was refused, or the unit is removed. */
+  forget(unit: string): void {
     this.#expected.delete(unit);
   }
 
@@ -59,15 +60,20 @@ export class ExecWaits {
   /** Reports the end of a job, now or later. */
   ended(end: JobEnd): void {
     const { unit, type, result } = end;
+    const earlier = this.#held.get(unit);
+    if (earlier !== undefined) {
+      earlier.push(end);
+      return;
+    }
     // A job is canceled when the next one replaces it, and that one is still expected.
     const isExpected = type !== 'stop' && result !== 'canceled' && this.#expected.delete(unit);
     if (!isExpected || result !== 'done') {
       this.#options.report(end);
       return;
     }
-    this.#held.set(unit, end);
-    for (const held of this.#heldDuringLists) held.set(unit, end);
-    void this.#wait(end);
+    const ends = [end];
+    for (const held of [this.#held, ...this.#heldDuringLists]) held.set(unit, ends);
+    void this.#wait(unit, ends);
   }
 
   /** Returns the result of `fetch`, in which a unit keeps its job if it may be from before the exec. */
@@ -77,7 +83,7 @@ export class ExecWaits {
     const units = await fetch().finally(() => this.#heldDuringLists.delete(held));
     if (held.size === 0) return units;
     return units.map((unit) => {
-      const job = held.get(unit.name)?.type;
+      const job = held.get(unit.name)?.[0]?.type;
       return job === undefined || unit.job !== null ? unit : { ...unit, job };
     });
   }
@@ -87,27 +93,26 @@ export class ExecWaits {
     this.#held.clear();
   }
 
-  #release(unit: string): void {
-    const end = this.#held.get(unit);
-    if (end === undefined) return;
+  #release(unit: string, droppedType?: JobEnd['type']): void {
+    const ends = this.#held.get(unit) ?? [];
     this.#held.delete(unit);
-    this.#options.report(end);
+    for (const end of ends) if (end.type !== droppedType) this.#options.report(end);
   }
 
-  async #wait(end: JobEnd): Promise<void> {
+  async #wait(unit: string, ends: readonly JobEnd[]): Promise<void> {
     const { mainPid, isBeforeExec, clock, log } = this.#options;
-    const isHeld = (): boolean => this.#held.get(end.unit) === end;
+    const isHeld = (): boolean => this.#held.get(unit) === ends;
     const began = clock.monotonic();
     try {
-      const pid = await mainPid(end.unit);
+      const pid = await mainPid(unit);
       while (pid > 0 && isHeld() && isBeforeExec(pid)) {
         const waitedMs = clock.monotonic() - began;
         if (waitedMs >= limitMs) break;
         await clock.sleep(Math.max(1, Math.floor(waitedMs / 10)), new AbortController().signal);
       }
     } catch (err) {
-      log.debug({ err, unit: end.unit }, 'cannot see whether the program has been executed');
+      log.debug({ err, unit }, 'cannot see whether the program has been executed');
     }
-    if (isHeld()) this.#release(end.unit);
+    if (isHeld()) this.#release(unit);
   }
 }

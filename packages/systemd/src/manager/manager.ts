@@ -249,6 +249,7 @@ class LocalSystemd implements Systemd {
   }
 
   async removeFile(name: string): Promise<void> {
+    this.#execWaits.forget(name);
     this.#units.remove(name);
   }
 
@@ -320,7 +321,7 @@ class LocalSystemd implements Systemd {
       if (end !== null) this.#execWaits.ended(end);
     } catch (error) {
       this.#jobs.refused();
-      this.#execWaits.refused(name);
+      this.#execWaits.forget(name);
       permit.release();
       if (type !== 'stop' || !isNoSuchUnit(error)) throw error;
       this.#jobListeners.call({ unit: name, type, result: 'done' });

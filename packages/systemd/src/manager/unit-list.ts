@@ -21,7 +21,7 @@ export function exportedInvocation(exportDirectory: string, unit: string): strin
   try {
     return readlinkSync(`${exportDirectory}/invocation:${unit}`);
   } catch {
-    // Whatever the reason is, the caller then asks over D-Bus.
+    // Whatever the reason is, the callers can do without the link.
     return null;
   }
 }
