@@ -163,7 +163,10 @@ export class Lab {
     await this.#lab(['kill', String(machine)]);
   }
 
-  /** Waits until a machine that shuts down can be booted. Just before, its state is `booting`. */
+  /**
+   * Waits until a machine that shuts down can be booted. While the lab cleans up after it, the state
+   * is `booting`, as during a reboot.
+   */
   async untilOff(machine: number): Promise<void> {
     const probe = async (): Promise<Probed<void>> => {
       const { state } = await this.machine(machine);

@@ -3,6 +3,8 @@ import { waitFor } from './lab.ts';
 
 jest.setTimeout(180_000);
 
+/** The machine that is asked. It is never cut off, so its answers are not outdated. */
+const via = 3;
 const unit = 'worker.service';
 /** On machines with this file, the program exits with status 0. */
 const idle = '/run/idle';
@@ -21,7 +23,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.lab.down());
 
 async function musterctl(args: readonly string[]): Promise<string> {
-  const { stdout, stderr } = await cluster.lab.musterctl([...args]);
+  const { stdout, stderr } = await cluster.lab.musterctl(args, via);
   return `${stdout}${stderr}`;
 }
 
@@ -34,7 +36,7 @@ function waitForStates(expected: string): Promise<void> {
   return waitFor(
     `${unit} to be reported as ${expected}`,
     async () => {
-      const states = (await cluster.states()).filter((state) => state.unit === unit);
+      const states = (await cluster.states(via)).filter((state) => state.unit === unit);
       const seen = states
         .map(({ machine, activeState, result }) => {
           const how = activeState === 'active' ? activeState : `${activeState} ${result}`;
@@ -67,7 +69,7 @@ test('a unit keeps running where it is if it exits with status 0 on another mach
   await waitFor(
     'the unit to have ended elsewhere',
     async () => {
-      const states = (await cluster.states(3)).filter((state) => state.unit === unit);
+      const states = (await cluster.states(via)).filter((state) => state.unit === unit);
       const isOver = states.some((s) => s.activeState === 'inactive' && s.result === 'success');
       return isOver
         ? { done: true, value: undefined }
@@ -76,7 +78,7 @@ test('a unit keeps running where it is if it exits with status 0 on another mach
     60_000,
   );
   await cluster.lab.mend(1);
-  await cluster.waitForMembers(3);
+  await cluster.waitForMembers(3, via);
   await waitForStates('1: active');
   expect(await cluster.running([unit])).toEqual(before);
 
@@ -84,7 +86,9 @@ test('a unit keeps running where it is if it exits with status 0 on another mach
 
   // When the program has something to do on machine 2, the unit moves there without a gap.
   await cluster.lab.sh(2, `rm ${idle}`);
-  expect(await musterctl(['rebalance'])).not.toContain('ended on');
+  const output = await musterctl(['rebalance']);
+  expect(output).toContain('Done.');
+  expect(output).not.toContain('ended on');
   await waitForStates('2: active');
   expect(await cluster.running([unit])).toMatchObject([{ machine: 2 }]);
 });
