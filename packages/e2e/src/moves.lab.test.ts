@@ -84,7 +84,7 @@ test('a unit keeps running where it is if it exits with status 0 on another mach
 
   await musterctl(['rebalance', 'stop']);
 
-  // When the program has something to do on machine 2, the unit moves there without a gap.
+  // When the program has something to do on machine 2, the unit moves there.
   await cluster.lab.sh(2, `rm ${idle}`);
   const output = await musterctl(['rebalance']);
   expect(output).toContain('Done.');

@@ -103,6 +103,24 @@ test('the ends of requests that systemd has merged into one job all wait, in ord
   expect(reports).toEqual(['start a.service at 9', 'restart a.service at 9']);
 });
 
+test('a new start drops only the held end of a start', async () => {
+  const { clock, waits, runJob, reports } = setUp(9);
+  runJob(started);
+  waits.ended({ ...started, type: 'restart' });
+  await clock.advance(2);
+  runJob(started);
+  await clock.advance(5_000);
+  expect(reports).toEqual(['restart a.service at 2', 'start a.service at 9']);
+});
+
+test('no end is expected after a request was refused', () => {
+  const { waits } = setUp(9);
+  waits.requesting(started.unit, 'start');
+  expect(waits.expects(started.unit)).toBe(true);
+  waits.forget(started.unit);
+  expect(waits.expects(started.unit)).toBe(false);
+});
+
 test.each<[string, number, number, string | null]>([
   ['within the wait', 3, 5, 'start'],
   ['from before the wait until after it', 0, 20, 'start'],
