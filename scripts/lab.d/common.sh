@@ -99,8 +99,8 @@ until_true() {
   done
 }
 
-# Reads the settings of a lab: COUNT, ETCD_COUNT, MUSTERD, DIST, NODE, SYSTEM, SYSTEM_ROOT and
-# others. SYSTEM and SYSTEM_ROOT are empty if the machines use this system's files.
+# Reads the settings of a lab: COUNT, SERVERS, ETCD_COUNT, MUSTERD, DIST, NODE, SYSTEM and others.
+# SYSTEM and SYSTEM_ROOT are empty if the machines use this system's files.
 lab_stands() { [[ -e $RUN/complete ]]; }
 settings() {
   [[ -e $RUN/settings ]] || die "there is no such lab; scripts/lab --name $NAME up N creates one"

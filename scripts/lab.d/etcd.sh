@@ -1,9 +1,17 @@
-# The members of the lab's etcd. Each is a process in a network namespace of its own.
+# The members of the lab's etcd. Each is a process in a network namespace of its own, or in the
+# shape "installed" a service of a server.
 # shellcheck shell=bash
+
+member_count() { printf '%d' $((ETCD_COUNT + ${SERVERS:-0})); }
+member_address() { if is_installed; then machine_address "$1"; else etcd_address "$1"; fi; }
+member_url() { if is_installed; then printf 'https://%s:7451' "$(member_address "$1")"; else printf 'http://%s:2379' "$(member_address "$1")"; fi; }
+member_pid() { if is_installed; then installed_etcd_pid "$1"; else recorded_pid "$RUN/etcd$1.pid"; fi; }
+# Prints the port of the switch that the member is behind.
+member_port() { if is_installed; then printf 'm%d' "$1"; else printf 'etcd%d' "$1"; fi; }
 
 etcd_endpoints() {
   local k list=()
-  for ((k = 1; k <= ETCD_COUNT; k++)); do list+=("http://$(etcd_address "$k"):2379"); done
+  for ((k = 1; k <= $(member_count); k++)); do list+=("$(member_url "$k")"); done
   local IFS=,
   printf '%s' "${list[*]}"
 }
@@ -11,8 +19,8 @@ etcd_endpoints() {
 # Checks that $1 is a member of this lab's etcd. Sets K to its number.
 etcd_number() {
   settings
-  if ! [[ ${1:-} =~ ^[1-9]$ ]] || (($1 > ETCD_COUNT)); then
-    die "no etcd member '${1:-}': this lab has $ETCD_COUNT"
+  if ! [[ ${1:-} =~ ^[1-9]$ ]] || (($1 > $(member_count))); then
+    die "no etcd member '${1:-}': this lab has $(member_count)"
   fi
   K=$1
 }
@@ -61,7 +69,7 @@ etcd_signal() {
 # etcd_tell K SIGNAL: sends a signal and does not wait.
 etcd_tell() {
   local pid
-  pid=$(recorded_pid "$RUN/etcd$1.pid") || die "etcd $1 is off (scripts/lab --name $NAME etcd start $1)"
+  pid=$(member_pid "$1") || die "etcd $1 is off (scripts/lab --name $NAME etcd start $1)"
   kill "-$2" "$pid"
 }
 etcd_off() { ! recorded_pid "$RUN/etcd$1.pid" >/dev/null; }
@@ -69,6 +77,7 @@ etcd_off() { ! recorded_pid "$RUN/etcd$1.pid" >/dev/null; }
 verb_etcd() {
   local what=${1:-}
   etcd_number "${2:-}"
+  if is_installed; then installed_etcd "$what" "$K"; fi
   case $what in
     kill) etcd_signal "$K" KILL ;;
     stop) etcd_signal "$K" TERM ;;
@@ -82,6 +91,14 @@ verb_etcd() {
     mend) port_mend "etcd$K" ;;
     *) die "unknown: etcd '$what' (kill, stop, start, hang, resume, cut or mend)" ;;
   esac
+}
+
+verb_etcdctl() {
+  local tls options=()
+  etcd_number "${1:-}"
+  tls=$DATA/m$K/tls
+  if is_installed; then options=(--cacert="$tls/etcd-ca.pem" --cert="$tls/etcd-cert.pem" --key="$tls/key.pem"); fi
+  verb_net etcdctl --endpoints="$(member_url "$K")" ${options[@]+"${options[@]}"} "${@:2}"
 }
 
 verb_endpoints() {

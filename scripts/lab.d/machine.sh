@@ -66,6 +66,11 @@ machine_mount() {
 machine_boot() {
   local binds=(--bind-ro="$DIST:/opt/muster" --bind="$M/api:/run/muster-api") environment=() dir
   for dir in ${BINDS[@]+"${BINDS[@]}"}; do binds+=(--bind-ro="$dir"); done
+  # The state is on a disk, so that etcd's fsync costs what it costs.
+  if is_installed; then
+    [[ -d $DATA/m$I ]] || mkdir -m 0700 "$DATA/m$I"
+    binds+=(--bind="$DATA/m$I:/var/lib/muster")
+  fi
   # systemd 256 and later do not run with cgroups v1, which this system may have.
   if [[ -n $SYSTEM ]]; then
     environment+=(SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1)
@@ -124,6 +129,16 @@ machine_answers() {
   bus=/proc/$LEADER/root/run/dbus/system_bus_socket
   [[ -S $bus ]] && timeout 5 busctl --address="unix:path=$bus" call org.freedesktop.systemd1 \
     /org/freedesktop/systemd1 org.freedesktop.DBus.Peer Ping >/dev/null 2>&1
+}
+
+# machine_signal I SIGNAL: sends a signal to all processes of a machine, but not to systemd-nspawn.
+machine_signal() {
+  local nspawn
+  local -a pids
+  nspawn=$(recorded_pid "$RUN/m$1/nspawn") || die "$NAME-$1 is off (scripts/lab --name $NAME boot $1)"
+  mapfile -t pids < <(cgroup_pids "m$1" | grep -vx "$nspawn")
+  # A process may have ended since it was listed.
+  kill "-$2" "${pids[@]}" 2>/dev/null || true
 }
 
 machine_off() { ! recorded_pid "$RUN/m$1/supervisor" >/dev/null; }

@@ -45,7 +45,7 @@ mask_needless() {
 # not mount its directories again, so they must stay.
 keep_binds() {
   local root=$1 path unit
-  for path in /opt/muster /run/muster-api "$NODE_INSIDE" ${BINDS[@]+"${BINDS[@]}"}; do
+  for path in /opt/muster /run/muster-api /var/lib/muster "$NODE_INSIDE" ${BINDS[@]+"${BINDS[@]}"}; do
     unit=$(systemd-escape --path --suffix=mount "$path")
     mkdir -p "$root/etc/systemd/system/$unit.d"
     printf '[Unit]\nDefaultDependencies=no\n' >"$root/etc/systemd/system/$unit.d/50-lab.conf"
@@ -77,7 +77,7 @@ fill_machine() {
     : >"$root/etc/resolv.conf" # networks with DNS need the file
     printf '[containers]\npids_limit=0\n[network]\ndefault_subnet="172.20.0.0/16"\n' >"$root/etc/containers/containers.conf"
   fi
-  if ((MUSTERD)); then fill_musterd "$root"; fi
+  if is_installed; then fill_installed "$root"; elif ((MUSTERD)); then fill_musterd "$root"; fi
 }
 
 machine_id() {
@@ -95,15 +95,20 @@ machine_metadata() {
   printf '{ region: %s, disk: %s, rack: r%d }' "$region" "$disk" $(((I + 1) / 2))
 }
 
-fill_musterd() {
-  local root=$1 address endpoints assignment exec environment=''
-  address=$(machine_address "$I")
-  endpoints=$(etcd_endpoints)
+# Prints the lines of a drop-in for the option --env.
+musterd_environment() {
+  local assignment
   for assignment in ${MUSTERD_ENV[@]+"${MUSTERD_ENV[@]}"}; do
     assignment=${assignment//\\/\\\\}
     assignment=${assignment//%/%%}
-    environment+="Environment=\"${assignment//\"/\\\"}\""$'\n'
+    printf 'Environment="%s"\n' "${assignment//\"/\\\"}"
   done
+}
+
+fill_musterd() {
+  local root=$1 address endpoints exec
+  address=$(machine_address "$I")
+  endpoints=$(etcd_endpoints)
   mkdir -p "$root/etc/muster" "$root/usr/local/bin"
   cat >"$root/etc/muster/musterd.yaml" <<EOT
 etcd: { endpoints: ["${endpoints//,/\", \"}"] }
@@ -121,7 +126,7 @@ EOT
     "$root/etc/systemd/system/musterd.service")
   [[ -n $exec ]] || die 'musterd.service has no ExecStart=/usr/bin/node … /usr/local/lib/muster/musterd.cjs'
   mkdir "$root/etc/systemd/system/musterd.service.d"
-  printf '[Service]\nExecStart=\n%s\n%s' "$exec" "$environment" \
+  printf '[Service]\nExecStart=\n%s\n%s\n' "$exec" "$(musterd_environment)" \
     >"$root/etc/systemd/system/musterd.service.d/50-lab.conf"
   ln -s ../musterd.service "$root/etc/systemd/system/multi-user.target.wants/musterd.service"
   local tool

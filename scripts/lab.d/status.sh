@@ -5,7 +5,7 @@ verb_status() {
   [[ ${1:-} == --json || -z ${1:-} ]] || die "unknown option '$1' of status"
   if [[ ! -e $RUN/settings ]]; then
     if [[ ${1:-} == --json ]]; then
-      printf '{"name":"%s","stands":false,"endpoints":[],"machines":[],"etcd":[]}\n' "$NAME"
+      printf '{"name":"%s","stands":false,"servers":0,"endpoints":[],"machines":[],"etcd":[]}\n' "$NAME"
     else
       say "there is no such lab; scripts/lab --name $NAME up N creates one"
     fi
@@ -20,7 +20,7 @@ cable_of() { if is_cut "$1"; then echo cut; else echo in; fi; }
 
 etcd_state() {
   STATE=off
-  if LEADER=$(recorded_pid "$RUN/etcd$1.pid"); then STATE=running; fi
+  if LEADER=$(member_pid "$1"); then STATE=running; fi
 }
 
 status_table() {
@@ -34,11 +34,11 @@ status_table() {
     # shellcheck disable=SC2059
     printf "$row" "$NAME-$i" "$STATE" "$cable" "${LEADER:--}" "$(machine_address "$i")"
   done
-  for ((i = 1; i <= ETCD_COUNT; i++)); do
+  for ((i = 1; i <= $(member_count); i++)); do
     etcd_state "$i"
-    cable=$(cable_of "etcd$i")
+    cable=$(cable_of "$(member_port "$i")")
     # shellcheck disable=SC2059
-    printf "$row" "etcd $i" "$STATE" "$cable" "${LEADER:--}" "$(etcd_address "$i")"
+    printf "$row" "etcd $i" "$STATE" "$cable" "${LEADER:--}" "$(member_address "$i")"
   done
 }
 
@@ -46,7 +46,7 @@ status_json() {
   local i comma='' stands=false endpoints
   endpoints=$(etcd_endpoints)
   if lab_stands; then stands=true; fi
-  printf '{"name":"%s","stands":%s,"endpoints":[%s],"machines":[' "$NAME" "$stands" \
+  printf '{"name":"%s","stands":%s,"servers":%d,"endpoints":[%s],"machines":[' "$NAME" "$stands" "${SERVERS:-0}" \
     "${endpoints:+\"${endpoints//,/\",\"}\"}"
   for ((i = 1; i <= COUNT; i++)); do
     machine_state "$i"
@@ -57,9 +57,9 @@ status_json() {
   done
   printf '],"etcd":['
   comma=''
-  for ((i = 1; i <= ETCD_COUNT; i++)); do
+  for ((i = 1; i <= $(member_count); i++)); do
     etcd_state "$i"
-    printf '%s{"member":%d,"address":"%s",%s}' "$comma" "$i" "$(etcd_address "$i")" "$(state_json "etcd$i")"
+    printf '%s{"member":%d,"address":"%s",%s}' "$comma" "$i" "$(member_address "$i")" "$(state_json "$(member_port "$i")")"
     comma=,
   done
   printf ']}\n'

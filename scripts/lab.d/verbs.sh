@@ -10,9 +10,12 @@ verb_check() {
 
 verb_up() {
   local etcd_count=1 musterd=1 dist=$REPO/dist count='' i k t0 things=()
-  MUSTERD_ENV=() BINDS=() SYSTEM=''
+  local installed=0 servers=''
+  MUSTERD_ENV=() BINDS=() SYSTEM='' SERVERS=0
   while (($#)); do
     case $1 in
+      --installed) installed=1 ;;
+      --servers) servers=${2:-} && shift ;;
       --etcd) etcd_count=${2:-} && shift ;;
       --etcd=*) etcd_count=${1#*=} ;;
       --no-etcd) etcd_count=0 && musterd=0 ;;
@@ -32,9 +35,16 @@ verb_up() {
     die "bad number of machines '$count' (1 to 200)"
   fi
   [[ $etcd_count =~ ^[0135]$ ]] || die "bad number of etcd members '$etcd_count' (1, 3 or 5)"
+  if ((installed)); then
+    ((etcd_count == 1 && musterd)) || die '--installed brings its own etcd and musterd: leave out --etcd, --no-etcd and --no-musterd'
+    SERVERS=${servers:-$((count < 3 ? count : 3))} SYSTEM=${SYSTEM:-bare-trixie} etcd_count=0
+    if ! [[ $SERVERS =~ ^[1-6]$ ]] || ((SERVERS > count)); then
+      die "bad number of servers '$SERVERS' (1 to 6, and no more than there are machines)"
+    fi
+  elif [[ -n $servers ]]; then die '--servers needs --installed'; fi
   lock
   if lab_stands; then
-    up_again "$count" "$SYSTEM"
+    up_again "$count" "$SYSTEM" "$SERVERS"
     return
   fi
   check_tools
@@ -43,6 +53,7 @@ verb_up() {
   if ((musterd)) && [[ ! -e $dist/musterd.cjs ]]; then
     die "$dist/musterd.cjs is missing: npm run build creates it (or use --no-musterd)"
   fi
+  if is_installed; then installed_package "$dist"; fi
   if [[ -n $SYSTEM ]]; then system_make "$SYSTEM"; fi
   t0=$(now_ms)
   clear_away
@@ -59,16 +70,19 @@ verb_up() {
     things+=("m$i")
   done
   wait_ready "$t0" "${things[@]}"
+  if is_installed; then installed_form "$t0"; fi
   : >"$RUN/complete"
   say "$COUNT machine$( ((COUNT == 1)) || echo s) up after $(seconds_since "$t0")"
 }
 
 up_again() {
+  SERVERS=0
   settings
   [[ $2 == "$SYSTEM" ]] ||
     die "it runs already with $(system_title "$SYSTEM"); for $(system_title "$2"): scripts/lab --name $NAME down, then up"
   (($1 == COUNT)) ||
     die "it runs already with $COUNT machines; for $1: scripts/lab --name $NAME down, then up $1"
+  (($3 == SERVERS)) || die "it runs already in another shape; scripts/lab --name $NAME down, then up"
   say 'it runs already:'
   verb_status
 }
@@ -94,7 +108,7 @@ lay_out() {
     printf 'INSIDE=%q SUBNET=%q\n' "$INSIDE" "$SUBNET"
     printf 'COUNT=%q ETCD_COUNT=%q MUSTERD=%q DIST=%q NODE=%q NODE_INSIDE=%q\n' \
       "$1" "$2" "$3" "$4" "$node" "$node_inside"
-    printf 'SYSTEM=%q SYSTEM_ROOT=%q\n' "$SYSTEM" "$root"
+    printf 'SYSTEM=%q SYSTEM_ROOT=%q SERVERS=%q\n' "$SYSTEM" "$root" "$SERVERS"
     printf 'MUSTERD_ENV=(%s)\n' "$(quoted ${MUSTERD_ENV[@]+"${MUSTERD_ENV[@]}"})"
     printf 'BINDS=(%s)\n' "$(quoted ${BINDS[@]+"${BINDS[@]}"})"
   } >"$RUN/settings"
@@ -166,6 +180,8 @@ verb_boot() {
   wait_ready "$t0" "m$I"
 }
 
+verb_hang() { machine_number "${1:-}" && machine_signal "$I" STOP; }
+verb_resume() { machine_number "${1:-}" && machine_signal "$I" CONT; }
 verb_cut() { machine_number "${1:-}" && port_cut "m$I" "${2:-}"; }
 verb_mend() { machine_number "${1:-}" && port_mend "m$I"; }
 

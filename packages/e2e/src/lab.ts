@@ -26,12 +26,19 @@ export const labSystems: readonly LabSystem[] = (
 ).split(' ') as LabSystem[];
 
 export interface UpOptions {
-  /** Default: `host`. Bare systems have neither Node.js nor etcd. */
+  /**
+   * Chooses the shape "installed": the machines get the .deb, and `init` and `join` make this many
+   * of them servers and the others workers. Absent: musterd is set up by hand, and etcd runs beside
+   * the machines.
+   */
+  readonly servers?: number;
+  /** Default: `host`, with `servers` `bare-trixie`. Bare systems have neither Node.js nor etcd. */
   readonly system?: LabSystem | 'podman' | 'bare-bookworm' | 'bare-trixie';
   /** Directories of this system that are mounted in the machines, read-only. */
   readonly binds?: readonly string[];
   /**
-   * Directory with the machines' musterd.cjs and musterctl.cjs. Default: `dist` of this checkout.
+   * Directory with the machines' musterd.cjs and musterctl.cjs, and for `servers` with muster.deb.
+   * Default: `dist` of this checkout.
    */
   readonly dist?: string;
   /** Number of etcd's members; 0: no etcd and no musterd. Default: 1. */
@@ -56,6 +63,8 @@ export interface LabStatus {
   readonly name: string;
   /** false: the lab does not exist, or its `up` has not finished. */
   readonly stands: boolean;
+  /** Machines 1 to this number have a member of etcd; 0: the shape is not "installed". */
+  readonly servers: number;
   /** The endpoints of etcd, which can be reached only in the lab's network. */
   readonly endpoints: readonly string[];
   readonly machines: readonly MachineStatus[];
@@ -113,6 +122,7 @@ export class Lab {
   async up(machines: number, options: UpOptions = {}): Promise<void> {
     const { etcd = 1, musterd = true, env = {}, as, system = 'host', binds = [], dist } = options;
     const args = etcd === 0 ? ['--no-etcd'] : ['--etcd', String(etcd)];
+    if (options.servers !== undefined) args.push('--installed', '--servers', `${options.servers}`);
     if (!musterd) args.push('--no-musterd');
     if (as !== undefined) args.push('--as', as);
     if (system !== 'host') args.push('--system', system);
@@ -182,6 +192,15 @@ export class Lab {
     await this.#lab(['boot', String(machine)]);
   }
 
+  /** Stops all processes of the machine with SIGSTOP. Its kernel still accepts connections. */
+  async hang(machine: number): Promise<void> {
+    await this.#lab(['hang', String(machine)]);
+  }
+
+  async resume(machine: number): Promise<void> {
+    await this.#lab(['resume', String(machine)]);
+  }
+
   /** @param way - `in`: the machine receives nothing; `out`: it can send nothing; absent: both */
   async cut(machine: number, way?: CableWay): Promise<void> {
     await this.#lab(['cut', String(machine), ...wayArgs(way)]);
@@ -198,6 +217,11 @@ export class Lab {
     way?: CableWay,
   ): Promise<void> {
     await this.#lab(['etcd', what, String(member), ...wayArgs(way)]);
+  }
+
+  /** Runs etcdctl against one member of etcd. @returns its standard output, trimmed */
+  async etcdctl(member: number, ...args: readonly string[]): Promise<string> {
+    return (await this.#lab(['etcdctl', String(member), ...args])).trim();
   }
 
   /** Returns the path of the machine's API socket on this system. */
