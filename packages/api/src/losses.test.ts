@@ -1,5 +1,5 @@
 import { until } from '../../registry/src/testing/fixture.ts';
-import { realClock } from '../../registry/src/fake-registry.ts';
+import { realClock } from '../../registry/src/store/real-clock.ts';
 import { ApiFixture, here } from './testing/fixture.ts';
 import type { Answer } from './testing/fixture.ts';
 

@@ -191,6 +191,8 @@ async function openStore(
     endpoints: etcd === null ? config.etcd.endpoints : [etcd.endpoint],
     ...(tls === null ? {} : { tls }),
     prefix: config.etcd.prefix,
+    ownAddress: config.membership?.address ?? facts.address,
+    log: log.child({ component: 'registry' }),
   });
   const registry = openRegistryOn(admin.store, {
     prefix: config.etcd.prefix,
@@ -198,6 +200,7 @@ async function openStore(
     clock,
     log: log.child({ component: 'registry' }),
     knownStore,
+    machineTtlMs: config.machine.ttlSeconds * 1000,
     observer: {
       ...metrics.registry,
       contact: (isUnbroken, error) => {

@@ -10,7 +10,7 @@ import type { Metadata } from '@muster/core';
 import { MemoryKnownStore, MemoryLeaseStore, openRegistry } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import { createExplainer, Scheduler } from '@muster/scheduler';
-import { realClock } from '../../registry/src/fake-registry.ts';
+import { realClock } from '../../registry/src/store/real-clock.ts';
 import { startEtcd } from '../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../registry/src/testing/etcd.ts';
 import { waitFor } from './lab.ts';

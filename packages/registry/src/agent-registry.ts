@@ -52,6 +52,8 @@ export class StoreAgentRegistry implements AgentRegistry {
   readonly #changed = new Listeners();
   readonly #assignments = new Map<string, Assignment>();
   readonly #unreadable = new Set<string>();
+  /** The assigned units with `OnPartition=stop`. */
+  readonly #leaseBound = new Set<string>();
   #settings: MachineSettings | null = null;
   #maintenance: Maintenance | null = null;
   #snapshot: AgentSnapshot | null = null;
@@ -203,6 +205,7 @@ export class StoreAgentRegistry implements AgentRegistry {
       if (path.type === 'settings') this.#putSettings(path.machine, key, stored);
       if (path.type === 'maintenance') this.#putMaintenance(path.machine, key, stored);
     }
+    this.#options.presence.isUrgent = this.#leaseBound.size > 0;
   }
 
   #putAssignment(
@@ -212,10 +215,13 @@ export class StoreAgentRegistry implements AgentRegistry {
   ): void {
     this.#unreadable.delete(path.unit);
     this.#assignments.delete(path.unit);
+    this.#leaseBound.delete(path.unit);
     if (stored === null) return;
     const parsed = parseAssignment(path, stored);
-    if (parsed.type === 'parsed') this.#assignments.set(path.unit, parsed.record);
-    else {
+    if (parsed.type === 'parsed') {
+      this.#assignments.set(path.unit, parsed.record);
+      if (parsed.record.onPartition === 'stop') this.#leaseBound.add(path.unit);
+    } else {
       this.#unreadable.add(path.unit);
       this.#report(key, parsed.problem);
     }

@@ -10,6 +10,7 @@ import type {
 } from '@muster/core';
 import type { MemoryStore } from './memory/memory-store.ts';
 import type { RegistryObserver } from './store/observed-store.ts';
+import { realClock } from './store/real-clock.ts';
 import { openRegistryOn } from './registry.ts';
 import type { Registry } from './registry.ts';
 
@@ -82,22 +83,4 @@ export class MemoryAssignmentStore implements AssignmentStore {
 export function silentLog(): Log {
   const say = (): void => undefined;
   return { debug: say, info: say, warn: say, error: say };
-}
-
-export function realClock(): Clock {
-  return {
-    now: () => Date.now(),
-    monotonic: () => performance.now(),
-    sleep: (ms, signal) =>
-      new Promise((resolve) => {
-        if (signal.aborted) return resolve();
-        const done = (): void => {
-          clearTimeout(timer);
-          signal.removeEventListener('abort', done);
-          resolve();
-        };
-        const timer = setTimeout(done, ms);
-        signal.addEventListener('abort', done);
-      }),
-  };
 }

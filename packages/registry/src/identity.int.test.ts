@@ -2,7 +2,8 @@
 import { DuplicateMachineError } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { EtcdStore } from './etcd/etcd-store.ts';
-import { MemoryKnownStore, MemoryLeaseStore, realClock, silentLog } from './fake-registry.ts';
+import { MemoryKnownStore, MemoryLeaseStore, silentLog } from './fake-registry.ts';
+import { realClock } from './store/real-clock.ts';
 import { openRegistry } from './registry.ts';
 import type { Registry } from './registry.ts';
 import { startEtcd } from './testing/etcd.ts';

@@ -18,7 +18,9 @@ export type { MachineFacts } from './presence/presence-record.ts';
 export type { RegisterOptions } from './presence/presence-options.ts';
 export { openRegistry, openRegistryOn } from './registry.ts';
 export type { Registry, RegistryOptions } from './registry.ts';
-export { keyOf } from './store/store.ts';
+export { FailoverStore } from './store/failover-store.ts';
+export type { Member } from './store/member-choice.ts';
+export { keyOf, NoAnswerError } from './store/store.ts';
 export type {
   KeyEvent,
   Store,

@@ -1,6 +1,7 @@
 // needs: etcd
 import { EtcdStore } from './etcd/etcd-store.ts';
-import { MemoryKnownStore, realClock, silentLog } from './fake-registry.ts';
+import { MemoryKnownStore, silentLog } from './fake-registry.ts';
+import { realClock } from './store/real-clock.ts';
 import { describeChangedContract } from './contract/changed.contract.ts';
 import { describeHistoryContract } from './contract/history.contract.ts';
 import { describeHandOverContract } from './contract/hand-over.contract.ts';

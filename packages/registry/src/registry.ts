@@ -24,7 +24,7 @@ import type { Candidate } from './leader/campaign.ts';
 import { EtcdStore } from './etcd/etcd-store.ts';
 import type { EtcdOptions } from './etcd/etcd-store.ts';
 import { SharedView } from './view/cluster-view.ts';
-import { ConnectivityTracker, withConnectivity } from './store/connectivity.ts';
+import { ConnectivityTracker, renewalGraceMs, withConnectivity } from './store/connectivity.ts';
 import { StoreIdentityCheck } from './view/store-identity.ts';
 import { StoreHistory } from './history/history.ts';
 import { keysOf } from './records/keys.ts';
@@ -50,7 +50,11 @@ export interface Registry {
   readonly contact: StoreConnectivity;
   readonly leases: MachineLeases;
   readonly presence: Presence;
-  readonly members: EtcdMembers & Pick<StoreMembers, 'locate'>;
+  readonly members: EtcdMembers &
+    Pick<StoreMembers, 'locate'> & {
+      /** See `StoreMembers.hostInUse`. null: the store has no members. */
+      readonly hostInUse: () => string | null;
+    };
   /**
    * The record of this machine. null: there is none. `agent.onChange` reports its changes, and it
    * throws when `agent.snapshot` does.
@@ -77,6 +81,8 @@ export interface RegistryOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly knownStore: StoreIdentityStore;
+  /** The ttl of machine leases. Absent: any unanswered renewal counts as an outage. */
+  readonly machineTtlMs?: number;
   readonly observer?: RegistryObserver;
 }
 
@@ -90,9 +96,9 @@ export function openRegistry(options: RegistryOptions & EtcdOptions): Registry {
 
 /** Like `openRegistry`, on any store. */
 export function openRegistryOn(bare: Store, options: RegistryOptions): Registry {
-  const { clock, log, machineId, knownStore, observer } = options;
+  const { clock, log, machineId, knownStore, observer, machineTtlMs = 0 } = options;
   const keys = keysOf(options.prefix);
-  const contact = new ConnectivityTracker(clock, observer?.contact);
+  const contact = new ConnectivityTracker(clock, observer?.contact, renewalGraceMs(machineTtlMs));
   const closing = new AbortController();
   // Each reader of the history adds a listener to this signal.
   setMaxListeners(0, closing.signal);
@@ -130,6 +136,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     presence,
     members: {
       probe: async () => (await bare.members?.probe(keys.cluster)) ?? [],
+      hostInUse: () => bare.members?.hostInUse?.() ?? null,
       locate: async () => (await bare.members?.locate()) ?? [],
     },
     maintenance: () => agent.maintenance(),

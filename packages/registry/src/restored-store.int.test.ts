@@ -2,7 +2,8 @@
 import type { StoreIdentityRecord } from '@muster/core';
 import { StoreUntrustedError } from '@muster/core';
 import { EtcdStore } from './etcd/etcd-store.ts';
-import { MemoryKnownStore, realClock, silentLog } from './fake-registry.ts';
+import { MemoryKnownStore, silentLog } from './fake-registry.ts';
+import { realClock } from './store/real-clock.ts';
 import { openRegistry } from './registry.ts';
 import type { Registry } from './registry.ts';
 import { startEtcd } from './testing/etcd.ts';

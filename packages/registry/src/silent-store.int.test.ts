@@ -1,5 +1,6 @@
 // needs: etcd
-import { MemoryKnownStore, MemoryLeaseStore, realClock, silentLog } from './fake-registry.ts';
+import { MemoryKnownStore, MemoryLeaseStore, silentLog } from './fake-registry.ts';
+import { realClock } from './store/real-clock.ts';
 import { openRegistry } from './registry.ts';
 import { startEtcdCluster } from './testing/etcd-cluster.ts';
 import { facts, unitWrite, until } from './testing/fixture.ts';

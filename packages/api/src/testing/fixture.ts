@@ -5,7 +5,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Inspector, Log } from '@muster/core';
-import { realClock } from '../../../registry/src/fake-registry.ts';
+import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import { createForwarder } from '../http/forwarder.ts';

@@ -145,7 +145,7 @@ export interface Campaign {
 
 /** Says since when etcd has answered this process. */
 export interface StoreConnectivity {
-  /** Boot-clock ms since when etcd has answered every call. null while it does not answer. */
+  /** Boot-clock ms since when etcd has had no outage. null while it does not answer. */
   unbrokenSince(): number | null;
   /** Boot-clock ms of the last answer, also of an error. null: there was none in this process. */
   answeredAt(): number | null;

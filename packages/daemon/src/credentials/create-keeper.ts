@@ -16,7 +16,9 @@ export function createCredentialKeeper(
   return new CredentialKeeper({
     files,
     fetch:
-      config.membership?.role === 'worker' ? fetchFromServers(config.state) : fetchFromStore(store),
+      config.membership?.role === 'worker'
+        ? fetchFromServers(config.state, registry.members.hostInUse)
+        : fetchFromStore(store),
     registry: registry.agent,
     watched: registry.credentials,
     store,

@@ -17,7 +17,7 @@ export async function connect(setup: Setup, cluster: EtcdLocation): Promise<Conn
     const remedy = cluster.etcd === null ? '' : '; see --etcd-ca, --etcd-cert and --etcd-key';
     throw new SetupError(`cannot read the certificates for etcd (${messageOf(error)})${remedy}`);
   });
-  const admin = openEtcdAdmin({ ...options, prefix });
+  const admin = openEtcdAdmin({ ...options, prefix, ownAddress: facts.address });
   const knownStore = new MemoryKnownStore();
   const machineId = facts.id;
   const registry = openRegistryOn(admin.store, { prefix, machineId, clock, log, knownStore });

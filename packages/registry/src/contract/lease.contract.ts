@@ -1,4 +1,5 @@
-import { MemoryLeaseStore, realClock } from '../fake-registry.ts';
+import { MemoryLeaseStore } from '../fake-registry.ts';
+import { realClock } from '../store/real-clock.ts';
 import type { Registry } from '../registry.ts';
 import { facts, until } from '../testing/fixture.ts';
 import type { StoreFixture } from '../testing/fixture.ts';

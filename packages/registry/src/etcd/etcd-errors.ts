@@ -1,7 +1,21 @@
 import { InvalidInputError, StoreFullError, StoreUnavailableError } from '@muster/core';
 import type { MusterError } from '@muster/core';
-import { EtcdLeaseInvalidError, GRPCDeadlineExceededError, GRPCInvalidArgumentError } from 'etcd3';
-import { AnswerTooLargeError, CompactedError, LeaseGoneError } from '../store/store.ts';
+import {
+  EtcdError,
+  EtcdLeaseInvalidError,
+  GRPCDeadlineExceededError,
+  GRPCGenericError,
+  GRPCInvalidArgumentError,
+} from 'etcd3';
+import {
+  AnswerTooLargeError,
+  CompactedError,
+  LeaseGoneError,
+  NoAnswerError,
+} from '../store/store.ts';
+
+/** A call has failed in a way that another attempt may not. `cause` is the error of etcd3. */
+export class TransportError extends Error {}
 
 /**
  * Translates all errors of etcd3 and gRPC into errors of muster.
@@ -43,10 +57,15 @@ export function translateEtcdError(error: unknown, endpoints: string, doing: str
       cause,
     );
   }
-  if (error instanceof GRPCDeadlineExceededError) {
-    return new StoreUnavailableError(`etcd at ${endpoints} did not ${doing} in time`, cause);
+  if (error instanceof TransportError && error.cause instanceof GRPCDeadlineExceededError) {
+    return new NoAnswerError(`etcd at ${endpoints} did not ${doing} in time`, cause);
   }
-  return new StoreUnavailableError(`etcd at ${endpoints} did not ${doing}: ${text}`, cause);
+  const message = `etcd at ${endpoints} did not ${doing}: ${text}`;
+  const isRefusal = error instanceof GRPCGenericError || error instanceof EtcdError;
+  // A learner serves almost nothing, but the other members do.
+  return isRefusal && !text.includes('not supported for learner')
+    ? new StoreUnavailableError(message, cause)
+    : new NoAnswerError(message, cause);
 }
 
 /**

@@ -1,3 +1,4 @@
+import { Duplex } from 'node:stream';
 import type {
   IDuplexStream,
   IWatchCreateRequest,
@@ -76,8 +77,6 @@ class EtcdWatch implements Watch {
     this.#isOver = true;
     this.#setOpen(false);
     clearTimeout(this.#watchdog);
-    // The stream is ended before it is cancelled. If a stream that is still writable reports an
-    // error, even a cancellation, etcd3 drops the whole connection.
     this.#stream?.end();
     this.#stream?.cancel();
   }
@@ -93,6 +92,8 @@ class EtcdWatch implements Watch {
   }
 
   #attach(stream: Stream): void {
+    // etcd3's listener would answer an error by dropping the connection, with all its calls.
+    if (stream instanceof Duplex) stream.removeAllListeners('error');
     stream
       .on('error', (error) => this.#fail(error))
       .on('end', () => this.#fail(new Error('etcd ended the stream')))

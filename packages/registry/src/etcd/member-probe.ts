@@ -5,83 +5,116 @@ import { translateEtcdError } from './etcd-errors.ts';
 import { within } from './within.ts';
 
 const limitMs = 2000;
+/** A member that was silent has this long after the others to show that it is back. */
+const graceMs = 100;
 
 type Connect = (endpoint: string) => Etcd3;
 
+export interface MemberProbeOptions {
+  readonly endpoints: () => readonly string[];
+  /** Returns the endpoint that the store's calls go to. */
+  readonly inUse: () => string;
+  /** Clients with the same generation share a connection. */
+  readonly connect: (endpoint: string, generation: number) => Etcd3;
+}
+
 /**
- * Asks the members of a real etcd. Each call has clients of its own, because etcd3 drops the
- * watches of a client whose call has failed.
+ * Asks the members of a real etcd. Each call has clients of its own, because members may advertise
+ * other URLs than the configured ones.
  */
 export class MemberProbe implements StoreMembers {
-  readonly #endpoints: readonly string[];
-  readonly #connect: Connect;
+  readonly #options: MemberProbeOptions;
+  /** The ids of members that have not answered their last probe within `limitMs`. */
+  readonly #silent = new Set<string>();
+  /** Negative, unlike those of the store's own connections. */
+  #generation = -1;
 
-  constructor(endpoints: readonly string[], connect: Connect) {
-    this.#endpoints = endpoints;
-    this.#connect = connect;
+  constructor(options: MemberProbeOptions) {
+    this.#options = options;
   }
 
-  locate(): Promise<readonly MemberLocation[]> {
-    return this.#withClients(async (connect) => {
-      const members = await this.#list(connect);
-      return members.map(({ ID, peerURLs }) => ({
-        id: hex(ID),
-        hosts: memberHosts(peerURLs, this.#endpoints),
-      }));
-    });
+  hostInUse(): string {
+    return hostOf(this.#options.inUse());
   }
 
-  probe(key: string): Promise<readonly EtcdMember[]> {
-    return this.#withClients(async (connect) => {
+  async locate(): Promise<readonly MemberLocation[]> {
+    const clients = this.#openClients();
+    const members = await this.#list(clients.connect).finally(clients.close);
+    return members.map(({ ID, peerURLs }) => ({
+      id: hex(ID),
+      hosts: memberHosts(peerURLs, this.#options.endpoints()),
+    }));
+  }
+
+  /**
+   * A member that was silent the last time is asked too, but not waited for. If its answer comes
+   * late, it counts in the next probe.
+   */
+  async probe(key: string): Promise<readonly EtcdMember[]> {
+    const { connect, close } = this.#openClients();
+    let asking: Promise<unknown> = Promise.resolve();
+    try {
       const end = performance.now() + limitMs;
       const members = await this.#list(connect);
       // A member may advertise an address that is of no use here, so the id in the answer decides.
       const advertised = members.flatMap(({ clientURLs }) => clientURLs.filter(isRemote));
-      const urls = [...new Set([...this.#endpoints, ...advertised])];
+      const urls = [...new Set([...this.#options.endpoints(), ...advertised])];
       const answers = urls.map(async (url) => whoAnswers(connect(url), key));
-      const asked = members.map(async ({ ID, name, isLearner }) => {
-        const own = answers.map(async (answer) => {
-          if ((await answer) !== ID) throw new Error('another member has answered');
-        });
-        const answered = within(Math.max(1, end - performance.now()), Promise.any(own));
-        return {
-          id: hex(ID),
-          name,
-          isLearner,
-          answers: await answered.then(
-            () => true,
-            () => false,
-          ),
-        };
+      const asked = members.map(({ ID }) => ({
+        wasSilent: this.#silent.has(ID),
+        done: this.#await(ID, answers, end),
+      }));
+      asking = Promise.all(asked.map(({ done }) => done));
+      const expected = asked.filter(({ wasSilent }) => !wasSilent);
+      await (expected.length === 0 ? asking : Promise.all(expected.map(({ done }) => done)));
+      await within(graceMs, asking).catch(() => undefined);
+      return members.map(({ ID, name, isLearner }) => {
+        return { id: hex(ID), name, isLearner, answers: !this.#silent.has(ID) };
       });
-      return Promise.all(asked);
+    } finally {
+      void asking.then(close);
+    }
+  }
+
+  /** Waits until one of the answers is that of the member, and notes whether it is silent. */
+  async #await(id: string, answers: readonly Promise<string>[], end: number): Promise<void> {
+    const own = answers.map(async (answer) => {
+      if ((await answer) !== id) throw new Error('another member has answered');
     });
+    await within(Math.max(1, end - performance.now()), Promise.any(own)).then(
+      () => this.#silent.delete(id),
+      () => this.#silent.add(id),
+    );
   }
 
   async #list(connect: Connect): Promise<readonly IMember[]> {
     // etcd 3.4 ignores `linearizable`, and answers from what that member knows.
-    const lists = this.#endpoints.map(async (url) =>
-      connect(url).cluster.memberList({ linearizable: true }),
-    );
+    const lists = this.#options
+      .endpoints()
+      .map(async (url) => connect(url).cluster.memberList({ linearizable: true }));
     try {
       return (await within(limitMs, Promise.any(lists))).members;
     } catch (error) {
       const cause: unknown = error instanceof AggregateError ? error.errors[0] : error;
-      throw translateEtcdError(cause, this.#endpoints.join(', '), 'list its members');
+      throw translateEtcdError(cause, this.#options.endpoints().join(', '), 'list its members');
     }
   }
 
-  async #withClients<T>(use: (connect: Connect) => Promise<T>): Promise<T> {
+  #openClients(): { readonly connect: Connect; readonly close: () => void } {
     const clients = new Map<string, Etcd3>();
-    try {
-      return await use((url) => {
-        const client = clients.get(url) ?? this.#connect(url);
+    // An old attempt to connect would notice late that a member is back.
+    if (this.#silent.size > 0) this.#generation -= 1;
+    const generation = this.#generation;
+    return {
+      connect: (url) => {
+        const client = clients.get(url) ?? this.#options.connect(url, generation);
         clients.set(url, client);
         return client;
-      });
-    } finally {
-      for (const client of clients.values()) client.close();
-    }
+      },
+      close: () => {
+        for (const client of clients.values()) client.close();
+      },
+    };
   }
 }
 
@@ -110,7 +143,7 @@ function isRemote(url: string): boolean {
   return !/^(?:localhost|127\.[\d.]+|0\.0\.0\.0|::1?)$/.test(hostOf(url));
 }
 
-function hostOf(url: string): string {
+export function hostOf(url: string): string {
   const [, bracketed, plain] = /^https?:\/\/(?:\[(.+)\]|([^:/]+))/.exec(url) ?? [];
   return bracketed ?? plain ?? 'localhost';
 }

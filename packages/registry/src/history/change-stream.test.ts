@@ -1,7 +1,8 @@
 import { StoreUntrustedError } from '@muster/core';
 import { ChangeStream } from './change-stream.ts';
 import { encodeCluster } from '../records/codec.ts';
-import { MemoryKnownStore, realClock, silentLog } from '../fake-registry.ts';
+import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import { realClock } from '../store/real-clock.ts';
 import { StoreIdentityCheck } from '../view/store-identity.ts';
 import { keysOf } from '../records/keys.ts';
 import { MemoryStore } from '../memory/memory-store.ts';

@@ -2,7 +2,8 @@
 import type { ChangeBatch, Revision } from '@muster/core';
 import { EtcdStore } from '../etcd/etcd-store.ts';
 import { encodeUnit } from '../records/codec.ts';
-import { MemoryKnownStore, realClock, silentLog } from '../fake-registry.ts';
+import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import { realClock } from '../store/real-clock.ts';
 import { keysOf } from '../records/keys.ts';
 import { openRegistry } from '../registry.ts';
 import type { Registry } from '../registry.ts';

@@ -39,6 +39,8 @@ const untrustedRetryMs = 5000;
  */
 export class StoreCampaign implements Campaign {
   readonly #options: CampaignOptions;
+  /** The lease of this candidate's last attempt or leadership, which is over. */
+  #formerLease: string | null = null;
 
   constructor(options: CampaignOptions) {
     this.#options = options;
@@ -82,7 +84,10 @@ export class StoreCampaign implements Campaign {
     const { gets, revision } = await store.txn({ success: [get(oneKey(keys.leader))] });
     const present = gets[0]?.keys[0];
     if (present !== undefined) {
-      await this.#waitWhileLed(present, revision, signal);
+      // An election of etcd can delay renewals until this candidate gives up, and extends the lease.
+      const isOwn = present.lease !== null && present.lease === this.#formerLease;
+      if (isOwn) await store.revokeLease(present.lease);
+      else await this.#waitWhileLed(present, revision, signal);
       return null;
     }
     if (signal.aborted) return null;
@@ -96,6 +101,7 @@ export class StoreCampaign implements Campaign {
     const nonce = newNonce();
     const value = encodeLeader({ ...candidate, at: clock.now() }, nonce);
     const { lease } = granted;
+    this.#formerLease = lease;
     const read = get(oneKey(keys.leader));
     const taken = await store.txn({
       compare: [identity.fence(), { target: 'create', key: keys.leader, equals: 0 }],

@@ -1,6 +1,7 @@
 // needs: etcd
 import type { Clock } from '@muster/core';
-import { MemoryKnownStore, realClock, silentLog } from '../fake-registry.ts';
+import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import { realClock } from '../store/real-clock.ts';
 import { openRegistry } from '../registry.ts';
 import type { Registry } from '../registry.ts';
 import { startEtcd } from '../testing/etcd.ts';

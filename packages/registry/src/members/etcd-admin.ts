@@ -1,5 +1,5 @@
 import { EtcdStore } from '../etcd/etcd-store.ts';
-import type { EtcdOptions } from '../etcd/etcd-store.ts';
+import type { EtcdStoreOptions } from '../etcd/etcd-store.ts';
 import { EtcdUsers } from './etcd-users.ts';
 import { RaftMembers } from './raft-members.ts';
 import { RosterStore } from './roster.ts';
@@ -13,7 +13,7 @@ export interface EtcdAdmin {
 }
 
 /** Does not connect yet. The caller has to close `store`. */
-export function openEtcdAdmin(options: EtcdOptions & { readonly prefix: string }): EtcdAdmin {
+export function openEtcdAdmin(options: EtcdStoreOptions & { readonly prefix: string }): EtcdAdmin {
   const store = new EtcdStore(options);
   return {
     store,

@@ -5,8 +5,9 @@ import { MemoryKnownStore, MemoryLeaseStore, silentLog } from '../fake-registry.
 import { MemoryStore } from '../memory/memory-store.ts';
 import { openRegistryOn } from '../registry.ts';
 import type { Registry } from '../registry.ts';
-import { Renewer } from '../etcd/renewer.ts';
-import { get, oneKey } from '../store/store.ts';
+import { FailoverStore } from '../store/failover-store.ts';
+import type { Member } from '../store/member-choice.ts';
+import { get, NoAnswerError, oneKey } from '../store/store.ts';
 import type { Renewal, Store } from '../store/store.ts';
 import { facts } from '../testing/fixture.ts';
 
@@ -172,21 +173,21 @@ test('members that hang delay only the first renewal', async () => {
   const clock = new VirtualClock({ turns: 1 });
   const store = memory(clock);
   const asked = [0, 0, 0];
-  const hangs = (member: number) => async (): Promise<Renewal> => {
-    asked[member] = (asked[member] ?? 0) + 1;
+  const hang = async (): Promise<never> => {
     await clock.sleep(2_000, never);
-    throw new StoreUnavailableError('no answer');
+    throw new NoAnswerError('no answer');
   };
-  const renewer = new Renewer([
-    hangs(0),
-    hangs(1),
-    (lease) => {
-      asked[2] = (asked[2] ?? 0) + 1;
-      return store.renewLease(lease, 2_000);
+  const all = asked.map((_, i): Member => ({
+    ...store,
+    endpoint: `member ${i}`,
+    txn: (txn) => (i === 2 ? store.txn(txn) : hang()),
+    renewLease: (lease, deadlineMs) => {
+      asked[i] = (asked[i] ?? 0) + 1;
+      return i === 2 ? store.renewLease(lease, deadlineMs) : hang();
     },
-  ]);
-  const renewLease: Store['renewLease'] = (lease, deadlineMs, attempt = 0) =>
-    renewer.renew(lease, deadlineMs, attempt);
+  }));
+  const members = new FailoverStore({ all, clock, probeKey: '/' });
+  const renewLease = members.renewLease.bind(members);
   expect(await maxRenewalAge(clock, { ...store, renewLease })).toBeLessThan(stopAt);
   // Only the first renewal tried the members that hang.
   expect(Math.max(...asked.slice(0, 2))).toBeLessThanOrEqual(2);

@@ -33,6 +33,8 @@ const checkIntervalMs = 30_000;
  */
 export class Presence {
   readonly system: SystemReporter;
+  /** Whether the machine has units with `OnPartition=stop`. It then renews its lease more often. */
+  isUrgent = false;
   readonly #options: PresenceOptions;
   readonly #record: OwnRecord;
   readonly #changed = new Listeners();
@@ -290,7 +292,7 @@ export class Presence {
       const sentAt = await this.#renew(session);
       // Counts from when the renewal was sent, so that a slow answer does not delay the next one.
       const tookMs = clock.monotonic() - (sentAt ?? beganAt);
-      const intervalMs = sentAt === null ? retryMs : renewEveryMs(session.ttlMs);
+      const intervalMs = sentAt === null ? retryMs : renewEveryMs(session.ttlMs, this.isUrgent);
       const pauseMs = Math.max(0, intervalMs - tookMs);
       if (this.#session === session) {
         await sleepUntilAborted(clock, pauseMs, [signal, this.#ended.signal]);

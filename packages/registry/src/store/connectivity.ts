@@ -1,7 +1,7 @@
 import type { Clock, Revision, StoreConnectivity, Unsubscribe } from '@muster/core';
 import { StoreFullError, StoreUnavailableError } from '@muster/core';
-import { AnswerTooLargeError, CompactedError, LeaseGoneError } from './store.ts';
-import type { Store, Watch, WatchListener, WatchRange } from './store.ts';
+import { AnswerTooLargeError, CompactedError, LeaseGoneError, NoAnswerError } from './store.ts';
+import type { Renewal, Store, Watch, WatchListener, WatchRange } from './store.ts';
 
 /**
  * A process that is registered or leads renews a lease at least every 2 s. After a longer gap
@@ -10,12 +10,30 @@ import type { Store, Watch, WatchListener, WatchRange } from './store.ts';
  */
 const maxGapMs = 5_000;
 
-/** Tracks whether the store answers, and passes on the revision that its answers contain. */
+/**
+ * Returns how long renewals may go unanswered without an outage, counted from the last answered one.
+ * No healthy machine loses its lease in such a gap: its own last renewal was at most 2 s before,
+ * and it has 1 s for the next. With the default ttl, this is longer than an election of etcd.
+ */
+export function renewalGraceMs(machineTtlMs: number): number {
+  return Math.min(maxGapMs, machineTtlMs - 3000);
+}
+
+/**
+ * Tracks whether the store answers, and passes on the revision that its answers contain. The loss of
+ * one member of etcd breaks watches and delays renewals. Neither is an outage yet.
+ */
 export class ConnectivityTracker implements StoreConnectivity {
   readonly #clock: Clock;
   readonly #onChange: (isUnbroken: boolean, error?: unknown) => void;
   #since: number | null = null;
+  readonly #graceMs: number;
   #interruptions = 0;
+  /** Something has failed since the last answer, so the next one may come from another store. */
+  #isDisturbed = false;
+  /** When a lease was last granted or renewed. */
+  #renewedAt = -Infinity;
+  #hasMissedRenewal = false;
   #answeredAt: number | null = null;
   /** The last value passed to `onChange`. null: there was no answer and no failure yet. */
   #isUnbroken: boolean | null = null;
@@ -24,17 +42,20 @@ export class ConnectivityTracker implements StoreConnectivity {
   /**
    * @param onChange - called with the first result, and whenever the store starts or stops
    * answering
+   * @param graceMs - see `renewalGraceMs`
    */
   constructor(
     clock: Clock,
     onChange: (isUnbroken: boolean, error?: unknown) => void = () => undefined,
+    graceMs = 0,
   ) {
+    this.#graceMs = graceMs;
     this.#clock = clock;
     this.#onChange = onChange;
   }
 
   unbrokenSince(): number | null {
-    return this.#since;
+    return this.#hasMissedRenewal && this.#isGraceOver() ? null : this.#since;
   }
 
   answeredAt(): number | null {
@@ -42,8 +63,8 @@ export class ConnectivityTracker implements StoreConnectivity {
   }
 
   /**
-   * How often contact with the store has begun. When this number grows, another store may be
-   * answering, so its identity has to be checked again.
+   * How often the store has answered after a failure or a gap. When this number grows, another store
+   * may be answering, so its identity has to be checked again.
    */
   get interruptions(): number {
     return this.#interruptions;
@@ -53,16 +74,24 @@ export class ConnectivityTracker implements StoreConnectivity {
     const now = this.#clock.monotonic();
     const gapMs = now - (this.#answeredAt ?? now);
     this.#answeredAt = now;
-    if (this.#since === null || gapMs > maxGapMs) {
+    const isNew = this.unbrokenSince() === null || gapMs > maxGapMs;
+    if (isNew) {
       this.#since = now;
-      this.#interruptions += 1;
+      this.#hasMissedRenewal = false;
     }
+    if (isNew || this.#isDisturbed) this.#interruptions += 1;
+    this.#isDisturbed = false;
     this.#notify(true);
   }
 
   failed(error?: unknown): void {
     this.#since = null;
     this.#notify(false, error);
+  }
+
+  /** An open watch has broken. The next call of its owner shows whether etcd is down. */
+  disturbed(): void {
+    this.#isDisturbed = true;
   }
 
   /**
@@ -99,6 +128,35 @@ export class ConnectivityTracker implements StoreConnectivity {
     for (const listener of this.#onRevision) listener(value.revision);
     return value;
   }
+
+  /** Like `record`, for a call that grants a lease. */
+  async recordGrant<T>(call: Promise<T>): Promise<T> {
+    const value = await this.record(call);
+    this.#renewed();
+    return value;
+  }
+
+  /** Like `recordRevision`, but a missing answer ends the contact only after the grace period. */
+  async recordRenewal(call: Promise<Renewal>): Promise<Renewal> {
+    await call.catch((error: unknown) => {
+      if (!(error instanceof NoAnswerError) || this.#isGraceOver()) return;
+      this.#hasMissedRenewal = true;
+      this.disturbed();
+      throw error;
+    });
+    const renewal = await this.recordRevision(call);
+    this.#renewed();
+    return renewal;
+  }
+
+  #renewed(): void {
+    this.#renewedAt = this.#clock.monotonic();
+    this.#hasMissedRenewal = false;
+  }
+
+  #isGraceOver(): boolean {
+    return this.#clock.monotonic() - this.#renewedAt > this.#graceMs;
+  }
 }
 
 /** Whether an error is an answer of the store, such as a refusal, and not a missing answer. */
@@ -112,8 +170,8 @@ export function isAnswer(error: unknown): boolean {
 export function withConnectivity(contact: ConnectivityTracker, store: Store): Store {
   return {
     txn: (txn) => contact.recordRevision(store.txn(txn)),
-    grantLease: (ttlSeconds) => contact.record(store.grantLease(ttlSeconds)),
-    renewLease: (lease, deadlineMs) => contact.recordRevision(store.renewLease(lease, deadlineMs)),
+    grantLease: (ttlSeconds) => contact.recordGrant(store.grantLease(ttlSeconds)),
+    renewLease: (lease, deadlineMs) => contact.recordRenewal(store.renewLease(lease, deadlineMs)),
     leaseLeft: (lease) => contact.record(store.leaseLeft(lease)),
     revokeLease: (lease) => contact.record(store.revokeLease(lease)),
     logPosition: (key) => contact.record(store.logPosition(key)),
@@ -129,14 +187,17 @@ function recordingWatch(
   ranges: readonly WatchRange[],
   listener: WatchListener,
 ): Watch {
+  let isOpen = false;
   return store.watch(ranges, {
     opened: (revision) => {
+      isOpen = true;
       contact.answered();
       listener.opened(revision);
     },
     events: (range, events, revision) => listener.events(range, events, revision),
     failed: (error) => {
-      if (!isAnswer(error)) contact.failed(error);
+      if (isOpen && error instanceof NoAnswerError) contact.disturbed();
+      else if (!isAnswer(error)) contact.failed(error);
       listener.failed(error);
     },
   });

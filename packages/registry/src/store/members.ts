@@ -7,8 +7,10 @@ export interface MemberLocation {
   readonly hosts: readonly string[];
 }
 
-/** The members of a store. Both methods throw {StoreUnavailableError} if none of them answers. */
+/** The members of a store. Reads throw {StoreUnavailableError} if none of them answers. */
 export interface StoreMembers {
+  /** The host of the member that calls go to, which is therefore known to be reachable. */
+  hostInUse?(): string;
   locate(): Promise<readonly MemberLocation[]>;
   /** See `EtcdMembers.probe`. @param key - any key that this client may read */
   probe(key: string): Promise<readonly EtcdMember[]>;

@@ -5,9 +5,9 @@ import type { Renewal, Store } from './store.ts';
 
 /**
  * Returns the same store, but an unanswered lease renewal is sent again while earlier attempts
- * continue. With several etcd members, each attempt goes to another one. The first answer counts. A
+ * continue. With several etcd members, it also goes to another one. The first answer counts. A
  * lost message or a dead member thus costs a fifth of the deadline instead of all of it.
- * @param over - nothing is sent again after this signal aborts
+ * @param closing - nothing is sent again after this signal aborts
  */
 export function withRenewalRetries(clock: Clock, store: Store, closing: AbortSignal): Store {
   const renewLease = async (lease: string, deadlineMs: number): Promise<Renewal> => {

@@ -5,9 +5,13 @@ const maxEveryMs = 2000;
 const minDeadlineMs = 500;
 const maxDeadlineMs = 2000;
 
-/** Returns the time from sending the last answered renewal until the next one is due. */
-export function renewEveryMs(ttlMs: number): number {
-  return Math.min(ttlMs / 3, maxEveryMs);
+/**
+ * Returns the time from sending the last answered renewal until the next one is due.
+ * @param isUrgent - units stop half a ttl after that renewal. An election of etcd has to fit into
+ * what is left of this time when the next one is due.
+ */
+export function renewEveryMs(ttlMs: number, isUrgent = false): number {
+  return Math.min(ttlMs / (isUrgent ? 8 : 3), maxEveryMs);
 }
 
 /**

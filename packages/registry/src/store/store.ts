@@ -21,7 +21,7 @@ export interface Store {
   /**
    * Sends one keepalive.
    * @param attempt - how many earlier keepalives have no answer yet (default 0). With several etcd
-   * members, this one goes to a member that those did not use.
+   * members, a later one also goes to another member.
    */
   renewLease(lease: string, deadlineMs: number, attempt?: number): Promise<Renewal>;
   /**
@@ -196,6 +196,12 @@ export interface Watch {
   pause(): void;
   resume(): void;
 }
+
+/**
+ * A member of etcd is unreachable, silent or without a leader. Another member or a later attempt
+ * may answer.
+ */
+export class NoAnswerError extends StoreUnavailableError {}
 
 /** A put names a lease that does not exist or has ended. */
 export class LeaseGoneError extends StoreUnavailableError {}

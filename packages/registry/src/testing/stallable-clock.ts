@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/core';
-import { realClock } from '../fake-registry.ts';
+import { realClock } from '../store/real-clock.ts';
 
 /**
  * A clock whose sleeps do not end while it is stalled, as in a stopped process. The time goes on.

@@ -1,7 +1,8 @@
 // needs: etcd
 import { EtcdStore } from '../etcd/etcd-store.ts';
 import { ConnectivityTracker, withConnectivity } from '../store/connectivity.ts';
-import { MemoryKnownStore, realClock } from '../fake-registry.ts';
+import { MemoryKnownStore } from '../fake-registry.ts';
+import { realClock } from '../store/real-clock.ts';
 import { StoreIdentityCheck } from './store-identity.ts';
 import { keysOf } from '../records/keys.ts';
 import { Informer } from './informer.ts';

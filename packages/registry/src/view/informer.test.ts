@@ -1,5 +1,6 @@
 import { ConnectivityTracker } from '../store/connectivity.ts';
-import { MemoryKnownStore, realClock, silentLog } from '../fake-registry.ts';
+import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import { realClock } from '../store/real-clock.ts';
 import { StoreIdentityCheck } from './store-identity.ts';
 import { keysOf } from '../records/keys.ts';
 import { Informer } from './informer.ts';

@@ -3,12 +3,18 @@ import type { Clock, Log, Revision } from '@muster/core';
 import type { ConnectivityTracker } from '../store/connectivity.ts';
 import { changesIn, difference } from './diff.ts';
 import type { Change, Revisions } from './diff.ts';
-import { nextPage } from './next-page.ts';
+import { readAllPages } from './read-pages.ts';
 import type { StoreIdentityCheck } from './store-identity.ts';
 import { Listeners } from '../store/listeners.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
-import { AnswerTooLargeError, CompactedError, get, revisionAt } from '../store/store.ts';
-import type { KeyEvent, KeyRange, Page, Store, StoredKey } from '../store/store.ts';
+import {
+  AnswerTooLargeError,
+  CompactedError,
+  get,
+  NoAnswerError,
+  revisionAt,
+} from '../store/store.ts';
+import type { KeyEvent, KeyRange, Page, Store } from '../store/store.ts';
 import { digestOf, digestOfPage, isSameDigest, isSilent, updateLag } from './watch-lag.ts';
 import type { WatchLag } from './watch-lag.ts';
 
@@ -191,7 +197,9 @@ export class Informer {
         if (hasLived) this.#shortLived = 0;
         else if (began !== null) this.#shortLived += 1;
         this.#adaptTo(error);
-        if (failures === 1) log.warn({ err: error }, 'watching etcd was interrupted');
+        // A watch breaks whenever another member of etcd is used.
+        const level = hasLived && error instanceof NoAnswerError ? 'debug' : 'warn';
+        if (failures === 1) log[level]({ err: error }, 'watching etcd was interrupted');
         else log.debug({ err: error, failures }, 'watching etcd failed again');
         const isUntrusted = error instanceof StoreUntrustedError;
         const pause = isUntrusted ? untrustedRetryMs : backoffMs(failures, 50, maxRetryMs);
@@ -227,18 +235,8 @@ export class Informer {
       success: [check.get, ...ranges.map((range) => get(range, { limit: this.#pageSize }))],
     });
     await check.end(first.gets[0], first.revision);
-    const fresh = new Map<string, StoredKey>();
-    for (const [i, range] of ranges.entries()) {
-      let page = first.gets[i + 1];
-      while (page !== undefined) {
-        for (const stored of page.keys) fresh.set(stored.key, stored);
-        page = await nextPage(store, page, {
-          range,
-          revision: first.revision,
-          limit: this.#pageSize,
-        });
-      }
-    }
+    const pages = { ranges, revision: first.revision, limit: this.#pageSize };
+    const fresh = await readAllPages(store, first.gets.slice(1), pages);
     // The `cluster` key was created after this read, by `look.end`.
     if (!fresh.has(clusterKey)) return this.#read();
     // If etcd was replaced by another store, equal revisions do not mean equal records.

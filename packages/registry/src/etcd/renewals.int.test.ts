@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
 import { once } from 'node:events';
 import { EtcdStore } from './etcd-store.ts';
-import { realClock } from '../fake-registry.ts';
+import { realClock } from '../store/real-clock.ts';
 import { withRenewalRetries } from '../store/renewal-retries.ts';
 import { startEtcd } from '../testing/etcd.ts';
 import type { TestEtcd } from '../testing/etcd.ts';

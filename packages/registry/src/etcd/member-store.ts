@@ -1,0 +1,192 @@
+import type { Etcd3 } from 'etcd3';
+import { callDeadlineMs, connect } from './connect.ts';
+import type { EtcdTls } from './connect.ts';
+import { translateEtcdError } from './etcd-errors.ts';
+import { bounds } from './etcd-messages.ts';
+import { openEtcdWatch } from './etcd-watch.ts';
+import { KeepaliveStreams } from './keepalive-streams.ts';
+import { readLogPosition } from './log-position.ts';
+import { sendTxn } from './raw-calls.ts';
+import { within } from './within.ts';
+import type { Member } from '../store/member-choice.ts';
+import { CompactedError, NoAnswerError } from '../store/store.ts';
+import type {
+  LogPosition,
+  Renewal,
+  Txn,
+  TxnResult,
+  Watch,
+  WatchListener,
+  WatchRange,
+} from '../store/store.ts';
+
+export interface MemberStoreOptions {
+  readonly endpoint: string;
+  readonly tls: EtcdTls | undefined;
+  /** How errors name etcd. They reach a user only when no other member answers either. */
+  readonly title: string;
+}
+
+interface Connection {
+  readonly client: Etcd3;
+  readonly keepalives: KeepaliveStreams;
+  openWatches: number;
+  /**
+   * When the first call began that got no answer since the last answer. null: the last call was
+   * answered.
+   */
+  unansweredSince: number | null;
+}
+
+/**
+ * A call ends this long after its deadline at the latest. gRPC's deadlines alone are not enough:
+ * they are times of the wall clock, which can be changed.
+ */
+const deadlineSlackMs = 500;
+const watchOpenMs = 5000;
+/** A connection that gives no answer for this long is replaced. */
+const maxSilenceMs = 5000;
+
+/** One member of a real etcd. It connects with the first call, and repeats none. */
+export class MemberStore implements Member {
+  readonly endpoint: string;
+  readonly #options: MemberStoreOptions;
+  #connection: Connection | null = null;
+  #generation = 0;
+  #isClosed = false;
+
+  constructor(options: MemberStoreOptions) {
+    this.#options = options;
+    this.endpoint = options.endpoint;
+  }
+
+  /** Makes a call that is no part of `Store`. @param doing - as for `translateEtcdError` */
+  request<T>(doing: string, call: (client: Etcd3) => Promise<T>): Promise<T> {
+    return this.#call(doing, ({ client }) => call(client));
+  }
+
+  txn(txn: Txn): Promise<TxnResult> {
+    return this.request('answer a transaction', (client) => sendTxn(client, txn));
+  }
+
+  async grantLease(ttlSeconds: number): Promise<{ lease: string; ttlSeconds: number }> {
+    const granted = await this.request('grant a lease', (client) =>
+      client.leaseClient.leaseGrant({ TTL: Math.max(1, Math.ceil(ttlSeconds)) }),
+    );
+    return { lease: granted.ID, ttlSeconds: Number(granted.TTL) };
+  }
+
+  renewLease(lease: string, deadlineMs: number): Promise<Renewal> {
+    const renew = ({ keepalives }: Connection): Promise<Renewal> =>
+      keepalives.renew(lease, Math.max(1, Math.ceil(deadlineMs)));
+    return this.#call('renew a lease', renew, deadlineMs);
+  }
+
+  async leaseLeft(lease: string): Promise<{ leftSeconds: number; grantedSeconds: number } | null> {
+    const left = await this.request('report the time to live of a lease', (client) =>
+      client.leaseClient.leaseTimeToLive({ ID: lease }),
+    );
+    const leftSeconds = Number(left.TTL);
+    return leftSeconds < 0 ? null : { leftSeconds, grantedSeconds: Number(left.grantedTTL) };
+  }
+
+  async revokeLease(lease: string): Promise<void> {
+    await this.request('revoke a lease', (client) =>
+      client.leaseClient.leaseRevoke({ ID: lease }).catch((error: unknown) => {
+        // The lease has already ended, perhaps through an earlier attempt whose answer was lost.
+        if (!String(error).includes('lease')) throw error;
+      }),
+    );
+  }
+
+  logPosition(key: string): Promise<LogPosition | null> {
+    return this.request('report the position of its log', (client) => readLogPosition(client, key));
+  }
+
+  async compact(revision: number): Promise<void> {
+    try {
+      await this.request('compact', (client) => client.kv.compact({ revision }));
+    } catch (error) {
+      if (!(error instanceof CompactedError)) throw error;
+    }
+  }
+
+  watch(ranges: readonly WatchRange[], listener: WatchListener): Watch {
+    const connection = this.#connect();
+    return openEtcdWatch({
+      client: connection.client.watchClient,
+      requests: ranges.map(({ range, from, withBefore = false }) => ({
+        ...bounds(range),
+        start_revision: from,
+        prev_kv: withBefore,
+        // With previous values, the events of many revisions can exceed the maximum size of a
+        // message.
+        fragment: withBefore,
+      })),
+      openWithinMs: watchOpenMs,
+      translate: (error) => translateEtcdError(error, this.#options.title, 'keep a watch open'),
+      // gRPC does not notice a connection that was accepted but never answers.
+      onOpenTimeout: () => this.#drop(connection),
+      onOpenChange: (isOpen) => {
+        connection.openWatches += isOpen ? 1 : -1;
+      },
+      listener,
+    });
+  }
+
+  /** Later calls fail. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    if (this.#connection !== null) disconnect(this.#connection);
+    return Promise.resolve();
+  }
+
+  /**
+   * Returns the connection, or a new one after `maxSilenceMs` without an answer. The kernel retries
+   * at growing intervals: after 30 s without a network it would notice the network up to 30 s late.
+   */
+  #connect(): Connection {
+    const old = this.#connection;
+    // While a watch is open the connection works, and etcd itself does not answer.
+    const since = old?.openWatches === 0 ? old.unansweredSince : null;
+    if (old !== null && since !== null && performance.now() - since >= maxSilenceMs)
+      this.#drop(old);
+    if (this.#connection !== null) return this.#connection;
+    const client = connect(this.endpoint, this.#options.tls, this.#generation);
+    const keepalives = new KeepaliveStreams(client);
+    this.#connection = { client, keepalives, openWatches: 0, unansweredSince: null };
+    if (this.#isClosed) disconnect(this.#connection);
+    return this.#connection;
+  }
+
+  #drop(connection: Connection): void {
+    if (this.#connection !== connection) return;
+    disconnect(connection);
+    this.#connection = null;
+    this.#generation += 1;
+  }
+
+  async #call<T>(
+    doing: string,
+    call: (connection: Connection) => Promise<T>,
+    deadlineMs = callDeadlineMs,
+  ): Promise<T> {
+    const connection = this.#connect();
+    const began = performance.now();
+    try {
+      const answer = await within(deadlineMs + deadlineSlackMs, call(connection));
+      connection.unansweredSince = null;
+      return answer;
+    } catch (cause) {
+      const error = translateEtcdError(cause, this.#options.title, doing);
+      const isSilent = error instanceof NoAnswerError;
+      connection.unansweredSince = isSilent ? (connection.unansweredSince ?? began) : null;
+      throw error;
+    }
+  }
+}
+
+function disconnect({ client, keepalives }: Connection): void {
+  keepalives.close();
+  client.close();
+}

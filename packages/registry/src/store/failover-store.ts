@@ -1,0 +1,201 @@
+import { backoffMs } from '@muster/core';
+import type { Clock, Revision, Unsubscribe } from '@muster/core';
+import { MemberChoice } from './member-choice.ts';
+import type { Member, MemberChoiceOptions } from './member-choice.ts';
+import { NoAnswerError } from './store.ts';
+import type {
+  LogPosition,
+  Renewal,
+  Store,
+  Txn,
+  TxnResult,
+  Watch,
+  WatchListener,
+  WatchRange,
+} from './store.ts';
+
+const maxAttempts = 3;
+/** A member that has a call and answers nothing for this long is in doubt. */
+const silenceMs = 500;
+
+/**
+ * Makes one store of the members of etcd. Every call goes to the member that `MemberChoice` names,
+ * and is repeated if that one fails. A call outlasts an election, so an error means an outage.
+ */
+export class FailoverStore<M extends Member> implements Store {
+  protected readonly choice: MemberChoice<M>;
+  readonly #clock: Clock;
+  readonly #closing = new AbortController();
+  /** Boot-clock ms of each member's last answer to a call. */
+  readonly #answeredAt = new WeakMap<M, number>();
+
+  constructor(options: MemberChoiceOptions<M>) {
+    this.choice = new MemberChoice(options);
+    this.#clock = options.clock;
+  }
+
+  txn(txn: Txn): Promise<TxnResult> {
+    return this.call((member) => member.txn(txn));
+  }
+
+  grantLease(ttlSeconds: number): ReturnType<Store['grantLease']> {
+    return this.call((member) => member.grantLease(ttlSeconds));
+  }
+
+  /**
+   * A renewal cannot wait for the choice of a member. When there is a doubt, it also goes to a
+   * second one. Its caller repeats it.
+   */
+  async renewLease(lease: string, deadlineMs: number, attempt = 0): Promise<Renewal> {
+    const { choice } = this;
+    const { current } = choice;
+    if (attempt > 0) choice.doubt(current);
+    const other = choice.isInDoubt ? choice.nextOther() : null;
+    const renewal = current.renewLease(lease, deadlineMs).catch((error: unknown) => {
+      if (error instanceof NoAnswerError) choice.doubt(current);
+      throw error;
+    });
+    if (other === null) return renewal;
+    return Promise.any([renewal, other.renewLease(lease, deadlineMs)]).catch(() => renewal);
+  }
+
+  leaseLeft(lease: string): ReturnType<Store['leaseLeft']> {
+    return this.call((member) => member.leaseLeft(lease));
+  }
+
+  revokeLease(lease: string): Promise<void> {
+    return this.call((member) => member.revokeLease(lease));
+  }
+
+  logPosition(key: string): Promise<LogPosition | null> {
+    return this.call((member) => member.logPosition(key));
+  }
+
+  compact(revision: Revision): Promise<void> {
+    return this.call((member) => member.compact(revision));
+  }
+
+  /**
+   * Opening a watch is repeated like a call. An open one fails when another member is used, because
+   * its owner has to check that it is still the same store.
+   */
+  watch(ranges: readonly WatchRange[], listener: WatchListener): Watch {
+    const { choice } = this;
+    let inner: Watch;
+    let release: Unsubscribe;
+    let isOpen = false;
+    let isClosed = false;
+    const open = (attempt: number): void => {
+      const member = choice.current;
+      const fail = (error: Error): void => {
+        release();
+        inner.close();
+        if (error instanceof NoAnswerError) choice.doubt(member);
+        if (isOpen || choice.all.length === 1) return listener.failed(error);
+        void this.#mayRepeat(member, error, attempt).then((mayRepeat) => {
+          if (isClosed) return;
+          if (mayRepeat) open(attempt + 1);
+          else listener.failed(error);
+        });
+      };
+      const unsubscribe = choice.onLeave(() => fail(leftError(member)));
+      const endSilence = this.#doubtIfSilent(member);
+      release = () => {
+        unsubscribe();
+        endSilence();
+      };
+      inner = member.watch(ranges, {
+        opened: (revision) => {
+          isOpen = true;
+          endSilence();
+          listener.opened(revision);
+        },
+        events: (range, events, revision) => listener.events(range, events, revision),
+        failed: fail,
+      });
+    };
+    open(1);
+    return {
+      close: () => {
+        isClosed = true;
+        release();
+        inner.close();
+      },
+      pause: () => inner.pause(),
+      resume: () => inner.resume(),
+    };
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort();
+    this.choice.close();
+    await Promise.all(this.choice.all.map((member) => member.close()));
+  }
+
+  /** @param act - has to be safe to repeat, even if an attempt without an answer was applied */
+  protected async call<T>(act: (member: M) => Promise<T>): Promise<T> {
+    for (let attempt = 1; ; attempt += 1) {
+      const member = this.choice.current;
+      try {
+        return await (this.choice.all.length === 1 ? act(member) : this.#attempt(member, act));
+      } catch (error) {
+        if (!(await this.#mayRepeat(member, error, attempt))) throw error;
+      }
+    }
+  }
+
+  /** Does not wait for the deadline of a call whose member is known to be lost. */
+  async #attempt<T>(member: M, act: (member: M) => Promise<T>): Promise<T> {
+    const endSilence = this.#doubtIfSilent(member);
+    let unsubscribe: Unsubscribe | undefined;
+    try {
+      const answer = await new Promise<T>((resolve, reject) => {
+        unsubscribe = this.choice.onLeave((isLost) => {
+          if (isLost) reject(leftError(member));
+        });
+        act(member).then(resolve, reject);
+      });
+      this.#answeredAt.set(member, this.#clock.monotonic());
+      return answer;
+    } finally {
+      unsubscribe?.();
+      endSilence();
+    }
+  }
+
+  /** Resolves when the next attempt is due. @returns false: there is none */
+  async #mayRepeat(member: M, error: unknown, attempt: number): Promise<boolean> {
+    if (!(error instanceof NoAnswerError)) return false;
+    const { choice } = this;
+    choice.doubt(member);
+    if (attempt === maxAttempts || !(await choice.settled())) return false;
+    const { signal } = this.#closing;
+    if (member === choice.current) await this.#clock.sleep(backoffMs(attempt, 50, 500), signal);
+    return !signal.aborted;
+  }
+
+  /**
+   * Doubts the member if it answers nothing, until the returned function is called. A member that
+   * answers other calls is only busy.
+   */
+  #doubtIfSilent(member: M): () => void {
+    const clock = this.#clock;
+    const over = new AbortController();
+    const observe = async (): Promise<void> => {
+      do await clock.sleep(silenceMs, over.signal);
+      while (!over.signal.aborted && clock.monotonic() - this.#lastAnswer(member) < silenceMs);
+      if (!over.signal.aborted) this.choice.doubt(member);
+    };
+    void observe();
+    // Without a reason, Node would create an exception with a stack trace.
+    return () => over.abort('over');
+  }
+
+  #lastAnswer(member: M): number {
+    return this.#answeredAt.get(member) ?? -Infinity;
+  }
+}
+
+function leftError({ endpoint }: Member): NoAnswerError {
+  return new NoAnswerError(`etcd at ${endpoint} is no longer used; another member is`);
+}
