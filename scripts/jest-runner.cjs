@@ -1,7 +1,7 @@
 const { default: TestRunner } = require('jest-runner');
 
 /** These compare the whole system before and after, or do not tolerate a second lab's load. */
-const onlyLab = /\/(?:lab|chaos|apply|drain|partition|rolling)\.lab\.test\.ts$/;
+const onlyLab = /\/(?:lab|chaos|apply|drain|partition|rolling|lost-server)\.lab\.test\.ts$/;
 
 /** A worker gets slower with each file that it has run, several times after some hundred. */
 const filesPerWorker = 20;

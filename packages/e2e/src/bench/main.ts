@@ -10,7 +10,7 @@ import { compare } from './compare.ts';
 import { compareStarts } from './compare-starts.ts';
 import { containerRows } from './containers.ts';
 import { drainRow } from './drain.ts';
-import { failoverRow, shutdownRow } from './failover.ts';
+import { failoverRows } from './failover.ts';
 import { latencyRows } from './latency.ts';
 import { destroyAll, launch, launchRows } from './launch.ts';
 import { listRow } from './list.ts';
@@ -98,8 +98,7 @@ async function measureAll(
   await destroyAll(cluster, present);
   await measureApply(cluster, isQuick, add);
   add(await drainRow(cluster, 500));
-  add(await failoverRow(cluster, 20));
-  add(await shutdownRow(cluster, 20));
+  await failoverRows(cluster, add);
 }
 
 function describeRun(isQuick: boolean): string {

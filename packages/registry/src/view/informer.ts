@@ -197,8 +197,8 @@ export class Informer {
         if (hasLived) this.#shortLived = 0;
         else if (began !== null) this.#shortLived += 1;
         this.#adaptTo(error);
-        // A watch breaks whenever another member of etcd is used.
-        const level = hasLived && error instanceof NoAnswerError ? 'debug' : 'warn';
+        // An open watch breaks whenever another member of etcd is used.
+        const level = began !== null && error instanceof NoAnswerError ? 'debug' : 'warn';
         if (failures === 1) log[level]({ err: error }, 'watching etcd was interrupted');
         else log.debug({ err: error, failures }, 'watching etcd failed again');
         const isUntrusted = error instanceof StoreUntrustedError;

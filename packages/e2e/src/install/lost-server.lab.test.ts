@@ -1,0 +1,41 @@
+import { Cluster } from '../cluster.ts';
+import { Lab } from '../lab.ts';
+import { runAllCommands } from './all-commands.ts';
+import type { CommandRun } from './all-commands.ts';
+import { ServerLoss } from './server-loss.ts';
+import { sequenceIn } from './testing/sequence.ts';
+
+// Three servers and a worker, installed from the .deb. `npm run bench -- --only lost-server`
+// measures the times, and chaos checks their bounds.
+
+jest.setTimeout(300_000);
+
+const lab = new Lab();
+const step = sequenceIn(lab);
+let loss: ServerLoss;
+
+afterAll(() => lab.down());
+
+step('init and join make the cluster', async () => {
+  loss = await ServerLoss.prepare(await Cluster.up(4, { servers: 3 }, lab));
+  expect((await lab.etcdctl(1, 'member', 'list')).match(/started.*false/g)).toHaveLength(3);
+});
+
+step('while the leading server is off, all commands work and the others are unharmed', async () => {
+  const runs: CommandRun[] = [];
+  const { harms } = await loss.round({
+    fault: 'power cut',
+    victim: 'muster and etcd',
+    units: 5,
+    meanwhile: async ([server = 1]) =>
+      runs.push(...(await runAllCommands(lab, { server, worker: 4 }))),
+  });
+  expect(runs).toHaveLength(40);
+  expect(runs.filter(({ failure }) => failure !== null)).toEqual([]);
+  expect(harms).toEqual([]);
+});
+
+step("etcd's leader hangs and continues, and the others are unharmed", async () => {
+  const { harms } = await loss.round({ fault: 'hang', victim: 'etcd', units: 5 });
+  expect(harms).toEqual([]);
+});
