@@ -116,7 +116,8 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   const common = { store, identity, keys, contact, clock, log };
   const reads = observer === undefined ? {} : { onRead: observer.fullRead };
   const renewals = observer === undefined ? {} : { onRenewal: observer.leaseRenewal };
-  const presence = new Presence({ ...common, machineId, ...renewals });
+  const probe: EtcdMembers['probe'] = async () => (await bare.members?.probe(keys.cluster)) ?? [];
+  const presence = new Presence({ ...common, machineId, probeMembers: probe, ...renewals });
   const agent = new StoreAgentRegistry({ ...common, machineId, presence, ...reads });
   const view = new SharedView({ ...common, ...reads });
   // The history uses the store without the connectivity tracker. Its readers must not affect
@@ -135,7 +136,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     leases: new StoreMachineLeases(store, keys),
     presence,
     members: {
-      probe: async () => (await bare.members?.probe(keys.cluster)) ?? [],
+      probe,
       hostInUse: () => bare.members?.hostInUse?.() ?? null,
       locate: async () => (await bare.members?.locate()) ?? [],
     },

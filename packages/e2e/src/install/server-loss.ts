@@ -119,18 +119,23 @@ export class ServerLoss {
   /** Returns sentences about a machine. They stay the same as long as it is not harmed. */
   async #facts(machine: number): Promise<string[]> {
     const { lab } = this.#cluster;
-    const key = `/muster/machine/${this.#ids.get(machine)}`;
-    const [fields, processes, log] = await Promise.all([
-      lab.etcdctl(1, 'get', key, '--write-out=fields'),
+    const id = this.#ids.get(machine);
+    // A record that has ended with its lease and was written again has another create revision.
+    const created = async (key: string): Promise<string> => {
+      const fields = await lab.etcdctl(1, 'get', `/muster/${key}`, '--write-out=fields');
+      return `${key} was created at ${/"CreateRevision" : (\d+)/.exec(fields)?.[1] ?? 'no time'}`;
+    };
+    const [presence, state, processes, log] = await Promise.all([
+      created(`machine/${id}`),
+      created(`state/${id}/stays-${machine}.service`),
       lab.sh(machine, `systemctl show -p Id,MainPID musterd ${bystandersOf(machine).join(' ')}`),
       lab.sh(machine, 'journalctl -qu musterd -o cat --no-pager'),
     ]);
-    const lease = /"Lease" : (\d+)/.exec(fields)?.[1] ?? 'none';
-    const complaints = log.split('\n').filter((line) => /etcd does not answer|lease is/.test(line));
+    const complaints = log
+      .split('\n')
+      .filter((line) => /etcd does not answer|lease is lost|no longer registered/.test(line));
     const units = processes.split('\n\n').map((unit) => unit.replace('\n', ' '));
-    return [`has the lease ${lease}`, ...units, ...complaints].map(
-      (fact) => `machine ${machine}: ${fact}`,
-    );
+    return [presence, state, ...units, ...complaints].map((fact) => `machine ${machine}: ${fact}`);
   }
 
   async #inject(fault: Fault, machine: number): Promise<unknown> {

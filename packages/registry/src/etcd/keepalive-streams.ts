@@ -27,7 +27,12 @@ export class KeepaliveStreams {
       const { TTL, header } = await within(limitMs, stream.send(lease));
       if (this.#isClosed || this.#idle !== null) stream.close();
       else this.#idle = stream;
-      return { ttlSeconds: Number(TTL), revision: revisionOf(header.revision), sentAfterMs: 0 };
+      return {
+        ttlSeconds: Number(TTL),
+        revision: revisionOf(header.revision),
+        raftTerm: Number(header.raft_term),
+        sentAfterMs: 0,
+      };
     } catch (error) {
       stream.close();
       throw error;

@@ -11,6 +11,7 @@ import { within } from './within.ts';
 import type { Member } from '../store/member-choice.ts';
 import { CompactedError, NoAnswerError } from '../store/store.ts';
 import type {
+  Grant,
   LogPosition,
   Renewal,
   Txn,
@@ -69,11 +70,11 @@ export class MemberStore implements Member {
     return this.request('answer a transaction', (client) => sendTxn(client, txn));
   }
 
-  async grantLease(ttlSeconds: number): Promise<{ lease: string; ttlSeconds: number }> {
-    const granted = await this.request('grant a lease', (client) =>
+  async grantLease(ttlSeconds: number): Promise<Grant> {
+    const { ID, TTL, header } = await this.request('grant a lease', (client) =>
       client.leaseClient.leaseGrant({ TTL: Math.max(1, Math.ceil(ttlSeconds)) }),
     );
-    return { lease: granted.ID, ttlSeconds: Number(granted.TTL) };
+    return { lease: ID, ttlSeconds: Number(TTL), raftTerm: Number(header.raft_term) };
   }
 
   renewLease(lease: string, deadlineMs: number): Promise<Renewal> {

@@ -12,6 +12,8 @@ export interface MoveRecordsOptions {
   readonly to: string;
 }
 
+type StateMove = Omit<MoveRecordsOptions, 'value'>;
+
 const statesPerTxn = 60;
 
 /**
@@ -34,16 +36,24 @@ export async function moveRecordsToLease(options: MoveRecordsOptions): Promise<v
       `the presence of ${machine} in etcd no longer belongs to this musterd`,
     );
   }
-  const states = moved.gets.at(-1)?.keys.filter((stored) => stored.lease === from) ?? [];
+  await moveAllStates(options, moved.gets.at(-1)?.keys ?? []);
+}
+
+/** Moves those states of a machine that are still on the old lease. @throws {StoreUnavailableError} */
+export async function moveStatesToLease(options: StateMove): Promise<void> {
+  const { store, keys, machine } = options;
+  const { gets } = await store.txn({ success: [get(keys.statesOf(machine))] });
+  await moveAllStates(options, gets[0]?.keys ?? []);
+}
+
+async function moveAllStates(options: StateMove, all: readonly StoredKey[]): Promise<void> {
+  const states = all.filter(({ lease }) => lease === options.from);
   for (let i = 0; i < states.length; i += statesPerTxn) {
     await moveStates(options, states.slice(i, i + statesPerTxn));
   }
 }
 
-async function moveStates(
-  { store, to }: MoveRecordsOptions,
-  states: readonly StoredKey[],
-): Promise<void> {
+async function moveStates({ store, to }: StateMove, states: readonly StoredKey[]): Promise<void> {
   await store.txn({
     // A state that has changed since the read was written by another process. These states then
     // stay on their lease.

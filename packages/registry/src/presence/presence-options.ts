@@ -1,4 +1,11 @@
-import type { Clock, DuplicateMachineError, LeaseStore, Log, Revision } from '@muster/core';
+import type {
+  Clock,
+  DuplicateMachineError,
+  EtcdMembers,
+  LeaseStore,
+  Log,
+  Revision,
+} from '@muster/core';
 import type { Keys } from '../records/keys.ts';
 import type { RegistryObserver } from '../store/observed-store.ts';
 import type { Store } from '../store/store.ts';
@@ -22,6 +29,8 @@ export interface PresenceOptions {
   readonly machineId: string;
   readonly clock: Clock;
   readonly log: Log;
+  /** Returns no members if the store has none. */
+  readonly probeMembers: EtcdMembers['probe'];
   readonly onRenewal?: RegistryObserver['leaseRenewal'];
 }
 
@@ -34,4 +43,6 @@ export interface Session {
   readonly sentAt: number;
   /** Revision of the presence record when the session began. */
   readonly registeredAt: Revision;
+  /** etcd's raft term when the session began. 0: the store does not report it. */
+  readonly raftTerm: number;
 }

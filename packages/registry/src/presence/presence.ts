@@ -5,17 +5,17 @@ import {
   StoreUntrustedError,
 } from '@muster/core';
 import type { LeaseTerm, Revision, Unsubscribe } from '@muster/core';
-import { detectDuplicateMachine } from './duplicate-machine.ts';
+import { LeaseExchange } from './lease-exchange.ts';
 import { LeaseListeners } from './lease-listeners.ts';
 import { Listeners } from '../store/listeners.ts';
-import { newNonce } from '../store/nonce.ts';
 import type { PresenceOptions, RegisterOptions, Session } from './presence-options.ts';
 import { OwnRecord } from './presence-record.ts';
 import { moveRecordsToLease } from './move-records.ts';
 import { renewalDeadlineMs, renewEveryMs } from '../store/renewal-times.ts';
 import { retryUnanswered } from '../store/retry.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
-import { get, oneKey } from '../store/store.ts';
+import { registerOnNewLease, resumeLease } from './registration.ts';
+import type { RegistrationParts } from './registration.ts';
 import type { MachineFacts, OwnFacts } from './presence-record.ts';
 import { handOver } from './hand-over.ts';
 import { systemReporter } from './system-reporter.ts';
@@ -37,12 +37,14 @@ export class Presence {
   isUrgent = false;
   readonly #options: PresenceOptions;
   readonly #record: OwnRecord;
+  readonly #parts: RegistrationParts;
+  readonly #exchange: LeaseExchange;
   readonly #changed = new Listeners();
   readonly #listeners = new LeaseListeners();
   readonly #closing = new AbortController();
   /** Aborts to make `#checkRegularly` check the record at once. */
   #checkNow = new AbortController();
-  /** Aborts when the session ends, so that `#keepLease` registers again at once. */
+  /** Aborts when the session ends, so that `#keepLease` continues with the next one at once. */
   #ended = new AbortController();
   #facts: MachineFacts | null = null;
   /** When the machine began to shut down, ms since the epoch. null: it is not shutting down. */
@@ -55,6 +57,21 @@ export class Presence {
   constructor(options: PresenceOptions) {
     this.#options = options;
     this.#record = new OwnRecord(options);
+    this.#parts = {
+      ...options,
+      record: this.#record,
+      listeners: this.#listeners,
+      facts: () => this.#currentFacts(),
+      closing: this.#closing.signal,
+    };
+    this.#exchange = new LeaseExchange(this.#parts, {
+      current: () => this.#session,
+      replace: (session) => {
+        this.#ended.abort();
+        this.#setSession(session);
+      },
+      end: (session, reason) => this.#endSession(session, reason),
+    });
     this.system = systemReporter(
       this.#record,
       () => this.#session,
@@ -95,7 +112,7 @@ export class Presence {
   async register(machine: MachineFacts, options: RegisterOptions): Promise<void> {
     this.#facts = machine;
     await this.#registerWithRetries(options);
-    this.#running = Promise.all([this.#keepLease(options), this.#checkRegularly()]);
+    this.#running = Promise.all([this.#keepLease(options), this.#checkRegularly(options)]);
   }
 
   /**
@@ -191,7 +208,8 @@ export class Presence {
     for (let failures = 0; !signal.aborted;) {
       try {
         const session =
-          (await this.#resumeLease(options)) ?? (await this.#registerOnNewLease(options));
+          (await resumeLease(this.#parts, options)) ??
+          (await registerOnNewLease(this.#parts, options));
         if (session !== null) return this.#setSession(session);
       } catch (error) {
         if (error instanceof DuplicateMachineError) throw error;
@@ -206,78 +224,6 @@ export class Presence {
     throw new StoreUnavailableError('the registry was closed while this machine was registered');
   }
 
-  /** Takes over the lease of an earlier process in this boot. null: that is not possible. */
-  async #resumeLease({ leaseStore, ttlSeconds }: RegisterOptions): Promise<Session | null> {
-    const { store, identity, clock, log } = this.#options;
-    await identity.verify();
-    const facts = this.#currentFacts();
-    const saved = await leaseStore.load();
-    if (saved === null || saved.bootId !== facts.bootId) return null;
-    const present = await this.#record.read();
-    if (present?.stored.lease !== saved.leaseId || present.record?.token !== saved.token)
-      return null;
-    if (present.record.machine.awaySince !== null) return null;
-    const sentAt = clock.monotonic();
-    const ttlMs = ttlSeconds * 1000;
-    const renewal = await store.renewLease(saved.leaseId, renewalDeadlineMs(ttlMs));
-    if (renewal.ttlSeconds !== ttlSeconds) return null;
-    const session = {
-      lease: saved.leaseId,
-      token: saved.token,
-      ttlMs,
-      sentAt: sentAt + renewal.sentAfterMs,
-      registeredAt: present.stored.modRevision,
-    };
-    if (!(await this.#record.write(session, facts, present))) return null;
-    log.info({ lease: session.lease }, 'took over the lease of the previous musterd process');
-    return session;
-  }
-
-  /** Registers on a new lease. null: the record has changed, and the caller has to try again. */
-  async #registerOnNewLease({ leaseStore, ttlSeconds }: RegisterOptions): Promise<Session | null> {
-    const { store, identity, keys, machineId, clock, log } = this.#options;
-    await identity.verify();
-    const facts = this.#currentFacts();
-    const present = await this.#record.read();
-    const { bootId } = facts;
-    await detectDuplicateMachine({
-      store,
-      clock,
-      log,
-      present,
-      bootId,
-      ttlSeconds,
-      closing: this.#closing.signal,
-    });
-    const sentAt = clock.monotonic();
-    const granted = await store.grantLease(ttlSeconds);
-    const token = newNonce();
-    const { lease } = granted;
-    const ttlMs = granted.ttlSeconds * 1000;
-    await leaseStore.save({ leaseId: lease, bootId: facts.bootId, token });
-    // After a graceful stop the lease was longer. Listeners need the new term before it applies.
-    await this.#listeners.notifyBefore({ sentAt, ttlMs });
-    const key = keys.machine(machineId);
-    const record = { ...facts, at: clock.now() };
-    const { succeeded, gets, revision } = await store.txn({
-      compare: [identity.fence(), { target: 'mod', key, equals: present?.stored.modRevision ?? 0 }],
-      success: [
-        { type: 'put', key, value: this.#record.encode(record, token), lease },
-        // The machine is back, so a record of its loss is wrong, whoever wrote it.
-        { type: 'delete', key: keys.loss(machineId) },
-      ],
-      failure: [get(oneKey(key))],
-    });
-    // An attempt whose answer was lost may have been applied.
-    if (!succeeded && gets[0]?.keys[0]?.lease !== lease) {
-      await store.revokeLease(lease);
-      return null;
-    }
-    log.info({ lease, ttlSeconds: granted.ttlSeconds }, 'registered this machine');
-    await this.#record.endFormerBoot(present, bootId);
-    return { lease, token, ttlMs, sentAt, registeredAt: revision };
-  }
-
   /** Renews the lease until `close`. No other work runs here that could delay a renewal. */
   async #keepLease(options: RegisterOptions): Promise<void> {
     const { clock } = this.#options;
@@ -285,6 +231,7 @@ export class Presence {
     while (!signal.aborted) {
       const session = this.#session;
       if (session === null) {
+        await this.#exchange.ended();
         await this.#registerAgain(options);
         continue;
       }
@@ -301,17 +248,17 @@ export class Presence {
   }
 
   /** Checks the record at intervals, and at once after `doubt`. */
-  async #checkRegularly(): Promise<void> {
+  async #checkRegularly(options: RegisterOptions): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#closing;
     while (!signal.aborted) {
       this.#checkNow = new AbortController();
       if (!this.#mustCheck)
         await sleepUntilAborted(clock, checkIntervalMs, [signal, this.#checkNow.signal]);
-      const session = this.#session;
-      if (session !== null && !signal.aborted) {
+      if (this.#session !== null && !signal.aborted) {
         this.#mustCheck = false;
-        if (!(await this.#checkRecord(session))) this.#mustCheck = true;
+        await this.#exchange.runIfDue(options);
+        if (!(await this.#checkRecord())) this.#mustCheck = true;
       }
       // A failed check is repeated after a pause.
       if (this.#mustCheck) await clock.sleep(retryMs, signal);
@@ -327,11 +274,15 @@ export class Presence {
     const { lease, ttlMs } = session;
     const beganAt = clock.monotonic();
     try {
-      const { ttlSeconds, sentAfterMs } = await store.renewLease(lease, renewalDeadlineMs(ttlMs));
+      const renewal = await store.renewLease(lease, renewalDeadlineMs(ttlMs));
+      const { ttlSeconds, sentAfterMs } = renewal;
       const sentAt = beganAt + sentAfterMs;
       onRenewal?.(ttlSeconds === 0 ? 'gone' : 'renewed');
       if (ttlSeconds === 0) this.#endSession(session, 'its lease is gone');
-      else if (this.#session === session) this.#setTerm(session, sentAt);
+      else if (this.#session === session) {
+        this.#setTerm(session, this.#exchange.limit(sentAt));
+        if (this.#exchange.isDueAfter(session, renewal)) this.doubt();
+      }
       return sentAt;
     } catch (error) {
       onRenewal?.('unanswered');
@@ -341,7 +292,9 @@ export class Presence {
   }
 
   /** Checks the record and publishes changed facts. @returns false: this has to be repeated */
-  async #checkRecord(session: Session): Promise<boolean> {
+  async #checkRecord(): Promise<boolean> {
+    const session = this.#session;
+    if (session === null || this.#closing.signal.aborted) return true;
     try {
       const present = await this.#record.read();
       if (present?.stored.lease !== session.lease) {

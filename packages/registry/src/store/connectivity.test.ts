@@ -1,6 +1,7 @@
 import { VirtualClock } from '@muster/core/testing';
 import { InvalidInputError, StoreUnavailableError, StoreUntrustedError } from '@muster/core';
-import { ConnectivityTracker } from './connectivity.ts';
+import { ConnectivityTracker, renewalGraceMs } from './connectivity.ts';
+import { NoAnswerError } from './store.ts';
 
 let clock: VirtualClock;
 let contact: ConnectivityTracker;
@@ -53,4 +54,53 @@ test.each<[string, Error, boolean]>([
 ])('%s: is an answer: %s', async (_, error, isAnswer) => {
   await expect(contact.record(Promise.reject(error))).rejects.toBe(error);
   expect(contact.answeredAt() !== null).toBe(isAnswer);
+});
+
+describe('while etcd elects a leader', () => {
+  const changes: boolean[] = [];
+  const renew = (): Promise<unknown> =>
+    contact.recordRenewal(Promise.resolve({ ttlSeconds: 8, revision: 1, sentAfterMs: 0 }));
+  const miss = (): Promise<unknown> =>
+    contact.recordRenewal(Promise.reject(new NoAnswerError('no'))).catch(() => undefined);
+  const begin = async (ttlMs: number): Promise<void> => {
+    changes.length = 0;
+    contact = new ConnectivityTracker(clock, (is) => changes.push(is), renewalGraceMs(ttlMs));
+    await renew();
+    await clock.advance(4_000);
+    await miss();
+  };
+
+  test('a missed renewal and a broken watch are no outage, but the store is checked', async () => {
+    await begin(8_000);
+    const before = contact.interruptions;
+    contact.disturbed();
+    expect(contact.unbrokenSince()).toBe(0);
+    await clock.advance(500);
+    await renew();
+    await answers(10);
+    expect(contact.unbrokenSince()).toBe(0);
+    expect(contact.interruptions).toBe(before + 1);
+    expect(changes).toEqual([true]);
+  });
+
+  test('a gap that could cost a healthy machine its lease is an outage at once', async () => {
+    await begin(8_000);
+    await clock.advance(1_001);
+    expect(contact.unbrokenSince()).toBeNull();
+    await renew();
+    expect(contact.unbrokenSince()).toBe(5_001);
+  });
+
+  test('answers to other calls do not make up for renewals', async () => {
+    await begin(8_000);
+    await answers(2);
+    await miss();
+    expect(contact.unbrokenSince()).toBeNull();
+    expect(changes).toEqual([true, false]);
+  });
+
+  test('a short ttl leaves no room for a missed renewal', async () => {
+    await begin(4_000);
+    expect(contact.unbrokenSince()).toBeNull();
+  });
 });

@@ -4,6 +4,7 @@ import { MemberChoice } from './member-choice.ts';
 import type { Member, MemberChoiceOptions } from './member-choice.ts';
 import { NoAnswerError } from './store.ts';
 import type {
+  Grant,
   LogPosition,
   Renewal,
   Store,
@@ -38,7 +39,7 @@ export class FailoverStore<M extends Member> implements Store {
     return this.call((member) => member.txn(txn));
   }
 
-  grantLease(ttlSeconds: number): ReturnType<Store['grantLease']> {
+  grantLease(ttlSeconds: number): Promise<Grant> {
     return this.call((member) => member.grantLease(ttlSeconds));
   }
 

@@ -17,7 +17,7 @@ export interface Store {
    */
   txn(txn: Txn): Promise<TxnResult>;
   /** @param ttlSeconds - etcd may grant more: its minimum is about 2 seconds */
-  grantLease(ttlSeconds: number): Promise<{ readonly lease: string; readonly ttlSeconds: number }>;
+  grantLease(ttlSeconds: number): Promise<Grant>;
   /**
    * Sends one keepalive.
    * @param attempt - how many earlier keepalives have no answer yet (default 0). With several etcd
@@ -66,7 +66,14 @@ export interface LogPosition {
   readonly atMost: number;
 }
 
-export interface Renewal {
+export interface Grant {
+  readonly lease: string;
+  readonly ttlSeconds: number;
+  /** etcd's raft term, which grows with each election. Absent: the store has no elections. */
+  readonly raftTerm?: number;
+}
+
+export interface Renewal extends Pick<Grant, 'raftTerm'> {
   /** The new time to live. 0: the lease does not exist. */
   readonly ttlSeconds: number;
   /** The revision of the member that answered, which may lag behind the others. */

@@ -16,6 +16,8 @@ export interface TestEtcdCluster {
    * majority.
    */
   start(member: number): void;
+  /** Makes a member hang (SIGSTOP) or continue (SIGCONT). */
+  signal(member: number, signal: 'SIGSTOP' | 'SIGCONT'): void;
   stop(): Promise<void>;
 }
 
@@ -75,6 +77,7 @@ export async function startEtcdCluster(size: number): Promise<TestEtcdCluster> {
     endpoints: members.map(({ client }) => client),
     kill,
     start: (index) => void start(index),
+    signal: (index, signal) => void children.get(index)?.kill(signal),
     stop,
   };
 }

@@ -1,0 +1,132 @@
+import { moveStatesToLease } from './move-records.ts';
+import type { RegisterOptions, Session } from './presence-options.ts';
+import type { RegistrationParts } from './registration.ts';
+import { sleepUntilAborted } from '../store/sleep.ts';
+import { get, oneKey } from '../store/store.ts';
+import type { Renewal } from '../store/store.ts';
+
+/** The access of an exchange to the session of `Presence`. */
+export interface SessionHolder {
+  readonly current: () => Session | null;
+  readonly replace: (session: Session) => void;
+  readonly end: (session: Session, reason: string) => void;
+}
+
+/** A former leader of etcd takes this machine's lease for expired 6 s after it has stopped. */
+const probeLimitMs = 1000;
+/** The agent writes its states again when the session changes, normally within this time. */
+const republishMs = 1000;
+
+/**
+ * Moves the machine to a new lease if etcd has a new leader and a member is silent. That member may
+ * be the former leader, and only paused. When it continues, all leases that it knows seem expired,
+ * and it often revokes them before it learns of the election (etcd issue 15247, also in 3.5.16).
+ * It cannot know the new lease. The presence record exists throughout.
+ */
+export class LeaseExchange {
+  readonly #parts: RegistrationParts;
+  readonly #session: SessionHolder;
+  /** The raft term in the last renewal. */
+  #seenTerm = 0;
+  /** All members have answered in this raft term, so none of them is a former leader. */
+  #safeTerm = 0;
+  /** When the new lease was requested, as long as the presence may be on either of the two. */
+  #newLeaseAt = Infinity;
+  #running: Promise<void> = Promise.resolve();
+
+  constructor(parts: RegistrationParts, session: SessionHolder) {
+    this.#parts = parts;
+    this.#session = session;
+  }
+
+  /** Takes note of an answered renewal. @returns whether `runIfDue` has to be called */
+  isDueAfter(session: Session, { raftTerm = 0 }: Renewal): boolean {
+    this.#seenTerm = raftTerm;
+    return this.#isDue(session);
+  }
+
+  /** Returns the time from which a renewal of the old lease counts. The new one ends earlier. */
+  limit(sentAt: number): number {
+    return Math.min(sentAt, this.#newLeaseAt);
+  }
+
+  /** Never rejects. After a failure, the next renewal makes it due again. */
+  runIfDue(options: RegisterOptions): Promise<void> {
+    const session = this.#session.current();
+    if (session === null || !this.#isDue(session)) return Promise.resolve();
+    this.#running = this.#run(session, options).catch((err: unknown) => {
+      this.#parts.log.debug({ err }, 'could not move this machine to a new lease');
+    });
+    return this.#running;
+  }
+
+  /** Resolves when no exchange is under way. A new registration must not run beside one. */
+  ended(): Promise<void> {
+    return this.#running;
+  }
+
+  #isDue({ raftTerm }: Session): boolean {
+    return this.#seenTerm > Math.max(raftTerm, this.#safeTerm);
+  }
+
+  async #run(old: Session, options: RegisterOptions): Promise<void> {
+    const { store, keys, machineId, clock, log, closing } = this.#parts;
+    const raftTerm = this.#seenTerm;
+    if (await this.#doAllAnswer()) {
+      this.#safeTerm = raftTerm;
+      return;
+    }
+    if (closing.aborted || this.#session.current() !== old) return;
+    const lease = await this.#movePresence(old, options);
+    if (lease === null) return;
+    log.info({ lease }, 'etcd has a new leader; this machine took a new lease');
+    // An agent that cannot reach systemd writes nothing, and its states would end with the lease.
+    await sleepUntilAborted(clock, republishMs, [closing]);
+    await moveStatesToLease({ store, keys, machine: machineId, from: old.lease, to: lease });
+  }
+
+  async #doAllAnswer(): Promise<boolean> {
+    const { probeMembers, clock, closing } = this.#parts;
+    const over = new AbortController();
+    const members = await Promise.race([
+      probeMembers().catch(() => null),
+      sleepUntilAborted(clock, probeLimitMs, [over.signal, closing]).then(() => null),
+    ]);
+    over.abort();
+    return members !== null && members.length > 0 && members.every(({ answers }) => answers);
+  }
+
+  /** Replaces the session. @returns the new lease; null: something has changed meanwhile */
+  async #movePresence(old: Session, { leaseStore }: RegisterOptions): Promise<string | null> {
+    const { store, identity, keys, machineId, clock, record, listeners, facts } = this.#parts;
+    const key = keys.machine(machineId);
+    await identity.ensure();
+    const sentAt = clock.monotonic();
+    const { lease, raftTerm = 0 } = await store.grantLease(old.ttlMs / 1000);
+    // From now on, no registration resumes the old lease, which a late write could still replace.
+    await leaseStore.save({ leaseId: lease, bootId: facts().bootId, token: old.token });
+    const { stored } = (await record.read()) ?? {};
+    // A lease that is this old would leave no time for its first renewal.
+    const isStale = clock.monotonic() - sentAt > old.ttlMs / 8;
+    if (stored?.lease !== old.lease || isStale) return null;
+    this.#newLeaseAt = sentAt;
+    try {
+      await listeners.notifyBefore({ sentAt, ttlMs: old.ttlMs });
+      const { succeeded, gets } = await store.txn({
+        compare: [identity.fence(), { target: 'mod', key, equals: stored.modRevision }],
+        success: [{ type: 'put', key, value: stored.value, lease }],
+        failure: [get(oneKey(key))],
+      });
+      // An attempt whose answer was lost may have been applied.
+      const isMoved = succeeded || gets[0]?.keys[0]?.lease === lease;
+      if (!isMoved || this.#session.current() !== old) return null;
+      this.#session.replace({ ...old, lease, sentAt, raftTerm });
+      return lease;
+    } catch (error) {
+      this.#session.end(old, 'it is not known which lease its record has');
+      throw error;
+    } finally {
+      this.#newLeaseAt = Infinity;
+    }
+  }
+}

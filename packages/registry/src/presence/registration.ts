@@ -1,0 +1,93 @@
+import { detectDuplicateMachine } from './duplicate-machine.ts';
+import type { LeaseListeners } from './lease-listeners.ts';
+import type { PresenceOptions, RegisterOptions, Session } from './presence-options.ts';
+import type { OwnFacts, OwnRecord } from './presence-record.ts';
+import { newNonce } from '../store/nonce.ts';
+import { renewalDeadlineMs } from '../store/renewal-times.ts';
+import { get, oneKey } from '../store/store.ts';
+
+/** What `Presence` lends to the functions that begin a session. */
+export interface RegistrationParts extends PresenceOptions {
+  readonly record: OwnRecord;
+  readonly listeners: LeaseListeners;
+  readonly facts: () => OwnFacts;
+  readonly closing: AbortSignal;
+}
+
+/** Takes over the lease of an earlier process in this boot. null: that is not possible. */
+export async function resumeLease(
+  parts: RegistrationParts,
+  { leaseStore, ttlSeconds }: RegisterOptions,
+): Promise<Session | null> {
+  const { store, identity, clock, log } = parts;
+  await identity.verify();
+  const facts = parts.facts();
+  const saved = await leaseStore.load();
+  if (saved === null || saved.bootId !== facts.bootId) return null;
+  const present = await parts.record.read();
+  if (present?.stored.lease !== saved.leaseId || present.record?.token !== saved.token) return null;
+  if (present.record.machine.awaySince !== null) return null;
+  const sentAt = clock.monotonic();
+  const ttlMs = ttlSeconds * 1000;
+  const renewal = await store.renewLease(saved.leaseId, renewalDeadlineMs(ttlMs));
+  if (renewal.ttlSeconds !== ttlSeconds) return null;
+  const session = {
+    lease: saved.leaseId,
+    token: saved.token,
+    ttlMs,
+    sentAt: sentAt + renewal.sentAfterMs,
+    registeredAt: present.stored.modRevision,
+    raftTerm: renewal.raftTerm ?? 0,
+  };
+  if (!(await parts.record.write(session, facts, present))) return null;
+  log.info({ lease: session.lease }, 'took over the lease of the previous musterd process');
+  return session;
+}
+
+/** Registers on a new lease. null: the record has changed, and the caller has to try again. */
+export async function registerOnNewLease(
+  parts: RegistrationParts,
+  { leaseStore, ttlSeconds }: RegisterOptions,
+): Promise<Session | null> {
+  const { store, identity, keys, machineId, clock, log } = parts;
+  await identity.verify();
+  const facts = parts.facts();
+  const present = await parts.record.read();
+  const { bootId } = facts;
+  await detectDuplicateMachine({
+    store,
+    clock,
+    log,
+    present,
+    bootId,
+    ttlSeconds,
+    closing: parts.closing,
+  });
+  const sentAt = clock.monotonic();
+  const granted = await store.grantLease(ttlSeconds);
+  const token = newNonce();
+  const { lease } = granted;
+  const ttlMs = granted.ttlSeconds * 1000;
+  await leaseStore.save({ leaseId: lease, bootId: facts.bootId, token });
+  // After a graceful stop the lease was longer. Listeners need the new term before it applies.
+  await parts.listeners.notifyBefore({ sentAt, ttlMs });
+  const key = keys.machine(machineId);
+  const record = { ...facts, at: clock.now() };
+  const { succeeded, gets, revision } = await store.txn({
+    compare: [identity.fence(), { target: 'mod', key, equals: present?.stored.modRevision ?? 0 }],
+    success: [
+      { type: 'put', key, value: parts.record.encode(record, token), lease },
+      // The machine is back, so a record of its loss is wrong, whoever wrote it.
+      { type: 'delete', key: keys.loss(machineId) },
+    ],
+    failure: [get(oneKey(key))],
+  });
+  // An attempt whose answer was lost may have been applied.
+  if (!succeeded && gets[0]?.keys[0]?.lease !== lease) {
+    await store.revokeLease(lease);
+    return null;
+  }
+  log.info({ lease, ttlSeconds: granted.ttlSeconds }, 'registered this machine');
+  await parts.record.endFormerBoot(present, bootId);
+  return { lease, token, ttlMs, sentAt, registeredAt: revision, raftTerm: granted.raftTerm ?? 0 };
+}
