@@ -106,6 +106,18 @@ test('after a short network fault the unit is started again on the same machine'
   expect(await cluster.where('a.service')).toEqual([2]);
 });
 
+test('a unit that is killed at once after a pause of its machine is started again', async () => {
+  await runOnSecond();
+  cluster.machine(2).systemd.guard.hang();
+  cluster.store.outage(true, 'm2');
+  await cluster.clock.jump(7_000);
+  await watch(1_000);
+  expect(await cluster.where('a.service')).toEqual([]);
+  cluster.store.outage(false, 'm2');
+  await watch(10_000);
+  expect(await cluster.where('a.service')).toEqual([2]);
+});
+
 test('a unit that is fenced again before its start is answered is started once more', async () => {
   await runOnSecond();
   const { systemd } = cluster.machine(2);

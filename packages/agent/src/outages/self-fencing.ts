@@ -81,21 +81,22 @@ export class SelfFencing {
     if (bound.size === 0) return false;
     const up = (await systemd.listUnits()).filter((unit) => bound.has(unit.name) && isUp(unit));
     if (up.length === 0 || this.#timeLeft('stopAt') > 0) return false;
-    const units = up.map(({ name }) => name);
-    if (this.#timeLeft('killAt') <= 0) {
-      log.warn({ units }, 'the lease is lost: units that have not ended in time are killed');
-      await Promise.all(units.map((name) => systemd.kill(name)));
-      return true;
-    }
     const running = up.filter((unit) => !isEnding(unit)).map(({ name }) => name);
+    // After a pause of the machine both deadlines have passed, and units are killed without a stop.
     if (running.length > 0) {
-      log.warn({ units: running }, 'the lease is lost: units with OnPartition=stop are stopped');
       await systemd.markFenced(running).catch((err: unknown) => {
         log.warn(
           { err, units: running },
           'cannot record that these units have to be started again',
         );
       });
+    }
+    if (this.#timeLeft('killAt') <= 0) {
+      const units = up.map(({ name }) => name);
+      log.warn({ units }, 'the lease is lost: units that have not ended in time are killed');
+      await Promise.all(units.map((name) => systemd.kill(name)));
+    } else if (running.length > 0) {
+      log.warn({ units: running }, 'the lease is lost: units with OnPartition=stop are stopped');
       await Promise.all(running.map((name) => systemd.stop(name)));
     }
     return true;

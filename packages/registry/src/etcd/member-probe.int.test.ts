@@ -21,6 +21,11 @@ test('a member answers only while it runs and has a leader', async () => {
     expect(await store.members.locate()).toEqual(
       members.map(({ id }) => ({ id, hosts: ['127.0.0.1'] })),
     );
+    etcd.signal(0, 'SIGSTOP');
+    await until('two members', async () => (await answering()) === 'm1,m2');
+    // A member that is known to be silent is still asked.
+    etcd.signal(0, 'SIGCONT');
+    await until('all members again', async () => (await answering()) === 'm0,m1,m2');
     await etcd.kill(0);
     await until('two members', async () => (await answering()) === 'm1,m2');
     await etcd.kill(1);

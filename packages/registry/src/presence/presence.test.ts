@@ -8,8 +8,8 @@ import type { Registry } from '../registry.ts';
 import { FailoverStore } from '../store/failover-store.ts';
 import type { Member } from '../store/member-choice.ts';
 import { get, NoAnswerError, oneKey } from '../store/store.ts';
-import type { Renewal, Store } from '../store/store.ts';
-import { facts } from '../testing/fixture.ts';
+import type { Delete, Put, Renewal, Store } from '../store/store.ts';
+import { facts, placing } from '../testing/fixture.ts';
 
 const ttlMs = 8_000;
 /** Units with OnPartition=stop are stopped when the last answered renewal is this old. */
@@ -111,6 +111,25 @@ test.each([0, 300])(
     expect(new Set(gaps)).toEqual(new Set([2_000]));
   },
 );
+
+test('a lease is renewed every second while the machine has a unit with OnPartition=stop', async () => {
+  const clock = new VirtualClock({ turns: 1 });
+  const { store, sent } = behind(clock, { answerMs: 0 });
+  const registry = open(clock, store);
+  const key = '/muster/assignment/a/db.service';
+  const [assignment] = placing('db.service', 'a', { unitRevision: 1, placementRevision: 0 }).assign;
+  const value = JSON.stringify({ ...assignment, onPartition: 'stop' });
+  const gapsAfter = async (op: Put | Delete): Promise<Set<number>> => {
+    await store.txn({ success: [op] });
+    await clock.advance(3_000);
+    sent.length = 0;
+    await clock.advance(10_000);
+    return new Set(gapsOf(sent));
+  };
+  expect(await gapsAfter({ type: 'put', key, value, lease: null })).toEqual(new Set([1_000]));
+  expect(await gapsAfter({ type: 'delete', key })).toEqual(new Set([2_000]));
+  await close(clock, registry);
+});
 
 test.each([900, 1_500, 1_950])(
   'renewals do not become rarer when answers take %d ms',
