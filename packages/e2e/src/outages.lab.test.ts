@@ -51,6 +51,7 @@ beforeAll(async () => {
 afterAll(async () => {
   observer?.stop();
   await tools?.recorder.stop();
+  tools?.store.close();
   await tools?.links.close();
   await tools?.cluster.lab.down();
 });
@@ -122,8 +123,14 @@ async function evidence(requests: readonly Request[]): Promise<Evidence> {
       ),
     20_000,
   );
-  const parts = { cast: [], rounds: [], faults: [], processes: [], notes: [] };
-  return { ...parts, machines: cluster.numbers, requests, changes: [...recorder.changes] };
+  const parts = { cast: [], rounds: [], faults: [], processes: [], notes: [], elections: [] };
+  return {
+    ...parts,
+    shape: 'own-etcd',
+    machines: cluster.numbers,
+    requests,
+    changes: [...recorder.changes],
+  };
 }
 
 const asked: Request[] = [];

@@ -5,34 +5,36 @@ import { runChaos } from './run.ts';
 
 jest.setTimeout(240_000);
 
-/** Faults of each group: of machines, of their connections, and of etcd as a whole. */
-const rounds: readonly (readonly TimedFault[])[] = [
-  [
-    { atMs: 500, fault: { kind: 'cut', machine: 2, forMs: 12_000 } },
-    { atMs: 3000, fault: { kind: 'musterd-kill', machine: 3 } },
-    { atMs: 4000, fault: { kind: 'link-half-open', machine: 5, forMs: 3000 } },
-  ],
-  [
-    { atMs: 500, fault: { kind: 'etcd-away', forMs: 9000 } },
-    { atMs: 1000, fault: { kind: 'power-cut', machine: 1, forMs: 10_000 } },
-    { atMs: 2000, fault: { kind: 'musterd-hang', machine: 4, forMs: 3000 } },
-  ],
+/**
+ * Two servers are lost, which is an outage of etcd, and a worker stays away until its units have
+ * moved. No loss is undisturbed, so no bound of a failover makes this test depend on speed.
+ */
+const faults: readonly TimedFault[] = [
+  { atMs: 500, fault: { kind: 'power-cut', machine: 1, forMs: 3000 } },
+  { atMs: 500, fault: { kind: 'hang', machine: 2, forMs: 3000 } },
+  { atMs: 500, fault: { kind: 'cut', machine: 4, forMs: 20_000 } },
+  { atMs: 8000, fault: { kind: 'musterd-kill', machine: 5 } },
 ];
 
 const lab = new Lab(testLabName('chaos'));
 afterAll(() => lab.down());
 
-test('two rounds of faults cause no violation', async () => {
+test('a round of faults in the installed cluster causes no violation', async () => {
   const { evidence, violations } = await runChaos({
     lab,
-    system: 'host',
+    setup: { shape: 'installed' },
     seed: 4,
-    faultsOf: (round) => rounds[round - 1] ?? null,
+    faultsOf: (round) => (round === 1 ? faults : null),
     say: () => undefined,
   });
   expect(violations).toEqual([]);
   // Without faults and requests, the run would prove nothing.
-  expect(evidence.faults).toHaveLength(6);
+  expect(evidence.faults).toHaveLength(faults.length);
   expect(evidence.requests.filter(({ outcome }) => outcome === 'done').length).toBeGreaterThan(5);
   expect(countsOf(evidence).join('\n')).toMatch(/[1-9]\d* moves/);
+  // The checks of undisturbed losses would pass silently without elections and leases.
+  expect(evidence.elections.length).toBeGreaterThan(1);
+  expect(
+    evidence.changes.some(({ key, lease }) => key.startsWith('machine/') && lease !== undefined),
+  ).toBe(true);
 });

@@ -46,7 +46,20 @@ async function findProblems(
   const requested = { ...readRequestedState(cluster, records), stoppedByHand };
   const machines = [...cluster.numbers.values()];
   const found = await Promise.all(machines.map((machine) => readMachine(cluster, machine)));
-  return [...unsettled(cast, requested, found), ...underWay(records)];
+  return [
+    ...unsettled(cast, requested, found),
+    ...underWay(records),
+    ...(await strayMembers(store)),
+  ];
+}
+
+/** The next round would not be what its schedule says if a member of etcd were still missing. */
+async function strayMembers(store: StoreAccess): Promise<readonly string[]> {
+  const all = await Promise.all(store.members.map((member) => store.status(member)));
+  return all.flatMap((status, i) => {
+    if (status === null) return [`member ${i + 1} of etcd does not answer`];
+    return status.role === 'leaderless' ? [`member ${i + 1} of etcd has no leader`] : [];
+  });
 }
 
 function readRequestedState(

@@ -1,3 +1,6 @@
+import { failoversOf, undisturbedLosses } from './checks/losses.ts';
+import type { Failover } from './checks/losses.ts';
+import { clockTime } from './evidence.ts';
 import type { Evidence, Request } from './evidence.ts';
 
 /** Sums up a run in a few lines for people. */
@@ -13,7 +16,40 @@ export function countsOf(evidence: Evidence): readonly string[] {
     `${requests.length} requests: ${tally(requests.map(describeOutcome))}`,
     `${cast.length} units, ${processes.length} starts of their programs, ${movesIn(evidence)} moves`,
     `${changes.length} changes of the store, ${leaders.size} changes of leader`,
+    ...lossCounts(evidence),
   ];
+}
+
+/** Says how many undisturbed losses were checked, and for each bound the slowest failover. */
+function lossCounts(evidence: Evidence): readonly string[] {
+  const losses = undisturbedLosses(evidence);
+  const lines = [false, true].flatMap((ledEtcd) =>
+    [false, true].flatMap((isExclusive) => {
+      const perLoss = losses
+        .filter((loss) => loss.ledEtcd === ledEtcd)
+        .map((loss) =>
+          failoversOf(evidence, loss).filter(
+            ({ unit }) => (unit.kind === 'exclusive') === isExclusive,
+          ),
+        )
+        .filter((failovers) => failovers.length > 0);
+      const all = perLoss.flat();
+      const [slowest] = all.toSorted((a, b) => durationOf(b) - durationOf(a));
+      if (slowest === undefined) return [];
+      const who = ledEtcd ? 'the leader of etcd' : 'a machine that did not lead etcd';
+      const what = isExclusive ? 'units with OnPartition=stop' : 'units';
+      const took = slowest.tookMs === null ? 'never came' : `took ${clockTime(slowest.tookMs)}`;
+      return [
+        `  ${perLoss.length} of ${who} with ${all.length} ${what}: the slowest ${took}, its bound is ${slowest.boundMs / 1000} s`,
+      ];
+    }),
+  );
+  const kinds = losses.length === 0 ? '' : `: ${tally(losses.map(({ fault }) => fault.kind))}`;
+  return [`${losses.length} undisturbed losses were checked${kinds}`, ...lines];
+}
+
+function durationOf({ tookMs }: Failover): number {
+  return tookMs ?? Number.MAX_SAFE_INTEGER;
 }
 
 function describeOutcome({ outcome, by }: Request): string {

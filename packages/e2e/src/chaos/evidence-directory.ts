@@ -5,9 +5,12 @@ import type { Evidence } from './evidence.ts';
 import type { TimedFault } from './faults/fault.ts';
 import type { TimedRequest } from './plan-requests.ts';
 import type { Outcome } from './run.ts';
+import type { Shape } from './shape.ts';
 
 /** The faults of rounds 1, 2 and so on, and the seed of the requests. */
 export interface Schedule {
+  /** The shape for which it was made. A file without it is for `own-etcd`. */
+  readonly shape: Shape;
   readonly seed: number;
   readonly rounds: readonly (readonly TimedFault[])[];
   /** The requests of one client in each round, instead of those that follow from the seed. */
@@ -36,7 +39,8 @@ export async function keepEvidence(
     const journal = await lab.try(machine, 'journalctl -q --no-pager -o short-monotonic');
     write(`machine-${machine}.journal`, journal.stdout);
   }
-  for (const { member } of status.etcd) {
+  // On a server, etcd writes to the journal.
+  for (const { member } of status.servers === 0 ? status.etcd : []) {
     const log = readFileSync(`/run/muster-lab/${lab.name}/etcd${member}.log`, 'utf8');
     write(`etcd-${member}.log`, log);
   }
@@ -44,11 +48,14 @@ export async function keepEvidence(
 
 export function readKeptEvidence(directory: string): Evidence {
   const text = readFileSync(join(directory, 'evidence.json'), 'utf8');
-  const kept: Omit<Evidence, 'machines'> & { machines: [string, number][] } = JSON.parse(text);
-  return { ...kept, machines: new Map(kept.machines) };
+  const kept: Kept = JSON.parse(text);
+  return { shape: 'own-etcd', elections: [], ...kept, machines: new Map(kept.machines) };
 }
 
+/** Evidence as JSON. That of older versions has no shape and no elections. */
+type Kept = Omit<Evidence, 'machines' | 'shape' | 'elections'> & { machines: [string, number][] };
+
 export function readSchedule(file: string): Schedule {
-  const schedule: Schedule = JSON.parse(readFileSync(file, 'utf8'));
-  return schedule;
+  const schedule: Omit<Schedule, 'shape'> = JSON.parse(readFileSync(file, 'utf8'));
+  return { shape: 'own-etcd', ...schedule };
 }

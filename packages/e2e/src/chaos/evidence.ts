@@ -1,4 +1,5 @@
 import type { PastFault } from './faults/fault.ts';
+import type { Shape } from './shape.ts';
 import type { CastUnit } from './units.ts';
 
 /**
@@ -6,6 +7,7 @@ import type { CastUnit } from './units.ts';
  * all machines share.
  */
 export interface Evidence {
+  readonly shape: Shape;
   /** All units that the run has submitted. */
   readonly cast: readonly CastUnit[];
   /** machine-id → its number */
@@ -17,6 +19,17 @@ export interface Evidence {
   readonly requests: readonly Request[];
   /** All changes of muster's keys in etcd, sorted by revision. */
   readonly changes: readonly StoreChange[];
+  /** The leaders of etcd, oldest first. */
+  readonly elections: readonly Election[];
+}
+
+/** An election in etcd that a member has won. One that nobody won shows as a gap in the terms. */
+export interface Election {
+  /** The raft term. */
+  readonly term: number;
+  readonly member: number;
+  /** When the member first said that it leads. */
+  readonly seenAt: number;
 }
 
 /** A time with faults and requests, and then the time until the cluster has settled. */
@@ -104,6 +117,8 @@ export interface StoreChange {
   readonly record: Readonly<Record<string, unknown>> | null;
   /** The revision at which the key was created; 0: the key was deleted. */
   readonly createRevision: number;
+  /** The id of the key's lease. Absent: it has none, or was deleted. */
+  readonly lease?: string;
   /** When this process got the change from its watch. */
   readonly seenAt: number;
 }

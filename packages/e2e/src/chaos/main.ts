@@ -2,7 +2,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect, parseArgs } from 'node:util';
 import { Lab, knownSystems } from '../lab.ts';
-import type { LabSystem } from '../lab.ts';
 import { checkEvidence } from './checks/check.ts';
 import { countsOf } from './counts.ts';
 import { keepEvidence, readKeptEvidence, readSchedule } from './evidence-directory.ts';
@@ -11,10 +10,12 @@ import { monotonicMs } from './evidence.ts';
 import type { Violation } from './evidence.ts';
 import { describeFault } from './faults/fault.ts';
 import type { TimedFault } from './faults/fault.ts';
-import { impossibleFaults, planFaults } from './faults/plan-faults.ts';
+import { impossibleFaults, planFaults, planLostServer } from './faults/plan-faults.ts';
 import { impossibleRequests } from './plan-requests.ts';
-import { runChaos, layoutFor } from './run.ts';
+import { runChaos } from './run.ts';
 import { runScenario, scenarios } from './scenarios.ts';
+import { layoutFor, shapes } from './shape.ts';
+import type { Setup } from './shape.ts';
 import { makeCast } from './units.ts';
 
 const usage = `usage: npm run chaos -- [OPTION…]
@@ -24,12 +25,18 @@ const usage = `usage: npm run chaos -- [OPTION…]
   --schedule FILE    takes the faults from this file, which --print or a failed run has written
   --rounds N         number of rounds, instead of a duration
   --print            prints the schedule without running it
-  --system NAME      what the machines boot: a release of Debian, trixie (default) or sid, or host: the
-                     files of this system, whose systemd may not have soft reboots
-  --scenario NAME    outage: etcd is unavailable for everybody, for --minutes; upgrade: every musterd
-                     is replaced by another version, one after the other
+  --shape NAME       installed (default): the .deb, init and join, with three servers and two workers;
+                     own-etcd: etcd runs beside the machines. A schedule names its own shape
+  --system NAME      with own-etcd, what the machines boot: a release of Debian, trixie (default) or sid,
+                     or host: the files of this system, whose systemd may not have soft reboots
+  --scenario NAME    lost-server: in each round one server is lost, and nothing else fails; outage: etcd
+                     is unavailable for everybody, for --minutes; upgrade: every musterd is replaced,
+                     one after the other
   --judge DIRECTORY  checks the saved evidence of a run again
 `;
+
+/** Unlike the other scenarios, this one has rounds and is judged like a random run. */
+const lostServer = 'lost-server';
 
 /** At most this many violations are printed, because one cause often has many. */
 const maxShown = 20;
@@ -39,7 +46,9 @@ interface Options {
   readonly seed: number;
   /** null: as many as fit into `minutes`. */
   readonly rounds: number | null;
-  readonly system: LabSystem;
+  readonly setup: Setup;
+  /** Draws the faults of a round, if there is no schedule. */
+  readonly plan: typeof planFaults;
   /** null: faults and requests follow from the seed. */
   readonly schedule: Schedule | null;
 }
@@ -60,7 +69,8 @@ async function main(): Promise<number> {
       rounds: { type: 'string' },
       print: { type: 'boolean', default: false },
       judge: { type: 'string' },
-      system: { type: 'string', default: 'trixie' },
+      shape: { type: 'string' },
+      system: { type: 'string' },
       scenario: { type: 'string' },
       help: { type: 'boolean', short: 'h', default: false },
     },
@@ -75,16 +85,20 @@ async function main(): Promise<number> {
     return verdict(checkEvidence(evidence));
   }
   const file = values.schedule === undefined ? null : readSchedule(values.schedule);
-  const system = knownSystems.find((each) => each === values.system);
-  if (system === undefined)
-    throw new Error(`--system takes ${knownSystems.join(' or ')}, not "${values.system}"`);
-  if (values.scenario !== undefined) {
+  const setup = setupOf(values.shape ?? file?.shape ?? 'installed', values.system);
+  const isLostServer = values.scenario === lostServer;
+  if (values.scenario !== undefined && file !== null)
+    throw new Error('--scenario and --schedule cannot be combined');
+  if (isLostServer && setup.shape !== 'installed')
+    throw new Error(`--scenario ${lostServer} needs --shape installed`);
+  if (values.scenario !== undefined && !isLostServer) {
+    if (values.print) throw new Error(`--print works with no scenario but ${lostServer}`);
     return runNamedScenario(values.scenario, {
-      system,
+      setup,
       minutes: amount('--minutes', values.minutes),
     });
   }
-  const problems = file === null ? [] : problemsOf(file, system);
+  const problems = file === null ? [] : problemsOf(file, setup);
   if (problems.length > 0) throw new Error(`${values.schedule}: ${problems.join('; ')}`);
   const options: Options = {
     minutes: amount('--minutes', values.minutes),
@@ -93,11 +107,28 @@ async function main(): Promise<number> {
         ? (file?.seed ?? Date.now() % 1_000_000)
         : amount('--seed', values.seed),
     rounds: values.rounds === undefined ? null : amount('--rounds', values.rounds),
-    system,
+    setup,
+    plan: isLostServer ? planLostServer : planFaults,
     schedule: file,
   };
   if (values.print) return print(options);
   return chaos(options);
+}
+
+function setupOf(shape: string, systemName: string | undefined): Setup {
+  if (shape === 'installed') {
+    if (systemName === undefined) return { shape };
+    throw new Error('--system needs --shape own-etcd: the shape installed boots a bare Debian 13');
+  }
+  if (shape !== 'own-etcd') throw new Error(`--shape takes ${shapes.join(' or ')}, not "${shape}"`);
+  const system = knownSystems.find((each) => each === (systemName ?? 'trixie'));
+  if (system !== undefined) return { shape, system };
+  throw new Error(`--system takes ${knownSystems.join(' or ')}, not "${systemName}"`);
+}
+
+/** Returns the options that choose this setup. */
+function argumentsFor(setup: Setup): string {
+  return `--shape ${setup.shape}${'system' in setup ? ` --system ${setup.system}` : ''}`;
 }
 
 /** Returns the lab. Removes what an earlier run has left there, in case that run was killed. */
@@ -108,15 +139,19 @@ async function emptyLab(): Promise<Lab> {
 }
 
 async function chaos(options: Options): Promise<number> {
-  const { seed, minutes, system } = options;
+  const { seed, minutes, setup } = options;
   const requests = options.schedule?.requests;
   const lab = await emptyLab();
   const end = monotonicMs() + minutes * 60_000;
   const rounds: (readonly TimedFault[])[] = [];
-  say(`seed ${seed}; npm run chaos -- --seed ${seed} --print shows its schedule`);
+  const scenario = options.plan === planLostServer ? ` --scenario ${lostServer}` : '';
+  const same = `${argumentsFor(setup)}${scenario} --seed ${seed}`;
+  const hint =
+    options.schedule === null ? `; npm run chaos -- ${same} --print shows its schedule` : '';
+  say(`shape ${setup.shape}, seed ${seed}${hint}`);
   const outcome = await runChaos({
     lab,
-    system,
+    setup,
     seed,
     say,
     faultsOf: (round) => {
@@ -130,21 +165,26 @@ async function chaos(options: Options): Promise<number> {
   for (const line of countsOf(outcome.evidence)) say(line);
   if (outcome.violations.length === 0) return verdict([]);
   const directory = join(tmpdir(), `muster-chaos-${seed}-${process.pid}`);
-  const schedule = { seed, rounds, ...(requests === undefined ? {} : { requests: requests }) };
+  const schedule = {
+    shape: setup.shape,
+    seed,
+    rounds,
+    ...(requests === undefined ? {} : { requests: requests }),
+  };
   await keepEvidence(directory, { outcome, schedule, lab });
   say(`the evidence was saved in ${directory}`);
-  const replay = `--schedule ${directory}/schedule.json --rounds ${rounds.length} --system ${system}`;
+  const replay = `--schedule ${directory}/schedule.json --rounds ${rounds.length} ${argumentsFor(setup)}`;
   say(`repeat with: npm run chaos -- ${replay}`);
   return verdict(outcome.violations);
 }
 
 async function runNamedScenario(
   name: string,
-  options: Pick<Options, 'system' | 'minutes'>,
+  options: Pick<Options, 'setup' | 'minutes'>,
 ): Promise<number> {
   const scenario = scenarios.find((each) => each === name);
   if (scenario === undefined)
-    throw new Error(`--scenario takes ${scenarios.join(' or ')}, not "${name}"`);
+    throw new Error(`--scenario takes ${[lostServer, ...scenarios].join(' or ')}, not "${name}"`);
   const touched = await runScenario({ ...options, lab: await emptyLab(), scenario, say });
   for (const line of touched) say(line);
   say(touched.length === 0 ? 'no unit was affected' : 'units were affected');
@@ -159,8 +199,8 @@ function verdict(violations: readonly Violation[]): number {
   return violations.length === 0 ? 0 : 1;
 }
 
-function problemsOf({ rounds, requests = [] }: Schedule, system: LabSystem): readonly string[] {
-  const layout = layoutFor(system);
+function problemsOf({ rounds, requests = [] }: Schedule, setup: Setup): readonly string[] {
+  const layout = layoutFor(setup);
   const { machines } = layout;
   const cast = makeCast(Array.from({ length: machines }, () => ''));
   return [
@@ -170,11 +210,11 @@ function problemsOf({ rounds, requests = [] }: Schedule, system: LabSystem): rea
 }
 
 function faultsIn(
-  { seed, schedule, system }: Options,
+  { seed, schedule, setup, plan }: Options,
   round: number,
 ): readonly TimedFault[] | null {
   if (schedule !== null) return schedule.rounds[round - 1] ?? null;
-  return planFaults(seed, round, layoutFor(system));
+  return plan(seed, round, layoutFor(setup));
 }
 
 function print(options: Options): number {
@@ -189,7 +229,9 @@ function print(options: Options): number {
       );
     }
   }
-  process.stdout.write(`${JSON.stringify({ seed: options.seed, rounds }, null, 1)}\n`);
+  process.stdout.write(
+    `${JSON.stringify({ shape: options.setup.shape, seed: options.seed, rounds }, null, 1)}\n`,
+  );
   return 0;
 }
 

@@ -17,25 +17,35 @@ export interface TimedRequest {
 /** The requests of one round: one list for each client, which makes one request after the other. */
 export type Clients = readonly (readonly TimedRequest[])[];
 
+/** The round for which requests are drawn. */
+interface RoundOutline {
+  readonly cast: readonly CastUnit[];
+  readonly machines: number;
+  /** Machines 1 to this number are servers, and only they accept changes; 0: all machines do. */
+  readonly servers: number;
+  readonly lengthMs: number;
+  /**
+   * Whether the round measures a failover. A unit that a request has touched cannot be measured, so
+   * there are requests for only a few units, and none for machines.
+   */
+  readonly isLossRound: boolean;
+}
+
 /** Draws the requests of one round. The same seed and round give the same requests. */
-export function planRequests(
-  seed: number,
-  round: number,
-  { cast, machines, lengthMs }: { cast: readonly CastUnit[]; machines: number; lengthMs: number },
-): Clients {
-  const perUnit = cast.flatMap((unit) => {
+export function planRequests(seed: number, round: number, outline: RoundOutline): Clients {
+  const asked = outline.cast.filter((unit) => !outline.isLossRound || unit.asked === 'everything');
+  const perUnit = asked.flatMap((unit) => {
     const random = randomFor(seed, 'requests', round, unit.name);
     if (unit.asked === 'nothing' || random.chance(0.4)) return [];
     // Sometimes two clients change the same unit at the same time.
     const clients = random.chance(0.2) ? 2 : 1;
-    return Array.from({ length: clients }, () =>
-      drawRequests(random, unit, { machines, lengthMs }),
-    );
+    return Array.from({ length: clients }, () => drawRequests(random, unit, outline));
   });
+  if (outline.isLossRound) return perUnit;
   return [
     ...perUnit,
-    drawMetadataChanges(randomFor(seed, 'metadata', round), { machines, lengthMs }),
-    drawMaintenance(randomFor(seed, 'maintenance', round), { cast, machines, lengthMs }),
+    drawMetadataChanges(randomFor(seed, 'metadata', round), outline),
+    drawMaintenance(randomFor(seed, 'maintenance', round), outline),
   ];
 }
 
@@ -55,11 +65,8 @@ export function impossibleRequests(
   });
 }
 
-function drawRequests(
-  random: Random,
-  unit: CastUnit,
-  { machines, lengthMs }: { machines: number; lengthMs: number },
-): TimedRequest[] {
+function drawRequests(random: Random, unit: CastUnit, outline: RoundOutline): TimedRequest[] {
+  const { lengthMs } = outline;
   const times = someTimes(random, whole(random, 1, 4), lengthMs);
   return times.map((atMs, i) => {
     // Most lists end with a start, because faults can only harm units that run.
@@ -69,7 +76,7 @@ function drawRequests(
       atMs,
       wish: { action, unit: unit.name },
       by: random.chance(0.15) ? 'musterctl' : 'api',
-      via: whole(random, 1, machines),
+      via: drawVia(random, outline),
     };
   });
 }
@@ -84,10 +91,8 @@ function actionsFor({ asked, kind }: CastUnit): readonly Action[] {
  * Draws changes of the metadata `colour`. Machine 1 keeps its value, so that units that need it
  * have a place.
  */
-function drawMetadataChanges(
-  random: Random,
-  { machines, lengthMs }: { machines: number; lengthMs: number },
-): TimedRequest[] {
+function drawMetadataChanges(random: Random, outline: RoundOutline): TimedRequest[] {
+  const { machines, lengthMs } = outline;
   return someTimes(random, whole(random, 0, 2), lengthMs).map((atMs) => ({
     atMs,
     wish: {
@@ -97,15 +102,13 @@ function drawMetadataChanges(
       value: random.pick([movingValue, 'red']),
     },
     by: 'api',
-    via: whole(random, 1, machines),
+    via: drawVia(random, outline),
   }));
 }
 
 /** Draws drains, and units that are moved by name. The round ends with `uncordon` for everybody. */
-function drawMaintenance(
-  random: Random,
-  { cast, machines, lengthMs }: { cast: readonly CastUnit[]; machines: number; lengthMs: number },
-): TimedRequest[] {
+function drawMaintenance(random: Random, outline: RoundOutline): TimedRequest[] {
+  const { cast, machines, lengthMs } = outline;
   const movable = cast.filter(({ only, follows }) => only === null && follows === null);
   return someTimes(random, whole(random, 0, 4), lengthMs).map((atMs) => {
     const machine = whole(random, 1, machines);
@@ -114,8 +117,13 @@ function drawMaintenance(
       action === 'move'
         ? { action, machine, unit: random.pick(movable).name }
         : { action, machine };
-    return { atMs, wish, by: 'api', via: whole(random, 1, machines) };
+    return { atMs, wish, by: 'api', via: drawVia(random, outline) };
   });
+}
+
+/** Draws the machine that gets a request. Some go to a worker, which has to refuse them. */
+function drawVia(random: Random, { machines, servers }: RoundOutline): number {
+  return whole(random, 1, servers > 0 && random.chance(0.8) ? servers : machines);
 }
 
 function someTimes(random: Random, count: number, lengthMs: number): number[] {

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { Cluster } from '../cluster.ts';
 import { waitFor } from '../lab.ts';
-import type { Lab, LabSystem } from '../lab.ts';
+import type { Lab } from '../lab.ts';
 import { checkEvidence } from './checks/check.ts';
 import { preparationUser } from './checks/check-requests.ts';
 import { sendRequests, sleepUntil } from './client.ts';
@@ -11,30 +11,24 @@ import { monotonicMs } from './evidence.ts';
 import type { Evidence, Request, Round, Violation } from './evidence.ts';
 import { describeFault } from './faults/fault.ts';
 import type { PastFault, TimedFault } from './faults/fault.ts';
-import { injectFault } from './faults/inject-fault.ts';
+import { aimFault, injectFault } from './faults/inject-fault.ts';
 import type { Tools } from './faults/inject-fault.ts';
 import { Links } from './faults/links.ts';
 import { readNotes } from './notes.ts';
 import { Observer } from './observer.ts';
-import { lengthOf } from './faults/plan-faults.ts';
-import type { LabLayout } from './faults/plan-faults.ts';
+import { isLossRound, lengthOf } from './faults/plan-faults.ts';
 import { planRequests } from './plan-requests.ts';
 import type { Clients } from './plan-requests.ts';
+import { layoutFor, upOptionsFor } from './shape.ts';
+import type { Setup } from './shape.ts';
 import { StoreAccess } from './store-access.ts';
 import { StoreRecorder } from './store-recorder.ts';
 import { makeCast, movingKey, movingValue } from './units.ts';
 import type { CastUnit } from './units.ts';
 
-/** Describes the lab of a run whose machines boot `system`. */
-export function layoutFor(system: LabSystem): LabLayout {
-  // This system may be Debian 12, whose systemd 252 has no soft reboot.
-  return { machines: 5, members: 3, proxied: [4, 5], hasSoftReboot: system !== 'host' };
-}
-
 export interface RunOptions {
   readonly lab: Lab;
-  /** What the machines boot. */
-  readonly system: LabSystem;
+  readonly setup: Setup;
   /** The seed of the requests. */
   readonly seed: number;
   /** Returns the faults of a round; null: the run ends. */
@@ -55,12 +49,13 @@ export interface Outcome {
  * checked. The run ends at the first violation and leaves the lab up, because it has the logs.
  */
 export async function runChaos(options: RunOptions): Promise<Outcome> {
-  const { lab, system, say } = options;
-  const { machines, members, proxied } = layoutFor(system);
-  const cluster = await Cluster.up(machines, { etcd: members === 3 ? 3 : 1, system }, lab);
+  const { lab, setup, say } = options;
+  const { machines, servers, proxied } = layoutFor(setup);
+  const cluster = await Cluster.up(machines, upOptionsFor(setup), lab);
   const links = await Links.open(cluster, proxied);
   const observer = new Observer(lab.name, machines);
-  const store = new StoreAccess(links.sockets);
+  const tls = servers === 0 ? null : `/var/tmp/muster-lab/${lab.name}/m1/tls`;
+  const store = new StoreAccess(links.sockets, tls);
   const recorder = new StoreRecorder(store, 1);
   try {
     await cluster.waitForMembers(machines);
@@ -72,6 +67,7 @@ export async function runChaos(options: RunOptions): Promise<Outcome> {
   } finally {
     observer.stop();
     await recorder.stop();
+    store.close();
     await links.close();
   }
 }
@@ -134,20 +130,26 @@ class Run {
   async #round(number: number, faults: readonly TimedFault[]): Promise<void> {
     const began = monotonicMs();
     const lengthMs = lengthOf(faults) + 2000;
-    const { machines } = layoutFor(this.#options.system);
+    const { machines, servers } = layoutFor(this.#options.setup);
     const over = new AbortController();
     // Every client adds a listener, and Node would warn about so many.
     setMaxListeners(0, over.signal);
     const clients =
       this.#options.requestsOf?.(number) ??
-      planRequests(this.#options.seed, number, { cast: this.cast, machines, lengthMs });
+      planRequests(this.#options.seed, number, {
+        cast: this.cast,
+        machines,
+        servers,
+        lengthMs,
+        isLossRound: isLossRound(faults),
+      });
     const sending = sendRequests(this.#clients, {
       clients,
       round: number,
       began,
       signal: over.signal,
     });
-    await Promise.all(faults.map((timed) => this.#injectFault(timed, began)));
+    const what = await Promise.all(faults.map((timed) => this.#injectFault(timed, began)));
     over.abort();
     const requests = await sending;
     this.#requests.push(...requests);
@@ -155,7 +157,6 @@ class Run {
     const unsettled = await this.#settle(requests);
     const until = monotonicMs();
     this.#rounds.push({ number, from: began, until, unsettled });
-    const what = faults.map(({ atMs, fault }) => `${describeFault(fault)} at ${atMs / 1000} s`);
     const settled = unsettled.length === 0 ? 'settled' : 'NOT settled';
     const took = ((until - quietFrom) / 1000).toFixed(1);
     this.#options.say(
@@ -201,15 +202,19 @@ class Run {
     }
   }
 
-  async #injectFault({ atMs, fault }: TimedFault, began: number): Promise<void> {
+  /** @returns what has happened, for people */
+  async #injectFault({ atMs, fault: planned }: TimedFault, began: number): Promise<string> {
     await sleepUntil(began + atMs, new AbortController().signal);
-    const from = monotonicMs();
     try {
-      await injectFault(this.#tools, fault);
+      const fault = await aimFault(this.#tools, planned);
+      const from = monotonicMs();
+      const lost = await injectFault(this.#tools, fault);
+      this.#faults.push({ fault, from, until: monotonicMs(), ...(lost === null ? {} : { lost }) });
+      const aim = fault === planned ? '' : ' (the leader of etcd)';
+      return `${describeFault(fault)}${aim} at ${atMs / 1000} s`;
     } catch (cause) {
-      throw new Error(`the lab failed to inject ${describeFault(fault)}`, { cause });
+      throw new Error(`the lab failed to inject ${describeFault(planned)}`, { cause });
     }
-    this.#faults.push({ fault, from, until: monotonicMs() });
   }
 
   async #evidence(): Promise<Evidence> {
@@ -226,6 +231,7 @@ class Run {
       20_000,
     );
     return {
+      shape: this.#options.setup.shape,
       cast: this.cast,
       machines: cluster.numbers,
       rounds: [...this.#rounds],
@@ -234,6 +240,7 @@ class Run {
       notes: await readNotes(cluster),
       requests: [...this.#requests],
       changes: [...recorder.changes],
+      elections: [...recorder.elections],
     };
   }
 

@@ -1,8 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster, sleeper } from '../cluster.ts';
 import { waitFor } from '../lab.ts';
-import type { Lab, LabSystem } from '../lab.ts';
+import type { Lab } from '../lab.ts';
 import { Observer } from './observer.ts';
+import { upOptionsFor } from './shape.ts';
+import type { Setup } from './shape.ts';
 import { namePrefix } from './units.ts';
 
 /**
@@ -14,8 +16,7 @@ type Scenario = (typeof scenarios)[number];
 
 export interface ScenarioOptions {
   readonly lab: Lab;
-  /** What the machines boot. */
-  readonly system: LabSystem;
+  readonly setup: Setup;
   readonly scenario: Scenario;
   /** How long the outage of etcd lasts. An upgrade takes as long as it needs. */
   readonly minutes: number;
@@ -32,8 +33,8 @@ const quietMs = 15_000;
 
 /** @returns one line for each process that has ended or is new; empty: no unit was touched */
 export async function runScenario(options: ScenarioOptions): Promise<readonly string[]> {
-  const { lab, system, scenario, say } = options;
-  const cluster = await Cluster.up(machines, { etcd: 3, system }, lab);
+  const { lab, setup, scenario, say } = options;
+  const cluster = await Cluster.up(machines, upOptionsFor(setup), lab);
   const observer = new Observer(lab.name, machines);
   await cluster.launch([
     sleeper(`${namePrefix}everywhere.service`, 'Global=true'),
@@ -43,7 +44,7 @@ export async function runScenario(options: ScenarioOptions): Promise<readonly st
   const before = runningNow(observer);
   say(`${units + 1} units, ${before.length} main processes on ${machines} machines`);
   if (scenario === 'outage') await outage(cluster, observer, { ...options, before });
-  else await upgrade(cluster, observer, { say, before });
+  else await upgrade(cluster, observer, { setup, say, before });
   await pause(quietMs);
   const after = runningNow(observer);
   const touched = differences(before, after);
@@ -78,27 +79,42 @@ async function outage(
 async function upgrade(
   cluster: Cluster,
   observer: Observer,
-  { say, before }: Pick<ScenarioOptions, 'say'> & { before: readonly Running[] },
+  { setup, say, before }: Pick<ScenarioOptions, 'setup' | 'say'> & { before: readonly Running[] },
 ): Promise<void> {
   for (const machine of cluster.numbers.values()) {
-    const api = await cluster.api(machine);
-    const { version } = await api.version();
-    const next = `${version}-next`;
-    await installNext(cluster, machine, { version, next });
-    await waitFor(
-      `machine ${machine} to run musterd ${next}`,
-      async () => {
-        const { version: saw } = await api.version();
-        return saw === next ? { done: true, value: null } : { done: false, saw };
-      },
-      30_000,
-    );
+    const replace = setup.shape === 'installed' ? installPackageAgain : runNextVersion;
+    const what = await replace(cluster, machine);
     await cluster.waitForMembers(machines, machine);
     const changed = differences(before, runningNow(observer)).length;
-    say(
-      `machine ${machine} has musterd ${next} instead of ${version}, ${changed} processes changed`,
-    );
+    say(`machine ${machine} has ${what}, ${changed} processes changed`);
   }
+}
+
+/** dpkg runs the same scripts as for a newer version. @returns what the machine has, for people */
+async function installPackageAgain({ lab }: Cluster, machine: number): Promise<string> {
+  const mainPid = (): Promise<string> => lab.sh(machine, 'systemctl show -P MainPID musterd');
+  const before = await mainPid();
+  await lab.sh(machine, 'dpkg --install /opt/muster/muster.deb');
+  if ([before, '0'].includes(await mainPid()))
+    throw new Error(`the package has not restarted musterd on machine ${machine}`);
+  return 'the package again and a new musterd';
+}
+
+/** @returns what the machine has, for people */
+async function runNextVersion(cluster: Cluster, machine: number): Promise<string> {
+  const api = await cluster.api(machine);
+  const { version } = await api.version();
+  const next = `${version}-next`;
+  await installNext(cluster, machine, { version, next });
+  await waitFor(
+    `machine ${machine} to run musterd ${next}`,
+    async () => {
+      const { version: saw } = await api.version();
+      return saw === next ? { done: true, value: null } : { done: false, saw };
+    },
+    30_000,
+  );
+  return `musterd ${next} instead of ${version}`;
 }
 
 /** Installs the same program with another version string. */

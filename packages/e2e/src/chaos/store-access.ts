@@ -1,155 +1,192 @@
-import { request } from 'node:http';
-import type { IncomingMessage } from 'node:http';
+import { readFileSync } from 'node:fs';
+import { Duplex } from 'node:stream';
+import { noop } from 'cockatiel';
+import { Etcd3 } from 'etcd3';
+import type { IKeyValue, IOptions, IWatchResponse } from 'etcd3';
 import type { StoreChange } from './evidence.ts';
 
 const prefix = '/muster/';
 const answerWithinMs = 3000;
+/** A member answers for itself without the others, so this can be shorter. */
+const statusWithinMs = 1000;
 
 /** A record in etcd. */
 export type StoredRecord = Omit<StoreChange, 'seenAt'>;
 
-/** Talks to etcd without muster's code: over its HTTP gateway and the unix sockets of `Links`. */
-export class StoreAccess {
-  readonly #sockets: readonly string[];
+/** What a member of etcd says about itself. */
+export interface MemberStatus {
+  /** The raft term, which grows by one with each election. */
+  readonly term: number;
+  readonly role: 'leader' | 'follower' | 'leaderless';
+}
 
-  /** @param sockets - one for each member of etcd */
-  constructor(sockets: readonly string[]) {
-    this.#sockets = sockets;
+/** One answer of a watch. */
+export interface WatchAnswer {
+  readonly changes: readonly StoredRecord[];
+  /** Not 0: the watch has ended, because etcd has forgotten the revisions before this one. */
+  readonly compactedTo: number;
+}
+
+/** Talks to etcd without muster's code: with the library etcd3, over the unix sockets of `Links`. */
+export class StoreAccess {
+  readonly #options: readonly IOptions[];
+  /** Member → its connection. One that fails is dropped, so that gRPC's backoff never delays a call. */
+  readonly #clients = new Map<number, Etcd3>();
+
+  /**
+   * @param sockets - one for each member of etcd
+   * @param tls - the directory `tls` of a server; null: etcd has no TLS
+   */
+  constructor(sockets: readonly string[], tls: string | null = null) {
+    this.#options = sockets.map((socket) => optionsFor(socket, tls));
   }
 
-  get members(): number {
-    return this.#sockets.length;
+  /** The numbers of the members, from 1. */
+  get members(): readonly number[] {
+    return this.#options.map((_, i) => i + 1);
   }
 
   /** Reads all records with a linearizable read. @throws if no member of etcd answers */
   async read(): Promise<{ revision: number; records: readonly StoredRecord[] }> {
-    const answer = await this.#anyMember('/v3/kv/range', bounds());
-    const { header, kvs = [] }: RangeAnswer = JSON.parse(answer);
-    const records = kvs.map((kv) => recordOf(kv));
-    return { revision: Number(header.revision), records };
+    const { header, kvs } = await this.#anyMember(({ kv }) => kv.range(bounds()));
+    return { revision: Number(header.revision), records: kvs.map(recordOf) };
   }
 
   /** Compacts the history before `revision`. @throws if no member of etcd answers */
   async compact(revision: number): Promise<void> {
-    await this.#anyMember('/v3/kv/compaction', { revision });
+    await this.#anyMember(({ kv }) => kv.compact({ revision }));
   }
 
   /** Ends the lease of a key, if it has one. @throws if no member of etcd answers */
   async endLease(key: string): Promise<void> {
-    const { kvs = [] }: RangeAnswer = JSON.parse(
-      await this.#anyMember('/v3/kv/range', { key: btoa(`${prefix}${key}`) }),
-    );
-    const lease = kvs[0]?.lease;
-    if (lease !== undefined) await this.#anyMember('/v3/lease/revoke', { ID: lease });
+    const { kvs } = await this.#anyMember(({ kv }) => kv.range({ key: Buffer.from(prefix + key) }));
+    const ID = kvs[0]?.lease ?? '0';
+    if (ID !== '0') await this.#anyMember(({ leaseClient }) => leaseClient.leaseRevoke({ ID }));
   }
 
-  /** Returns the number of the member that leads, from 1; null: no member says that it leads. */
-  async leader(): Promise<number | null> {
-    for (const [i, socket] of this.#sockets.entries()) {
-      try {
-        const text = await textOf(await post(socket, { path: '/v3/maintenance/status', body: {} }));
-        const { leader, header }: { leader?: string; header?: { member_id?: string } } =
-          JSON.parse(text);
-        if (leader !== undefined && leader === header?.member_id) return i + 1;
-      } catch {
-        // This member is off, unplugged or hangs, so it does not lead.
-      }
+  /** Returns null if the member is off, unplugged or hangs. */
+  async status(member: number): Promise<MemberStatus | null> {
+    try {
+      const { header, leader, raftTerm } = await this.#call(member, ({ maintenance }) =>
+        maintenance.status({ deadline: Date.now() + statusWithinMs }),
+      );
+      const term = Number(raftTerm);
+      if (leader === '0') return { term, role: 'leaderless' };
+      return { term, role: leader === header.member_id ? 'leader' : 'follower' };
+    } catch {
+      return null;
     }
-    return null;
   }
 
-  /** Watches the changes from a revision on. @param member - the member to use, from 0 */
-  watch(member: number, from: number): Promise<IncomingMessage> {
-    const create = { ...bounds(), start_revision: String(from) };
-    const socket = this.#sockets[member % this.#sockets.length] ?? '';
-    return post(socket, { path: '/v3/watch', body: { create_request: create } });
+  /** Returns the number of the member that leads; null: no member says that it leads. */
+  async leader(): Promise<number | null> {
+    const all = await Promise.all(this.members.map((member) => this.status(member)));
+    return this.members.find((_, i) => all[i]?.role === 'leader') ?? null;
   }
 
-  async #anyMember(path: string, body: object): Promise<string> {
+  /** Yields the changes from a revision on. @throws if the member fails or the signal aborts */
+  async *watch(member: number, from: number, signal: AbortSignal): AsyncGenerator<WatchAnswer> {
+    const client = this.#connect(member);
+    try {
+      const stream = await client.watchClient.watch();
+      if (!(stream instanceof Duplex)) throw new Error('a watch of etcd3 is no stream any more');
+      signal.addEventListener('abort', () => stream.cancel(), { once: true });
+      if (signal.aborted) stream.cancel();
+      stream.write({ create_request: { ...bounds(), start_revision: from } });
+      for await (const answer of stream as AsyncIterable<IWatchResponse>) {
+        yield { changes: changesOf(answer), compactedTo: Number(answer.compact_revision) };
+      }
+    } finally {
+      client.close();
+    }
+  }
+
+  /** Closes the connections. They also end with the proxies of `Links`. */
+  close(): void {
+    for (const client of this.#clients.values()) client.close();
+    this.#clients.clear();
+  }
+
+  async #anyMember<T>(call: (client: Etcd3) => Promise<T>): Promise<T> {
     let problem: unknown = new Error('etcd has no members');
-    for (const socket of this.#sockets) {
+    for (const member of this.members) {
       try {
-        return await textOf(await post(socket, { path, body }));
+        return await this.#call(member, call);
       } catch (error) {
         problem = error;
       }
     }
     throw problem;
   }
+
+  async #call<T>(member: number, call: (client: Etcd3) => Promise<T>): Promise<T> {
+    const client = this.#clients.get(member) ?? this.#connect(member);
+    this.#clients.set(member, client);
+    try {
+      return await call(client);
+    } catch (error) {
+      if (this.#clients.get(member) === client) this.#clients.delete(member);
+      client.close();
+      throw error;
+    }
+  }
+
+  #connect(member: number): Etcd3 {
+    const options = this.#options[member - 1];
+    if (options === undefined) throw new Error(`etcd has no member ${member}`);
+    return new Etcd3(options);
+  }
 }
 
-/** One line of a watch's answer. */
-export interface WatchAnswer {
-  readonly result?: {
-    readonly canceled?: boolean;
-    readonly compact_revision?: string;
-    readonly events?: readonly { readonly type?: 'DELETE'; readonly kv: KeyValue }[];
+function optionsFor(socket: string, tls: string | null): IOptions {
+  const options: IOptions = {
+    hosts: `unix:${socket}`,
+    // Without a pool of its own, a new client would share the broken connection of an old one.
+    grpcOptions: { 'grpc.use_local_subchannel_pool': 1 },
+    defaultCallOptions: ({ isStream }) =>
+      isStream ? {} : { deadline: Date.now() + answerWithinMs },
+    faultHandling: { global: noop, host: () => noop },
+  };
+  if (tls === null) return options;
+  const pem = (name: string): Buffer => readFileSync(`${tls}/${name}.pem`);
+  return {
+    ...options,
+    // The certificate of every server has this name.
+    grpcOptions: {
+      ...options.grpcOptions,
+      'grpc.ssl_target_name_override': 'server.muster.internal',
+    },
+    credentials: {
+      rootCertificate: pem('etcd-ca'),
+      certChain: pem('etcd-cert'),
+      privateKey: pem('key'),
+    },
   };
 }
 
-interface RangeAnswer {
-  readonly header: { readonly revision: string };
-  readonly kvs?: readonly KeyValue[];
+function changesOf({ events }: IWatchResponse): StoredRecord[] {
+  return events.map(({ type, kv }) =>
+    type === 'Delete'
+      ? { revision: Number(kv.mod_revision), key: keyOf(kv), record: null, createRevision: 0 }
+      : recordOf(kv),
+  );
 }
 
-interface KeyValue {
-  readonly key: string;
-  readonly value?: string;
-  readonly mod_revision: string;
-  readonly create_revision?: string;
-  readonly lease?: string;
-}
-
-/** Returns the changes in one line of a watch's answer. @param seenAt - when the line arrived */
-export function changesOf(answer: WatchAnswer, seenAt: number): StoreChange[] {
-  return (answer.result?.events ?? []).map(({ type, kv }) => {
-    if (type !== 'DELETE') return { ...recordOf(kv), seenAt };
-    const revision = Number(kv.mod_revision);
-    return { revision, key: keyOf(kv), record: null, createRevision: 0, seenAt };
-  });
-}
-
-function recordOf(kv: KeyValue): StoredRecord {
-  const text = Buffer.from(kv.value ?? '', 'base64').toString('utf8');
+function recordOf(kv: IKeyValue): StoredRecord {
   const key = keyOf(kv);
   // The values of these keys are unit files, not JSON.
-  const record: Record<string, unknown> = key.startsWith('file/') ? {} : JSON.parse(text);
+  const record: Record<string, unknown> = key.startsWith('file/')
+    ? {}
+    : JSON.parse(kv.value.toString());
+  const lease = kv.lease === '0' ? {} : { lease: kv.lease };
   const revision = Number(kv.mod_revision);
-  return { revision, key, record, createRevision: Number(kv.create_revision ?? 0) };
+  return { revision, key, record, createRevision: Number(kv.create_revision), ...lease };
 }
 
-function keyOf({ key }: KeyValue): string {
-  return Buffer.from(key, 'base64').toString('utf8').slice(prefix.length);
+function keyOf({ key }: IKeyValue): string {
+  return key.toString().slice(prefix.length);
 }
 
-function bounds(): { key: string; range_end: string } {
-  return { key: btoa(prefix), range_end: btoa(`${prefix.slice(0, -1)}0`) };
-}
-
-function post(
-  socketPath: string,
-  { path, body }: { path: string; body: object },
-): Promise<IncomingMessage> {
-  return new Promise((resolve, reject) => {
-    const sent = request({ socketPath, path, method: 'POST', agent: false }, (answer) => {
-      answer.setTimeout(0);
-      if (answer.statusCode === 200) return resolve(answer);
-      answer.resume();
-      reject(new Error(`etcd answered ${path} with ${answer.statusCode}`));
-    });
-    sent.setTimeout(answerWithinMs, () => sent.destroy(new Error(`no answer to ${path}`)));
-    sent.on('error', reject);
-    sent.end(JSON.stringify(body));
-  });
-}
-
-async function textOf(answer: IncomingMessage): Promise<string> {
-  const silence = setTimeout(() => answer.destroy(new Error('the answer stopped')), answerWithinMs);
-  try {
-    let text = '';
-    for await (const piece of answer.setEncoding('utf8')) text += String(piece);
-    return text;
-  } finally {
-    clearTimeout(silence);
-  }
+function bounds(): { key: Buffer; range_end: Buffer } {
+  return { key: Buffer.from(prefix), range_end: Buffer.from(`${prefix.slice(0, -1)}0`) };
 }

@@ -1,23 +1,26 @@
-import type { IncomingMessage } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
 import { monotonicMs } from './evidence.ts';
-import type { StoreChange } from './evidence.ts';
-import { changesOf } from './store-access.ts';
-import type { StoreAccess, WatchAnswer } from './store-access.ts';
+import type { Election, StoreChange } from './evidence.ts';
+import type { StoreAccess, StoredRecord } from './store-access.ts';
 
-/** A watch that is silent for this long may hang. It is opened again at another member. */
+/** A watch that is silent for this long may hang. It is opened again. */
 const silenceMs = 4000;
+/** The pause before a watch is opened again, and between two questions for a member's status. */
 const retryMs = 200;
 
-/** Records every change in etcd from a revision on, during all faults of etcd. */
+/**
+ * Records every change in etcd from a revision on, and its elections. It asks all members at once,
+ * so that the loss of one delays nothing.
+ */
 export class StoreRecorder {
   readonly #access: StoreAccess;
   readonly #changes: StoreChange[] = [];
-  readonly #over = new AbortController();
+  readonly #elections: Election[] = [];
+  readonly #watches = new Set<AbortController>();
   #next: number;
   #gap: string | null = null;
-  #stream: IncomingMessage | null = null;
-  #running: Promise<void> = Promise.resolve();
+  #isOver = false;
+  #running: readonly Promise<void>[] = [];
 
   /** @param from - the first revision to record */
   constructor(access: StoreAccess, from: number) {
@@ -26,11 +29,18 @@ export class StoreRecorder {
   }
 
   start(): void {
-    this.#running = this.#run();
+    this.#running = this.#access.members.flatMap((member) => [
+      this.#repeat(() => this.#follow(member)),
+      this.#repeat(() => this.#askWhoLeads(member)),
+    ]);
   }
 
   get changes(): readonly StoreChange[] {
     return this.#changes;
+  }
+
+  get elections(): readonly Election[] {
+    return this.#elections;
   }
 
   /** All changes before this revision are recorded. */
@@ -44,57 +54,53 @@ export class StoreRecorder {
   }
 
   async stop(): Promise<void> {
-    this.#over.abort();
-    this.#stream?.destroy();
-    await this.#running;
+    this.#isOver = true;
+    for (const watch of this.#watches) watch.abort();
+    await Promise.all(this.#running);
   }
 
-  async #run(): Promise<void> {
-    const { signal } = this.#over;
-    for (let member = 0; !signal.aborted && this.#gap === null; member += 1) {
-      try {
-        this.#stream = await this.#access.watch(member, this.#next);
-        await this.#follow(this.#stream);
-      } catch {
-        // This member is unavailable. If changes are lost meanwhile, the next watch reports it.
-      }
-      if (!signal.aborted) await pause(retryMs);
+  async #repeat(step: () => Promise<void>): Promise<void> {
+    while (!this.#isOver && this.#gap === null) {
+      await step();
+      if (!this.#isOver) await pause(retryMs);
     }
   }
 
-  async #follow(stream: IncomingMessage): Promise<void> {
-    const silence = setTimeout(() => stream.destroy(), silenceMs);
+  async #askWhoLeads(member: number): Promise<void> {
+    const status = await this.#access.status(member);
+    // A leader that was replaced while it hung still names its old term.
+    if (status?.role !== 'leader' || status.term <= (this.#elections.at(-1)?.term ?? 0)) return;
+    this.#elections.push({ term: status.term, member, seenAt: monotonicMs() });
+  }
+
+  async #follow(member: number): Promise<void> {
+    const watch = new AbortController();
+    const silence = setTimeout(() => watch.abort(), silenceMs);
+    this.#watches.add(watch);
     try {
-      for await (const line of linesOf(stream)) {
+      for await (const answer of this.#access.watch(member, this.#next, watch.signal)) {
         silence.refresh();
-        const answer: WatchAnswer = JSON.parse(line);
-        if (answer.result?.canceled === true) {
-          const oldest = answer.result.compact_revision ?? '0';
-          if (oldest !== '0') this.#gap = `revisions ${this.#next} to ${oldest} were forgotten`;
-          return;
-        }
-        this.#take(changesOf(answer, monotonicMs()));
+        this.#take(answer.changes);
+        // Another member may have delivered these revisions already.
+        if (answer.compactedTo > this.#next)
+          this.#gap = `revisions ${this.#next} to ${answer.compactedTo} were forgotten`;
+        if (answer.compactedTo !== 0) return;
       }
+    } catch {
+      // This member is unavailable. If changes are lost meanwhile, the next watch reports it.
     } finally {
       clearTimeout(silence);
-      stream.destroy();
+      watch.abort();
+      this.#watches.delete(watch);
     }
   }
 
   /** etcd never splits a transaction over several answers. */
-  #take(changes: readonly StoreChange[]): void {
-    this.#changes.push(...changes.filter(({ revision }) => revision >= this.#next));
-    const last = changes.at(-1);
-    if (last !== undefined) this.#next = Math.max(this.#next, last.revision + 1);
-  }
-}
-
-/** Splits a stream into lines. Unlike readline, it throws when the stream is destroyed. */
-async function* linesOf(stream: IncomingMessage): AsyncGenerator<string> {
-  let rest = '';
-  for await (const piece of stream.setEncoding('utf8')) {
-    const lines = (rest + String(piece)).split('\n');
-    rest = lines.pop() ?? '';
-    yield* lines;
+  #take(changes: readonly StoredRecord[]): void {
+    const seenAt = monotonicMs();
+    const fresh = changes.filter(({ revision }) => revision >= this.#next);
+    this.#changes.push(...fresh.map((change) => ({ ...change, seenAt })));
+    const last = fresh.at(-1);
+    if (last !== undefined) this.#next = last.revision + 1;
   }
 }

@@ -7,6 +7,15 @@
 export type UnitKind =
   'steady' | 'everywhere' | 'pinned' | 'exclusive' | 'restless' | 'once' | 'timer' | 'started';
 
+/** Kinds of units whose main process runs until it is stopped. */
+export const longRunning: readonly UnitKind[] = [
+  'steady',
+  'everywhere',
+  'pinned',
+  'exclusive',
+  'timer',
+];
+
 /** One of the units that a run submits. */
 export interface CastUnit {
   readonly name: string;

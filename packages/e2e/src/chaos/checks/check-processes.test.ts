@@ -328,3 +328,50 @@ describe('drains and moves', () => {
     expect(checkEnds(moved)).toMatchObject([{ invariant: 'I2' }]);
   });
 });
+
+describe('a machine that hangs as a whole', () => {
+  const faults = [during(10, 40, { kind: 'hang', machine: 1, forMs: 30_000 })];
+
+  test('its exclusive unit may have a second copy until a second after it continues', () => {
+    const endingAt = (seconds: number): Evidence =>
+      history({ cast: exclusive, faults, processes: [ran(1, [0, seconds]), ran(2, [28, null])] });
+    expect(checkCopies(endingAt(41))).toEqual([]);
+    expect(checkCopies(endingAt(41.5))).toHaveLength(1);
+  });
+
+  test('its other units end only when another copy runs', () => {
+    expect(checkEnds(history({ faults, processes: [ran(1, [0, 41])] }))).toEqual([
+      expect.objectContaining({ invariant: 'I3' }),
+    ]);
+  });
+});
+
+describe('servers take their member of etcd with them', () => {
+  const hang = (machine: number, from: number): PastFault =>
+    during(from, from + 10, { kind: 'hang', machine, forMs: 10_000 });
+  const stopped = { cast: exclusive, processes: [ran(5, [0, 45])] };
+
+  test('two lost servers are an outage, in which exclusive units stop everywhere', () => {
+    expect(
+      checkEnds(history({ ...stopped, shape: 'installed', faults: [cut, hang(2, 25)] })),
+    ).toEqual([]);
+  });
+
+  test.each<[string, Partial<Evidence>]>([
+    ['one server', { faults: [cut] }],
+    ['a server and a worker', { faults: [cut, hang(4, 25)] }],
+    ['two servers, one after the other', { faults: [cut, hang(2, 34)] }],
+    ['two machines with etcd beside them', { shape: 'own-etcd', faults: [cut, hang(2, 25)] }],
+  ])('the loss of %s is no outage', (_, parts) => {
+    expect(checkEnds(history({ ...stopped, shape: 'installed', ...parts }))).toEqual([
+      expect.objectContaining({ invariant: 'I2' }),
+    ]);
+  });
+
+  test('a musterd that is stopped during such an outage cannot keep its units', () => {
+    const stop = during(26, 40, { kind: 'musterd-stop', machine: 4, forMs: 14_000 });
+    const twice = { shape: 'installed' as const, processes: [ran(4, [0, 42]), ran(5, [39, null])] };
+    expect(checkCopies(history({ ...twice, faults: [cut, hang(2, 25), stop] }))).toEqual([]);
+    expect(checkCopies(history({ ...twice, faults: [cut, stop] }))).toHaveLength(1);
+  });
+});

@@ -3,21 +3,23 @@ import type { Evidence, Process, Request, Round, Violation } from '../evidence.t
 import {
   describeFault,
   endsAllProcessesOn,
-  mayCountAsAbsentAmong,
+  mayCountAsAbsent,
   mayLoseLease,
 } from '../faults/fault.ts';
-import type { PastFault } from '../faults/fault.ts';
+import type { PastFault, Span } from '../faults/fault.ts';
+import { mayCountAsAbsentDuring, outagesAmong } from '../faults/outages.ts';
+import { serversIn } from '../shape.ts';
+import { longRunning } from '../units.ts';
 import { drainStoredAt, requestedWrites } from './requested-writes.ts';
 import type { RequestedWrite } from './requested-writes.ts';
 import type { CastUnit, UnitKind } from '../units.ts';
-
-/** Kinds of units whose main process runs until it is stopped. */
-const longRunning: readonly UnitKind[] = ['steady', 'everywhere', 'pinned', 'exclusive', 'timer'];
 
 /** A process may have been seen for this long after its program logged its end. */
 const noteMs = 1000;
 /** A change of the store may be seen this long after its effect. */
 const watchLagMs = 1000;
+/** After a machine has hung as a whole, its processes run this long before a clock is checked. */
+const wakingMs = 1000;
 
 /**
  * I1: no unit runs twice. Only a machine that others cannot reach may run a second copy, but not if
@@ -39,6 +41,7 @@ function overlap(evidence: Evidence, unit: CastUnit, pair: [Process, Process]): 
   // Both processes were seen alive after this time, so the overlap is certain.
   const until = Math.min(first.seenAt, second.seenAt);
   if (first.machine === second.machine || until <= from) return [];
+  if (pair.some((process) => hungDuring(evidence, process, { from, until }))) return [];
   if (unit.kind !== 'exclusive') {
     if (isSecondCopyAllowed(evidence, pair, from)) return [];
     if (mayBeMoved(evidence, unit, { at: from, machine: null })) return [];
@@ -48,12 +51,24 @@ function overlap(evidence: Evidence, unit: CastUnit, pair: [Process, Process]): 
   return [{ invariant: 'I1', text }];
 }
 
+/** Whether the process stood still with its whole machine, so that it did not really run. */
+function hungDuring({ faults }: Evidence, { machine }: Process, span: Span): boolean {
+  return faults.some(
+    ({ fault, from, until }) =>
+      fault.kind === 'hang' &&
+      fault.machine === machine &&
+      mayCountAsAbsent(fault).length > 0 &&
+      from <= span.from &&
+      span.until <= until + wakingMs,
+  );
+}
+
 /** Whether one of the machines counted as absent when the two copies began to overlap. */
 function isSecondCopyAllowed(evidence: Evidence, pair: readonly Process[], from: number): boolean {
   const round = roundAt(evidence, from);
   const faults = faultsOf(evidence, round);
   return faults.some((fault) => {
-    const absent = mayCountAsAbsentAmong(fault, faults);
+    const absent = mayCountAsAbsentDuring(fault, outagesOf(evidence, faults));
     return fault.from <= from && pair.some(({ machine }) => absent.includes(machine));
   });
 }
@@ -90,10 +105,12 @@ function checkEnd(evidence: Evidence, end: End): Violation[] {
     return [];
   const isMoved = mayBeMoved(evidence, unit, { at, machine: process.machine });
   if (isMoved && (movesStopFirst.includes(unit.kind) || isReplaced(evidence, end))) return [];
-  const isUnsettled = faults.some(({ fault }) => mayLoseLease(fault, process.machine));
+  const isUnsettled =
+    faults.some(({ fault }) => mayLoseLease(fault, process.machine)) ||
+    outagesOf(evidence, faults).length > 0;
   if (unit.kind === 'exclusive' && isUnsettled) return [];
   const absence = faults.find((fault) =>
-    mayCountAsAbsentAmong(fault, faults).includes(process.machine),
+    mayCountAsAbsentDuring(fault, outagesOf(evidence, faults)).includes(process.machine),
   );
   const where = `machine ${process.machine} (pid ${process.pid})`;
   const text = `the process of ${unit.name} on ${where} had ended at ${clockTime(at)}`;
@@ -220,7 +237,7 @@ export function checkOnce(evidence: Evidence): Violation[] {
       const moved = faults.filter((past) => {
         return (
           endsAllProcessesOn(past.fault).length > 0 ||
-          mayCountAsAbsentAmong(past, faults).length > 0
+          mayCountAsAbsentDuring(past, outagesOf(evidence, faults)).length > 0
         );
       }).length;
       if (began.length <= requested + moved) return [];
@@ -240,6 +257,10 @@ function isWithin(at: number, { from, until }: Round): boolean {
 
 function faultsOf({ faults }: Evidence, round: Round | null): readonly PastFault[] {
   return round === null ? [] : faults.filter(({ from }) => isWithin(from, round));
+}
+
+function outagesOf({ shape }: Evidence, faults: readonly PastFault[]): readonly Span[] {
+  return outagesAmong(faults, serversIn(shape));
 }
 
 function describeFaults(faults: readonly PastFault[]): string {

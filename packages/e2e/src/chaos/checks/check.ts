@@ -1,4 +1,5 @@
 import { checkBudget } from './check-budget.ts';
+import { checkFailovers, checkSurvivors } from './check-losses.ts';
 import { checkCopies, checkEnds, checkOnce } from './check-processes.ts';
 import { checkRequests } from './check-requests.ts';
 import { checkAnswers, checkConstraints, checkFence } from './check-store.ts';
@@ -6,6 +7,8 @@ import { checkShutdowns } from './check-shutdowns.ts';
 import type { Evidence, Violation } from '../evidence.ts';
 
 const checks = [
+  checkFailovers,
+  checkSurvivors,
   checkCopies,
   checkEnds,
   checkOnce,

@@ -3,15 +3,25 @@
  * process continues. `machine` and `member` count from 1.
  */
 export type Fault =
-  | { readonly kind: MachineFault; readonly machine: number; readonly forMs: number }
+  | Loss
+  | {
+      readonly kind: Exclude<MachineFault, Loss['kind']>;
+      readonly machine: number;
+      readonly forMs: number;
+    }
   | { readonly kind: MemberFault; readonly member: number; readonly forMs: number }
   | { readonly kind: SingleFault; readonly machine: number }
   | { readonly kind: GroupFault; readonly machines: readonly number[]; readonly forMs: number }
   | { readonly kind: StoreFault; readonly forMs: number };
 
-/** Faults of one machine that last for a while. */
+/** A fault of a schedule. It may name its machine only by the part that it plays. */
+export type PlannedFault = Fault | { readonly kind: LeaderFault; readonly forMs: number };
+
+/** Faults of one machine that last for a while. A server takes its member of etcd with it. */
 export const machineFaults = [
   'power-cut',
+  /** All processes of the machine get SIGSTOP, and later SIGCONT. */
+  'hang',
   /** `systemctl poweroff`: systemd stops all units, and other machines take them over. */
   'poweroff',
   /**
@@ -26,6 +36,40 @@ export const machineFaults = [
   'musterd-hang-compaction',
 ] as const;
 type MachineFault = (typeof machineFaults)[number] | LinkFault;
+
+/** The faults by which a machine is lost at once and without a word. */
+export const lossFaults = ['power-cut', 'cut', 'hang'] as const;
+
+export interface Loss {
+  readonly kind: (typeof lossFaults)[number];
+  readonly machine: number;
+  readonly forMs: number;
+}
+
+export function isLoss(fault: PlannedFault): fault is Loss {
+  return lossFaults.some((kind) => kind === fault.kind);
+}
+
+/** Faults of the server whose member leads etcd when they begin. */
+export const leaderFaults = [
+  'leader-power-cut',
+  'leader-cut',
+  'leader-hang',
+  'leader-poweroff',
+] as const;
+type LeaderFault = (typeof leaderFaults)[number];
+
+/** What each of them does to that server. */
+export const leaderFaultKinds = {
+  'leader-power-cut': 'power-cut',
+  'leader-cut': 'cut',
+  'leader-hang': 'hang',
+  'leader-poweroff': 'poweroff',
+} as const satisfies Record<LeaderFault, MachineFault>;
+
+export function aimsAtLeader(fault: PlannedFault): fault is Exclude<PlannedFault, Fault> {
+  return fault.kind in leaderFaultKinds;
+}
 
 /** Faults of the connection between one machine and etcd. The machine must use the proxy. */
 export const linkFaults = [
@@ -71,32 +115,44 @@ type GroupFault = (typeof groupFaults)[number];
 /** A fault of a schedule. `atMs` counts from the start of the round. */
 export interface TimedFault {
   readonly atMs: number;
-  readonly fault: Fault;
+  readonly fault: PlannedFault;
 }
 
-/** A fault that has happened. Times are ms of the monotonic clock that all machines share. */
-export interface PastFault {
-  readonly fault: Fault;
+/** Times are ms of the monotonic clock that all machines share. */
+export interface Span {
   readonly from: number;
-  /** When the fault had been reverted. */
   readonly until: number;
 }
 
+/** A fault that has happened, from before it was injected until it had been reverted. */
+export interface PastFault extends Span {
+  readonly fault: Fault;
+  /** Only for a `Loss`: the part of that time in which the machine was certainly lost. */
+  readonly lost?: Span;
+}
+
 /** Returns the machines that have the fault. */
-export function machinesOf(fault: Fault): readonly number[] {
+export function machinesOf(fault: PlannedFault): readonly number[] {
   if ('machines' in fault) return fault.machines;
   return 'machine' in fault ? [fault.machine] : [];
 }
 
 /** The TTL of the machines' leases, which is musterd's default. */
-const ttlMs = 8000;
+export const ttlMs = 8000;
+
+/**
+ * A loss is undisturbed only if there was no fault for this long before it. The leader moves units
+ * only after its contact with etcd was unbroken for that time.
+ */
+export const calmBeforeMs = ttlMs + 2000;
 
 /**
  * Returns the machines that the leader may regard as absent because of the fault: their leases end,
  * although their units may still run.
  */
-function mayCountAsAbsent(fault: Fault): readonly number[] {
+export function mayCountAsAbsent(fault: Fault): readonly number[] {
   switch (fault.kind) {
+    case 'hang':
     case 'cut':
     case 'cut-in':
     case 'cut-out':
@@ -132,25 +188,6 @@ function mayCountAsAbsent(fault: Fault): readonly number[] {
 }
 
 /**
- * Like `mayCountAsAbsent`, but also considers faults at the same time. If musterd is stopped while
- * etcd is away, it cannot tell the cluster that its units run on.
- */
-export function mayCountAsAbsentAmong(
-  { fault, from }: PastFault,
-  all: readonly PastFault[],
-): readonly number[] {
-  if (fault.kind !== 'musterd-stop' || fault.forMs < ttlMs / 2) return mayCountAsAbsent(fault);
-  // musterd tries for 3 s. etcd needs up to 2 s to elect a leader after an outage.
-  const isUntold = all.some(
-    ({ fault: { kind }, from: began, until }) =>
-      (kind === 'etcd-away' || kind === 'etcd-no-quorum') &&
-      began <= from + 3_000 &&
-      until >= from + 1_000,
-  );
-  return isUntold ? machinesOf(fault) : [];
-}
-
-/**
  * Returns whether a machine may fail to renew its lease during the fault. It then has to stop its
  * units with `OnPartition=stop`, even if all machines have lost etcd.
  */
@@ -164,7 +201,7 @@ export function endsAllProcessesOn(fault: Fault): readonly number[] {
   return kinds.includes(fault.kind) ? machinesOf(fault) : [];
 }
 
-export function describeFault(fault: Fault): string {
+export function describeFault(fault: PlannedFault): string {
   const about =
     'machines' in fault
       ? ` of machines ${fault.machines.join(', ')}`

@@ -1,7 +1,9 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster } from '../../cluster.ts';
 import { waitFor } from '../../lab.ts';
-import type { Fault } from './fault.ts';
+import { monotonicMs } from '../evidence.ts';
+import { aimsAtLeader, isLoss, leaderFaultKinds } from './fault.ts';
+import type { Fault, Loss, PlannedFault, Span } from './fault.ts';
 import type { Links } from './links.ts';
 import type { StoreAccess } from '../store-access.ts';
 import type { StoreRecorder } from '../store-recorder.ts';
@@ -14,15 +16,51 @@ export interface Tools {
   readonly recorder: StoreRecorder;
 }
 
-/** Injects a fault, waits for its duration and reverts it. */
-export async function injectFault(tools: Tools, fault: Fault): Promise<void> {
+/** Gives a fault that aims at etcd's leader its machine. @throws if etcd has no leader for 30 s */
+export async function aimFault({ store }: Tools, fault: PlannedFault): Promise<Fault> {
+  if (!aimsAtLeader(fault)) return fault;
+  const machine = await waitFor<number>(
+    'etcd to have a leader',
+    async () => {
+      const value = await store.leader();
+      return value === null ? { done: false, saw: 'no member leads' } : { done: true, value };
+    },
+    30_000,
+  );
+  return { kind: leaderFaultKinds[fault.kind], machine, forMs: fault.forMs };
+}
+
+/**
+ * Injects a fault, waits for its duration and reverts it.
+ * @returns for a `Loss`, when the machine was certainly lost; otherwise null
+ */
+export async function injectFault(tools: Tools, fault: Fault): Promise<Span | null> {
+  if (isLoss(fault)) return loseMachine(tools.cluster, fault);
+  await disturb(tools, fault);
+  return null;
+}
+
+/** For each kind of loss, the verbs of the lab that cause it and that revert it. */
+const lossVerbs = {
+  'power-cut': ['kill', 'boot'],
+  cut: ['cut', 'mend'],
+  hang: ['hang', 'resume'],
+} as const;
+
+async function loseMachine({ lab }: Cluster, { kind, machine, forMs }: Loss): Promise<Span> {
+  const [lose, revert] = lossVerbs[kind];
+  await lab[lose](machine);
+  const from = monotonicMs();
+  await pause(forMs);
+  const until = monotonicMs();
+  await lab[revert](machine);
+  return { from, until };
+}
+
+async function disturb(tools: Tools, fault: Exclude<Fault, Loss>): Promise<void> {
   const { cluster } = tools;
   const { lab } = cluster;
   switch (fault.kind) {
-    case 'power-cut':
-      await lab.kill(fault.machine);
-      await pause(fault.forMs);
-      return lab.boot(fault.machine);
     case 'poweroff':
       await powerOff(cluster, fault.machine);
       await pause(fault.forMs);
@@ -31,7 +69,6 @@ export async function injectFault(tools: Tools, fault: Fault): Promise<void> {
       return reboot(cluster, fault.machine, { verb: 'reboot', shows: bootId });
     case 'soft-reboot':
       return reboot(cluster, fault.machine, { verb: 'soft-reboot', shows: softReboots });
-    case 'cut':
     case 'cut-in':
     case 'cut-out':
       return cutCables(tools, {
@@ -71,7 +108,7 @@ export async function injectFault(tools: Tools, fault: Fault): Promise<void> {
     case 'etcd-no-quorum':
       return killMembers(tools, [1, 2], fault.forMs);
     case 'etcd-away':
-      return killMembers(tools, allMembers(tools), fault.forMs);
+      return killMembers(tools, tools.store.members, fault.forMs);
     case 'etcd-hang':
       await lab.etcd('hang', fault.member);
       await pause(fault.forMs);
@@ -204,8 +241,4 @@ async function slowDown(
     await lab.etcd('resume', member);
     await pause(50);
   }
-}
-
-function allMembers({ store }: Tools): number[] {
-  return Array.from({ length: store.members }, (_, i) => i + 1);
 }

@@ -39,13 +39,13 @@ export class Links {
    * @param proxied - machines whose musterd uses the proxy from now on; it is restarted for this
    */
   static async open(cluster: Cluster, proxied: readonly number[]): Promise<Links> {
-    const { etcd } = await cluster.lab.status();
+    const { etcd, endpoints: urls } = await cluster.lab.status();
     const sockets = etcd.map(({ member }) => `/run/muster-lab/${cluster.lab.name}/relay${member}`);
     const links = new Links(cluster.lab.relay(), sockets);
     const [first] = etcd;
     const gateway = `${first?.address.split('.').slice(0, 3).join('.')}.1`;
-    for (const [i, { address, member }] of etcd.entries()) {
-      const to = `${address}:2379`;
+    for (const [i, { member }] of etcd.entries()) {
+      const to = new URL(urls[i] ?? '').host;
       await links.#request({ open: `member ${member}`, listen: sockets[i], to });
       for (const machine of proxied) {
         const listen = `${gateway}:${portOf(machine, member)}`;

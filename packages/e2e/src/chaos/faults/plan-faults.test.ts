@@ -1,27 +1,40 @@
 import fc from 'fast-check';
 import { machinesOf } from './fault.ts';
-import { lengthOf, impossibleFaults, planFaults } from './plan-faults.ts';
+import {
+  lengthOf,
+  impossibleFaults,
+  isLossRound,
+  planFaults,
+  planLostServer,
+} from './plan-faults.ts';
 import { impossibleRequests, planRequests } from '../plan-requests.ts';
+import { layoutFor } from '../shape.ts';
 import { makeCast } from '../units.ts';
 
-const world = { machines: 5, members: 3, proxied: [4, 5], hasSoftReboot: true };
+const world = layoutFor({ shape: 'own-etcd', system: 'trixie' });
+const installed = layoutFor({ shape: 'installed' });
 const cast = makeCast(['id1', 'id2', 'id3', 'id4', 'id5']);
 
 test('every schedule is possible in its lab, and has at least one fault and at most one for each machine', () => {
   fc.assert(
-    fc.property(fc.nat(), fc.nat(1000), (seed, round) => {
-      const faults = planFaults(seed, round, world);
-      expect(impossibleFaults(faults, world)).toEqual([]);
-      expect(faults.length).toBeGreaterThan(0);
-      const machines = faults.flatMap(({ fault }) => machinesOf(fault));
-      expect(new Set(machines).size).toBe(machines.length);
-      expect(lengthOf(faults)).toBeLessThan(60_000);
-    }),
+    fc.property(
+      fc.nat(),
+      fc.nat(1000),
+      fc.constantFrom(world, installed),
+      (seed, round, layout) => {
+        const faults = planFaults(seed, round, layout);
+        expect(impossibleFaults(faults, layout)).toEqual([]);
+        expect(faults.length).toBeGreaterThan(0);
+        const machines = faults.flatMap(({ fault }) => machinesOf(fault));
+        expect(new Set(machines).size).toBe(machines.length);
+        expect(lengthOf(faults)).toBeLessThan(60_000);
+      },
+    ),
   );
 });
 
 test('faults and requests depend only on the seed and the round', () => {
-  const options = { cast, machines: 5, lengthMs: 30_000 };
+  const options = { cast, machines: 5, servers: 3, lengthMs: 30_000, isLossRound: false };
   expect(planFaults(7, 3, world)).toEqual(planFaults(7, 3, world));
   expect(planFaults(7, 4, world)).not.toEqual(planFaults(7, 3, world));
   expect(planFaults(8, 3, world)).not.toEqual(planFaults(7, 3, world));
@@ -29,13 +42,51 @@ test('faults and requests depend only on the seed and the round', () => {
   expect(planRequests(8, 3, options)).not.toEqual(planRequests(7, 3, options));
 });
 
-test('a few hundred rounds have every kind of fault', () => {
-  const kinds = new Set(
-    Array.from({ length: 400 }, (_, round) => planFaults(1, round, world)).flatMap((faults) =>
-      faults.map(({ fault }) => fault.kind),
-    ),
+test.each([
+  ['own-etcd', 28, world],
+  ['installed', 24, installed],
+])('a few hundred rounds of the shape %s have its %i kinds of faults', (_, count, layout) => {
+  const rounds = Array.from({ length: 600 }, (_, round) => planFaults(1, round, layout));
+  expect(new Set(rounds.flat().map(({ fault }) => fault.kind)).size).toBe(count);
+});
+
+test('every fourth round is an undisturbed loss, and so is every round of lost-server', () => {
+  fc.assert(
+    fc.property(fc.nat(), fc.nat(250), (seed, n) => {
+      expect(isLossRound(planFaults(seed, 4 * n + 2, installed))).toBe(true);
+      expect(isLossRound(planFaults(seed, 4 * n + 2, world))).toBe(true);
+      const faults = planLostServer(seed, n, installed);
+      expect(isLossRound(faults)).toBe(true);
+      expect(faults.flatMap(({ fault }) => machinesOf(fault)).filter((m) => m > 3)).toEqual([]);
+    }),
   );
-  expect(kinds.size).toBe(27);
+});
+
+test('in such a round, requests leave the machines and most units alone', () => {
+  const outline = { cast, machines: 5, servers: 3, lengthMs: 30_000, isLossRound: true };
+  const requests = Array.from({ length: 20 }, (_, round) => planRequests(1, round, outline)).flat(
+    2,
+  );
+  const targets = new Set(requests.map(({ wish }) => ('machine' in wish ? 'machine' : wish.unit)));
+  expect(targets).toEqual(
+    new Set(cast.filter(({ asked }) => asked === 'everything').map(({ name }) => name)),
+  );
+});
+
+test('faults that a shape cannot have are reported', () => {
+  const faults = [
+    { atMs: 0, fault: { kind: 'etcd-cut' as const, member: 1, forMs: 1 } },
+    { atMs: 0, fault: { kind: 'etcd-kill' as const, member: 2, forMs: 1 } },
+    { atMs: 0, fault: { kind: 'hang' as const, machine: 2, forMs: 1 } },
+  ];
+  expect(impossibleFaults(faults, world)).toEqual([]);
+  expect(impossibleFaults(faults, installed)).toEqual([
+    'etcd-cut: a member of etcd has the cable of its server',
+    'etcd-kill: its server may have hang in the same round',
+  ]);
+  expect(impossibleFaults([{ atMs: 0, fault: { kind: 'leader-cut', forMs: 1 } }], world)).toEqual([
+    'leader-cut: no machine runs a member of etcd; use --shape installed',
+  ]);
 });
 
 test('machines without soft reboots get none', () => {

@@ -1,29 +1,28 @@
-import { groupFaults, linkFaults, machineFaults, machinesOf, memberFaults } from './fault.ts';
+import { aimsAtLeader, calmBeforeMs, groupFaults, isLoss, leaderFaults } from './fault.ts';
+import { linkFaults, lossFaults, machineFaults, machinesOf, memberFaults } from './fault.ts';
 import { singleFaults, storeFaults } from './fault.ts';
-import type { Fault, TimedFault } from './fault.ts';
+import type { Fault, PlannedFault, TimedFault } from './fault.ts';
 import type { Random } from '../../sim/random.ts';
 import { randomFor, some, whole } from '../draw.ts';
-
-/** The lab for which a schedule is made. */
-export interface LabLayout {
-  readonly machines: number;
-  /** Members of etcd. */
-  readonly members: number;
-  /** Machines that reach etcd through the proxy. */
-  readonly proxied: readonly number[];
-  /** Whether the machines' systemd can do a soft reboot. */
-  readonly hasSoftReboot: boolean;
-}
+import type { LabLayout } from '../shape.ts';
 
 /** All faults of a round begin within this time. */
 const burstMs = 15_000;
 
+/** An undisturbed loss outlasts the longest bound, 23 s, and one further election of etcd. */
+const lossMs = 26_000;
+
 /**
  * Draws the faults of one round, sorted by time. The same seed and round give the same faults. Each
- * machine has at most one of them, and so has etcd.
+ * machine has at most one of them, and so has etcd. The second round and every fourth one after it
+ * has nothing but the loss of one machine.
  */
 export function planFaults(seed: number, round: number, layout: LabLayout): readonly TimedFault[] {
   const random = randomFor(seed, 'faults', round);
+  if (round % 4 === 2) {
+    const isLeader = layout.servers > 0 && random.chance(0.4);
+    return undisturbedLoss(random, isLeader ? 'leader' : whole(random, 1, layout.machines));
+  }
   if (random.chance(0.1))
     return [{ atMs: whole(random, 0, 3000), fault: groupFault(random, layout) }];
   const faults: TimedFault[] = [];
@@ -32,9 +31,39 @@ export function planFaults(seed: number, round: number, layout: LabLayout): read
     faults.push({ atMs: whole(random, 0, burstMs), fault });
   }
   if (faults.length === 0 || random.chance(0.6)) {
-    faults.push({ atMs: whole(random, 0, burstMs), fault: etcdFault(random, layout) });
+    const last = { atMs: whole(random, 0, burstMs), fault: etcdFault(random, layout) };
+    const others = faults.filter(({ fault }) => !collide(last.fault, fault, layout));
+    return [...others, last].toSorted((a, b) => a.atMs - b.atMs);
   }
   return faults.toSorted((a, b) => a.atMs - b.atMs);
+}
+
+/** Draws a round of the scenario `lost-server`. Every other one aims at the leader of etcd. */
+export function planLostServer(
+  seed: number,
+  round: number,
+  { servers }: LabLayout,
+): readonly TimedFault[] {
+  const random = randomFor(seed, 'lost-server', round);
+  return undisturbedLoss(random, round % 2 === 1 ? 'leader' : whole(random, 1, servers));
+}
+
+function undisturbedLoss(random: Random, machine: number | 'leader'): readonly TimedFault[] {
+  // Leases are renewed every 2 s, and the loss may come at any moment in between.
+  const atMs = calmBeforeMs + whole(random, 100, 2100);
+  const kind = random.pick(lossFaults);
+  const fault: PlannedFault =
+    machine === 'leader'
+      ? { kind: `leader-${kind}`, forMs: lossMs }
+      : { kind, machine, forMs: lossMs };
+  return [{ atMs, fault }];
+}
+
+/** Whether a round has nothing but the loss of one machine, late and long enough for all bounds. */
+export function isLossRound([first, ...others]: readonly TimedFault[]): boolean {
+  if (first === undefined || others.length > 0 || first.atMs < calmBeforeMs) return false;
+  const { fault } = first;
+  return (isLoss(fault) || aimsAtLeader(fault)) && fault.forMs >= lossMs;
 }
 
 /** Returns when the last fault ends, in ms after the start of the round. */
@@ -59,6 +88,15 @@ export function impossibleFaults(
     if (fault.kind === 'soft-reboot' && !layout.hasSoftReboot) {
       found.push('soft-reboot: the systemd of the machines is too old; use --system trixie');
     }
+    if (layout.servers > 0 && fault.kind.startsWith('etcd-cut')) {
+      found.push(`${fault.kind}: a member of etcd has the cable of its server`);
+    }
+    if (layout.servers === 0 && aimsAtLeader(fault)) {
+      found.push(`${fault.kind}: no machine runs a member of etcd; use --shape installed`);
+    }
+    for (const other of faults.filter((each) => collide(fault, each.fault, layout))) {
+      found.push(`${fault.kind}: its server may have ${other.fault.kind} in the same round`);
+    }
     const isLink = linkFaults.some((kind) => kind === fault.kind);
     for (const machine of isLink ? machinesOf(fault) : []) {
       if (!layout.proxied.includes(machine)) {
@@ -67,6 +105,20 @@ export function impossibleFaults(
     }
     return found;
   });
+}
+
+/** Faults during which the lab cannot run commands in the machine. */
+const paralysing = ['power-cut', 'poweroff', 'reboot', 'soft-reboot', 'hang'];
+
+/** Whether a fault of etcd or of its leader needs a server that the other fault may take away. */
+function collide(fault: PlannedFault, other: PlannedFault, { servers }: LabLayout): boolean {
+  const taken = machinesOf(other).filter((machine) => machine <= servers);
+  if (aimsAtLeader(fault)) {
+    const isOfEtcd = other.kind.startsWith('etcd-') || aimsAtLeader(other);
+    return other !== fault && (taken.length > 0 || isOfEtcd);
+  }
+  if (!fault.kind.startsWith('etcd-') || !paralysing.includes(other.kind)) return false;
+  return 'member' in fault ? taken.includes(fault.member) : taken.length > 0;
 }
 
 function machineFault(random: Random, machine: number, layout: LabLayout): Fault {
@@ -80,10 +132,12 @@ function machineFault(random: Random, machine: number, layout: LabLayout): Fault
   return { kind: random.pick(machineFaults), machine, forMs: duration(random) };
 }
 
-function etcdFault(random: Random, { members }: LabLayout): Fault {
+function etcdFault(random: Random, { members, servers }: LabLayout): PlannedFault {
+  if (servers > 0 && random.chance(0.3))
+    return { kind: random.pick(leaderFaults), forMs: duration(random) };
   if (random.chance(0.4)) return { kind: random.pick(storeFaults), forMs: duration(random) };
-  const member = whole(random, 1, members);
-  return { kind: random.pick(memberFaults), member, forMs: duration(random) };
+  const kinds = memberFaults.filter((kind) => servers === 0 || !kind.startsWith('etcd-cut'));
+  return { kind: random.pick(kinds), member: whole(random, 1, members), forMs: duration(random) };
 }
 
 function groupFault(random: Random, { machines }: LabLayout): Fault {

@@ -6,6 +6,7 @@ import type { CastUnit } from '../units.ts';
  */
 export function history(parts: Partial<Evidence> = {}): Evidence {
   return {
+    shape: 'own-etcd',
     cast: [unit()],
     machines: new Map([
       ['id1', 1],
@@ -18,6 +19,7 @@ export function history(parts: Partial<Evidence> = {}): Evidence {
     notes: [],
     requests: [],
     changes: [],
+    elections: [],
     ...parts,
   };
 }

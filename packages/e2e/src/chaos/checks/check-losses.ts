@@ -1,0 +1,67 @@
+import { clockTime } from '../evidence.ts';
+import type { Evidence, Violation } from '../evidence.ts';
+import { describeFault } from '../faults/fault.ts';
+import { longRunning } from '../units.ts';
+import { failoversOf, undisturbedLosses, wasAsked } from './losses.ts';
+import type { UndisturbedLoss } from './losses.ts';
+
+/** F1: after the undisturbed loss of a machine, its units run elsewhere within their bound. */
+export function checkFailovers(evidence: Evidence): Violation[] {
+  return undisturbedLosses(evidence).flatMap((loss) =>
+    failoversOf(evidence, loss).flatMap(({ unit, tookMs, boundMs, elections }) => {
+      if (tookMs !== null && tookMs <= boundMs) return [];
+      const took =
+        tookMs === null ? 'did not run elsewhere' : `ran elsewhere after ${clockTime(tookMs)}`;
+      const why = elections > 1 ? ` with ${elections} elections` : '';
+      const text = `${describeLoss(loss)}: ${unit.name} ${took}; the bound is ${boundMs / 1000} s${why}`;
+      return [{ invariant: 'F1', text }];
+    }),
+  );
+}
+
+/** F2: the undisturbed loss of a machine, and its return, end no unit and no lease of another one. */
+export function checkSurvivors(evidence: Evidence): Violation[] {
+  return undisturbedLosses(evidence).flatMap((loss) =>
+    [...endedUnits(evidence, loss), ...lostLeases(evidence, loss)].map((what) => ({
+      invariant: 'F2',
+      text: `${describeLoss(loss)}: ${what}`,
+    })),
+  );
+}
+
+function endedUnits(evidence: Evidence, loss: UndisturbedLoss): string[] {
+  return evidence.processes.flatMap(({ unit: name, machine, goneAt }) => {
+    const unit = evidence.cast.find((each) => each.name === name);
+    if (unit === undefined || !longRunning.includes(unit.kind)) return [];
+    if (machine === loss.fault.machine || goneAt === null || !isWatched(goneAt, loss)) return [];
+    if (wasAsked(evidence, unit, { from: loss.watched.from, until: goneAt })) return [];
+    return [`${name} ended on machine ${machine} ${since(goneAt, loss)}`];
+  });
+}
+
+/** A machine has lost its lease if its presence is deleted, or written with another lease. */
+function lostLeases({ changes, machines }: Evidence, loss: UndisturbedLoss): string[] {
+  const leases = new Map<string, string | undefined>();
+  return changes.flatMap(({ key, lease, seenAt, revision }) => {
+    const [kind, id = ''] = key.split('/');
+    if (kind !== 'machine') return [];
+    const before = leases.get(id);
+    leases.set(id, lease);
+    const machine = machines.get(id);
+    if (before === undefined || before === lease) return [];
+    if (machine === loss.fault.machine || !isWatched(seenAt, loss)) return [];
+    return [`machine ${machine} lost its lease ${since(seenAt, loss)}, at revision ${revision}`];
+  });
+}
+
+function isWatched(at: number, { watched }: UndisturbedLoss): boolean {
+  return at >= watched.from && at <= watched.until;
+}
+
+function since(at: number, { lost }: UndisturbedLoss): string {
+  return `after ${clockTime(at - lost.from)}`;
+}
+
+function describeLoss({ fault, lost, ledEtcd }: UndisturbedLoss): string {
+  return `${describeFault(fault)} at ${clockTime(lost.from)}${ledEtcd ? ', which led etcd' : ''}`;
+}
