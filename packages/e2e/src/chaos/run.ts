@@ -11,7 +11,8 @@ import { monotonicMs } from './evidence.ts';
 import type { Evidence, Request, Round, Violation } from './evidence.ts';
 import { describeFault } from './faults/fault.ts';
 import type { PastFault, TimedFault } from './faults/fault.ts';
-import { aimFault, injectFault } from './faults/inject-fault.ts';
+import { aimFault } from './faults/aim-fault.ts';
+import { injectFault } from './faults/inject-fault.ts';
 import type { Tools } from './faults/inject-fault.ts';
 import { Links } from './faults/links.ts';
 import { readNotes } from './notes.ts';
@@ -210,7 +211,7 @@ class Run {
       const from = monotonicMs();
       const lost = await injectFault(this.#tools, fault);
       this.#faults.push({ fault, from, until: monotonicMs(), ...(lost === null ? {} : { lost }) });
-      const aim = fault === planned ? '' : ' (the leader of etcd)';
+      const aim = fault === planned ? '' : ` (${planned.kind})`;
       return `${describeFault(fault)}${aim} at ${atMs / 1000} s`;
     } catch (cause) {
       throw new Error(`the lab failed to inject ${describeFault(planned)}`, { cause });

@@ -25,7 +25,7 @@ export interface LabLayout {
 }
 
 /** The number of etcd's members in both shapes. */
-export const members = 3;
+const members = 3;
 
 /** Returns the number of machines that run a member of etcd. */
 export function serversIn(shape: Shape): number {

@@ -15,7 +15,8 @@ export type Fault =
   | { readonly kind: StoreFault; readonly forMs: number };
 
 /** A fault of a schedule. It may name its machine only by the part that it plays. */
-export type PlannedFault = Fault | { readonly kind: LeaderFault; readonly forMs: number };
+export type PlannedFault =
+  Fault | { readonly kind: keyof typeof aimedFaults; readonly forMs: number };
 
 /** Faults of one machine that last for a while. A server takes its member of etcd with it. */
 export const machineFaults = [
@@ -50,25 +51,23 @@ export function isLoss(fault: PlannedFault): fault is Loss {
   return lossFaults.some((kind) => kind === fault.kind);
 }
 
-/** Faults of the server whose member leads etcd when they begin. */
-export const leaderFaults = [
-  'leader-power-cut',
-  'leader-cut',
-  'leader-hang',
-  'leader-poweroff',
-] as const;
-type LeaderFault = (typeof leaderFaults)[number];
+/**
+ * Faults that find their server when they begin, and what they do to it. The member of the `leader`
+ * leads etcd. The `follower` is that of the others which has the most units: a server that was lost
+ * before has none that could move.
+ */
+export const aimedFaults = {
+  'leader-power-cut': ['leader', 'power-cut'],
+  'leader-cut': ['leader', 'cut'],
+  'leader-hang': ['leader', 'hang'],
+  'leader-poweroff': ['leader', 'poweroff'],
+  'follower-power-cut': ['follower', 'power-cut'],
+  'follower-cut': ['follower', 'cut'],
+  'follower-hang': ['follower', 'hang'],
+} as const satisfies Record<string, readonly ['leader' | 'follower', MachineFault]>;
 
-/** What each of them does to that server. */
-export const leaderFaultKinds = {
-  'leader-power-cut': 'power-cut',
-  'leader-cut': 'cut',
-  'leader-hang': 'hang',
-  'leader-poweroff': 'poweroff',
-} as const satisfies Record<LeaderFault, MachineFault>;
-
-export function aimsAtLeader(fault: PlannedFault): fault is Exclude<PlannedFault, Fault> {
-  return fault.kind in leaderFaultKinds;
+export function isAimed(fault: PlannedFault): fault is Exclude<PlannedFault, Fault> {
+  return fault.kind in aimedFaults;
 }
 
 /** Faults of the connection between one machine and etcd. The machine must use the proxy. */

@@ -2,8 +2,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster } from '../../cluster.ts';
 import { waitFor } from '../../lab.ts';
 import { monotonicMs } from '../evidence.ts';
-import { aimsAtLeader, isLoss, leaderFaultKinds } from './fault.ts';
-import type { Fault, Loss, PlannedFault, Span } from './fault.ts';
+import { isLoss } from './fault.ts';
+import type { Fault, Loss, Span } from './fault.ts';
 import type { Links } from './links.ts';
 import type { StoreAccess } from '../store-access.ts';
 import type { StoreRecorder } from '../store-recorder.ts';
@@ -14,20 +14,6 @@ export interface Tools {
   readonly links: Links;
   readonly store: StoreAccess;
   readonly recorder: StoreRecorder;
-}
-
-/** Gives a fault that aims at etcd's leader its machine. @throws if etcd has no leader for 30 s */
-export async function aimFault({ store }: Tools, fault: PlannedFault): Promise<Fault> {
-  if (!aimsAtLeader(fault)) return fault;
-  const machine = await waitFor<number>(
-    'etcd to have a leader',
-    async () => {
-      const value = await store.leader();
-      return value === null ? { done: false, saw: 'no member leads' } : { done: true, value };
-    },
-    30_000,
-  );
-  return { kind: leaderFaultKinds[fault.kind], machine, forMs: fault.forMs };
 }
 
 /**

@@ -44,7 +44,7 @@ test('faults and requests depend only on the seed and the round', () => {
 
 test.each([
   ['own-etcd', 28, world],
-  ['installed', 24, installed],
+  ['installed', 27, installed],
 ])('a few hundred rounds of the shape %s have its %i kinds of faults', (_, count, layout) => {
   const rounds = Array.from({ length: 600 }, (_, round) => planFaults(1, round, layout));
   expect(new Set(rounds.flat().map(({ fault }) => fault.kind)).size).toBe(count);
@@ -55,9 +55,7 @@ test('every fourth round is an undisturbed loss, and so is every round of lost-s
     fc.property(fc.nat(), fc.nat(250), (seed, n) => {
       expect(isLossRound(planFaults(seed, 4 * n + 2, installed))).toBe(true);
       expect(isLossRound(planFaults(seed, 4 * n + 2, world))).toBe(true);
-      const faults = planLostServer(seed, n, installed);
-      expect(isLossRound(faults)).toBe(true);
-      expect(faults.flatMap(({ fault }) => machinesOf(fault)).filter((m) => m > 3)).toEqual([]);
+      expect(isLossRound(planLostServer(seed, n))).toBe(true);
     }),
   );
 });

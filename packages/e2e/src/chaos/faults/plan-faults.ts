@@ -1,4 +1,4 @@
-import { aimsAtLeader, calmBeforeMs, groupFaults, isLoss, leaderFaults } from './fault.ts';
+import { calmBeforeMs, groupFaults, isAimed, isLoss } from './fault.ts';
 import { linkFaults, lossFaults, machineFaults, machinesOf, memberFaults } from './fault.ts';
 import { singleFaults, storeFaults } from './fault.ts';
 import type { Fault, PlannedFault, TimedFault } from './fault.ts';
@@ -20,8 +20,10 @@ const lossMs = 26_000;
 export function planFaults(seed: number, round: number, layout: LabLayout): readonly TimedFault[] {
   const random = randomFor(seed, 'faults', round);
   if (round % 4 === 2) {
-    const isLeader = layout.servers > 0 && random.chance(0.4);
-    return undisturbedLoss(random, isLeader ? 'leader' : whole(random, 1, layout.machines));
+    const { servers, machines } = layout;
+    const withoutMember = whole(random, servers + 1, machines);
+    const targets = ['leader', 'leader', 'follower', withoutMember] as const;
+    return undisturbedLoss(random, servers > 0 ? random.pick(targets) : withoutMember);
   }
   if (random.chance(0.1))
     return [{ atMs: whole(random, 0, 3000), fault: groupFault(random, layout) }];
@@ -39,23 +41,22 @@ export function planFaults(seed: number, round: number, layout: LabLayout): read
 }
 
 /** Draws a round of the scenario `lost-server`. Every other one aims at the leader of etcd. */
-export function planLostServer(
-  seed: number,
-  round: number,
-  { servers }: LabLayout,
-): readonly TimedFault[] {
+export function planLostServer(seed: number, round: number): readonly TimedFault[] {
   const random = randomFor(seed, 'lost-server', round);
-  return undisturbedLoss(random, round % 2 === 1 ? 'leader' : whole(random, 1, servers));
+  return undisturbedLoss(random, round % 2 === 1 ? 'leader' : 'follower');
 }
 
-function undisturbedLoss(random: Random, machine: number | 'leader'): readonly TimedFault[] {
+function undisturbedLoss(
+  random: Random,
+  target: number | 'leader' | 'follower',
+): readonly TimedFault[] {
   // Leases are renewed every 2 s, and the loss may come at any moment in between.
   const atMs = calmBeforeMs + whole(random, 100, 2100);
   const kind = random.pick(lossFaults);
   const fault: PlannedFault =
-    machine === 'leader'
-      ? { kind: `leader-${kind}`, forMs: lossMs }
-      : { kind, machine, forMs: lossMs };
+    typeof target === 'number'
+      ? { kind, machine: target, forMs: lossMs }
+      : { kind: `${target}-${kind}`, forMs: lossMs };
   return [{ atMs, fault }];
 }
 
@@ -63,7 +64,7 @@ function undisturbedLoss(random: Random, machine: number | 'leader'): readonly T
 export function isLossRound([first, ...others]: readonly TimedFault[]): boolean {
   if (first === undefined || others.length > 0 || first.atMs < calmBeforeMs) return false;
   const { fault } = first;
-  return (isLoss(fault) || aimsAtLeader(fault)) && fault.forMs >= lossMs;
+  return (isLoss(fault) || isAimed(fault)) && fault.forMs >= lossMs;
 }
 
 /** Returns when the last fault ends, in ms after the start of the round. */
@@ -91,7 +92,7 @@ export function impossibleFaults(
     if (layout.servers > 0 && fault.kind.startsWith('etcd-cut')) {
       found.push(`${fault.kind}: a member of etcd has the cable of its server`);
     }
-    if (layout.servers === 0 && aimsAtLeader(fault)) {
+    if (layout.servers === 0 && isAimed(fault)) {
       found.push(`${fault.kind}: no machine runs a member of etcd; use --shape installed`);
     }
     for (const other of faults.filter((each) => collide(fault, each.fault, layout))) {
@@ -113,8 +114,8 @@ const paralysing = ['power-cut', 'poweroff', 'reboot', 'soft-reboot', 'hang'];
 /** Whether a fault of etcd or of its leader needs a server that the other fault may take away. */
 function collide(fault: PlannedFault, other: PlannedFault, { servers }: LabLayout): boolean {
   const taken = machinesOf(other).filter((machine) => machine <= servers);
-  if (aimsAtLeader(fault)) {
-    const isOfEtcd = other.kind.startsWith('etcd-') || aimsAtLeader(other);
+  if (isAimed(fault)) {
+    const isOfEtcd = other.kind.startsWith('etcd-') || isAimed(other);
     return other !== fault && (taken.length > 0 || isOfEtcd);
   }
   if (!fault.kind.startsWith('etcd-') || !paralysing.includes(other.kind)) return false;
@@ -134,7 +135,10 @@ function machineFault(random: Random, machine: number, layout: LabLayout): Fault
 
 function etcdFault(random: Random, { members, servers }: LabLayout): PlannedFault {
   if (servers > 0 && random.chance(0.3))
-    return { kind: random.pick(leaderFaults), forMs: duration(random) };
+    return {
+      kind: `leader-${random.pick([...lossFaults, 'poweroff'] as const)}`,
+      forMs: duration(random),
+    };
   if (random.chance(0.4)) return { kind: random.pick(storeFaults), forMs: duration(random) };
   const kinds = memberFaults.filter((kind) => servers === 0 || !kind.startsWith('etcd-cut'));
   return { kind: random.pick(kinds), member: whole(random, 1, members), forMs: duration(random) };
