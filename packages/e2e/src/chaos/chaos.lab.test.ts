@@ -32,9 +32,9 @@ test('a round of faults in the installed cluster causes no violation', async () 
   expect(evidence.faults).toHaveLength(faults.length);
   expect(evidence.requests.filter(({ outcome }) => outcome === 'done').length).toBeGreaterThan(5);
   expect(countsOf(evidence).join('\n')).toMatch(/[1-9]\d* moves/);
-  // The checks of undisturbed losses would pass silently without elections and leases.
+  // The checks of undisturbed losses would pass silently without elections and deletions.
   expect(evidence.elections.length).toBeGreaterThan(1);
   expect(
-    evidence.changes.some(({ key, lease }) => key.startsWith('machine/') && lease !== undefined),
+    evidence.changes.some(({ key, record }) => key.startsWith('machine/') && record === null),
   ).toBe(true);
 });

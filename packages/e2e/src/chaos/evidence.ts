@@ -117,8 +117,6 @@ export interface StoreChange {
   readonly record: Readonly<Record<string, unknown>> | null;
   /** The revision at which the key was created; 0: the key was deleted. */
   readonly createRevision: number;
-  /** The id of the key's lease. Absent: it has none, or was deleted. */
-  readonly lease?: string;
   /** When this process got the change from its watch. */
   readonly seenAt: number;
 }

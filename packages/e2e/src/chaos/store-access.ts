@@ -178,9 +178,8 @@ function recordOf(kv: IKeyValue): StoredRecord {
   const record: Record<string, unknown> = key.startsWith('file/')
     ? {}
     : JSON.parse(kv.value.toString());
-  const lease = kv.lease === '0' ? {} : { lease: kv.lease };
   const revision = Number(kv.mod_revision);
-  return { revision, key, record, createRevision: Number(kv.create_revision), ...lease };
+  return { revision, key, record, createRevision: Number(kv.create_revision) };
 }
 
 function keyOf({ key }: IKeyValue): string {

@@ -123,7 +123,7 @@ describe('F1: failovers', () => {
 });
 
 describe('F2: the other machines', () => {
-  const present = wrote(1, 'machine/id2', {}, { lease: '7' });
+  const present = wrote(1, 'machine/id2', {});
 
   test.each<[string, Partial<Evidence>, string]>([
     ['a unit ends', { processes: [ran(2, [0, 24])] }, 'a.service ended on machine 2 after 4.00 s'],
@@ -147,11 +147,6 @@ describe('F2: the other machines', () => {
       { changes: [present, wrote(55, 'machine/id2', null)] },
       'machine 2 lost its lease',
     ],
-    [
-      'a presence gets another lease',
-      { changes: [present, wrote(30, 'machine/id2', {}, { lease: '8' })] },
-      'machine 2 lost its lease',
-    ],
   ])('%s: noticed', (_, parts, text) => {
     expect(checkSurvivors(lost(parts))).toEqual([
       { invariant: 'F2', text: expect.stringContaining(text) },
@@ -170,10 +165,7 @@ describe('F2: the other machines', () => {
       'the lost machine loses its lease',
       { changes: [{ ...present, key: 'machine/id1' }, wrote(28, 'machine/id1', null)] },
     ],
-    [
-      'a presence is written with the same lease',
-      { changes: [present, wrote(30, 'machine/id2', {}, { lease: '7' })] },
-    ],
+    ['a presence is written again', { changes: [present, wrote(30, 'machine/id2', {})] }],
     [
       'a unit ends on request',
       {

@@ -39,16 +39,15 @@ function endedUnits(evidence: Evidence, loss: UndisturbedLoss): string[] {
   });
 }
 
-/** A machine has lost its lease if its presence is deleted, or written with another lease. */
+/**
+ * A machine has lost its lease if its presence is deleted. After an election it may move its
+ * presence to a new lease, which is no loss.
+ */
 function lostLeases({ changes, machines }: Evidence, loss: UndisturbedLoss): string[] {
-  const leases = new Map<string, string | undefined>();
-  return changes.flatMap(({ key, lease, seenAt, revision }) => {
+  return changes.flatMap(({ key, record, seenAt, revision }) => {
     const [kind, id = ''] = key.split('/');
-    if (kind !== 'machine') return [];
-    const before = leases.get(id);
-    leases.set(id, lease);
+    if (kind !== 'machine' || record !== null) return [];
     const machine = machines.get(id);
-    if (before === undefined || before === lease) return [];
     if (machine === loss.fault.machine || !isWatched(seenAt, loss)) return [];
     return [`machine ${machine} lost its lease ${since(seenAt, loss)}, at revision ${revision}`];
   });
