@@ -46,7 +46,10 @@ export async function lostServerRows(lab: Lab, { rounds, add }: LostServerOption
 /** Loses a machine at a random time between two renewals of its lease. */
 export async function measureLoss(loss: ServerLoss, options: LossOptions): Promise<Loss> {
   const found = await loss.round({ ...options, before: () => pause(Math.random() * renewEveryMs) });
-  const lines = [`${options.fault}: moved after ${seconds(found.movedMs)}`, ...found.harms];
+  const lines = [
+    `${options.fault}: moved after ${seconds(found.movedMs)}, elections of etcd: ${found.elections}`,
+    ...found.harms,
+  ];
   for (const line of lines) process.stderr.write(`bench: ${line}\n`);
   return found;
 }

@@ -13,6 +13,8 @@ export interface Loss {
   readonly leaseMs: number;
   /** The ms from the fault until all its units were active on other machines. */
   readonly movedMs: number;
+  /** How many elections etcd has held until then. More than one means a split vote. */
+  readonly elections: number;
   /** One sentence for each harm to another machine, until the lost one was back. */
   readonly harms: readonly string[];
 }
@@ -73,16 +75,18 @@ export class ServerLoss {
     await this.#letTake(survivors, 'yes');
     const observe = (): Promise<string[][]> => Promise.all(survivors.map((m) => this.#facts(m)));
     const known = new Set((await observe()).flat());
+    const term = await this.#raftTerm(via);
     await before?.();
     const began = performance.now();
     await this.#inject(fault, victim);
     const { leaseAt, movedAt } = await this.#untilMoved(names, victim, via);
+    const elections = (await this.#raftTerm(via)) - term;
     await meanwhile?.(survivors);
     await this.#repair(fault, victim, via);
     await cluster.destroy(names, via);
     await this.#letTake([...this.#ids.keys()], null);
     const harms = (await observe()).flat().filter((fact) => !known.has(fact));
-    return { leaseMs: leaseAt - began, movedMs: movedAt - began, harms };
+    return { leaseMs: leaseAt - began, movedMs: movedAt - began, elections, harms };
   }
 
   /** Returns a machine that leads what is asked for. etcd's leader is changed to that end. */
@@ -97,15 +101,21 @@ export class ServerLoss {
     return victim;
   }
 
+  async #member(member: number): Promise<{ id: string; isLeader: boolean; raftTerm: number }> {
+    const status = await this.#cluster.lab.etcdctl(member, 'endpoint', 'status');
+    const [, id = '', , , isLeader, , term] = status.split(', ');
+    return { id, isLeader: isLeader === 'true', raftTerm: Number(term) };
+  }
+
+  async #raftTerm(server: number): Promise<number> {
+    return (await this.#member(this.#servers === 0 ? 1 : server)).raftTerm;
+  }
+
   async #makeEtcdLeader(member: number): Promise<void> {
     const { lab } = this.#cluster;
-    const all = Array.from({ length: this.#servers }, async (_, i) => {
-      const [, id = '', , , isLeader] = (await lab.etcdctl(i + 1, 'endpoint', 'status')).split(
-        ', ',
-      );
-      return { id, isLeader: isLeader === 'true' };
-    });
-    const members = await Promise.all(all);
+    const members = await Promise.all(
+      Array.from({ length: this.#servers }, (_, i) => this.#member(i + 1)),
+    );
     const from = members.findIndex(({ isLeader }) => isLeader) + 1;
     if (from !== member) await lab.etcdctl(from, 'move-leader', members[member - 1]?.id ?? '');
   }
