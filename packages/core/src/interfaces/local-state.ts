@@ -47,6 +47,8 @@ export interface LeaseRecord {
    * belongs to this machine, and not to a clone with the same machine-id.
    */
   readonly token: string;
+  /** etcd's raft term when the lease was granted. Absent: an older musterd has written this. */
+  readonly raftTerm?: number;
 }
 
 /**

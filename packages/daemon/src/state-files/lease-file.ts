@@ -30,9 +30,10 @@ export class FileLeaseStore implements LeaseStore {
 
 function parseLeaseRecord(value: unknown): LeaseRecord | null {
   if (!isRecord(value)) return null;
-  const { leaseId, bootId, token } = value;
+  const { leaseId, bootId, token, raftTerm } = value;
   if (typeof leaseId !== 'string' || typeof bootId !== 'string' || typeof token !== 'string') {
     return null;
   }
-  return [leaseId, bootId, token].includes('') ? null : { leaseId, bootId, token };
+  if ([leaseId, bootId, token].includes('')) return null;
+  return { leaseId, bootId, token, ...(typeof raftTerm === 'number' ? { raftTerm } : {}) };
 }

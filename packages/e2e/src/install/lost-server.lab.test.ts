@@ -2,6 +2,7 @@ import { Cluster } from '../cluster.ts';
 import { Lab } from '../lab.ts';
 import { runAllCommands } from './all-commands.ts';
 import type { CommandRun } from './all-commands.ts';
+import { untilText } from './fresh-machines.ts';
 import { ServerLoss } from './server-loss.ts';
 import type { Loss } from './server-loss.ts';
 import { sequenceIn } from './testing/sequence.ts';
@@ -25,6 +26,7 @@ afterAll(() => lab.down());
 step('init and join make the cluster', async () => {
   loss = await ServerLoss.prepare(await Cluster.up(4, { servers: 3 }, lab));
   expect((await lab.etcdctl(1, 'member', 'list')).match(/started.*false/g)).toHaveLength(3);
+  await untilText(() => lab.sh(3, 'journalctl -qu musterd -o cat'), /own member of etcd is well/);
 });
 
 step('while the leading server is off, all commands work and the others are unharmed', async () => {

@@ -6,6 +6,7 @@ import { get, oneKey } from '../store/store.ts';
 import { startEtcdCluster } from '../testing/etcd-cluster.ts';
 import type { TestEtcdCluster } from '../testing/etcd-cluster.ts';
 import { facts, until } from '../testing/fixture.ts';
+import { startProxy } from '../testing/proxy.ts';
 import { EtcdStore } from './etcd-store.ts';
 
 jest.setTimeout(90_000);
@@ -72,3 +73,24 @@ test.each(['is killed', 'hangs'])(
     }
   },
 );
+
+test('a server uses the member at its own address', async () => {
+  const hosts = ['127.0.0.2', '127.0.0.3', '127.0.0.4'];
+  const proxies = await Promise.all(
+    hosts.map((host, i) => startProxy(etcd.endpoints[i] ?? '', host)),
+  );
+  const endpoints = proxies.map(({ endpoint }) => endpoint);
+  const store = new EtcdStore({ endpoints, ownAddress: '127.0.0.3' });
+  try {
+    for (let i = 0; i < 20; i += 1) await store.txn({ success: [get(oneKey('/a'))] });
+    expect(proxies.map((proxy) => proxy.received() > 0)).toEqual([false, true, false]);
+    proxies[1]?.block(true);
+    await store.txn({ success: [get(oneKey('/a'))] });
+    expect(store.members.hostInUse()).not.toBe('127.0.0.3');
+    proxies[1]?.block(false);
+    await until('its own member again', () => store.members.hostInUse() === '127.0.0.3');
+  } finally {
+    await store.close();
+    await Promise.all(proxies.map((proxy) => proxy.close()));
+  }
+});

@@ -56,6 +56,8 @@ export class MemberProbe implements StoreMembers {
     try {
       const end = performance.now() + limitMs;
       const members = await this.#list(connect);
+      for (const id of this.#silent)
+        if (!members.some(({ ID }) => ID === id)) this.#silent.delete(id);
       // A member may advertise an address that is of no use here, so the id in the answer decides.
       const advertised = members.flatMap(({ clientURLs }) => clientURLs.filter(isRemote));
       const urls = [...new Set([...this.#options.endpoints(), ...advertised])];

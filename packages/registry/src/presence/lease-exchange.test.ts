@@ -111,9 +111,33 @@ test('a disk that is full keeps the machine on its lease, until there is space',
   elect({ answers: false });
   await clock.advance(30_000);
   expect(await read(presenceKey)).toEqual(before.presence);
+  expect(save.mock.calls.length).toBeLessThan(10);
   save.mockRestore();
+  await clock.advance(13_000);
+  await expectToSurviveFormerLeader();
+});
+
+test('a musterd that is restarted right after the election takes a new lease, too', async () => {
+  await registry.presence.close();
+  elect({ answers: false });
+  const former = registry;
+  registry = open(clock);
+  void registry.presence.register(facts('a'), { ttlSeconds: 8, leaseStore });
+  void former.close();
   await clock.advance(3_000);
   await expectToSurviveFormerLeader();
+});
+
+test('a stop during the exchange leaves the machine and its states parked', async () => {
+  intercept = (txn) => {
+    void registry.presence.park(600);
+    return direct.txn(txn);
+  };
+  elect({ answers: false });
+  await clock.advance(60_000);
+  const { lease, value } = await read(presenceKey);
+  expect(JSON.parse(value)).toMatchObject({ awaySince: expect.any(Number) });
+  expect(await read(stateKey)).toMatchObject({ lease });
 });
 
 test('a record that changes meanwhile keeps its change', async () => {

@@ -1,3 +1,4 @@
+import { backoffMs } from '@muster/core';
 import { moveStatesToLease } from './move-records.ts';
 import type { RegisterOptions, Session } from './presence-options.ts';
 import type { RegistrationParts } from './registration.ts';
@@ -12,10 +13,14 @@ export interface SessionHolder {
   readonly end: (session: Session, reason: string) => void;
 }
 
-/** A former leader of etcd takes this machine's lease for expired 6 s after it has stopped. */
+/**
+ * A paused leader of etcd takes the lease for expired after 6 s at the earliest. The election and
+ * the next renewal need up to 4.5 s of that, so the probe must be short.
+ */
 const probeLimitMs = 1000;
 /** The agent writes its states again when the session changes, normally within this time. */
 const republishMs = 1000;
+const maxRetryMs = 10_000;
 
 /**
  * Moves the machine to a new lease if etcd has a new leader and a member is silent. That member may
@@ -32,6 +37,9 @@ export class LeaseExchange {
   #safeTerm = 0;
   /** When the new lease was requested, as long as the presence may be on either of the two. */
   #newLeaseAt = Infinity;
+  #attempts = 0;
+  /** Boot-clock ms before which a failed exchange is not repeated. */
+  #retryAt = -Infinity;
   #running: Promise<void> = Promise.resolve();
 
   constructor(parts: RegistrationParts, session: SessionHolder) {
@@ -45,12 +53,15 @@ export class LeaseExchange {
     return this.#isDue(session);
   }
 
-  /** Returns the time from which a renewal of the old lease counts. The new one ends earlier. */
+  /**
+   * Returns the time from which an answered renewal counts. During an exchange the presence may
+   * already be on the new lease, which that renewal has not extended.
+   */
   limit(sentAt: number): number {
     return Math.min(sentAt, this.#newLeaseAt);
   }
 
-  /** Never rejects. After a failure, the next renewal makes it due again. */
+  /** Never rejects. If the presence was not moved, a later renewal makes it due again. */
   runIfDue(options: RegisterOptions): Promise<void> {
     const session = this.#session.current();
     if (session === null || !this.#isDue(session)) return Promise.resolve();
@@ -66,12 +77,16 @@ export class LeaseExchange {
   }
 
   #isDue({ raftTerm }: Session): boolean {
-    return this.#seenTerm > Math.max(raftTerm, this.#safeTerm);
+    const isExposed = this.#seenTerm > Math.max(raftTerm, this.#safeTerm);
+    if (!isExposed) this.#attempts = 0;
+    return isExposed && this.#parts.clock.monotonic() >= this.#retryAt;
   }
 
   async #run(old: Session, options: RegisterOptions): Promise<void> {
     const { store, keys, machineId, clock, log, closing } = this.#parts;
     const raftTerm = this.#seenTerm;
+    this.#attempts += 1;
+    this.#retryAt = clock.monotonic() + backoffMs(this.#attempts, 500, maxRetryMs);
     if (await this.#doAllAnswer()) {
       this.#safeTerm = raftTerm;
       return;
@@ -103,8 +118,8 @@ export class LeaseExchange {
     await identity.ensure();
     const sentAt = clock.monotonic();
     const { lease, raftTerm = 0 } = await store.grantLease(old.ttlMs / 1000);
-    // From now on, no registration resumes the old lease, which a late write could still replace.
-    await leaseStore.save({ leaseId: lease, bootId: facts().bootId, token: old.token });
+    // A registration must not resume the old lease, because the write below may arrive late.
+    await leaseStore.save({ leaseId: lease, bootId: facts().bootId, token: old.token, raftTerm });
     const { stored } = (await record.read()) ?? {};
     // A lease that is this old would leave no time for its first renewal.
     const isStale = clock.monotonic() - sentAt > old.ttlMs / 8;

@@ -43,6 +43,6 @@ export interface Session {
   readonly sentAt: number;
   /** Revision of the presence record when the session began. */
   readonly registeredAt: Revision;
-  /** etcd's raft term when the session began. 0: the store does not report it. */
+  /** etcd's raft term when the lease was granted. 0: the store does not report it. */
   readonly raftTerm: number;
 }

@@ -37,7 +37,7 @@ export async function resumeLease(
     ttlMs,
     sentAt: sentAt + renewal.sentAfterMs,
     registeredAt: present.stored.modRevision,
-    raftTerm: renewal.raftTerm ?? 0,
+    raftTerm: saved.raftTerm ?? renewal.raftTerm ?? 0,
   };
   if (!(await parts.record.write(session, facts, present))) return null;
   log.info({ lease: session.lease }, 'took over the lease of the previous musterd process');
@@ -66,9 +66,9 @@ export async function registerOnNewLease(
   const sentAt = clock.monotonic();
   const granted = await store.grantLease(ttlSeconds);
   const token = newNonce();
-  const { lease } = granted;
+  const { lease, raftTerm = 0 } = granted;
   const ttlMs = granted.ttlSeconds * 1000;
-  await leaseStore.save({ leaseId: lease, bootId: facts.bootId, token });
+  await leaseStore.save({ leaseId: lease, bootId: facts.bootId, token, raftTerm });
   // After a graceful stop the lease was longer. Listeners need the new term before it applies.
   await parts.listeners.notifyBefore({ sentAt, ttlMs });
   const key = keys.machine(machineId);
@@ -89,5 +89,5 @@ export async function registerOnNewLease(
   }
   log.info({ lease, ttlSeconds: granted.ttlSeconds }, 'registered this machine');
   await parts.record.endFormerBoot(present, bootId);
-  return { lease, token, ttlMs, sentAt, registeredAt: revision, raftTerm: granted.raftTerm ?? 0 };
+  return { lease, token, ttlMs, sentAt, registeredAt: revision, raftTerm };
 }

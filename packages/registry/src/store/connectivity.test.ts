@@ -56,39 +56,76 @@ test.each<[string, Error, boolean]>([
   expect(contact.answeredAt() !== null).toBe(isAnswer);
 });
 
-describe('while etcd elects a leader', () => {
+test('a broken watch is no outage, but the store is checked before and after its next answer', async () => {
+  await answers(2);
+  const before = contact.interruptions;
+  contact.disturbed();
+  expect(contact.interruptions).toBe(before + 1);
+  await answers(4);
+  expect(contact.interruptions).toBe(before + 2);
+  expect(contact.unbrokenSince()).toBe(2_000);
+});
+
+describe('after a missed renewal', () => {
   const changes: boolean[] = [];
-  const renew = (): Promise<unknown> =>
-    contact.recordRenewal(Promise.resolve({ ttlSeconds: 8, revision: 1, sentAfterMs: 0 }));
+  const renewAfter = async (ms: number, raftTerm: number): Promise<void> => {
+    await clock.advance(ms);
+    const renewal = { ttlSeconds: 8, revision: 1, sentAfterMs: 0, raftTerm };
+    await contact.recordRenewal(Promise.resolve(renewal));
+  };
   const miss = (): Promise<unknown> =>
     contact.recordRenewal(Promise.reject(new NoAnswerError('no'))).catch(() => undefined);
   const begin = async (ttlMs: number): Promise<void> => {
     changes.length = 0;
     contact = new ConnectivityTracker(clock, (is) => changes.push(is), renewalGraceMs(ttlMs));
-    await renew();
+    await renewAfter(0, 2);
     await clock.advance(4_000);
     await miss();
+    expect(contact.unbrokenSince()).toBeNull();
   };
 
-  test('a missed renewal and a broken watch are no outage, but the store is checked', async () => {
+  test('an election was no outage', async () => {
     await begin(8_000);
-    const before = contact.interruptions;
-    contact.disturbed();
+    await renewAfter(500, 3);
     expect(contact.unbrokenSince()).toBe(0);
-    await clock.advance(500);
-    await renew();
-    await answers(10);
-    expect(contact.unbrokenSince()).toBe(0);
-    expect(contact.interruptions).toBe(before + 1);
     expect(changes).toEqual([true]);
   });
 
-  test('a gap that could cost a healthy machine its lease is an outage at once', async () => {
+  test('the election may show only in the second answer', async () => {
     await begin(8_000);
-    await clock.advance(1_001);
-    expect(contact.unbrokenSince()).toBeNull();
-    await renew();
-    expect(contact.unbrokenSince()).toBe(5_001);
+    await renewAfter(500, 2);
+    await renewAfter(2_000, 3);
+    expect(contact.unbrokenSince()).toBe(0);
+  });
+
+  test('a renewal that fails just after the election is forgiven as well', async () => {
+    await begin(8_000);
+    const late = contact.recordRenewal(
+      clock
+        .sleep(600, new AbortController().signal)
+        .then(() => Promise.reject(new NoAnswerError('no'))),
+    );
+    late.catch(() => undefined);
+    await renewAfter(500, 3);
+    await renewAfter(500, 3);
+    expect(contact.unbrokenSince()).toBe(0);
+  });
+
+  test('a gap without an election breaks the contact, whatever happens later', async () => {
+    await begin(8_000);
+    await renewAfter(500, 2);
+    await renewAfter(2_000, 2);
+    await renewAfter(2_000, 3);
+    expect(contact.unbrokenSince()).toBe(4_500);
+  });
+
+  test.each([
+    [8_000, 1_001],
+    [4_000, 1],
+  ])('with a ttl of %d ms, a longer gap breaks it despite an election', async (ttlMs, ms) => {
+    await begin(ttlMs);
+    await renewAfter(ms, 3);
+    expect(contact.unbrokenSince()).toBe(4_000 + ms);
   });
 
   test('answers to other calls do not make up for renewals', async () => {
@@ -97,10 +134,5 @@ describe('while etcd elects a leader', () => {
     await miss();
     expect(contact.unbrokenSince()).toBeNull();
     expect(changes).toEqual([true, false]);
-  });
-
-  test('a short ttl leaves no room for a missed renewal', async () => {
-    await begin(4_000);
-    expect(contact.unbrokenSince()).toBeNull();
   });
 });

@@ -1,7 +1,7 @@
 import type { Clock, Revision, StoreConnectivity, Unsubscribe } from '@muster/core';
 import { StoreFullError, StoreUnavailableError } from '@muster/core';
 import { AnswerTooLargeError, CompactedError, LeaseGoneError, NoAnswerError } from './store.ts';
-import type { Renewal, Store, Watch, WatchListener, WatchRange } from './store.ts';
+import type { Grant, Renewal, Store, Watch, WatchListener, WatchRange } from './store.ts';
 
 /**
  * A process that is registered or leads renews a lease at least every 2 s. After a longer gap
@@ -10,18 +10,30 @@ import type { Renewal, Store, Watch, WatchListener, WatchRange } from './store.t
  */
 const maxGapMs = 5_000;
 
+/** A member may answer one renewal with the former raft term. The next one follows within this time. */
+const termLagMs = 2_500;
+
 /**
- * Returns how long renewals may go unanswered without an outage, counted from the last answered one.
- * No healthy machine loses its lease in such a gap: its own last renewal was at most 2 s before,
- * and it has 1 s for the next. With the default ttl, this is longer than an election of etcd.
+ * Returns how long an election of etcd may hold up renewals, counted from the last answered one. A
+ * longer gap is an outage: a healthy machine whose last renewal was 2 s earlier, and which needs 1 s
+ * for the next, might have lost its lease.
  */
 export function renewalGraceMs(machineTtlMs: number): number {
   return Math.min(maxGapMs, machineTtlMs - 3000);
 }
 
+/** Contact that a missed renewal has ended. It counts as unbroken if an election was the cause. */
+interface Paused {
+  readonly since: number;
+  readonly raftTerm: number;
+  /** When the first renewal was answered again. */
+  resumedAt?: number;
+}
+
 /**
  * Tracks whether the store answers, and passes on the revision that its answers contain. The loss of
- * one member of etcd breaks watches and delays renewals. Neither is an outage yet.
+ * one member of etcd breaks watches, and an election delays renewals. Neither is an outage. A gap of
+ * the same length in the network is one, because only an election extends all leases.
  */
 export class ConnectivityTracker implements StoreConnectivity {
   readonly #clock: Clock;
@@ -33,7 +45,8 @@ export class ConnectivityTracker implements StoreConnectivity {
   #isDisturbed = false;
   /** When a lease was last granted or renewed. */
   #renewedAt = -Infinity;
-  #hasMissedRenewal = false;
+  #raftTerm = 0;
+  #paused: Paused | null = null;
   #answeredAt: number | null = null;
   /** The last value passed to `onChange`. null: there was no answer and no failure yet. */
   #isUnbroken: boolean | null = null;
@@ -55,7 +68,7 @@ export class ConnectivityTracker implements StoreConnectivity {
   }
 
   unbrokenSince(): number | null {
-    return this.#hasMissedRenewal && this.#isGraceOver() ? null : this.#since;
+    return this.#since;
   }
 
   answeredAt(): number | null {
@@ -63,8 +76,8 @@ export class ConnectivityTracker implements StoreConnectivity {
   }
 
   /**
-   * How often the store has answered after a failure or a gap. When this number grows, another store
-   * may be answering, so its identity has to be checked again.
+   * Grows when a watch breaks, and when the store answers after that, a failure or a gap. Another
+   * store may be answering then, so its identity has to be checked again.
    */
   get interruptions(): number {
     return this.#interruptions;
@@ -74,11 +87,8 @@ export class ConnectivityTracker implements StoreConnectivity {
     const now = this.#clock.monotonic();
     const gapMs = now - (this.#answeredAt ?? now);
     this.#answeredAt = now;
-    const isNew = this.unbrokenSince() === null || gapMs > maxGapMs;
-    if (isNew) {
-      this.#since = now;
-      this.#hasMissedRenewal = false;
-    }
+    const isNew = this.#since === null || gapMs > maxGapMs;
+    if (isNew) this.#since = now;
     if (isNew || this.#isDisturbed) this.#interruptions += 1;
     this.#isDisturbed = false;
     this.#notify(true);
@@ -86,12 +96,14 @@ export class ConnectivityTracker implements StoreConnectivity {
 
   failed(error?: unknown): void {
     this.#since = null;
+    this.#paused = null;
     this.#notify(false, error);
   }
 
   /** An open watch has broken. The next call of its owner shows whether etcd is down. */
   disturbed(): void {
     this.#isDisturbed = true;
+    this.#interruptions += 1;
   }
 
   /**
@@ -130,28 +142,39 @@ export class ConnectivityTracker implements StoreConnectivity {
   }
 
   /** Like `record`, for a call that grants a lease. */
-  async recordGrant<T>(call: Promise<T>): Promise<T> {
-    const value = await this.record(call);
-    this.#renewed();
-    return value;
+  async recordGrant(call: Promise<Grant>): Promise<Grant> {
+    const grant = await this.record(call);
+    this.#renewed(grant);
+    return grant;
   }
 
-  /** Like `recordRevision`, but a missing answer ends the contact only after the grace period. */
+  /** Like `recordRevision`, but a missing answer may turn out to have been an election. */
   async recordRenewal(call: Promise<Renewal>): Promise<Renewal> {
+    // The renewal of another lease may report the new term before this one fails.
+    const raftTerm = this.#raftTerm;
     await call.catch((error: unknown) => {
       if (!(error instanceof NoAnswerError) || this.#isGraceOver()) return;
-      this.#hasMissedRenewal = true;
-      this.disturbed();
+      if (this.#since !== null) this.#paused ??= { since: this.#since, raftTerm };
+      this.#since = null;
       throw error;
     });
     const renewal = await this.recordRevision(call);
-    this.#renewed();
+    this.#renewed(renewal);
     return renewal;
   }
 
-  #renewed(): void {
-    this.#renewedAt = this.#clock.monotonic();
-    this.#hasMissedRenewal = false;
+  #renewed({ raftTerm = 0 }: Pick<Grant, 'raftTerm'>): void {
+    const now = this.#clock.monotonic();
+    const paused = this.#paused;
+    if (paused !== null) {
+      paused.resumedAt ??= now;
+      const isOver = this.#isGraceOver() || now - paused.resumedAt > termLagMs;
+      const wasElection = !isOver && raftTerm > paused.raftTerm;
+      if (wasElection) this.#since = paused.since;
+      if (wasElection || isOver) this.#paused = null;
+    }
+    this.#renewedAt = now;
+    this.#raftTerm = Math.max(this.#raftTerm, raftTerm);
   }
 
   #isGraceOver(): boolean {

@@ -134,6 +134,35 @@ test('a slow member is kept if the others are hardly faster', async () => {
   for (let i = 0; i < 3; i += 1) expect(await read()).toBe(900);
 });
 
+test('calls that are slow wherever they go are answered, and soon stay with one member', async () => {
+  // The call delays the probe on its connection, so the idle members always seem faster.
+  const busy = new Set<string>();
+  const all = (['a', 'b', 'c'] as const).map((name): Member => ({
+    ...memory,
+    endpoint: name,
+    txn: async (txn) => {
+      const isProbe = JSON.stringify(txn).includes('/probe');
+      if (!isProbe) asked.push(name);
+      if (!isProbe) busy.add(name);
+      await clock.sleep(isProbe ? (busy.has(name) ? 1_000 : 1) : 1_500, never);
+      if (!isProbe) busy.delete(name);
+      return memory.txn(txn);
+    },
+  }));
+  store = new FailoverStore({ all, clock, probeKey: '/probe' });
+  expect(await read()).toEqual(expect.any(Number));
+  asked = [];
+  for (let i = 0; i < 10; i += 1) expect(await read()).toBe(1_500);
+  expect(new Set(asked).size).toBe(1);
+});
+
+test('a server does not return to its own member while that is slow', async () => {
+  open({ hasOwn: true });
+  answerMs.a = 1_000;
+  await read();
+  for (let i = 0; i < 6; i += 1) expect(await read()).toBe(2);
+});
+
 test('a server returns to its own member when that is well', async () => {
   open({ hasOwn: true });
   health.a = 'silent';

@@ -1,6 +1,6 @@
 import { backoffMs } from '@muster/core';
 import type { Clock, Revision, Unsubscribe } from '@muster/core';
-import { MemberChoice } from './member-choice.ts';
+import { MemberChoice, silenceMs } from './member-choice.ts';
 import type { Member, MemberChoiceOptions } from './member-choice.ts';
 import { NoAnswerError } from './store.ts';
 import type {
@@ -16,12 +16,11 @@ import type {
 } from './store.ts';
 
 const maxAttempts = 3;
-/** A member that has a call and answers nothing for this long is in doubt. */
-const silenceMs = 500;
 
 /**
  * Makes one store of the members of etcd. Every call goes to the member that `MemberChoice` names,
- * and is repeated if that one fails. A call outlasts an election, so an error means an outage.
+ * and is repeated if that one fails. With several members a call outlasts an election, so an error
+ * means an outage.
  */
 export class FailoverStore<M extends Member> implements Store {
   protected readonly choice: MemberChoice<M>;
@@ -138,7 +137,8 @@ export class FailoverStore<M extends Member> implements Store {
     for (let attempt = 1; ; attempt += 1) {
       const member = this.choice.current;
       try {
-        return await (this.choice.all.length === 1 ? act(member) : this.#attempt(member, act));
+        const hasAlternative = this.choice.all.length > 1 && attempt < maxAttempts;
+        return await (hasAlternative ? this.#attempt(member, act) : act(member));
       } catch (error) {
         if (!(await this.#mayRepeat(member, error, attempt))) throw error;
       }

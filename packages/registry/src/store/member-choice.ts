@@ -32,6 +32,13 @@ interface Search {
 /** After another member has answered, the one in use has this long to answer as well. */
 const graceMs = 250;
 /**
+ * If a member answers later than that, it or the network is only slow. For a while the grace is
+ * then the deadline of a call, or slow calls would be taken from one member to the next.
+ */
+const slow = { graceMs: 2000, forMs: 60_000 };
+/** A member that has a call and answers nothing for this long is in doubt. */
+export const silenceMs = 500;
+/**
  * If no member answers for this long, etcd is down. Its election takes up to 2 s, and as long again
  * after a split vote.
  */
@@ -54,6 +61,8 @@ export class MemberChoice<M extends Member> {
   /** Aborts when `#current` is replaced. */
   #use = new AbortController();
   #turn = 0;
+  /** Boot-clock ms at which the member in use has last answered after the usual grace. */
+  #slowAt = -Infinity;
 
   constructor(options: MemberChoiceOptions<M>) {
     this.#options = options;
@@ -126,25 +135,31 @@ export class MemberChoice<M extends Member> {
     const { clock, log } = this.#options;
     const well: M[] = [];
     const from = this.#current;
+    let lateAt = Infinity;
     await Promise.race(
       this.all.map(async (member) => {
         if (!(await this.#untilWell(member, over.signal))) return;
-        if (member === from) this.#endSearch();
-        else well.push(member);
+        if (member !== from) return void well.push(member);
+        if (clock.monotonic() >= lateAt) this.#slowAt = clock.monotonic();
+        if (!over.signal.aborted) this.#endSearch();
       }),
     );
-    await sleepUntilAborted(clock, graceMs, [over.signal]);
+    if (over.signal.aborted) return;
+    const now = clock.monotonic();
+    lateAt = now + graceMs;
+    const isSlow = now - this.#slowAt < slow.forMs;
+    await sleepUntilAborted(clock, isSlow ? slow.graceMs : graceMs, [over.signal]);
     const to = well.find((member) => member === this.#members.own) ?? well[0];
     if (over.signal.aborted || to === undefined) return;
     log?.info({ from: from.endpoint, to: to.endpoint }, 'a member of etcd fails; another is used');
     this.#change(to, { isLost: true });
   }
 
-  /** @returns false: the signal aborted first */
+  /** @returns false: it was not well before the signal aborted, nor in the probe under way */
   async #untilWell(member: M, signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#options;
     for (let failures = 1; !signal.aborted; failures += 1) {
-      if (await this.#isWell(member)) return !signal.aborted;
+      if (await this.#isWell(member)) return true;
       await sleepUntilAborted(clock, backoffMs(failures, 50, maxProbePauseMs), [signal]);
     }
     return false;
@@ -162,8 +177,12 @@ export class MemberChoice<M extends Member> {
 
   async #returnTo(own: M, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options;
+    const answersAtOnce = async (): Promise<boolean> => {
+      const askedAt = clock.monotonic();
+      return (await this.#isWell(own)) && clock.monotonic() - askedAt < silenceMs;
+    };
     do await sleepUntilAborted(clock, returnEveryMs, [signal]);
-    while (!signal.aborted && !(await this.#isWell(own)));
+    while (!signal.aborted && !(await answersAtOnce()));
     if (signal.aborted) return;
     log?.info({ to: own.endpoint }, "this machine's own member of etcd is well, and is used");
     this.#change(own, { isLost: this.isInDoubt });

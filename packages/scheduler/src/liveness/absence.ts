@@ -10,10 +10,7 @@ export interface AbsenceInput {
   readonly shutDown: ReadonlySet<string>;
   /** Boot-clock ms. */
   readonly now: number;
-  /**
-   * Since when etcd has answered every call, in boot-clock ms; null: a call is without an answer
-   * now.
-   */
+  /** Since when etcd has had no outage, in boot-clock ms; null: it does not answer now. */
   readonly contactSince: number | null;
   /**
    * How long etcd has to have answered before an absence counts. During an outage, other machines
