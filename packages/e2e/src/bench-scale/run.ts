@@ -1,4 +1,5 @@
 import { listRow } from '../bench/list.ts';
+import { bundledMusterctl } from '../bench/musterctl.ts';
 import { percentile, seconds } from '../bench/row.ts';
 import type { Row } from '../bench/row.ts';
 import type { Arguments } from './arguments.ts';
@@ -202,8 +203,8 @@ class Run {
   }
 
   #list(): number {
-    const endpoint = `unix:${this.#cluster.leader.socket}`;
-    const row = listRow(endpoint, { present: this.#options.size.units, targetMs: listTargetMs });
+    const musterctl = bundledMusterctl(`unix:${this.#cluster.leader.socket}`);
+    const row = listRow(musterctl, { present: this.#options.size.units, targetMs: listTargetMs });
     this.#add(row);
     return row.ms;
   }

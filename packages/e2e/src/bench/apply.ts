@@ -2,9 +2,12 @@ import { spawnSync } from 'node:child_process';
 import type { Cluster } from '../cluster.ts';
 import { waitFor } from '../lab.ts';
 import { UnitRepository } from '../unit-repository.ts';
-import { etcdCounters } from './rest.ts';
+import { etcdCounters } from './etcd-counters.ts';
+import { musterctlOf } from './musterctl.ts';
+import type { Musterctl } from './musterctl.ts';
+import { say, step } from './progress.ts';
 import { percentile, seconds } from './row.ts';
-import type { Row } from './row.ts';
+import type { AddRows, Row } from './row.ts';
 
 const project = 'bench';
 const names = Array.from({ length: 1000 }, (_, i) => `file-${i}.service`);
@@ -14,19 +17,20 @@ const samples = 5;
 export async function measureApply(
   cluster: Cluster,
   isQuick: boolean,
-  add: (...rows: Row[]) => void,
+  add: AddRows,
 ): Promise<void> {
-  const bench = new DirectoryBench(cluster, await cluster.lab.socket(1));
+  const bench = new DirectoryBench(cluster, await musterctlOf(cluster));
   try {
     // The plans come first, so that V8 has compiled musterd's code for both kinds of launch.
-    add(...(await planRows(bench)));
+    await planRows(bench, add);
     add(...(await launchRows(bench, isQuick ? 2 : 4)));
   } finally {
     bench.repository.remove();
   }
 }
 
-async function planRows(bench: DirectoryBench): Promise<Row[]> {
+async function planRows(bench: DirectoryBench, add: AddRows): Promise<void> {
+  step(`plan and apply of ${names.length} files`);
   const timed = (what: string, args: readonly string[], targetMs: number): Row => {
     const times = Array.from({ length: samples }, () =>
       bench.run(...args, bench.repository.directory),
@@ -42,23 +46,22 @@ async function planRows(bench: DirectoryBench): Promise<Row[]> {
     };
   };
   bench.commit();
-  const allNew = timed('all new', ['plan'], 2000);
+  add(timed('all new', ['plan'], 2000));
   await bench.launch('apply');
   const before = await etcdCounters(bench.cluster);
-  const idle = timed('nothing to do', ['apply', '--yes'], 1000);
+  add(timed('nothing to do', ['apply', '--yes'], 1000));
   const writes = (await etcdCounters(bench.cluster)).revision - before.revision;
-  bench.commit();
-  const allChanged = timed('all changed', ['plan'], 2000);
-  await bench.destroy('apply');
-  const written = {
+  add({
     what: `etcd writes of ${samples} applies with nothing to do`,
     measured: String(writes),
     floor: null,
     ratio: null,
     target: '0',
     isMet: writes === 0,
-  };
-  return [allNew, allChanged, idle, written];
+  });
+  bench.commit();
+  add(timed('all changed', ['plan'], 2000));
+  await bench.destroy('apply');
 }
 
 type Verb = 'start' | 'apply';
@@ -68,9 +71,10 @@ async function launchRows(bench: DirectoryBench, rounds: number): Promise<Row[]>
   for (let round = 0; round < rounds; round += 1) {
     const verbs: Verb[] = round % 2 === 0 ? ['start', 'apply'] : ['apply', 'start'];
     for (const verb of verbs) {
+      step(`musterctl ${verb} of ${names.length} new units, round ${round + 1} of ${rounds}`);
       bench.commit();
       const { upMs, endedMs } = await bench.launch(verb);
-      process.stderr.write(`bench: ${verb}: all active after ${seconds(upMs)}\n`);
+      say(`${verb}: all active after ${seconds(upMs)}`);
       mean[verb].upMs += upMs / rounds;
       mean[verb].endedMs += endedMs / rounds;
       await bench.destroy(verb);
@@ -93,12 +97,12 @@ async function launchRows(bench: DirectoryBench, rounds: number): Promise<Row[]>
 class DirectoryBench {
   readonly cluster: Cluster;
   readonly repository = new UnitRepository();
-  readonly #socket: string;
+  readonly #musterctl: Musterctl;
   #commits = 0;
 
-  constructor(cluster: Cluster, socket: string) {
+  constructor(cluster: Cluster, musterctl: Musterctl) {
     this.cluster = cluster;
-    this.#socket = socket;
+    this.#musterctl = musterctl;
   }
 
   /** Gives each file a text that etcd does not have yet. */
@@ -114,9 +118,9 @@ class DirectoryBench {
 
   /** Runs musterctl. @returns its wall time in ms */
   run(...args: readonly string[]): number {
-    const command = ['dist/musterctl.cjs', '--endpoint', `unix:${this.#socket}`, ...args];
+    const command = [...this.#musterctl.args, ...args];
     const began = performance.now();
-    const ran = spawnSync(process.execPath, command, { encoding: 'utf8', maxBuffer: 1 << 26 });
+    const ran = spawnSync(this.#musterctl.file, command, { encoding: 'utf8', maxBuffer: 1 << 26 });
     if (ran.status !== 0) throw new Error(`${args[0]} ended with ${ran.status}: ${ran.stderr}`);
     return performance.now() - began;
   }

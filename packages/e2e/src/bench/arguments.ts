@@ -1,24 +1,48 @@
 import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { shapes } from './shape.ts';
+import type { Shape } from './shape.ts';
 
-/** The cases that can be measured alone. */
-const cases = ['apply', 'containers', 'drain', 'join', 'names', 'outage', 'start', 'sync'] as const;
+/** The cases that run on the cluster of `--shape`. */
+const sharedCases = ['apply', 'drain', 'start'] as const;
+/** The cases that boot the machines that they need. */
+const ownCases = ['containers', 'join', 'lost-server', 'names', 'outage', 'sync'] as const;
+const cases = [...sharedCases, ...ownCases].toSorted();
+
+export type SharedCase = (typeof sharedCases)[number];
+export type OwnCase = (typeof ownCases)[number];
 
 export interface Arguments {
   /** Fewer samples and a shorter idle time. The results are not saved. */
   readonly isQuick: boolean;
-  /** Only this case is measured; null: all are. The results are not saved. */
-  readonly only: (typeof cases)[number] | null;
+  /** Also the cases for which a run of 10 minutes has no room. */
+  readonly isAll: boolean;
+  readonly shape: Shape;
+  /** Only this case is measured, and the results are not saved; null: there is no such limit. */
+  readonly only: SharedCase | OwnCase | null;
   /** A directory with another build, which is measured in turn with this one. */
   readonly against: string | null;
 }
 
-export const usage = `npm run bench -- [--quick] [--only ${cases.join('|')}] [--against DIR]
+export const usage = `npm run bench -- [--quick] [--all] [--shape SHAPE] [--only CASE] [--against DIR]
 
-How fast muster is and what it costs on four machines of a lab, with systemd alone measured in the
-same run. Needs root. Results go to bench/results/; with --quick, for a first look, nowhere.
---only measures one case, and saves nothing either. --against compares with the build in DIR, which
-scripts/build-release makes.`;
+How fast muster is and what it costs in a lab, with systemd alone measured in the same run. Needs
+root. Without options, it measures starts, a cluster at rest and failover in at most 10 minutes.
+
+  --all          also repeated launches, apply, drain, containers, join, names and sync
+  --quick        fewer samples, for a first look
+  --shape SHAPE  installed: three servers and two workers with the .deb (default);
+                 own-etcd: four machines, and an etcd beside them
+  --only CASE    one of ${cases.join(', ')};
+                 lost-server and outage are long, and run only in this way
+  --against DIR  compares with the build in DIR, which scripts/build-release --deb makes
+
+The table replaces bench/results/latest.md, or all.md with --all. With --shape own-etcd, these names
+end with -own-etcd. Nothing is saved with --quick, --only or --against.`;
+
+export function hasOwnMachines(name: string | null): name is OwnCase {
+  return ownCases.some((own) => own === name);
+}
 
 /** @throws {Error} one sentence for the user */
 export function readArguments(args: readonly string[]): Arguments {
@@ -26,6 +50,8 @@ export function readArguments(args: readonly string[]): Arguments {
     args: [...args],
     options: {
       quick: { type: 'boolean', default: false },
+      all: { type: 'boolean', default: false },
+      shape: { type: 'string' },
       only: { type: 'string' },
       against: { type: 'string' },
     },
@@ -36,12 +62,29 @@ export function readArguments(args: readonly string[]): Arguments {
   }
   if (only === 'start' && values.quick)
     throw new Error('--only start has no quick form: leave out --quick');
+  const shape = shapes.find((name) => name === (values.shape ?? 'installed'));
+  if (shape === undefined) {
+    throw new Error(`--shape ${values.shape}: the shapes are ${shapes.join(' and ')}`);
+  }
+  if (values.shape !== undefined && hasOwnMachines(only)) {
+    throw new Error(`--only ${only} boots machines of its own: leave out --shape`);
+  }
   const { against = null } = values;
-  if (against !== null && only !== null && only !== 'start') {
+  if (values.all && (only !== null || against !== null)) {
+    throw new Error(`--all does not go with ${only === null ? '--against' : '--only'}`);
+  }
+  if (against !== null) checkComparison(against, only, shape);
+  return { isQuick: values.quick, isAll: values.all, shape, only, against };
+}
+
+function checkComparison(against: string, only: string | null, shape: Shape): void {
+  if (only !== null && only !== 'start') {
     throw new Error(`--only ${only}: with --against, only the case start can run alone`);
   }
-  if (against !== null && !existsSync(`${against}/musterd.cjs`)) {
-    throw new Error(`--against ${against}: it has no musterd.cjs; scripts/build-release makes one`);
+  const [file, option] = shape === 'installed' ? ['muster.deb', ' --deb'] : ['musterd.cjs', ''];
+  if (!existsSync(`${against}/${file}`)) {
+    throw new Error(
+      `--against ${against}: it has no ${file}; scripts/build-release${option} makes one`,
+    );
   }
-  return { isQuick: values.quick, only, against };
 }

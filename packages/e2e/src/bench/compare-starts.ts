@@ -1,11 +1,14 @@
-import { Cluster } from '../cluster.ts';
+import type { Cluster } from '../cluster.ts';
 import { Lab } from '../lab.ts';
 import { summaryRows } from './compare.ts';
-import type { ByBuild } from './compare.ts';
+import type { ByBuild, Comparison } from './compare.ts';
 import { startLatencies } from './latency.ts';
-import { assertSameLeader, withoutMusterd } from './launch.ts';
+import { assertSameLeader, restartMusterd } from './launch.ts';
+import { step } from './progress.ts';
 import type { Figures } from './round.ts';
 import { alignTable, percentile } from './row.ts';
+import { bootShape, nodeOfMusterd } from './shape.ts';
+import type { Shape } from './shape.ts';
 
 const roundCount = 3;
 const turnsPerRound = 10;
@@ -14,31 +17,36 @@ const startsPerTurn = 20;
 /**
  * Compares the start of one unit on two clusters that are up at the same time. They take turns
  * every few seconds, so that a drift in the computer's speed affects both alike.
- * @returns a table
  */
-export async function compareStarts(other: string, say: (text: string) => void): Promise<string> {
+export async function compareStarts(other: string, shape: Shape): Promise<Comparison> {
+  const nodes = { other: '', this: '' };
   const rounds: ByBuild<Figures[]> = { other: [], this: [] };
   for (let round = 1; round <= roundCount; round += 1) {
-    say(`both builds, round ${round}`);
     const labs = { other: new Lab('bench-b'), this: new Lab('bench') };
     try {
-      const took = await measureInTurn({
-        other: await boot(labs.other, other),
-        this: await boot(labs.this, 'dist'),
-      });
+      const clusters = {
+        other: await boot(shape, labs.other, other),
+        this: await boot(shape, labs.this, 'dist'),
+      };
+      nodes.other = await nodeOfMusterd(clusters.other);
+      nodes.this = await nodeOfMusterd(clusters.this);
+      step(`starts on both builds in turn, round ${round} of ${roundCount}`);
+      const took = await measureInTurn(clusters);
       rounds.other.push(figuresOf(took.other));
       rounds.this.push(figuresOf(took.this));
     } finally {
       await Promise.all([labs.other.down(), labs.this.down()]);
     }
   }
-  return alignTable(['mean (rounds)', 'other build', 'this build'], summaryRows(rounds));
+  const table = alignTable(['mean (rounds)', 'other build', 'this build'], summaryRows(rounds));
+  return { table, nodes };
 }
 
-async function boot(lab: Lab, dist: string): Promise<Cluster> {
-  const cluster = await Cluster.up(4, { dist }, lab);
+async function boot(shape: Shape, lab: Lab, dist: string): Promise<Cluster> {
+  step(`booting a cluster with the build in ${dist}`);
+  const cluster = await bootShape(shape, lab, dist);
   // After this restart, the same machine leads in both clusters.
-  await withoutMusterd(cluster, () => Promise.resolve());
+  await restartMusterd(cluster);
   return cluster;
 }
 

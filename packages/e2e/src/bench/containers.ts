@@ -8,14 +8,15 @@ import {
 } from '../containers/podman-cluster.ts';
 import type { Lab } from '../lab.ts';
 import { seconds } from './row.ts';
-import type { Row } from './row.ts';
+import type { AddRows, Row } from './row.ts';
 
 /** Measures containers on two machines with podman and a registry. */
-export async function containerRows(lab: Lab): Promise<Row[]> {
+export async function containerRows(lab: Lab, add: AddRows): Promise<void> {
   const cluster = await podmanCluster(2, lab);
   const [first, second] = [await lab.machine(1), await lab.machine(2)];
   await lab.sh(1, `musterctl cordon ${first.id}`);
-  const rows = [await startRow(cluster), ...(await conversionRows(cluster))];
+  add(await startRow(cluster));
+  add(...(await conversionRows(cluster)));
   await pushImage(lab, 'big', 600);
   const launch = (tag: string): Promise<void> => {
     const file = container(tag, 'PublishPort=8080:80', '[X-Fleet]', 'OnPartition=stop');
@@ -24,10 +25,9 @@ export async function containerRows(lab: Lab): Promise<Row[]> {
   const move = () => lab.sh(1, `musterctl uncordon ${first.id} && musterctl drain ${second.id}`);
   await launch('1');
   await launch('big');
-  rows.push(row('new image of 600 MB, from stopped to started', await gapMs(lab, 2, 2), 1_000));
+  add(row('new image of 600 MB, from stopped to started', await gapMs(lab, 2, 2), 1_000));
   await move();
-  rows.push(row('stop-first move with it, from stopped to started', await gapMs(lab, 2, 1), 1_000));
-  return rows;
+  add(row('stop-first move with it, from stopped to started', await gapMs(lab, 2, 1), 1_000));
 }
 
 function row(what: string, ms: number, limitMs: number): Row {

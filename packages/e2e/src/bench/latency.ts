@@ -1,5 +1,6 @@
 import { sleeper } from '../cluster.ts';
 import type { Cluster } from '../cluster.ts';
+import { step } from './progress.ts';
 import { percentile, seconds } from './row.ts';
 import type { Row } from './row.ts';
 
@@ -33,9 +34,10 @@ export async function latencyRows(
   cluster: Cluster,
   { samples, present }: { samples: number; present: number },
 ): Promise<Row[]> {
+  const where = present === 0 ? 'idle cluster' : `${present} units present`;
+  step(`starting ${samples} units one after the other, ${where}`);
   const floor = await systemctlLatencies(cluster, Math.min(samples, 50));
   const took = await startLatencies(cluster, samples);
-  const where = present === 0 ? 'idle cluster' : `${present} units present`;
   const row = (part: number, name: string, targetMs: number): Row => {
     const measured = percentile(took, part);
     const alone = percentile(floor, part);

@@ -1,8 +1,10 @@
 import { sleeper } from '../cluster.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Lab } from '../lab.ts';
+import { step } from './progress.ts';
 import { seconds } from './row.ts';
 import type { Row } from './row.ts';
+import { lastCandidate, machinesOf } from './shape.ts';
 
 const names = (count: number): string[] =>
   Array.from({ length: count }, (_, i) => `bench-${String(i).padStart(5, '0')}.service`);
@@ -37,27 +39,44 @@ async function systemdAlone(lab: Lab, machines: number, count: number): Promise<
 
 /** Launches `count` units. @returns ms from the request until the API reports all as active */
 export async function launch(cluster: Cluster, count: number): Promise<number> {
-  const units = names(count).map((name) => sleeper(name));
+  const units = names(count);
+  const api = await cluster.api();
   const began = performance.now();
-  await cluster.launch(units);
-  return performance.now() - began;
+  const { revision: afterRevision } = await api.writeUnits(
+    units.map((name) => ({ desiredState: 'launched', ...sleeper(name) })),
+  );
+  // On a slow computer, this takes longer than the minute that `Cluster.launch` waits.
+  const request = { units, until: 'launched', afterRevision, timeoutMs: 180_000 } as const;
+  for await (const line of api.wait(request)) {
+    if (line.type !== 'end') continue;
+    if (line.failed === 0 && line.pending.length === 0) return performance.now() - began;
+    throw new Error(`of ${count} units, ${line.failed} failed and ${line.pending.length} wait`);
+  }
+  throw new Error(`the wait for ${count} units ended without a result`);
 }
 
 export async function destroyAll(cluster: Cluster, count: number): Promise<void> {
   await cluster.destroy(names(count));
 }
 
-/** Measures while every musterd is stopped. Afterwards the last machine leads. */
+/** Measures while every musterd is stopped. Afterwards the last machine that can lead does. */
 export async function withoutMusterd<T>(cluster: Cluster, measure: () => Promise<T>): Promise<T> {
   const { lab, machines } = cluster;
-  const each = Array.from({ length: machines }, (_, i) => i + 1);
+  const each = machinesOf(cluster);
+  const leader = await lastCandidate(cluster);
   await Promise.all(each.map((m) => lab.sh(m, 'systemctl stop musterd')));
   const result = await measure();
-  await lab.sh(machines, 'systemctl start musterd');
-  await cluster.waitForMembers(1, machines);
+  await lab.sh(leader, 'systemctl start musterd');
+  await cluster.waitForMembers(1, leader);
   await Promise.all(each.map((m) => lab.sh(m, 'systemctl start musterd')));
   await cluster.waitForMembers(machines);
   return result;
+}
+
+/** Makes sure that machine 1, which is asked, does not lead. That is the slower case. */
+export function restartMusterd(cluster: Cluster): Promise<void> {
+  step('restarting musterd, so that the machine that is asked does not lead');
+  return withoutMusterd(cluster, () => Promise.resolve());
 }
 
 export class LeaderChangedError extends Error {}
@@ -65,7 +84,7 @@ export class LeaderChangedError extends Error {}
 /** @throws {LeaderChangedError} A new leader since `withoutMusterd` would distort a comparison. */
 export async function assertSameLeader(cluster: Cluster): Promise<void> {
   const { leader } = await (await cluster.api()).cluster();
-  if (cluster.numbers.get(leader?.machine ?? '') === cluster.machines) return;
+  if (cluster.numbers.get(leader?.machine ?? '') === (await lastCandidate(cluster))) return;
   throw new LeaderChangedError(
     'the leader changed during the measurement: run nothing else, and try again',
   );
@@ -84,22 +103,39 @@ export function measureFloor(cluster: Cluster, total: number): Promise<number> {
 export async function launchRows(cluster: Cluster, total: number, rounds: number): Promise<Row[]> {
   const mean = { floor: 0, first: 0, again: 0 };
   for (let round = 0; round < rounds; round += 1) {
+    const during = `${total} units, round ${round + 1} of ${rounds}`;
+    step(`${during}: systemd alone`);
     mean.floor += (await measureFloor(cluster, total)) / rounds;
     for (const which of ['first', 'again'] as const) {
+      step(`${during}: ${which === 'first' ? 'first' : 'second'} launch by muster`);
       mean[which] += (await launch(cluster, total)) / rounds;
       await destroyAll(cluster, total);
     }
   }
   const what = `${total} units launched over ${cluster.machines} machines, all active, mean of ${rounds}`;
-  return (['first', 'again'] as const).map((which) => {
-    const ratio = mean[which] / mean.floor;
-    return {
-      what: which === 'first' ? what : `${what}, second launch`,
-      measured: seconds(mean[which]),
-      floor: seconds(mean.floor),
-      ratio,
-      target: '<= 1.25 x systemctl start',
-      isMet: ratio <= 1.25,
-    };
-  });
+  return [
+    launchRow(what, mean.first, mean.floor),
+    launchRow(`${what}, second launch`, mean.again, mean.floor),
+  ];
+}
+
+/** Measures systemd alone and then one first launch. The units stay, for the next measurements. */
+export async function singleLaunchRow(cluster: Cluster, total: number): Promise<Row> {
+  step(`${total} units: systemd alone`);
+  const floorMs = await measureFloor(cluster, total);
+  step(`${total} units: launch by muster`);
+  const what = `${total} units launched over ${cluster.machines} machines, all active`;
+  return launchRow(what, await launch(cluster, total), floorMs);
+}
+
+function launchRow(what: string, ms: number, floorMs: number): Row {
+  const ratio = ms / floorMs;
+  return {
+    what,
+    measured: seconds(ms),
+    floor: seconds(floorMs),
+    ratio,
+    target: '<= 1.25 x systemctl start',
+    isMet: ratio <= 1.25,
+  };
 }

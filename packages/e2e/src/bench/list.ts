@@ -1,37 +1,34 @@
 import { spawnSync } from 'node:child_process';
+import type { Musterctl } from './musterctl.ts';
 import { percentile, seconds } from './row.ts';
 import type { Row } from './row.ts';
 
 const runs = 15;
 
 /**
- * Measures the wall time of a `musterctl list-units` process, and of an empty Node program to
- * compare.
+ * Measures the wall time of a `musterctl list-units` process, and of an empty program on the same
+ * version of Node to compare.
  * @param present - number of units in the cluster
  * @param targetMs - absent: twice the time of the empty program
  */
 export function listRow(
-  endpoint: string,
-  {
-    present,
-    targetMs,
-    dist = 'dist',
-  }: { readonly present: number; readonly targetMs?: number; readonly dist?: string },
+  musterctl: Musterctl,
+  { present, targetMs }: { readonly present: number; readonly targetMs?: number },
 ): Row & { readonly ms: number } {
   const { NODE_EXTRA_CA_CERTS: _, ...env } = process.env;
-  const time = (args: readonly string[]): { ms: number; lines: number } => {
+  const time = (file: string, args: readonly string[]): { ms: number; lines: number } => {
     const began = performance.now();
-    const ran = spawnSync(process.execPath, args, { env, encoding: 'utf8', maxBuffer: 1 << 26 });
+    const ran = spawnSync(file, args, { env, encoding: 'utf8', maxBuffer: 1 << 26 });
     if (ran.status !== 0)
       throw new Error(`${args.join(' ')} ended with ${ran.status}: ${ran.stderr}`);
     return { ms: performance.now() - began, lines: ran.stdout.split('\n').length - 1 };
   };
-  const list = [`${dist}/musterctl.cjs`, '--endpoint', endpoint, 'list-units', '--no-legend'];
-  const first = time(list);
+  const list = [...musterctl.args, 'list-units', '--no-legend'];
+  const first = time(musterctl.file, list);
   if (first.lines < present) throw new Error(`list-units shows ${first.lines} of ${present} units`);
   const pairs = Array.from({ length: runs }, () => ({
-    own: time(list).ms,
-    empty: time(['-e', '0']).ms,
+    own: time(musterctl.file, list).ms,
+    empty: time(musterctl.node, ['-e', '0']).ms,
   }));
   const took = percentile(
     pairs.map(({ own }) => own),

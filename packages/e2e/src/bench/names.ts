@@ -5,39 +5,38 @@ import { failuresOf } from '../discovery/name-clients.ts';
 import type { Attempt } from '../discovery/name-clients.ts';
 import { NamedService } from '../discovery/named-service.ts';
 import type { Lab } from '../lab.ts';
+import { say, step } from './progress.ts';
 import { seconds } from './row.ts';
-import type { Row } from './row.ts';
+import type { AddRows, Row } from './row.ts';
 
 const noFloor = { floor: null, ratio: null };
 
 /** Measures what clients of a name notice of a drain and of a power cut, also in containers. */
-export async function nameRows(lab: Lab): Promise<Row[]> {
-  const onMachines = await moveRows(await serviceWithClients(lab), 'on 5 machines');
+export async function nameRows(lab: Lab, add: AddRows): Promise<void> {
+  await moveRows(await serviceWithClients(lab), 'on 5 machines', add);
   await lab.down();
   const web = new NamedService(await Cluster.up(3, { system: 'podman' }, lab));
   await web.launch();
   await Promise.all(web.machines.map((machine) => web.clients.startContainers(machine)));
-  return [...onMachines, ...(await moveRows(web, 'in 6 containers'))];
+  await moveRows(web, 'in 6 containers', add);
 }
 
 /** Checks that names outlast a long outage and many crashes. This takes a quarter of an hour. */
-export async function nameOutageRows(lab: Lab): Promise<Row[]> {
+export async function nameOutageRows(lab: Lab, add: AddRows): Promise<void> {
   const [minutes, kills] = [10, 200];
   const web = await serviceWithClients(lab);
-  process.stderr.write(`bench: ${minutes} min without musterd and etcd\n`);
+  step(`${minutes} min without musterd and etcd`);
   const attempts = await web.outage(() => pause(minutes * 60_000));
-  process.stderr.write(`bench: ${kills} kills of musterd\n`);
+  add(failureRow(`${minutes} min without musterd and etcd, then a restart of each`, attempts));
+  step(`${kills} kills of musterd`);
   const { early, faults } = await interruptWrites(lab, 5, kills);
-  return [
-    failureRow(`${minutes} min without musterd and etcd, then a restart of each`, attempts),
-    {
-      what: `musterd killed in ${kills} writes of /etc/hosts, ${early} of them unfinished`,
-      measured: `${faults.length} damaged`,
-      ...noFloor,
-      target: 'none',
-      isMet: faults.length === 0,
-    },
-  ];
+  add({
+    what: `musterd killed in ${kills} writes of /etc/hosts, ${early} of them unfinished`,
+    measured: `${faults.length} damaged`,
+    ...noFloor,
+    target: 'none',
+    isMet: faults.length === 0,
+  });
 }
 
 async function serviceWithClients(lab: Lab): Promise<NamedService> {
@@ -47,8 +46,9 @@ async function serviceWithClients(lab: Lab): Promise<NamedService> {
   return web;
 }
 
-async function moveRows(web: NamedService, where: string): Promise<Row[]> {
-  const drain = failureRow(`a drain, clients ${where}`, await web.drain());
+async function moveRows(web: NamedService, where: string, add: AddRows): Promise<void> {
+  step(`a drain and a power cut, with clients of a name ${where}`);
+  add(failureRow(`a drain, clients ${where}`, await web.drain()));
   const { delays } = await web.powerCut();
   const delayRow = (resolver: string, targetMs: number): Row => {
     const own = [...delays].filter(([client]) => client.endsWith(`/${resolver.toLowerCase()}`));
@@ -61,11 +61,11 @@ async function moveRows(web: NamedService, where: string): Promise<Row[]> {
       isMet: slowest <= targetMs,
     };
   };
-  return [drain, delayRow('glibc', 1000), delayRow('Go', 6000)];
+  add(delayRow('glibc', 1000), delayRow('Go', 6000));
 }
 
 function failureRow(during: string, attempts: readonly Attempt[]): Row {
-  for (const line of failuresOf(attempts)) process.stderr.write(`bench: ${line}\n`);
+  for (const line of failuresOf(attempts)) say(line);
   const failed = attempts.filter(({ error }) => error !== null).length;
   return {
     what: `failed connections to a name during ${during}`,

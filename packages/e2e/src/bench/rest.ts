@@ -1,97 +1,116 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster } from '../cluster.ts';
+import { etcdCounters } from './etcd-counters.ts';
+import { step } from './progress.ts';
 import type { Row } from './row.ts';
-
-interface Usage {
-  /** CPU time of musterd since its start. */
-  readonly cpuMs: number;
-  readonly rssMb: number;
-}
-
-const ticksPerSecond = 100;
-
-async function usage(cluster: Cluster, machine: number): Promise<Usage> {
-  const text = await cluster.lab.sh(
-    machine,
-    'p=$(systemctl show -P MainPID musterd); cat /proc/$p/stat; grep VmRSS /proc/$p/status',
-  );
-  const [stat = '', rss = ''] = text.split('\n');
-  return { cpuMs: cpuMsIn(stat), rssMb: Number(rss.replaceAll(/\D/g, '')) / 1024 };
-}
-
-/** @param stat - the content of /proc/PID/stat */
-export function cpuMsIn(stat: string): number {
-  // After the command's name in brackets, utime and stime have the indexes 11 and 12.
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return ((Number(fields[11]) + Number(fields[12])) * 1000) / ticksPerSecond;
-}
-
-interface EtcdCounters {
-  readonly revision: number;
-  readonly leaseRenewals: number;
-}
-
-export async function etcdCounters(cluster: Cluster): Promise<EtcdCounters> {
-  const { endpoints } = await cluster.lab.status();
-  const endpoint = endpoints[0] ?? '';
-  const metrics = await cluster.lab.net(
-    process.execPath,
-    '-e',
-    `fetch(${JSON.stringify(`${endpoint}/metrics`)}).then((r) => r.text()).then((t) => process.stdout.write(t))`,
-  );
-  const read = (name: string): number =>
-    Number(new RegExp(`^${name} (.*)$`, 'm').exec(metrics)?.[1] ?? Number.NaN);
-  return {
-    revision: read('etcd_debugging_mvcc_current_revision'),
-    leaseRenewals: read('etcd_debugging_lease_renewed_total'),
-  };
-}
+import { etcdUsage, serviceUsage } from './usage.ts';
+import type { Usage } from './usage.ts';
 
 /** In per cent of a core. */
-const restTargets = { leader: 0.8, other: 0.4 };
+const cpuTargets = { leader: 0.8, other: 0.4 };
+const idleTargetMb = 65;
 
-type AtRest = Readonly<Record<'leaderCpu' | 'otherCpu' | 'writes' | 'renewals' | 'rss', number>>;
+/** The musterd of a server, of a worker or, beside an etcd of one's own, of any machine; or etcd. */
+type Kind = 'server' | 'worker' | 'machine' | 'etcd';
+
+interface Process extends Usage {
+  readonly kind: Kind;
+}
+
+const memoryNames: Readonly<Record<Kind, string>> = {
+  server: "a server's musterd",
+  worker: "a worker's musterd",
+  machine: 'a musterd',
+  etcd: 'a member of etcd',
+};
+
+const cpuNames: Readonly<Record<Kind, string>> = {
+  server: 'busiest other server',
+  worker: 'busiest worker',
+  machine: 'busiest other machine',
+  etcd: 'busiest member of etcd',
+};
+
+/** Returns each musterd in the order of the machines, and then the members of etcd. */
+async function processes(cluster: Cluster): Promise<Process[]> {
+  const { servers } = await cluster.lab.status();
+  const kindOf = (index: number): Kind => {
+    if (servers === 0) return 'machine';
+    return index < servers ? 'server' : 'worker';
+  };
+  return [
+    ...(await serviceUsage(cluster, 'musterd')).map((usage, i) => ({ ...usage, kind: kindOf(i) })),
+    ...(await etcdUsage(cluster)).map((usage): Process => ({ ...usage, kind: 'etcd' })),
+  ];
+}
+
+/** Returns of each kind the process with the highest value of `key`. */
+function highest(all: readonly Process[], key: keyof Usage): Process[] {
+  const found = new Map<Kind, Process>();
+  for (const each of all) {
+    if (each[key] > (found.get(each.kind)?.[key] ?? -1)) found.set(each.kind, each);
+  }
+  return [...found.values()];
+}
+
+interface AtRest {
+  /** `percent` is of one core. A target of null means that none is set. */
+  readonly cpu: readonly { name: string; percent: number; target: number | null }[];
+  readonly memory: readonly (Process & { name: string })[];
+  readonly writes: number;
+  readonly renewals: number;
+}
+
+function largest(all: readonly Process[]): AtRest['memory'] {
+  return highest(all, 'rssMb').map((each) => ({ ...each, name: memoryNames[each.kind] }));
+}
 
 /** Measures what musterd and etcd consume while there are no requests. */
 export async function measureRest(cluster: Cluster, forSeconds: number): Promise<AtRest> {
-  const machines = Array.from({ length: cluster.machines }, (_, i) => i + 1);
-  const leader = cluster.numbers.get((await (await cluster.api()).cluster()).leader?.machine ?? '');
+  const { leader } = await (await cluster.api()).cluster();
+  const leaderIndex = (cluster.numbers.get(leader?.machine ?? '') ?? 1) - 1;
   // For that request, musterd has opened a view of the cluster, which it closes after a minute.
+  step('waiting 65 s for the cluster to come to rest');
   await pause(65_000);
-  const before = await Promise.all(machines.map((m) => usage(cluster, m)));
+  step(`watching the cluster at rest for ${forSeconds} s`);
+  // The metrics are read outside of the measured time, because they cost etcd CPU time.
   const etcdBefore = await etcdCounters(cluster);
+  const before = await processes(cluster);
   await pause(forSeconds * 1000);
-  const after = await Promise.all(machines.map((m) => usage(cluster, m)));
+  const after = await processes(cluster);
   const etcdAfter = await etcdCounters(cluster);
-  const percent = (index: number): number =>
-    (((after[index]?.cpuMs ?? 0) - (before[index]?.cpuMs ?? 0)) / (forSeconds * 1000)) * 100;
-  const others = machines.filter((m) => m !== leader);
-  const leaderCpu = percent((leader ?? 1) - 1);
-  const otherCpu = Math.max(...others.map((m) => percent(m - 1)));
-  const writes = etcdAfter.revision - etcdBefore.revision;
-  const renewals = etcdAfter.leaseRenewals - etcdBefore.leaseRenewals;
-  const rss = Math.max(...after.map((a) => a.rssMb));
-  return { leaderCpu, otherCpu, writes, renewals, rss };
+  const used = after.map((each, i) => ({ ...each, cpuMs: each.cpuMs - (before[i]?.cpuMs ?? 0) }));
+  const percent = (cpuMs = Number.NaN): number => (cpuMs / (forSeconds * 1000)) * 100;
+  const others = highest(used.toSpliced(leaderIndex, 1), 'cpuMs').map(({ kind, cpuMs }) => ({
+    name: cpuNames[kind],
+    percent: percent(cpuMs),
+    target: kind === 'etcd' ? null : cpuTargets.other,
+  }));
+  return {
+    cpu: [
+      { name: 'leader', percent: percent(used[leaderIndex]?.cpuMs), target: cpuTargets.leader },
+      ...others,
+    ],
+    memory: largest(after),
+    writes: etcdAfter.revision - etcdBefore.revision,
+    renewals: etcdAfter.leaseRenewals - etcdBefore.leaseRenewals,
+  };
 }
 
 export async function restRows(
   cluster: Cluster,
   { forSeconds, present }: { forSeconds: number; present: number },
 ): Promise<Row[]> {
-  const { leaderCpu, otherCpu, writes, renewals, rss } = await measureRest(cluster, forSeconds);
+  const { cpu, memory, writes, renewals } = await measureRest(cluster, forSeconds);
   const at = `at rest, ${present} units`;
   return [
-    plain(
-      `CPU ${at}: leader`,
-      `${leaderCpu.toFixed(2)} % of a core`,
-      `<= ${restTargets.leader} %`,
-      leaderCpu <= restTargets.leader,
-    ),
-    plain(
-      `CPU ${at}: busiest other machine`,
-      `${otherCpu.toFixed(2)} % of a core`,
-      `<= ${restTargets.other} %`,
-      otherCpu <= restTargets.other,
+    ...cpu.map(({ name, percent, target }) =>
+      plain(
+        `CPU ${at}: ${name}`,
+        `${percent.toFixed(2)} % of a core`,
+        target === null ? 'none set' : `<= ${target} %`,
+        target === null || percent <= target,
+      ),
     ),
     plain(
       `etcd writes ${at}, ${forSeconds} s`,
@@ -99,23 +118,30 @@ export async function restRows(
       '0: lease renewals only',
       writes === 0,
     ),
-    plain(`memory ${at}: largest RSS of a musterd`, `${rss.toFixed(1)} MB`, 'none set', true),
+    ...memory.map((each) => memoryRow(at, each, null)),
   ];
 }
 
-/** Measures the memory of musterd in a cluster that never had units. */
-export async function idleMemoryRow(cluster: Cluster): Promise<Row> {
+/** Measures the memory of musterd and etcd in a cluster that never had units. */
+export async function idleMemoryRows(cluster: Cluster): Promise<Row[]> {
   // V8 frees memory 10 to 25 s after the start. Until then, musterd is up to 12 MB larger.
+  step('waiting 40 s for the memory of musterd to settle');
   await pause(40_000);
-  const machines = Array.from({ length: cluster.machines }, (_, i) => i + 1);
-  const rss = Math.max(
-    ...(await Promise.all(machines.map((m) => usage(cluster, m)))).map((u) => u.rssMb),
+  return largest(await processes(cluster)).map((each) =>
+    memoryRow('without units', each, each.kind === 'etcd' ? null : idleTargetMb),
   );
+}
+
+function memoryRow(
+  when: string,
+  { name, rssMb, privateMb }: AtRest['memory'][number],
+  targetMb: number | null,
+): Row {
   return plain(
-    'memory of an idle musterd: largest RSS',
-    `${rss.toFixed(1)} MB`,
-    '<= 65 MB',
-    rss <= 65,
+    `memory ${when}: largest RSS of ${name}`,
+    `${rssMb.toFixed(1)} MB (${privateMb.toFixed(1)} private)`,
+    targetMb === null ? 'none set' : `<= ${targetMb} MB`,
+    targetMb === null || rssMb <= targetMb,
   );
 }
 

@@ -1,23 +1,36 @@
-import { readFileSync } from 'node:fs';
-import { Cluster } from '../cluster.ts';
+import type { Cluster } from '../cluster.ts';
 import { Lab } from '../lab.ts';
 import { startLatencies, systemctlLatencies } from './latency.ts';
 import { assertSameLeader, destroyAll, launch, measureFloor, withoutMusterd } from './launch.ts';
 import { listRow } from './list.ts';
-import { cpuMsIn, measureRest } from './rest.ts';
+import { musterctlOf } from './musterctl.ts';
+import { step } from './progress.ts';
+import { measureRest } from './rest.ts';
 import { percentile } from './row.ts';
+import { bootShape, nodeOfMusterd } from './shape.ts';
+import type { Shape } from './shape.ts';
+import { etcdUsage, processUsage, serviceUsage } from './usage.ts';
+import type { Usage } from './usage.ts';
 
 /** The name of a figure, with its unit → its value. */
 export type Figures = Readonly<Record<string, number>>;
 
-const machines = [1, 2, 3, 4];
+export interface Round {
+  readonly figures: Figures;
+  /** The version of Node on which musterd ran. */
+  readonly node: string;
+}
+
 const samples = 100;
 
 /** Measures one build on new machines. The one that is asked does not lead, which is slower. */
-export async function measureRound(dist: string, withRest: boolean): Promise<Figures> {
+export async function measureRound(dist: string, shape: Shape, withRest: boolean): Promise<Round> {
   const lab = new Lab('bench');
   try {
-    const cluster = await Cluster.up(machines.length, { dist }, lab);
+    step('booting the cluster');
+    const cluster = await bootShape(shape, lab, dist);
+    const node = await nodeOfMusterd(cluster);
+    step(`starting ${samples} units one after the other`);
     const floor = await oneUnitAlone(cluster);
     const few = oneUnit('no others', await startLatencies(cluster, samples), floor);
     await assertSameLeader(cluster);
@@ -25,15 +38,17 @@ export async function measureRound(dist: string, withRest: boolean): Promise<Fig
     const first = await manyUnits(cluster, 2000);
     await destroyAll(cluster, 2000);
     const launched = meanOf(first, await manyUnits(cluster, 2000));
+    step('launching 500 more units');
     await launch(cluster, 2500);
     const rest = withRest ? await atRest(cluster) : {};
+    step(`starting ${samples} units one after the other, 2500 units present`);
     const took = await startLatencies(cluster, samples);
     await assertSameLeader(cluster);
     const many = oneUnit('2500 others', took, await oneUnitAlone(cluster));
     const cold = withRest
       ? { 'one unit, 2500 others: the first after the rest, ms': took[0] ?? Number.NaN }
       : {};
-    return { ...launched, ...few, ...many, ...cold, ...listed, ...rest };
+    return { node, figures: { ...launched, ...few, ...many, ...cold, ...listed, ...rest } };
   } finally {
     await lab.down();
   }
@@ -61,12 +76,13 @@ function oneUnit(where: string, took: number[], floor: number[]): Figures {
 async function list(cluster: Cluster, dist: string): Promise<Figures> {
   const present = 10;
   await launch(cluster, present);
-  const { ms, ratio } = listRow(`unix:${await cluster.lab.socket(1)}`, { present, dist });
+  const { ms, ratio } = listRow(await musterctlOf(cluster, dist), { present });
   await destroyAll(cluster, present);
   return { 'list-units, p50, ms': ms, 'list-units / node -e 0': ratio ?? Number.NaN };
 }
 
 async function manyUnits(cluster: Cluster, count: number): Promise<Figures> {
+  step(`${count} units, by systemd alone and then by muster`);
   const floorMs = await measureFloor(cluster, count);
   const before = await cpuSeconds(cluster);
   const ms = await launch(cluster, count);
@@ -84,26 +100,24 @@ async function manyUnits(cluster: Cluster, count: number): Promise<Figures> {
 }
 
 /** Returns the CPU time that each kind of process has used, on all machines together. */
-async function cpuSeconds({ lab }: Cluster): Promise<Figures> {
-  const sum = async (pid: string): Promise<number> => {
-    const stats = await Promise.all(machines.map((m) => lab.sh(m, `cat /proc/${pid}/stat`)));
-    return stats.reduce((total, stat) => total + cpuMsIn(stat), 0) / 1000;
-  };
-  const [etcd] = (await lab.status()).etcd;
+async function cpuSeconds(cluster: Cluster): Promise<Figures> {
   return {
-    musterd: await sum('$(systemctl show -P MainPID musterd)'),
-    'PID 1': await sum('1'),
-    'dbus-daemon': await sum('$(systemctl show -P MainPID dbus)'),
-    etcd: cpuMsIn(readFileSync(`/proc/${etcd?.pid}/stat`, 'utf8')) / 1000,
+    musterd: totalSeconds(await serviceUsage(cluster, 'musterd')),
+    'PID 1': totalSeconds(await processUsage(cluster, '1')),
+    'dbus-daemon': totalSeconds(await serviceUsage(cluster, 'dbus')),
+    etcd: totalSeconds(await etcdUsage(cluster)),
   };
 }
 
+function totalSeconds(all: readonly Usage[]): number {
+  return all.reduce((total, { cpuMs }) => total + cpuMs, 0) / 1000;
+}
+
 async function atRest(cluster: Cluster): Promise<Figures> {
-  const { leaderCpu, otherCpu, writes, rss } = await measureRest(cluster, 30);
-  return {
-    'at rest: leader, % of a core': leaderCpu,
-    'at rest: busiest other machine, % of a core': otherCpu,
-    'at rest: writes to etcd': writes,
-    'at rest: largest RSS, MiB': rss,
-  };
+  const { cpu, memory, writes } = await measureRest(cluster, 30);
+  return Object.fromEntries([
+    ...cpu.map(({ name, percent }) => [`at rest: ${name}, % of a core`, percent]),
+    ['at rest: writes to etcd', writes],
+    ...memory.map(({ name, rssMb }) => [`at rest: largest RSS of ${name}, MiB`, rssMb]),
+  ]);
 }

@@ -12,6 +12,9 @@ export interface Row {
   readonly isMet: boolean;
 }
 
+/** Reports rows as soon as they are measured. */
+export type AddRows = (...rows: Row[]) => void;
+
 /** Returns the value below which `part` (0 to 1) of the samples lie. */
 export function percentile(samples: readonly number[], part: number): number {
   const sorted = samples.toSorted((a, b) => a - b);

@@ -1,26 +1,19 @@
 import { FreshMachines } from '../install/fresh-machines.ts';
 import type { Lab } from '../lab.ts';
 import { seconds } from './row.ts';
-import type { Row } from './row.ts';
+import type { AddRows, Row } from './row.ts';
 
 /** Measures the commands that make a cluster of three servers and a worker. */
-export async function setupRows(lab: Lab): Promise<Row[]> {
-  try {
-    const machines = await FreshMachines.up(lab, 4);
-    const join = (machine: number, role: 'server' | 'worker') => (): Promise<string> =>
-      lab.sh(machine, machines.joinCommand(role));
-    const rows = [
-      await timed('musterctl init', 10, () => machines.init(1)),
-      await timed('musterctl join of a worker', 10, join(4, 'worker')),
-      await timed('musterctl join of the second server', 10, join(2, 'server')),
-      await timed('musterctl join of the third server, until three vote', 30, join(3, 'server')),
-    ];
-    const members = await machines.members(1);
-    if (members !== '1 2 3') throw new Error(`the members of etcd are ${members}`);
-    return rows;
-  } finally {
-    await lab.down();
-  }
+export async function setupRows(lab: Lab, add: AddRows): Promise<void> {
+  const machines = await FreshMachines.up(lab, 4);
+  const join = (machine: number, role: 'server' | 'worker') => (): Promise<string> =>
+    lab.sh(machine, machines.joinCommand(role));
+  add(await timed('musterctl init', 10, () => machines.init(1)));
+  add(await timed('musterctl join of a worker', 10, join(4, 'worker')));
+  add(await timed('musterctl join of the second server', 10, join(2, 'server')));
+  add(await timed('musterctl join of the third server, until three vote', 30, join(3, 'server')));
+  const members = await machines.members(1);
+  if (members !== '1 2 3') throw new Error(`the members of etcd are ${members}`);
 }
 
 async function timed(

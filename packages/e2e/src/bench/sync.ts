@@ -1,12 +1,12 @@
 import type { Lab } from '../lab.ts';
 import { SyncedCluster } from '../synced-cluster.ts';
 import { percentile, seconds } from './row.ts';
-import type { Row } from './row.ts';
+import type { AddRows, Row } from './row.ts';
 
 const samples = 7;
 
 /** Measures `sync.service` with a repository over ssh, by the time stamps of systemd. */
-export async function syncRows(lab: Lab): Promise<Row[]> {
+export async function syncRows(lab: Lab, add: AddRows): Promise<void> {
   const synced = await SyncedCluster.up(2, lab);
   // Another timer takes its place, because systemd forgets the times of a unit that nothing needs.
   await lab.sh(2, 'systemd-run -q --on-active=1h --unit=keep -p Wants=sync.service true');
@@ -41,8 +41,8 @@ export async function syncRows(lab: Lab): Promise<Row[]> {
     target: `<= ${targetMs / 1000} s`,
     isMet: percentile(times, 0.5) <= targetMs,
   });
-  return [
+  add(
     row('from its start until the changed unit is active', withNews, 5000),
     row('without news', without, 1000),
-  ];
+  );
 }

@@ -1,0 +1,40 @@
+import { Lab } from '../lab.ts';
+import type { OwnCase } from './arguments.ts';
+import { containerRows } from './containers.ts';
+import { lostServerRows } from './lost-server.ts';
+import { nameOutageRows, nameRows } from './names.ts';
+import { step } from './progress.ts';
+import type { AddRows } from './row.ts';
+import { setupRows } from './setup.ts';
+import { packagedNode } from './shape.ts';
+import { syncRows } from './sync.ts';
+
+/** The cases with machines of their own that `--all` has. The others are too long for it. */
+export const casesOfAll: readonly OwnCase[] = ['containers', 'join', 'names', 'sync'];
+
+const measures: Record<OwnCase, (lab: Lab, add: AddRows, isQuick: boolean) => Promise<void>> = {
+  containers: containerRows,
+  join: setupRows,
+  'lost-server': (lab, add, isQuick) => lostServerRows(lab, { rounds: isQuick ? 2 : 10, add }),
+  names: nameRows,
+  outage: nameOutageRows,
+  sync: syncRows,
+};
+
+/** Measures a case that boots the machines that it needs, and removes them. */
+export async function measureOwnCase(name: OwnCase, isQuick: boolean, add: AddRows): Promise<void> {
+  const lab = new Lab('bench');
+  step(`the case ${name}, on machines of its own`);
+  try {
+    await measures[name](lab, add, isQuick);
+  } finally {
+    await lab.down();
+  }
+}
+
+/** Names the shape and the Node of a case. Without the .deb, machines have this system's Node. */
+export function describeOwnCase(name: OwnCase): string {
+  if (name === 'lost-server') return `shape installed, musterd on Node ${packagedNode()}`;
+  const shape = name === 'join' ? 'init and join without the .deb' : 'shape own-etcd';
+  return `${shape}, musterd on Node ${process.version}`;
+}

@@ -1,0 +1,58 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { cpus } from 'node:os';
+import type { Arguments } from './arguments.ts';
+import { elapsed } from './progress.ts';
+import { renderTable } from './row.ts';
+import type { Row } from './row.ts';
+
+/** Renders a row as one line, which can be read without the head of a table. */
+export function renderLine({ what, measured, floor, ratio, target, isMet }: Row): string {
+  const parts = [
+    `${what}: ${measured}`,
+    ...(floor === null ? [] : [`floor ${floor}`]),
+    ...(ratio === null ? [] : [`ratio ${ratio.toFixed(2)}`]),
+    `target ${target}`,
+    isMet ? 'met' : 'NOT MET',
+  ];
+  return parts.join(' | ');
+}
+
+/**
+ * Returns the name of the run's files in bench/results; null: it saves nothing. Each kind of run
+ * replaces its own files as a whole, so no file has rows of two runs.
+ */
+export function savedAs({ isQuick, isAll, only, against, shape }: Arguments): string | null {
+  if (isQuick || only !== null || against !== null) return null;
+  return `${isAll ? 'all' : 'latest'}${shape === 'installed' ? '' : `-${shape}`}`;
+}
+
+/**
+ * Prints the results with their heading.
+ * @param subject - the shape, and the Node on which musterd ran
+ * @returns the heading
+ */
+export function printTable(table: string, subject: string, { isQuick }: Arguments): string {
+  const computer = `${cpus().length} x ${cpus()[0]?.model ?? 'unknown CPU'}`;
+  const parts = [new Date().toISOString(), subject, computer, ...(isQuick ? ['quick'] : [])];
+  const about = `${parts.join(', ')}. The run took ${elapsed()} minutes.`;
+  process.stdout.write(`\n${about}\n\n${table}\n`);
+  return about;
+}
+
+/** Prints all rows as a table, and saves them if the run is of a kind that does. */
+export function report(rows: readonly Row[], subject: string, options: Arguments): void {
+  const table = renderTable(rows);
+  const about = printTable(table, subject, options);
+  const name = savedAs(options);
+  if (name === null) return;
+  const flags = [
+    ...(options.isAll ? ['--all'] : []),
+    ...(options.shape === 'installed' ? [] : ['--shape', options.shape]),
+  ];
+  const command = ['npm run bench', ...(flags.length > 0 ? ['--', ...flags] : [])].join(' ');
+  const path = `bench/results/${name}`;
+  mkdirSync('bench/results', { recursive: true });
+  writeFileSync(`${path}.md`, `# ${command}\n\n${about}\n\n${table}\n`);
+  writeFileSync(`${path}.json`, `${JSON.stringify({ about, rows }, null, 2)}\n`);
+  process.stdout.write(`\nThe table is saved in ${path}.md.\n`);
+}
