@@ -75,12 +75,15 @@ export async function measureRest(cluster: Cluster, forSeconds: number): Promise
   step(`watching the cluster at rest for ${forSeconds} s`);
   // The metrics are read outside of the measured time, because they cost etcd CPU time.
   const etcdBefore = await etcdCounters(cluster);
+  const began = performance.now();
   const before = await processes(cluster);
   await pause(forSeconds * 1000);
+  // Reading the processes takes time, so two readings of one are more than the pause apart.
+  const apartMs = performance.now() - began;
   const after = await processes(cluster);
   const etcdAfter = await etcdCounters(cluster);
   const used = after.map((each, i) => ({ ...each, cpuMs: each.cpuMs - (before[i]?.cpuMs ?? 0) }));
-  const percent = (cpuMs = Number.NaN): number => (cpuMs / (forSeconds * 1000)) * 100;
+  const percent = (cpuMs = Number.NaN): number => (cpuMs / apartMs) * 100;
   const others = highest(used.toSpliced(leaderIndex, 1), 'cpuMs').map(({ kind, cpuMs }) => ({
     name: cpuNames[kind],
     percent: percent(cpuMs),
