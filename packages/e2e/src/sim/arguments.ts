@@ -22,7 +22,7 @@ export interface Arguments {
 }
 
 export const usage = `npm run sim -- [--seeds N] [--first S] [--minutes M] [--faults KIND,… | --without KIND,…]
-            [--scenario all|sticky] [--shrink] [--trace] [--jobs J]
+            [--scenario all|sticky|lost-server] [--shrink] [--trace] [--jobs J]
 
 Simulates a cluster with random faults for each seed, and checks invariants at every step. The same
 seed always gives the same run. Kinds of faults:
@@ -51,7 +51,7 @@ export function readArguments(args: readonly string[]): Arguments {
   const without = all.filter((kind) => left.has(kind) || only?.has(kind) === false);
   const scenario = scenarios.find((name) => name === values.scenario);
   if (scenario === undefined)
-    throw new Error(`--scenario ${values.scenario}: it must be ${scenarios.join(' or ')}`);
+    throw new Error(`--scenario ${values.scenario}: it must be one of ${scenarios.join(', ')}`);
   return {
     seeds,
     scenario,

@@ -1,4 +1,5 @@
 import type { DesiredState } from '@muster/core';
+import { drawLosses } from './lost-server.ts';
 import type { Random } from './random.ts';
 import type { Repertoire, Scenario } from './specs.ts';
 
@@ -13,7 +14,8 @@ export const faultKinds = {
   'soft-reboot': 3,
   stall: 6, // SIGSTOP, later SIGCONT
   'stall-leader': 4,
-  cut: 8, // between a machine and etcd nothing gets through
+  pause: 4, // the same for musterd and the machine's member of etcd
+  cut: 8, // between a machine and etcd nothing gets through; a server keeps only its own member
   'cut-requests': 4, // only what etcd sends gets through
   'cut-answers': 4, // only what the machine sends gets through
   'cut-leader': 4,
@@ -43,6 +45,8 @@ export interface Fault {
   readonly ms: number;
   /** Index of the machine that has the fault. */
   readonly machine: number;
+  /** Takes the machine that leads muster or etcd instead, if there is one. Default: by the kind. */
+  readonly aim?: 'leader' | 'etcd-leader' | 'drawn';
   /** Seed of the random choices that are made while the fault is injected. */
   readonly seed: number;
 }
@@ -113,6 +117,7 @@ const quietStartMs = 15_000;
 
 /** Draws all faults and requests of a run. */
 export function drawRounds(random: Random, options: PlanOptions): Round[] {
+  if (options.scenario === 'lost-server') return [drawLostServers(random, options)];
   const rounds: Round[] = [];
   for (let left = options.minutes * 60_000; left > 0;) {
     const ms = Math.min(left, random.spread(60_000, 600_000));
@@ -120,6 +125,17 @@ export function drawRounds(random: Random, options: PlanOptions): Round[] {
     left -= ms;
   }
   return rounds;
+}
+
+function drawLostServers(random: Random, options: PlanOptions): Round {
+  const { minutes, machines, repertoire, without } = options;
+  const first = firstOperations(random, repertoire, machines);
+  const { ms, faults, operations } = drawLosses(random, minutes * 60_000, machines);
+  return {
+    ms,
+    faults: faults.filter(({ kind }) => !without.has(kind)),
+    operations: [...first, ...operations],
+  };
 }
 
 function drawRound(

@@ -2,6 +2,8 @@ import type { VirtualClock } from '@muster/core/testing';
 import type { MemoryStore } from '@muster/registry';
 import type { Checker } from './checks/checker.ts';
 import type { DownUnits } from './checks/down-units.ts';
+import type { LossChecker } from './checks/loss-checker.ts';
+import type { SimEtcd } from './cluster/etcd.ts';
 import type { SimMachine } from './cluster/machine.ts';
 import type { Network } from './cluster/network.ts';
 import type { Operation } from './plan.ts';
@@ -14,11 +16,13 @@ export interface Scene {
   readonly clock: VirtualClock;
   readonly store: MemoryStore;
   readonly network: Network;
+  readonly etcd: SimEtcd;
   readonly machines: readonly SimMachine[];
   readonly world: World;
   readonly faults: FaultHistory;
   readonly checker: Checker;
   readonly downUnits: DownUnits;
+  readonly losses: LossChecker;
   readonly say: Say;
   /** Adds one to a counter in the summary of the run. */
   readonly count: (what: string) => void;

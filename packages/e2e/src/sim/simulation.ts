@@ -8,7 +8,9 @@ import type { Violation } from './checks/invariants.ts';
 import { sendRequest } from './client.ts';
 import { injectFault } from './faults/faults.ts';
 import { LastRequests } from './checks/last-requests.ts';
+import { LossChecker } from './checks/loss-checker.ts';
 import type { Scene } from './scene.ts';
+import { SimEtcd } from './cluster/etcd.ts';
 import { SimMachine } from './cluster/machine.ts';
 import { Network } from './cluster/network.ts';
 import { drawRounds } from './plan.ts';
@@ -16,6 +18,7 @@ import type { FaultKind, Operation, Round } from './plan.ts';
 import { Random } from './random.ts';
 import { differences, SettledWrites } from './checks/settled.ts';
 import { undrained } from './checks/settled-moves.ts';
+import { drawShape } from './shape.ts';
 import { drawRepertoire } from './specs.ts';
 import type { Repertoire, Scenario } from './specs.ts';
 import { Trace } from './trace.ts';
@@ -95,10 +98,9 @@ class Simulation {
     this.#random = random;
     this.#trace = new Trace(now, options.print);
     const { say } = this.#trace;
-    const ids = Array.from(
-      { length: 2 + random.below(options.scenario === 'sticky' ? 2 : 4) },
-      (_, i) => `m${i + 1}`,
-    );
+    const { ids, servers } = drawShape(random, options.scenario ?? 'all');
+    const count = (what: string): void => this.#count(what);
+    count(`seeds with ${servers.length} servers`);
     this.#repertoire = drawRepertoire(random.fork('repertoire'), ids, options.scenario);
     const world = new World({ now, repertoire: this.#repertoire, prefix });
     this.#writes = new SettledWrites(world);
@@ -126,6 +128,15 @@ class Simulation {
       },
     });
     const network = new Network(clock, random.fork('network'));
+    const etcd = new SimEtcd({
+      servers,
+      clock,
+      store,
+      random: random.fork('etcd'),
+      say,
+      count,
+      onOutage: () => faults.begin('store', 'no-leader'),
+    });
     const machines = ids.map((id) => {
       const metadata = { region: random.pick(['eu', 'us']) };
       return new SimMachine({
@@ -134,6 +145,7 @@ class Simulation {
         clock,
         store,
         network,
+        etcd,
         random: random.fork(id),
         say,
         observer: {
@@ -157,21 +169,10 @@ class Simulation {
         },
       });
     });
-    const count = (what: string): void => this.#count(what);
+    const view = { world, faults, checker, downUnits, machines, etcd, count };
+    const losses = new LossChecker({ ...view, now });
     const request = (operation: Operation): void => this.#request(operation);
-    this.#scene = {
-      clock,
-      store,
-      network,
-      machines,
-      world,
-      faults,
-      checker,
-      downUnits,
-      say,
-      count,
-      request,
-    };
+    this.#scene = { ...view, clock, store, network, losses, say, request };
   }
 
   async run(): Promise<Outcome> {
@@ -218,7 +219,8 @@ class Simulation {
   }
 
   #request(operation: Operation): void {
-    const { machines, clock, say } = this.#scene;
+    const { machines, clock, losses, say } = this.#scene;
+    losses.requested();
     this.#count(`operation ${operation.type}`);
     void sendRequest(this.#aimed(operation), {
       machines,
@@ -302,16 +304,17 @@ class Simulation {
   }
 
   async #advance(ms: number): Promise<void> {
-    const { clock } = this.#scene;
+    const { clock, losses } = this.#scene;
     const until = clock.monotonic() + ms;
     while (clock.monotonic() < until && this.#violation() === null) {
       await clock.advance(Math.min(stepMs, until - clock.monotonic()));
+      losses.check();
     }
   }
 
   #endLeases(): void {
-    const { clock, store, network } = this.#scene;
-    if (!network.isStoreDown) store.expireOverdue();
+    const { clock, store, network, etcd } = this.#scene;
+    if (!network.isStoreDown && etcd.hasLeader) store.expireOverdue();
     clock.after(leaseCheckMs, () => this.#endLeases());
   }
 

@@ -138,8 +138,9 @@ function drawAvailability(random: Random): Pick<Spec, 'maxUnavailable' | 'minRea
 /**
  * `sticky` has only sticky units and their companions, with many more faults and requests in a
  * minute. It does not wait for the cluster to settle, so that a seed takes little time.
+ * `lost-server` always has servers, and loses one machine after the other with calm in between.
  */
-export const scenarios = ['all', 'sticky'] as const;
+export const scenarios = ['all', 'sticky', 'lost-server'] as const;
 export type Scenario = (typeof scenarios)[number];
 
 /** The units of a run. `specs` has the contents that each unit can get, by name. */
@@ -178,7 +179,7 @@ export function drawRepertoire(
       [unit]: { kind: random.weighted<Kind>(kinds), port: i % 2 === 0 ? 8000 + i : null },
     });
   }
-  const bound = random.below(4);
+  const bound = random.below(4) + (scenario === 'lost-server' ? 2 : 0);
   for (let i = 1; i <= bound; i += 1) {
     const kind = random.weighted<Kind>({
       service: 3,

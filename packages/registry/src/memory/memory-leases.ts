@@ -41,8 +41,8 @@ export class MemoryLeases {
     return lease.ttlSeconds;
   }
 
-  renewAll(): void {
-    for (const lease of this.#leases.values()) this.#prolong(lease);
+  renewAll(extraMs: number): void {
+    for (const lease of this.#leases.values()) this.#prolong(lease, extraMs);
   }
 
   left(id: string): { leftSeconds: number; grantedSeconds: number } | null {
@@ -81,9 +81,9 @@ export class MemoryLeases {
     this.#leases.clear();
   }
 
-  #prolong(lease: Lease): void {
+  #prolong(lease: Lease, extraMs = 0): void {
     lease.leftSeconds = lease.ttlSeconds;
-    lease.endsAt = this.#now() + lease.ttlSeconds * 1000;
+    lease.endsAt = this.#now() + lease.ttlSeconds * 1000 + extraMs;
   }
 
   #isOverdue({ endsAt }: Lease): boolean {

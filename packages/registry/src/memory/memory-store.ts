@@ -141,9 +141,9 @@ export class MemoryStore {
     if (ids.length > 0) this.#endLeases(ids);
   }
 
-  /** Restarts the full time to live of all leases, as a new leader of etcd does. */
-  renewAll(): void {
-    this.#leases.renewAll();
+  /** Gives all leases their full time to live and `extraMs`, as a new leader of etcd does. */
+  renewAll(extraMs = 0): void {
+    this.#leases.renewAll(extraMs);
   }
 
   /** Writes a key directly, without encoding, so that tests can store invalid records. */

@@ -35,6 +35,15 @@ export function canTake({ world }: ClusterView, machine: Machine, spec: Spec): b
   return isPeerThere && isFree;
 }
 
+/** Like `canTake`, for a unit of a machine that is gone. */
+export function canTakeOver(view: ClusterView, machine: Machine, spec: Spec): boolean {
+  // With `Replaces=`, the replaced unit stays where it is until it has another machine.
+  const replaces = spec.replaces.some((unit) =>
+    view.world.assignments.has(`${machine.id}/${unit}`),
+  );
+  return canTake(view, machine, spec) && !replaces;
+}
+
 function contentsOn(world: World, machine: string): Spec[] {
   return [...world.assignments].flatMap(([key, assignment]): Spec[] => {
     if (!key.startsWith(`${machine}/`)) return [];

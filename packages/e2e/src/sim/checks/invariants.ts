@@ -56,6 +56,11 @@ export const invariants = {
   M2: 'muster stopped more units at once than MaxUnavailable= allows',
   /** A unit with `Sticky=yes` comes to a second machine only by `move` or `machine forget`. */
   H1: 'a sticky unit has left its data without a request',
+  /**
+   * When one machine is lost and nothing else happens, its services run elsewhere in time. No other
+   * machine loses its lease or a unit, or sees an outage. docs/testing.md has the bounds.
+   */
+  L1: 'the loss of one machine was repaired too late, or has harmed another machine',
   /** The leader's incremental plan equals a plan that is computed from scratch. */
   P1: 'the incremental plan differs from a plan from scratch',
   /** A settled cluster writes nothing to etcd except lease renewals. */

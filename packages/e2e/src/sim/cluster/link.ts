@@ -1,10 +1,20 @@
-import { StoreUnavailableError } from '@muster/core';
+import type { Revision } from '@muster/core';
 import type { VirtualClock } from '@muster/core/testing';
-import type { Store, Txn, TxnResult, Watch, WatchListener, WatchRange } from '@muster/registry';
+import { NoAnswerError } from '@muster/registry';
+import type {
+  Member,
+  Store,
+  Txn,
+  TxnResult,
+  Watch,
+  WatchListener,
+  WatchRange,
+} from '@muster/registry';
 import type { Network } from './network.ts';
 import type { SimProcess } from './process.ts';
+import type { Route } from './route.ts';
 
-/** The same deadline as in the real client, `registry/src/etcd/etcd-store.ts`. */
+/** The same deadline as in the real client, `registry/src/etcd/connect.ts`. */
 const callDeadlineMs = 2_000;
 
 export interface LinkOptions {
@@ -14,6 +24,7 @@ export interface LinkOptions {
   readonly store: Store;
   readonly clock: VirtualClock;
   readonly network: Network;
+  readonly route: Route;
   /**
    * Called when the comparison of a transaction fails, even if the process does not get the answer.
    */
@@ -24,53 +35,72 @@ export interface LinkOptions {
 interface Call<T> {
   readonly act: () => Promise<T>;
   /** Keys that it writes. */
-  readonly writes: readonly string[];
+  readonly writes?: readonly string[];
+  /** Without a leader a read waits for one. Other calls get no answer. */
+  readonly isRead?: boolean;
+  /** The answer of a member that wrongly believes that it leads. Absent: it has none. */
+  readonly actDeposed?: (revision: Revision) => Promise<T | typeof lost>;
 }
+
+type Renewal = Awaited<ReturnType<Store['renewLease']>>;
 
 const lost = Symbol('lost');
 
 /**
- * Connects a process to the store. On the simulated network, calls and events may be late or lost.
+ * Connects a process to one endpoint of etcd. On the simulated network, calls and events may be late
+ * or lost.
  */
-export function linkTo(options: LinkOptions): Store {
-  const { process, store } = options;
-  const call = <T>(deadlineMs: number, act: () => Promise<T>): Promise<T> =>
-    process.call(() => attempt(options, deadlineMs, { act, writes: [] }));
+export function linkTo(options: LinkOptions): Member {
+  const { process, store, route } = options;
+  const send = <T>(call: Call<T>, deadlineMs = callDeadlineMs): Promise<T> =>
+    process.call(() => attempt(options, deadlineMs, call));
   return {
-    txn: (txn) => process.call(() => attempt(options, callDeadlineMs, write(options, txn))),
-    grantLease: (ttlSeconds) => call(callDeadlineMs, () => store.grantLease(ttlSeconds)),
-    renewLease: (lease, ms) => call(ms, () => store.renewLease(lease, ms)),
-    leaseLeft: (lease) => call(callDeadlineMs, () => store.leaseLeft(lease)),
-    revokeLease: (lease) => call(callDeadlineMs, () => store.revokeLease(lease)),
-    logPosition: (key) => call(callDeadlineMs, () => store.logPosition(key)),
-    compact: (revision) => call(callDeadlineMs, () => store.compact(revision)),
+    endpoint: route.endpoint,
+    txn: (txn) => send(transaction(options, txn)),
+    grantLease: (ttlSeconds) => send({ act: () => store.grantLease(ttlSeconds) }),
+    renewLease: (lease, ms) => send(renewal(store, lease, ms), ms),
+    leaseLeft: (lease) => send({ act: () => store.leaseLeft(lease) }),
+    revokeLease: (lease) => send({ act: () => store.revokeLease(lease) }),
+    logPosition: (key) => send({ act: () => store.logPosition(key), isRead: true }),
+    compact: (revision) => send({ act: () => store.compact(revision) }),
     watch: (ranges, listener) => new LinkedWatch(options, ranges, listener).open(),
     close: () => Promise.resolve(),
   };
 }
 
-function write({ store, onRefused }: LinkOptions, txn: Txn): Call<TxnResult> {
+function transaction({ store, onRefused }: LinkOptions, txn: Txn): Call<TxnResult> {
   const writes = txn.success.flatMap((op) => (op.type === 'get' ? [] : [op.key]));
   const act = async (): Promise<TxnResult> => {
     const result = await store.txn(txn);
     if (!result.succeeded) onRefused(writes);
     return result;
   };
-  return { act, writes };
+  return { act, writes, isRead: writes.length === 0 };
+}
+
+/** A leader renews a lease without asking the others, so one that is cut off still confirms it. */
+function renewal(store: Store, lease: string, deadlineMs: number): Call<Renewal> {
+  return {
+    act: () => store.renewLease(lease, deadlineMs),
+    actDeposed: async (revision) => {
+      const left = await store.leaseLeft(lease);
+      return left === null ? lost : { ttlSeconds: left.grantedSeconds, revision, sentAfterMs: 0 };
+    },
+  };
 }
 
 /**
  * Makes one call. If there is no answer before the deadline, the call may still have been applied.
  */
 async function attempt<T>(options: LinkOptions, deadlineMs: number, call: Call<T>): Promise<T> {
-  const { clock, network, machine } = options;
+  const { clock, network, machine, route } = options;
   const until = clock.monotonic() + deadlineMs;
   const outcome = network.drawOutcome(machine);
-  if (network.refuses) {
+  if (network.refuses || route.refuses()) {
     await pause(clock, Math.min(outcome.requestMs, deadlineMs));
     throw unavailable('it refuses connections');
   }
-  const answer = carry(options, outcome, call);
+  const answer = carry(options, { ...outcome, until }, call);
   // The call may fail after the deadline, when no code handles the error any more.
   answer.catch(() => undefined);
   if (outcome.requestMs + outcome.answerMs < deadlineMs) {
@@ -82,16 +112,21 @@ async function attempt<T>(options: LinkOptions, deadlineMs: number, call: Call<T
 }
 
 async function carry<T>(
-  { clock, network, machine }: LinkOptions,
-  outcome: ReturnType<Network['drawOutcome']>,
-  { act, writes }: Call<T>,
+  { clock, network, machine, route }: LinkOptions,
+  outcome: ReturnType<Network['drawOutcome']> & { readonly until: number },
+  call: Call<T>,
 ): Promise<T | typeof lost> {
-  const arriveLater = (): void => void act().catch(() => undefined);
+  const { writes = [] } = call;
+  const act = (): Promise<T | typeof lost> => serve(route, call, outcome.until - outcome.answerMs);
+  const arriveLater = (): void => {
+    if (route.serves()) void call.act().catch(() => undefined);
+  };
   await pause(clock, outcome.requestMs);
   if (outcome.isRequestLost) return lost;
-  if (!network.carries(machine, 'to-store')) {
+  if (!network.carries(machine, 'to-store') || !route.carries()) {
     // The kernel sends the request again later, although the client has given up.
-    network.hold(machine, arriveLater);
+    if (route.carries()) network.hold(machine, arriveLater);
+    else route.hold(arriveLater);
     return lost;
   }
   if (writes.length > 0 && network.catch(machine, writes, arriveLater) === 'held') return lost;
@@ -99,13 +134,26 @@ async function carry<T>(
   // applied.
   if (outcome.isSentTwice) await act().catch(() => undefined);
   const result = await act().then(
-    (value) => ({ value }),
+    (value): { value: T | typeof lost } => ({ value }),
     (error: unknown) => ({ error }),
   );
   await pause(clock, outcome.answerMs);
-  if (outcome.isAnswerLost || !network.carries(machine, 'from-store')) return lost;
+  const isCarried = network.carries(machine, 'from-store') && route.carries();
+  if (outcome.isAnswerLost || !isCarried) return lost;
   if ('error' in result) throw result.error;
   return result.value;
+}
+
+/** Does what the endpoint does with a call that has arrived. @param until - a read waits so long */
+async function serve<T>(route: Route, call: Call<T>, until: number): Promise<T | typeof lost> {
+  if (route.serves()) return call.act();
+  if (call.isRead === true) {
+    const end = await route.untilServes(until);
+    if (end === 'leader changed') throw unavailable(end);
+    return end === 'serves' ? call.act() : lost;
+  }
+  const revision = route.deposedAt();
+  return revision === null || call.actDeposed === undefined ? lost : call.actDeposed(revision);
 }
 
 /**
@@ -122,7 +170,7 @@ class LinkedWatch implements Watch {
   #isPaused = false;
   /** Virtual ms at which the last event arrives. Later events must not overtake it. */
   #busyUntil = 0;
-  #unregister: () => void = () => undefined;
+  readonly #removers: (() => void)[] = [];
 
   constructor(options: LinkOptions, ranges: readonly WatchRange[], listener: WatchListener) {
     this.#options = options;
@@ -131,16 +179,20 @@ class LinkedWatch implements Watch {
   }
 
   open(): Watch {
-    const { clock, network, machine, store, process } = this.#options;
-    this.#unregister = network.addWatch(machine, {
-      fail: (reason) => this.#fail(unavailable(reason)),
+    const { clock, network, machine, store, process, route } = this.#options;
+    const watch = {
+      fail: (reason: string) => this.#fail(unavailable(reason)),
       flush: () => this.#flush(),
-    });
+    };
+    this.#removers.push(network.addWatch(machine, watch));
     const outcome = network.drawOutcome(machine);
     clock.after(outcome.requestMs, () => {
       if (this.#isOver || process.isDead) return;
-      if (outcome.isRequestLost || !network.carries(machine, 'to-store'))
+      if (route.refuses()) return watch.fail('it refuses connections');
+      if (outcome.isRequestLost || !network.carries(machine, 'to-store') || !route.carries())
         return this.#failIn(5_000);
+      if (!route.acceptsWatches()) return watch.fail('no leader');
+      this.#removers.push(route.addWatch(watch));
       this.#inner = store.watch(this.#ranges, {
         opened: (revision) => this.#schedule(() => this.#listener.opened(revision)),
         events: (range, events, revision) => {
@@ -159,7 +211,7 @@ class LinkedWatch implements Watch {
   close(): void {
     this.#isOver = true;
     this.#queue.length = 0;
-    this.#unregister();
+    for (const remove of this.#removers) remove();
     this.#inner?.close();
   }
 
@@ -184,8 +236,10 @@ class LinkedWatch implements Watch {
 
   /** Delivers the events that have arrived, unless the connection is cut or the watch hangs. */
   #flush(): void {
-    const { network, machine, process } = this.#options;
-    while (!this.#isOver && !this.#isPaused && network.deliversEvents(machine)) {
+    const { network, machine, process, route } = this.#options;
+    const isFree = (): boolean =>
+      network.deliversEvents(machine) && route.carries() && route.acceptsWatches();
+    while (!this.#isOver && !this.#isPaused && isFree()) {
       const deliver = this.#queue.shift();
       if (deliver === undefined) return;
       process.callBack(() => {
@@ -209,6 +263,6 @@ function pause(clock: VirtualClock, ms: number): Promise<void> {
   return new Promise((resolve) => clock.after(ms, resolve));
 }
 
-function unavailable(why: string): StoreUnavailableError {
-  return new StoreUnavailableError(`the simulated etcd does not answer: ${why}`);
+function unavailable(why: string): NoAnswerError {
+  return new NoAnswerError(`the simulated etcd does not answer: ${why}`);
 }

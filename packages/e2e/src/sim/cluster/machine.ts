@@ -10,8 +10,9 @@ import {
 import type { MemoryStore, Registry } from '@muster/registry';
 import { FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
 import { runMusterd } from '../../memory-musterd.ts';
+import { connect } from './connect.ts';
+import type { SimEtcd } from './etcd.ts';
 import { FlakyBus } from './flaky-bus.ts';
-import { linkTo } from './link.ts';
 import type { Network } from './network.ts';
 import { clockOf, ofProcess, SimProcess } from './process.ts';
 import type { Random } from '../random.ts';
@@ -34,6 +35,7 @@ export interface SimMachineOptions {
   readonly clock: VirtualClock;
   readonly store: MemoryStore;
   readonly network: Network;
+  readonly etcd: SimEtcd;
   readonly random: Random;
   readonly say: Say;
   readonly observer: MachineObserver;
@@ -46,6 +48,8 @@ interface Running {
   readonly done: Promise<ShutdownEnd>;
 }
 
+/** The default of `machine.ttl`, with which `runMusterd` registers. */
+export const machineTtlMs = 8_000;
 /** After a graceful stop of musterd, the machine's records stay in etcd for this long. */
 const awaySeconds = 600;
 /** systemd's TimeoutStopSec for musterd. */
@@ -54,7 +58,7 @@ const stopLimitMs = 20_000;
 const shutdownLimitMs = 130_000;
 const checkEveryMs = 100;
 
-/** A simulated machine. Its systemd and its disk outlive the musterd that runs on it. */
+/** A simulated machine. Its systemd, its disk and its member of etcd outlive the musterd that runs on it. */
 export class SimMachine {
   readonly id: string;
   readonly systemd: FakeSystemd;
@@ -105,6 +109,15 @@ export class SimMachine {
     return this.#running?.registry ?? null;
   }
 
+  /** The lease of musterd, and since when it counts etcd as reachable. null: it has none. */
+  get standing(): { readonly lease: string | null; readonly contactSince: number | null } {
+    const { registry } = this;
+    return {
+      lease: registry?.presence.session() ?? null,
+      contactSince: registry?.contact.unbrokenSince() ?? null,
+    };
+  }
+
   /** Returns the units that have a checkpoint in this boot. */
   async checkpointedUnits(): Promise<readonly string[]> {
     return [...(await this.#checkpoints.load()).keys()];
@@ -112,7 +125,7 @@ export class SimMachine {
 
   /** Starts musterd, if the machine is on and musterd does not run yet. */
   start(): void {
-    const { id, clock, store, network, say, observer } = this.#options;
+    const { id, clock, store, network, etcd, random, say, observer } = this.#options;
     if (this.#running !== null || !this.#isPowered || this.#shutdown !== null) return;
     this.#run += 1;
     const name = `${id}.${this.#run}`;
@@ -120,12 +133,16 @@ export class SimMachine {
     const ownClock = clockOf(process, clock);
     const log = logOf(say, process);
     const registry = openRegistryOn(
-      linkTo({
+      connect({
         machine: id,
         process,
         store: store.connect(name),
         clock,
         network,
+        etcd,
+        random,
+        ownClock,
+        log,
         onRefused: (keys) => observer.writeRefused(name, keys),
       }),
       {
@@ -134,6 +151,7 @@ export class SimMachine {
         clock: ownClock,
         log,
         knownStore: ofProcess(process, this.#knownStore),
+        machineTtlMs,
       },
     );
     const checkpoints = ofProcess(process, this.#checkpoints, {
@@ -189,7 +207,7 @@ export class SimMachine {
    * @param onOff - called when no process runs any more
    */
   shutDown({ isSoft, onOff }: { readonly isSoft: boolean; readonly onOff: () => void }): void {
-    const { id, clock, say } = this.#options;
+    const { id, clock, etcd, say } = this.#options;
     if (!this.#isPowered || this.#shutdown !== null) return;
     say(id, isSoft ? 'soft reboot' : 'shuts down');
     const shutdown = { isSoft, bootsAgain: isSoft };
@@ -204,6 +222,7 @@ export class SimMachine {
       const isOver = this.#running === null && isUp === false;
       if (!isOver && clock.monotonic() < until)
         return clock.after(checkEveryMs, () => void check());
+      etcd.shutDown(id);
       if (isSoft) this.#rebootSoftly();
       else this.powerOff();
       onOff();
@@ -219,17 +238,19 @@ export class SimMachine {
     this.systemd.reboot(true);
     this.#boot += 1;
     this.#checkpoints = new MemoryCheckpointStore(this.bootId);
+    this.#options.etcd.boot(this.id);
     this.start();
   }
 
   /** Cuts the power: all processes end, and /run is lost. */
   powerOff(): void {
-    const { id, say } = this.#options;
+    const { id, etcd, say } = this.#options;
     this.#shutdown = null;
     if (!this.#isPowered) return;
     say(id, 'loses its power');
     this.#isPowered = false;
     this.#running?.process.kill();
+    etcd.powerOff(id);
     this.systemd.reboot();
     this.#boot += 1;
     this.#checkpoints = new MemoryCheckpointStore(this.bootId);
@@ -242,6 +263,7 @@ export class SimMachine {
     if (this.#isPowered) return;
     this.#options.say(this.id, 'boots');
     this.#isPowered = true;
+    this.#options.etcd.boot(this.id);
     this.start();
   }
 

@@ -32,13 +32,13 @@ export type TrapResult = 'passes' | 'held' | 'copied';
 /** Called for each write that is about to reach the store. `release` delivers a held write. */
 export type Trap = (machine: string, keys: readonly string[], release: () => void) => TrapResult;
 
-interface OpenWatch {
+export interface OpenWatch {
   readonly fail: (reason: string) => void;
   readonly flush: () => void;
 }
 
 /** gRPC's keepalive closes a connection that has been silent for this time. */
-const silenceMs = 8_000;
+export const silenceMs = 8_000;
 /** The delay of a healthy connection in one direction. */
 const healthyMs = { from: 0.2, to: 2 };
 

@@ -2,6 +2,7 @@ import { startByHand, stopByHand } from './by-hand.ts';
 import type { Checker } from '../checks/checker.ts';
 import { holdWrite } from './held-write.ts';
 import { shutDown } from './shutdown.ts';
+import { leaseExtensionMs } from '../cluster/etcd.ts';
 import type { SimMachine } from '../cluster/machine.ts';
 import type { Direction } from '../cluster/network.ts';
 import type { Fault, FaultKind } from '../plan.ts';
@@ -12,9 +13,12 @@ const nothing: Revert = () => undefined;
 
 /** Injects a fault. @returns reverts it; may be called before its time is over */
 export function injectFault(fault: Fault, scene: Scene): Revert {
-  const { faults, say } = scene;
+  const { faults, losses, say } = scene;
   const where = placeOf(fault, scene);
   say('fault', `${fault.kind} ${where.at}, ${Math.round(fault.ms)} ms`);
+  losses.disturbed();
+  const loss = lossKinds[fault.kind];
+  const endLoss = loss === undefined ? nothing : losses.begin(where.at, loss);
   const endFault = faults.begin(where.at, fault.kind);
   const undo = carryOut(fault, where.machine, scene);
   let isOver = false;
@@ -22,10 +26,21 @@ export function injectFault(fault: Fault, scene: Scene): Revert {
     if (isOver) return;
     isOver = true;
     say('fault', `${fault.kind} ${where.at} is over`);
+    endLoss();
     undo();
     endFault();
   };
 }
+
+/** The faults that take a whole machine away, with its member of etcd. */
+const lossKinds: Partial<Record<FaultKind, { readonly isAbrupt: boolean }>> = {
+  'power-cut': { isAbrupt: true },
+  cut: { isAbrupt: true },
+  'cut-leader': { isAbrupt: true },
+  pause: { isAbrupt: true },
+  shutdown: { isAbrupt: false },
+  reboot: { isAbrupt: false },
+};
 
 /** The place of faults that do not belong to one machine. See `FaultHistory.begin`. */
 const places: Partial<Record<FaultKind, string>> = {
@@ -39,17 +54,17 @@ const places: Partial<Record<FaultKind, string>> = {
   'held-state': 'way',
 };
 
-function placeOf(fault: Fault, { machines, world }: Scene): { machine: SimMachine; at: string } {
-  const leader = world.leader?.split('.')[0];
-  const leading = machines.find(({ id }) => id === leader);
-  const drawn = machines[fault.machine];
-  const machine = fault.kind.endsWith('-leader') ? (leading ?? drawn) : drawn;
+function placeOf(fault: Fault, scene: Scene): { machine: SimMachine; at: string } {
+  const { machines, world, etcd } = scene;
+  const { aim = fault.kind.endsWith('-leader') ? 'leader' : 'drawn' } = fault;
+  const aimed = { leader: world.leader?.split('.')[0], 'etcd-leader': etcd.leader, drawn: null };
+  const machine = machines.find(({ id }) => id === aimed[aim]) ?? machines[fault.machine];
   if (machine === undefined) throw new Error(`there is no machine ${fault.machine}`);
   return { machine, at: places[fault.kind] ?? machine.id };
 }
 
 function carryOut(fault: Fault, machine: SimMachine, scene: Scene): Revert {
-  const { network, clock, store, checker } = scene;
+  const { network, etcd, clock, store, checker } = scene;
   const random = new Random(fault.seed);
   const cut = (...directions: Direction[]): Revert => {
     network.cut(machine.id, directions);
@@ -87,9 +102,18 @@ function carryOut(fault: Fault, machine: SimMachine, scene: Scene): Revert {
       process?.suspend();
       return () => process?.resume();
     }
+    case 'pause': {
+      const { process } = machine;
+      process?.suspend();
+      const resumeMember = etcd.pause(machine.id);
+      return () => {
+        resumeMember();
+        process?.resume();
+      };
+    }
     case 'cut':
     case 'cut-leader':
-      return cut('to-store', 'from-store');
+      return etcd.isServer(machine.id) ? etcd.unplug(machine.id) : cut('to-store', 'from-store');
     case 'cut-requests':
       return cut('to-store');
     case 'cut-answers':
@@ -124,9 +148,13 @@ function carryOut(fault: Fault, machine: SimMachine, scene: Scene): Revert {
       if (random.chance(0.5)) store.renewAll();
       return () => network.outage(null);
     case 'store-leader-change': {
+      if (etcd.members.length > 0) {
+        etcd.depose();
+        return nothing;
+      }
       network.outage('silent');
       clock.after(random.between(300, 2_500), () => {
-        store.renewAll();
+        store.renewAll(leaseExtensionMs);
         network.outage(null);
       });
       return nothing;

@@ -1,5 +1,5 @@
 import type { SimMachine } from '../cluster/machine.ts';
-import { canTake } from '../checks/can-take.ts';
+import { canTakeOver } from '../checks/can-take.ts';
 import type { Revert, Scene } from '../scene.ts';
 
 /** Within this time other machines take over the units of a machine that was shut down. */
@@ -33,10 +33,7 @@ function checkHandOver(machine: SimMachine, scene: Scene): void {
     const assignment = world.assignments.get(`${machine.id}/${unit}`);
     const isNew = (assignment?.changedAt ?? Infinity) > clock.monotonic() - handOverMs;
     if (spec === null || spec.isGlobal || assignment?.role !== 'holder' || isNew) continue;
-    // With `Replaces=`, the replaced unit stays where it is until it has another machine.
-    const replaces = (id: string): boolean =>
-      spec.replaces.some((replaced) => world.assignments.has(`${id}/${replaced}`));
-    const candidate = others.find((other) => canTake(scene, other, spec) && !replaces(other.id));
+    const candidate = others.find((other) => canTakeOver(scene, other, spec));
     if (candidate === undefined) continue;
     const seen = `${machine.id} was shut down ${handOverMs} ms ago and still has ${unit}, which ${candidate.id} could take`;
     checker.report('D1', [unit, machine.id], seen);
