@@ -8,6 +8,8 @@ jest.setTimeout(120_000);
 
 const minutes = 6;
 const run = (seed: number) => simulate({ seed, minutes, without: new Set(), print: null });
+const loseServers = (seed: number) =>
+  simulate({ seed, minutes: 3, scenario: 'lost-server', without: new Set(), print: null });
 
 test.each(Array.from({ length: 16 }, (_, i) => i + 1))('seed %i violates nothing', async (seed) => {
   const { violation, trace } = await run(seed);
@@ -28,6 +30,26 @@ test('sticky units change their machine by move and by forget, and in no other w
     for (const [what, count] of Object.entries(counts)) if (count > 0) seen.add(what);
   }
   expect([...seen]).toEqual(expect.arrayContaining(['new homes by move', 'new homes by forget']));
+});
+
+test('servers are lost with their members of etcd, and L1 is checked for them', async () => {
+  const seen = new Set<string>();
+  for (let seed = 1; seed <= 4; seed += 1) {
+    const { violation, trace, counts } = await loseServers(seed);
+    expect({ seed, violation, trace }).toEqual({ seed, violation: null, trace: [] });
+    for (const what of Object.keys(counts)) seen.add(what);
+  }
+  expect([...seen]).toEqual(
+    expect.arrayContaining([
+      "undisturbed losses of etcd's leader",
+      'undisturbed losses of another server',
+      'units that had to leave an undisturbed loss in time',
+    ]),
+  );
+});
+
+test('the same seed gives the same elections', async () => {
+  expect(await loseServers(1)).toEqual(await loseServers(1));
 });
 
 test('the same seed gives exactly the same trace', async () => {
