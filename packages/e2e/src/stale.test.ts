@@ -2,6 +2,7 @@ import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
 import type { DesiredState } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { keyOf, MemoryStore } from '@muster/registry';
+import { SimEtcd } from './sim/cluster/etcd.ts';
 import { SimMachine } from './sim/cluster/machine.ts';
 import { Network } from './sim/cluster/network.ts';
 import { Random } from './sim/random.ts';
@@ -28,6 +29,15 @@ class Stage {
       }
     },
   });
+  readonly #etcd = new SimEtcd({
+    servers: [],
+    clock: this.clock,
+    store: this.#store,
+    random: new Random(1),
+    say: () => undefined,
+    count: () => undefined,
+    onOutage: () => () => undefined,
+  });
   readonly machines = ['m1', 'm2'].map((id) => {
     return new SimMachine({
       id,
@@ -35,6 +45,7 @@ class Stage {
       clock: this.clock,
       store: this.#store,
       network: this.network,
+      etcd: this.#etcd,
       random: new Random(1),
       say: () => undefined,
       observer: {

@@ -1,4 +1,5 @@
-import type { Fault, Operation, Round } from './plan.ts';
+import { firstOperations } from './plan.ts';
+import type { Fault, Operation, PlanOptions, Round } from './plan.ts';
 import type { Random } from './random.ts';
 
 const losses = { 'power-cut': 4, cut: 4, pause: 4, shutdown: 1, reboot: 1 } as const;
@@ -10,12 +11,14 @@ const rebalanceAfterMs = 8_000;
 const restMs = [21_000, 26_000] as const;
 
 /**
- * Draws the round of the scenario `lost-server`: one machine after the other is lost and comes back,
+ * Draws the only round of the scenario `lost-server`: one machine after the other is lost and comes back,
  * with calm in between. Sometimes a second machine is lost as well.
  */
-export function drawLosses(random: Random, ms: number, machines: number): Round {
+export function drawLosses(random: Random, options: PlanOptions): Round[] {
+  const { minutes, machines, repertoire, without } = options;
+  const ms = minutes * 60_000;
   const faults: Fault[] = [];
-  const operations: Operation[] = [];
+  const operations: Operation[] = firstOperations(random, repertoire, machines);
   const draw = (at: number): Fault => ({
     kind: random.weighted<keyof typeof losses>(losses),
     at,
@@ -33,5 +36,5 @@ export function drawLosses(random: Random, ms: number, machines: number): Round 
     if (at < ms) operations.push({ type: 'rebalance', at, via: random.below(machines), ...about });
     at += random.between(...restMs);
   }
-  return { ms, faults, operations };
+  return [{ ms, faults: faults.filter(({ kind }) => !without.has(kind)), operations }];
 }

@@ -1,5 +1,4 @@
 import type { DesiredState } from '@muster/core';
-import { drawLosses } from './lost-server.ts';
 import type { Random } from './random.ts';
 import type { Repertoire, Scenario } from './specs.ts';
 
@@ -117,7 +116,6 @@ const quietStartMs = 15_000;
 
 /** Draws all faults and requests of a run. */
 export function drawRounds(random: Random, options: PlanOptions): Round[] {
-  if (options.scenario === 'lost-server') return [drawLostServers(random, options)];
   const rounds: Round[] = [];
   for (let left = options.minutes * 60_000; left > 0;) {
     const ms = Math.min(left, random.spread(60_000, 600_000));
@@ -125,17 +123,6 @@ export function drawRounds(random: Random, options: PlanOptions): Round[] {
     left -= ms;
   }
   return rounds;
-}
-
-function drawLostServers(random: Random, options: PlanOptions): Round {
-  const { minutes, machines, repertoire, without } = options;
-  const first = firstOperations(random, repertoire, machines);
-  const { ms, faults, operations } = drawLosses(random, minutes * 60_000, machines);
-  return {
-    ms,
-    faults: faults.filter(({ kind }) => !without.has(kind)),
-    operations: [...first, ...operations],
-  };
 }
 
 function drawRound(
@@ -197,7 +184,12 @@ function drawTimes(random: Random, everyMs: number, endMs: number): number[] {
   return found;
 }
 
-function firstOperations(random: Random, { specs }: Repertoire, machines: number): Operation[] {
+/** Draws the requests that submit all units. */
+export function firstOperations(
+  random: Random,
+  { specs }: Repertoire,
+  machines: number,
+): Operation[] {
   return [...specs.keys()].map((unit) => ({
     type: 'set',
     at: random.between(4_000, quietStartMs),

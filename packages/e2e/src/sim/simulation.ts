@@ -13,6 +13,7 @@ import type { Scene } from './scene.ts';
 import { SimEtcd } from './cluster/etcd.ts';
 import { SimMachine } from './cluster/machine.ts';
 import { Network } from './cluster/network.ts';
+import { drawLosses } from './lost-server.ts';
 import { drawRounds } from './plan.ts';
 import type { FaultKind, Operation, Round } from './plan.ts';
 import { Random } from './random.ts';
@@ -179,7 +180,8 @@ class Simulation {
     const { machines } = this.#scene;
     this.#endLeases();
     for (const machine of machines) machine.start();
-    const rounds = drawRounds(this.#random.fork('rounds'), {
+    const draw = this.#options.scenario === 'lost-server' ? drawLosses : drawRounds;
+    const rounds = draw(this.#random.fork('rounds'), {
       machines: machines.length,
       minutes: this.#options.minutes,
       repertoire: this.#repertoire,
