@@ -1,3 +1,4 @@
+// oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Cluster } from '../cluster.ts';
 import { Lab } from '../lab.ts';
 import { runAllCommands } from './all-commands.ts';
@@ -13,7 +14,7 @@ import { sequenceIn } from './testing/sequence.ts';
 jest.setTimeout(300_000);
 
 const lab = new Lab();
-const step = sequenceIn(lab);
+const test = sequenceIn(lab);
 let loss: ServerLoss;
 
 /** After a split vote, only the presence and the ordinary units of the others are safe. */
@@ -23,13 +24,13 @@ function brokenPromises({ harms, elections }: Loss): readonly string[] {
 
 afterAll(() => lab.down());
 
-step('init and join make the cluster', async () => {
+test('init and join make the cluster', async () => {
   loss = await ServerLoss.prepare(await Cluster.up(4, { servers: 3 }, lab));
   expect((await lab.etcdctl(1, 'member', 'list')).match(/started.*false/g)).toHaveLength(3);
   await untilText(() => lab.sh(3, 'journalctl -qu musterd -o cat'), /own member of etcd is well/);
 });
 
-step('while the leading server is off, all commands work and the others are unharmed', async () => {
+test('while the leading server is off, all commands work and the others are unharmed', async () => {
   const runs: CommandRun[] = [];
   const found = await loss.round({
     fault: 'power cut',
@@ -43,7 +44,7 @@ step('while the leading server is off, all commands work and the others are unha
   expect(brokenPromises(found)).toEqual([]);
 });
 
-step("etcd's leader hangs and continues, and the others are unharmed", async () => {
+test("etcd's leader hangs and continues, and the others are unharmed", async () => {
   const found = await loss.round({ fault: 'hang', victim: 'etcd', units: 5 });
   expect(brokenPromises(found)).toEqual([]);
 });

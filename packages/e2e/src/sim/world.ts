@@ -74,6 +74,8 @@ export class World {
   readonly absentSince = new Map<string, number | null>();
   /** Machine → when its presence record was last written. */
   readonly registeredAt = new Map<string, number>();
+  /** Machine → when its presence record was last removed. */
+  readonly vanishedAt = new Map<string, number>();
   readonly settings = new Map<string, Readonly<Record<string, string | null>>>();
   /** Machines whose musterd was stopped gracefully, and whose records stay for a while. */
   readonly parked = new Set<string>();
@@ -248,7 +250,7 @@ export class World {
         break;
       case 'machine':
         this.absentSince.set(name, value === null ? now : null);
-        if (value !== null) this.registeredAt.set(name, now);
+        (value === null ? this.vanishedAt : this.registeredAt).set(name, now);
         if (value?.['awaySince'] == null) this.parked.delete(name);
         else this.parked.add(name);
         break;

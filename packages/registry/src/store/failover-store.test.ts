@@ -115,7 +115,7 @@ test('in an outage calls fail, and afterwards any member will do', async () => {
   health = { a: 'refusing', b: 'refusing', c: 'refusing' };
   expect(await read()).toBeInstanceOf(NoAnswerError);
   const failed = jest.fn();
-  store.txn({ success: [] }).catch(failed);
+  void store.txn({ success: [] }).catch(failed);
   await clock.advance(1);
   expect(failed).toHaveBeenCalled();
   health.c = 'well';

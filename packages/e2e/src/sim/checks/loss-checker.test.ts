@@ -13,7 +13,7 @@ class Cluster extends CheckerFixture {
     vacancy: null as Vacancy | null,
     isServer: () => true,
   };
-  readonly m2 = { lease: '2', contactSince: 0 };
+  readonly m2 = { contactSince: 0 };
   readonly losses = new LossChecker({
     world: this.world,
     faults: this.faults,
@@ -56,7 +56,7 @@ function withStanding<M extends { id: string }>(machine: M, m2: Cluster['m2']) {
   return {
     ...machine,
     get standing() {
-      return machine.id === 'm2' ? { ...m2 } : { lease: machine.id, contactSince: 0 };
+      return machine.id === 'm2' ? { ...m2 } : { contactSince: 0 };
     },
   };
 }
@@ -109,7 +109,12 @@ const end = (cluster: Cluster, unit: string): void =>
 
 describe.each<[string, string, (cluster: Cluster, unit: string) => unknown, string[]]>([
   ['loses its presence', plain, (cluster) => cluster.put('machine/m2', null, null), ['L1']],
-  ['has a new lease', plain, ({ m2 }) => (m2.lease = '7'), ['L1']],
+  [
+    'registers again',
+    plain,
+    (cluster) => [null, {}].map((value) => cluster.put('machine/m2', value, null)),
+    ['L1'],
+  ],
   ['loses a service', plain, end, ['L1']],
   ['sees an outage', plain, ({ m2 }) => (m2.contactSince = 5), []],
   ['loses a unit with OnPartition=stop', bound, end, []],

@@ -36,6 +36,8 @@ const failoverMs = machineTtlMs + 2_000;
 /** The first election takes up to 2 s, and the new leader adds 1 s to every lease. */
 const firstElectionMs = 3_000;
 const furtherElectionMs = 2_000;
+/** An unanswered renewal is sent again after this time. */
+const renewalMs = 400;
 
 /**
  * Checks L1. It follows an undisturbed loss of one machine, and its return, until the next fault or
@@ -128,13 +130,15 @@ export class LossChecker {
   }
 
   #checkSurvivor(loss: Loss, { machine, standing, services }: Survivor, wasShort: boolean): void {
-    const { world, checker } = this.#options;
+    const { world, checker, now } = this.#options;
     const { id, standing: present } = machine;
     const expect = (holds: boolean, what: string): void =>
       checker.check('L1', holds, [id, 'etcd'], () => `${what} after the loss of ${loss.machine}`);
-    const isPresent = world.absentSince.get(id) === null && present.lease === standing.lease;
-    expect(isPresent, `${id} has lost its lease`);
-    if (wasShort) expect(present.contactSince === standing.contactSince, `${id} saw an outage`);
+    // A machine may move its presence to a new lease, but the record must never end.
+    expect((world.vanishedAt.get(id) ?? -Infinity) < loss.at, `${id} has lost its lease`);
+    // Contact counts as unbroken again when a renewal has shown the election.
+    if (wasShort && now() > loss.at + shortElectionMs + renewalMs)
+      expect(present.contactSince === standing.contactSince, `${id} saw an outage`);
     for (const [unit, since] of services) {
       // A unit may have to make room for one of the lost machine. I2 checks the leader's reason.
       const changedAt = world.assignments.get(`${id}/${unit}`)?.interruptedAt ?? Infinity;

@@ -1,6 +1,6 @@
-import type { Clock, Log } from '@muster/core';
+import type { Clock, EtcdMember, Log } from '@muster/core';
 import { FailoverStore } from '@muster/registry';
-import type { Store } from '@muster/registry';
+import type { Member, Store } from '@muster/registry';
 import type { SimEtcd } from './etcd.ts';
 import { linkTo } from './link.ts';
 import type { LinkOptions } from './link.ts';
@@ -23,9 +23,40 @@ export function connect(options: ConnectOptions): Store {
   );
   const first = random.below(routes.length);
   const ordered = [...routes.slice(first), ...routes.slice(0, first)];
+  const store = withElections(options.store, etcd);
   const all = (ordered.length === 0 ? [directRoute] : ordered).map((route) =>
-    linkTo({ ...options, route }),
+    linkTo({ ...options, store, route }),
   );
   const own = all.find(({ endpoint }) => endpoint === machine);
-  return new FailoverStore({ all, own, clock: ownClock, log, probeKey: '/muster/cluster' });
+  const failover = new FailoverStore({
+    all,
+    own,
+    clock: ownClock,
+    log,
+    probeKey: '/muster/cluster',
+  });
+  const probe = (key: string): Promise<EtcdMember[]> =>
+    Promise.all(all.map((one) => ask(one, key)));
+  return Object.assign(failover, { members: { probe, locate: () => Promise.resolve([]) } });
+}
+
+async function ask(member: Member, key: string): Promise<EtcdMember> {
+  const answers = await member.txn({ success: [{ type: 'get', range: { key, end: null } }] }).then(
+    () => true,
+    () => false,
+  );
+  return { id: member.endpoint, name: member.endpoint, isLearner: false, answers };
+}
+
+/** Adds the raft term to the answers about leases, and tells etcd's leader of them. */
+function withElections(store: Store, etcd: SimEtcd): Store {
+  const noted = <T extends { readonly ttlSeconds: number }>(lease: string, answer: T): T => {
+    etcd.renewed(lease, answer.ttlSeconds * 1000);
+    return { ...answer, raftTerm: etcd.term };
+  };
+  return {
+    ...store,
+    grantLease: (ttl) => store.grantLease(ttl).then((grant) => noted(grant.lease, grant)),
+    renewLease: (lease, ms) => store.renewLease(lease, ms).then((answer) => noted(lease, answer)),
+  };
 }

@@ -34,6 +34,8 @@ export const leaseExtensionMs = 1_000;
 
 const electionMs = [1_000, 2_000] as const;
 const splitVoteChance = 0.15;
+/** How often a paused leader revokes leases before it learns that it was replaced. */
+const staleRevokeChance = 0.4;
 /** A leader checks once in each election timeout whether it has heard from a majority. */
 const stepDownMs = [1_000, 2_000] as const;
 /** A member that starts refuses connections for this long. */
@@ -49,6 +51,8 @@ export class SimEtcd {
   /** Servers whose cable is cut. They still reach their own member. */
   readonly #unplugged = new Set<string>();
   readonly #listeners = new Set<() => void>();
+  /** Lease → virtual ms at which it ends by its last renewal. */
+  readonly #leaseEnds = new Map<string, number>();
   #leader: SimMember | null;
   /** The last leader, while it has lost its majority and has not noticed that yet. */
   #deposed: { member: SimMember; until: number; revision: Revision } | null = null;
@@ -144,12 +148,21 @@ export class SimEtcd {
     const member = this.#memberOf(machine);
     if (member?.state !== 'running') return () => undefined;
     const { run } = member;
+    const known = new Map(member === this.#leader ? this.#leaseEnds : []);
     member.state = 'paused';
     this.#review();
     return () => {
       if (member.run === run) member.state = 'running';
+      if (member.run === run && known.size > 0 && this.serves(member)) this.#revokeExpired(known);
       this.#review();
     };
+  }
+
+  /** Notes that the leader has granted or renewed a lease. */
+  renewed(lease: string, ttlMs: number): void {
+    const now = this.#options.clock.monotonic();
+    for (const [other, endsAt] of this.#leaseEnds) if (endsAt < now) this.#leaseEnds.delete(other);
+    this.#leaseEnds.set(lease, now + ttlMs);
   }
 
   /** Cuts the cable of a server. @returns mends it */
@@ -166,6 +179,20 @@ export class SimEtcd {
   depose(): void {
     if (this.#leader !== null) this.#vacate();
     this.#review();
+  }
+
+  /** A former leader continues, and goes by the leases as it knew them when it was paused. */
+  #revokeExpired(known: ReadonlyMap<string, number>): void {
+    const { clock, random, store, count } = this.#options;
+    if (!random.chance(staleRevokeChance)) return;
+    count('etcd: former leaders that revoke leases');
+    for (const [lease, endsAt] of known) {
+      if (endsAt > clock.monotonic()) continue;
+      store
+        .connect('etcd')
+        .revokeLease(lease)
+        .catch(() => undefined);
+    }
   }
 
   #memberOf(machine: string): SimMember | undefined {

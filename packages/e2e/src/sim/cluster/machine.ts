@@ -109,13 +109,9 @@ export class SimMachine {
     return this.#running?.registry ?? null;
   }
 
-  /** The lease of musterd, and since when it counts etcd as reachable. null: it has none. */
-  get standing(): { readonly lease: string | null; readonly contactSince: number | null } {
-    const { registry } = this;
-    return {
-      lease: registry?.presence.session() ?? null,
-      contactSince: registry?.contact.unbrokenSince() ?? null,
-    };
+  /** Since when musterd counts etcd as reachable. null: it does not. */
+  get standing(): { readonly contactSince: number | null } {
+    return { contactSince: this.registry?.contact.unbrokenSince() ?? null };
   }
 
   /** Returns the units that have a checkpoint in this boot. */
