@@ -12,7 +12,7 @@ jest.setTimeout(240_000);
 const faults: readonly TimedFault[] = [
   { atMs: 500, fault: { kind: 'power-cut', machine: 1, forMs: 3000 } },
   { atMs: 500, fault: { kind: 'hang', machine: 2, forMs: 3000 } },
-  { atMs: 500, fault: { kind: 'cut', machine: 4, forMs: 20_000 } },
+  { atMs: 500, fault: { kind: 'cut', machine: 4, forMs: 30_000 } },
   { atMs: 8000, fault: { kind: 'musterd-kill', machine: 5 } },
 ];
 

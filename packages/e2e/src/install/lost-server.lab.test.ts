@@ -17,9 +17,13 @@ const lab = new Lab();
 const test = sequenceIn(lab);
 let loss: ServerLoss;
 
-/** After a split vote, only the presence and the ordinary units of the others are safe. */
+/**
+ * Leaves out harms that depend on how long the election takes: a busy computer can cost units with
+ * `OnPartition=stop` their half second of margin, and a split vote may count as an outage.
+ */
 function brokenPromises({ harms, elections }: Loss): readonly string[] {
-  return elections > 1 ? harms.filter((harm) => /stays-|created/.test(harm)) : harms;
+  const always = harms.filter((harm) => !/alone-/.test(harm));
+  return elections > 1 ? always.filter((harm) => !harm.includes('does not answer')) : always;
 }
 
 afterAll(() => lab.down());

@@ -131,7 +131,7 @@ export class MemberChoice<M extends Member> {
   }
 
   /** Asks all members until one is well, however long that takes. */
-  async #find({ over }: Search): Promise<void> {
+  async #find({ beganAt, over }: Search): Promise<void> {
     const { clock, log } = this.#options;
     const well: M[] = [];
     const from = this.#current;
@@ -148,7 +148,9 @@ export class MemberChoice<M extends Member> {
     const now = clock.monotonic();
     lateAt = now + graceMs;
     const isSlow = now - this.#slowAt < slow.forMs;
-    await sleepUntilAborted(clock, isSlow ? slow.graceMs : graceMs, [over.signal]);
+    // Calls that have waited for an election must not fail because of the longer grace.
+    const slowGraceMs = Math.min(slow.graceMs, beganAt + electionMs - graceMs - now);
+    await sleepUntilAborted(clock, Math.max(graceMs, isSlow ? slowGraceMs : 0), [over.signal]);
     const to = well.find((member) => member === this.#members.own) ?? well[0];
     if (over.signal.aborted || to === undefined) return;
     log?.info({ from: from.endpoint, to: to.endpoint }, 'a member of etcd fails; another is used');

@@ -124,6 +124,7 @@ describe('F1: failovers', () => {
 
 describe('F2: the other machines', () => {
   const present = wrote(1, 'machine/id2', {});
+  const split = { elections: [elected(2, 1, 0), elected(4, 2, 23.5)] };
 
   test.each<[string, Partial<Evidence>, string]>([
     ['a unit ends', { processes: [ran(2, [0, 24])] }, 'a.service ended on machine 2 after 4.00 s'],
@@ -132,6 +133,12 @@ describe('F2: the other machines', () => {
       { ...exclusive, processes: [ran(2, [0, 24])] },
       'ended on machine 2',
     ],
+    [
+      'it ends in a single election',
+      { ...exclusive, ...led, processes: [ran(2, [0, 24])] },
+      'ended',
+    ],
+    ['an ordinary unit ends in a split vote', { ...split, processes: [ran(2, [0, 24])] }, 'ended'],
     [
       'a unit ends when the machine returns',
       { processes: [ran(2, [28, 53])] },
@@ -161,6 +168,10 @@ describe('F2: the other machines', () => {
 
   test.each<[string, Partial<Evidence>]>([
     ['the old copy ends on the lost machine', movedAfter(9)],
+    [
+      'a unit with OnPartition=stop ends in a split vote',
+      { ...exclusive, ...split, processes: [ran(2, [0, 24])] },
+    ],
     [
       'the lost machine loses its lease',
       { changes: [{ ...present, key: 'machine/id1' }, wrote(28, 'machine/id1', null)] },

@@ -2,7 +2,7 @@ import { clockTime } from '../evidence.ts';
 import type { Evidence, Violation } from '../evidence.ts';
 import { describeFault } from '../faults/fault.ts';
 import { longRunning } from '../units.ts';
-import { failoversOf, undisturbedLosses, wasAsked } from './losses.ts';
+import { failoversOf, isDuringSplitVote, undisturbedLosses, wasAsked } from './losses.ts';
 import type { UndisturbedLoss } from './losses.ts';
 
 /** F1: after the undisturbed loss of a machine, its units run elsewhere within their bound. */
@@ -34,6 +34,7 @@ function endedUnits(evidence: Evidence, loss: UndisturbedLoss): string[] {
     const unit = evidence.cast.find((each) => each.name === name);
     if (unit === undefined || !longRunning.includes(unit.kind)) return [];
     if (machine === loss.fault.machine || goneAt === null || !isWatched(goneAt, loss)) return [];
+    if (unit.kind === 'exclusive' && isDuringSplitVote(evidence, goneAt)) return [];
     if (wasAsked(evidence, unit, { from: loss.watched.from, until: goneAt })) return [];
     return [`${name} ended on machine ${machine} ${since(goneAt, loss)}`];
   });

@@ -1,3 +1,4 @@
+import { isDuringSplitVote } from './losses.ts';
 import { clockTime } from '../evidence.ts';
 import type { Evidence, Process, Request, Round, Violation } from '../evidence.ts';
 import {
@@ -107,7 +108,8 @@ function checkEnd(evidence: Evidence, end: End): Violation[] {
   if (isMoved && (movesStopFirst.includes(unit.kind) || isReplaced(evidence, end))) return [];
   const isUnsettled =
     faults.some(({ fault }) => mayLoseLease(fault, process.machine)) ||
-    outagesOf(evidence, faults).length > 0;
+    outagesOf(evidence, faults).length > 0 ||
+    isDuringSplitVote(evidence, at);
   if (unit.kind === 'exclusive' && isUnsettled) return [];
   const absence = faults.find((fault) =>
     mayCountAsAbsentDuring(fault, outagesOf(evidence, faults)).includes(process.machine),

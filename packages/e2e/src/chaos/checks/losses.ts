@@ -127,3 +127,14 @@ export function wasAsked({ requests, rounds }: Evidence, unit: CastUnit, span: S
     return wish.action === 'metadata' ? unit.only?.type === 'metadata' : wish.action === 'drain';
   });
 }
+
+/**
+ * Whether etcd needed more than one election for a leader around this time. Units with
+ * `OnPartition=stop` may then end on all machines.
+ */
+export function isDuringSplitVote({ elections }: Evidence, at: number): boolean {
+  return elections.some(
+    ({ term, seenAt }, i) =>
+      term > (elections[i - 1]?.term ?? term) + 1 && Math.abs(at - seenAt) < ttlMs / 2,
+  );
+}
