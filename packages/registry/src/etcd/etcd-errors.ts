@@ -58,14 +58,15 @@ export function translateEtcdError(error: unknown, endpoints: string, doing: str
     );
   }
   if (error instanceof TransportError && error.cause instanceof GRPCDeadlineExceededError) {
-    return new NoAnswerError(`etcd at ${endpoints} did not ${doing} in time`, cause);
+    return new NoAnswerError(`etcd at ${endpoints} did not ${doing} in time`);
   }
   const message = `etcd at ${endpoints} did not ${doing}: ${text}`;
   const isRefusal = error instanceof GRPCGenericError || error instanceof EtcdError;
-  // A learner serves almost nothing, but the other members do.
+  // A learner serves almost nothing, but the other members do. The cause of a missing answer would
+  // only repeat the message in the log.
   return isRefusal && !text.includes('not supported for learner')
     ? new StoreUnavailableError(message, cause)
-    : new NoAnswerError(message, cause);
+    : new NoAnswerError(message);
 }
 
 /**
