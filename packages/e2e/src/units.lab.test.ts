@@ -231,6 +231,15 @@ describe('musterctl’s exit status', () => {
     await cluster.lab.etcd('kill');
     expect(await musterctl('cat other')).toMatchObject({ status: 3, stdout: '' });
     await cluster.lab.etcd('start');
+    // Lists come from musterd's copy of the cluster, also during the outage. `cat` asks etcd.
+    await waitFor(
+      'etcd to answer again',
+      async () => {
+        const { status, stderr } = await musterctl('cat other');
+        return status === 0 ? { done: true, value: undefined } : { done: false, saw: stderr };
+      },
+      30_000,
+    );
     await cluster.waitForMembers(2);
   });
 });

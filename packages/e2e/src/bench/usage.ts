@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import type { Cluster } from '../cluster.ts';
 import { machinesOf } from './shape.ts';
 
-/** What a process has used. */
+/** The resources that a process has used. */
 export interface Usage {
   /** CPU time since its start. */
   readonly cpuMs: number;

@@ -13,7 +13,7 @@ const statusWithinMs = 1000;
 /** A record in etcd. */
 export type StoredRecord = Omit<StoreChange, 'seenAt'>;
 
-/** What a member of etcd says about itself. */
+/** The status that a member of etcd reports. */
 export interface MemberStatus {
   /** The raft term, which grows by one with each election. */
   readonly term: number;

@@ -5,7 +5,7 @@ import type { Probed } from '../lab.ts';
 
 export type Fault = 'power cut' | 'cut cable' | 'hang' | 'poweroff';
 
-/** What the lost machine leads. Only a server of the shape "installed" can lead etcd. */
+/** Says what the lost machine leads. Only a server of the shape "installed" can lead etcd. */
 export type Victim = 'nothing' | 'muster' | 'etcd' | 'muster and etcd';
 
 export interface Loss {

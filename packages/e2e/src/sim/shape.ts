@@ -4,7 +4,7 @@ import type { Scenario } from './specs.ts';
 /** The machines of a run. */
 export interface Shape {
   readonly ids: readonly string[];
-  /** Those with a member of etcd. Empty: etcd runs beside the machines. */
+  /** The machines with a member of etcd. Empty: etcd runs beside the machines. */
   readonly servers: readonly string[];
 }
 

@@ -6,7 +6,7 @@ import { newNonce } from '../store/nonce.ts';
 import { renewalDeadlineMs } from '../store/renewal-times.ts';
 import { get, oneKey } from '../store/store.ts';
 
-/** What `Presence` lends to the functions that begin a session. */
+/** The parts of `Presence` that are needed to begin a session. */
 export interface RegistrationParts extends PresenceOptions {
   readonly record: OwnRecord;
   readonly listeners: LeaseListeners;

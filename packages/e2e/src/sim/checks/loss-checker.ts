@@ -95,7 +95,7 @@ export class LossChecker {
   check(): void {
     const { etcd } = this.#options;
     const loss = this.#loss;
-    // What is promised depends on how long the election takes.
+    // The promises depend on how long the election takes.
     if (loss === null || !etcd.hasLeader) return;
     const vacancy = etcd.vacancy !== null && etcd.vacancy.since >= loss.at ? etcd.vacancy : null;
     const wasShort = vacancy === null || (vacancy.endedAt ?? 0) - vacancy.since <= shortElectionMs;
