@@ -13,6 +13,8 @@ export interface CommandEnd {
 
 /** A process that the command has left behind may keep its error output open. */
 const outputWaitMs = 100;
+/** A message may arrive in pieces. Only its beginning is shown, so later ones are not kept. */
+const maxOutput = 4096;
 
 /**
  * Runs a command of the configuration, and kills it with its children after `limitMs`. musterd can
@@ -36,7 +38,9 @@ export function runShellCommand(
     if (pid === undefined) return;
     if (stderr instanceof Socket) stderr.unref();
     let output = '';
-    stderr.setEncoding('utf8').on('data', (text: string) => (output ||= phrase(text)));
+    stderr.setEncoding('utf8').on('data', (text: string) => {
+      if (output.length < maxOutput) output += text;
+    });
     const timer = setTimeout(() => {
       killGroup(pid);
       resolve({ status: null, text: `did not end within ${formatTimeSpan(limitMs)}` });
@@ -44,7 +48,10 @@ export function runShellCommand(
     child.on('exit', (status, signal) => {
       clearTimeout(timer);
       const how = `ended with ${signal ?? `status ${status}`}`;
-      const end = (): void => resolve({ status, text: output === '' ? how : `${how}: ${output}` });
+      const end = (): void => {
+        const said = phrase(output);
+        resolve({ status, text: said === '' ? how : `${how}: ${said}` });
+      };
       child.on('close', end);
       setTimeout(end, outputWaitMs).unref();
     });
