@@ -51,8 +51,8 @@ test('events and errors have the types that the document describes', () => {
   expect([event, error]).toHaveLength(2);
 });
 
-describe('docs/api.md', () => {
-  const page = readFileSync(join(__dirname, '../../../docs/api.md'), 'utf8');
+describe('docs/reference/api.md', () => {
+  const page = readFileSync(join(__dirname, '../../../docs/reference/api.md'), 'utf8');
 
   test('has each route, and no other', () => {
     const routes = Object.entries(operations).flatMap(([path, methods]) => {

@@ -7,23 +7,23 @@ import { createMetrics } from './telemetry/metrics.ts';
 import type { Metrics } from './telemetry/metrics.ts';
 import { restartKeys } from './reload/reload-plan.ts';
 
-const text = readFileSync(join(__dirname, '../../../docs/configuration.md'), 'utf8');
+const text = readFileSync(join(__dirname, '../../../docs/reference/configuration.md'), 'utf8');
 
 const keys = /^## Keys\n(.*?)^## /ms.exec(text)?.[1] ?? '';
 const rows = [...keys.matchAll(/^\| `([a-z.]+)` +\| (.*?) +\| (.*?) +\|$/gm)];
 
-test('docs/configuration.md describes each key, and no other', () => {
+test('docs/reference/configuration.md describes each key, and no other', () => {
   expect(rows.map(([, key]) => key)).toEqual(configKeyNames);
   expect(rows.filter(([, , , meaning]) => meaning === '')).toEqual([]);
 });
 
-test.each(configKeyNames)('docs/configuration.md has the default of %s', (key) => {
+test.each(configKeyNames)('docs/reference/configuration.md has the default of %s', (key) => {
   const row = rows.find(([, name]) => name === key);
   const { default: value } = configKeys[key];
   expect(row?.[2]?.trim()).toBe(value === null ? '' : `\`${value}\``);
 });
 
-test('docs/configuration.md says how variables are named', () => {
+test('docs/reference/configuration.md says how variables are named', () => {
   expect(text).toMatch(
     /`MUSTER_` and the key in upper case, as in `MUSTER_MACHINE_TTL` for\s+`machine.ttl`/,
   );
@@ -31,20 +31,20 @@ test('docs/configuration.md says how variables are named', () => {
   expect(configKeyNames.map(environmentName)).toEqual(names);
 });
 
-test('the example file in docs/configuration.md is valid', () => {
+test('the example file in docs/reference/configuration.md is valid', () => {
   const [, example = ''] = /```yaml\n([\s\S]*?)```/.exec(text) ?? [];
   const { settings, problems } = readYaml('example', example);
   expect(problems).toEqual([]);
   expect(settings.size).toBeGreaterThan(10);
 });
 
-test('docs/configuration.md says which keys need a restart', () => {
+test('docs/reference/configuration.md says which keys need a restart', () => {
   const [, listed = ''] = /\*\*These keys wait for a restart\*\*: ([^]*?)\. When/.exec(text) ?? [];
   expect(listed.split(/,\s+/)).toEqual([...restartKeys]);
 });
 
-describe('docs/operations.md', () => {
-  const page = readFileSync(join(__dirname, '../../../docs/operations.md'), 'utf8');
+describe('docs/guides/operations.md', () => {
+  const page = readFileSync(join(__dirname, '../../../docs/guides/operations.md'), 'utf8');
   const described = [...page.matchAll(/^\| `(\w+)` +\| (\w+) +\| ([^|]*?) +\|/gm)].map(
     ([, name, type, labels = '']) =>
       `${name} ${type} ${labels.replaceAll(/[` ]/g, '').split(',').toSorted().join()}`,

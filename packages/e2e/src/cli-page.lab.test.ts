@@ -16,7 +16,7 @@ const repository = path.resolve(__dirname, '../../..');
 const sessionPath = path.join(__dirname, 'cli-session.md');
 const session = readFileSync(sessionPath, 'utf8');
 const recordings = readRecordings(session);
-const quotingPages = [...cliPages, 'getting-started.md', 'operations.md'];
+const quotingPages = [...cliPages, 'start/getting-started.md', 'guides/operations.md'];
 const isRecording = process.env['RECORD'] === '1';
 /** Commands that only read. They are repeated until the cluster has reached the expected state. */
 const isReading =
@@ -30,7 +30,7 @@ beforeAll(async () => {
   await allowSsh(cluster);
   const units = path.join(repository, 'units');
   await cluster.lab.sh(1, 'mkdir -p /root/units');
-  // The program as docs/install.md installs it by hand, instead of the lab's wrapper script.
+  // The program as docs/start/install.md installs it by hand, instead of the lab's wrapper script.
   await cluster.lab.sh(1, 'ln -sf /opt/muster/musterctl.cjs /usr/local/bin/musterctl');
   for (const { name } of readdirSync(units, { withFileTypes: true }).filter((each) =>
     each.isFile(),

@@ -68,12 +68,15 @@ test('a page quotes a command with the output that it shows', () => {
   expect(() => quoteOutputs(block('$ c'), session, newer)).toThrow('have this command: c');
 });
 
-test.each([...cliPages, 'getting-started.md'])('docs/%s shows what musterctl prints', (name) => {
-  const page = readFileSync(path.join(__dirname, '../../../docs', name), 'utf8');
-  const session = readRecordings(readFileSync(path.join(__dirname, 'cli-session.md'), 'utf8'));
-  const outputs = session.map(({ output }) => output);
-  expect(writeRecordings(page, quoteOutputs(page, session, outputs))).toBe(page);
-});
+test.each([...cliPages, 'start/getting-started.md'])(
+  'docs/%s shows what musterctl prints',
+  (name) => {
+    const page = readFileSync(path.join(__dirname, '../../../docs', name), 'utf8');
+    const session = readRecordings(readFileSync(path.join(__dirname, 'cli-session.md'), 'utf8'));
+    const outputs = session.map(({ output }) => output);
+    expect(writeRecordings(page, quoteOutputs(page, session, outputs))).toBe(page);
+  },
+);
 
 test.each([
   [

@@ -111,10 +111,10 @@ function inOrder(lines: readonly string[]): string[] {
 
 /** The reference of musterctl, in docs. */
 export const cliPages = [
-  'cli.md',
-  'credentials.md',
-  'cli-units.md',
-  'cli-projects.md',
-  'cli-looking.md',
-  'cli-machines.md',
+  'reference/cli.md',
+  'guides/credentials.md',
+  'reference/cli-units.md',
+  'reference/cli-projects.md',
+  'reference/cli-looking.md',
+  'reference/cli-machines.md',
 ];

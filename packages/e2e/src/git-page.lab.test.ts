@@ -4,12 +4,12 @@ import path from 'node:path';
 import { normalise, readRecordings, writeRecordings } from './cli-page.ts';
 import { Cluster } from './cluster.ts';
 
-// The commands of docs/git.md run in order on the first machine of a cluster of three, with the
+// The commands of docs/guides/git.md run in order on the first machine of a cluster of three, with the
 // files that the page shows. RECORD=1 writes their output to the page instead of comparing it.
 
 jest.setTimeout(120_000);
 
-const pagePath = path.resolve(__dirname, '../../../docs/git.md');
+const pagePath = path.resolve(__dirname, '../../../docs/guides/git.md');
 const page = readFileSync(pagePath, 'utf8');
 const recordings = readRecordings(page);
 const isRecording = process.env['RECORD'] === '1';

@@ -7,7 +7,7 @@ const pages = [
   'CONTRIBUTING.md',
   'CHANGELOG.md',
   'units/README.md',
-  ...readdirSync(path.join(repository, 'docs'))
+  ...readdirSync(path.join(repository, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.md'))
     .map((name) => `docs/${name}`),
 ];
@@ -18,13 +18,16 @@ test.each(pages)('every relative link in %s leads somewhere', (page) => {
   expect(relative.filter((target) => !leadsSomewhere(page, target))).toEqual([]);
 });
 
-test.each(['docs/architecture.md', 'CONTRIBUTING.md'])('every path in %s exists', (page) => {
-  const paths = pathsIn(page);
-  expect(paths).not.toEqual([]);
-  const isThere = (name: string): boolean =>
-    ['', 'packages'].some((folder) => existsSync(path.join(repository, folder, name)));
-  expect(paths.filter((name) => !isThere(name))).toEqual([]);
-});
+test.each(['docs/internals/architecture.md', 'CONTRIBUTING.md'])(
+  'every path in %s exists',
+  (page) => {
+    const paths = pathsIn(page);
+    expect(paths).not.toEqual([]);
+    const isThere = (name: string): boolean =>
+      ['', 'packages'].some((folder) => existsSync(path.join(repository, folder, name)));
+    expect(paths.filter((name) => !isThere(name))).toEqual([]);
+  },
+);
 
 /**
  * Returns the paths in a page's inline code, below the repository or below `packages`. A name in

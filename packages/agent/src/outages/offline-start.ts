@@ -80,7 +80,7 @@ const checkEveryMs = 1_000;
  * silent for long enough, this class supplies the assignments that `AssignmentCache` has copied to
  * disk. They are valid until etcd answers.
  *
- * If the file cannot be read, nothing is started. docs/guarantees.md ("Booting without etcd") has
+ * If the file cannot be read, nothing is started. docs/reference/guarantees.md ("Booting without etcd") has
  * the rules.
  */
 export class OfflineStart {

@@ -488,8 +488,8 @@ test('the id of an event does not depend on other events of the transaction', ()
   ]);
 });
 
-test('docs/api.md has every type', () => {
-  const page = readFileSync(path.join(__dirname, '../../../../docs/api.md'), 'utf8');
+test('docs/reference/api.md has every type', () => {
+  const page = readFileSync(path.join(__dirname, '../../../../docs/reference/api.md'), 'utf8');
   const [, section = ''] = /^## Events$(.*?)^## /ms.exec(page) ?? [];
   const missing = eventTypes.filter((type) => !section.includes(`\`${type}\``));
   expect(missing).toEqual([]);

@@ -34,7 +34,7 @@ and answers musterctl.
   --help           print this and exit
 
 SIGHUP: the configuration is read anew, and what can be is taken over without a restart.
-Keys of the configuration file and their MUSTER_ variables: docs/configuration.md.
+Keys of the configuration file and their MUSTER_ variables: docs/reference/configuration.md.
 `;
 
 const options = {

@@ -63,7 +63,7 @@ function several<T>(
 
 /**
  * All configuration keys. The file, the environment variables, the messages and the defaults are
- * derived from this table. A test compares it with docs/configuration.md.
+ * derived from this table. A test compares it with docs/reference/configuration.md.
  */
 export const configKeys = {
   'etcd.endpoints': several('list', endpoint, 'http://127.0.0.1:2379'),

@@ -18,7 +18,7 @@ export async function serviceProblem(unit: string): Promise<string | null> {
   const state = await systemctl('show', '--value', '-p', 'LoadState', unit);
   if (state === 'loaded') return null;
   if (state !== 'not-found') return `${unit} is ${state}; see systemctl status ${unit}`;
-  return `${unit} is not installed; docs/packages.md says where to get it`;
+  return `${unit} is not installed; docs/start/packages.md says where to get it`;
 }
 
 /** @throws {SetupError} if a musterd runs that systemctl cannot stop */

@@ -26,7 +26,7 @@ interface MetricSources {
 }
 
 /**
- * All metrics of this process, and the observers that update them. docs/operations.md describes
+ * All metrics of this process, and the observers that update them. docs/guides/operations.md describes
  * them.
  */
 export interface Metrics {

@@ -2,7 +2,7 @@ import { InvalidInputError } from '@muster/core';
 import { keysUnder } from '../store/store.ts';
 import type { KeyRange } from '../store/store.ts';
 
-/** Builds the keys of all records. docs/architecture.md lists them. */
+/** Builds the keys of all records. docs/internals/architecture.md lists them. */
 export interface Keys {
   readonly all: KeyRange;
   readonly cluster: string;

@@ -98,7 +98,7 @@ export function failoversOf(evidence: Evidence, loss: UndisturbedLoss): readonly
   });
 }
 
-/** The bounds of docs/guarantees.md. */
+/** The bounds of docs/reference/guarantees.md. */
 function boundFor(
   { kind }: CastUnit,
   { ledEtcd, elections }: { ledEtcd: boolean; elections: number },

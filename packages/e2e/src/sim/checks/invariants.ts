@@ -11,7 +11,7 @@ export interface Violation {
 
 /**
  * What the checker looks for. The comments give the rules, and the texts are printed for a
- * violation. docs/testing.md lists the same rules.
+ * violation. docs/internals/testing.md lists the same rules.
  */
 export const invariants = {
   /**
@@ -58,7 +58,7 @@ export const invariants = {
   H1: 'a sticky unit has left its data without a request',
   /**
    * When one machine is lost and nothing else happens, its services run elsewhere in time. No other
-   * machine loses its lease or a unit, or sees an outage. docs/testing.md has the bounds.
+   * machine loses its lease or a unit, or sees an outage. docs/internals/testing.md has the bounds.
    */
   L1: 'the loss of one machine was repaired too late, or has harmed another machine',
   /** The leader's incremental plan equals a plan that is computed from scratch. */
