@@ -125,14 +125,11 @@ const onlyUsedOfIndex = {
   name: 'only-used-of-index',
   setup(bundle) {
     const packages = path.resolve(import.meta.dirname, '../packages');
-    const indexes = {
-      '@muster/core': 'core/src/index.ts',
-      '@muster/api/trust': 'api/src/trust.ts',
-    };
-    bundle.onResolve({ filter: /^@muster\/(core|api\/trust)$/ }, ({ path: name, importer }) => ({
+    const filter = /^@muster\/(core|protocol|trust|client)$/;
+    bundle.onResolve({ filter }, ({ path: name, importer }) => ({
       path: `${name} for ${path.relative(packages, importer)}`,
       namespace: 'index',
-      pluginData: { importer, index: path.join(packages, indexes[name]) },
+      pluginData: { importer, index: path.join(packages, path.basename(name), 'src/index.ts') },
     }));
     bundle.onLoad(
       { filter: /^/, namespace: 'index' },

@@ -2,7 +2,6 @@ export type { ClusterAccess, MachineHooks } from './access/cluster-access.ts';
 export { revokeCertificates } from './access/revoke.ts';
 export { clusterForwarder } from './access/cluster-forwarder.ts';
 export { HttpError } from './http/http-error.ts';
-export { QueuedLinter } from './analyze/queued-linter.ts';
 export { createForwarder } from './http/forwarder.ts';
 export type { ForwardedAnswer, Forwarder, TlsMaterial } from './http/forwarder.ts';
 export type { InheritedSocket } from './listen/listener.ts';

@@ -1,15 +1,14 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { EventBody } from './events/event.ts';
-import type { eventAnswer } from './events/event-schemas.ts';
-import type { ErrorBody } from './http/http-error.ts';
+import type { ErrorBody, EventBody } from '@muster/protocol';
+import { errorCodes } from '@muster/protocol/schemas/error-codes';
+import type { errorAnswer } from '@muster/protocol/schemas/error-codes';
+import type { eventAnswer } from '@muster/protocol/schemas/event-schemas';
+import type { Body } from '@muster/protocol/schemas/schema';
 import { operations } from './operations.ts';
 import { ApiFixture } from './testing/fixture.ts';
-import { errorCodes } from './schemas/error-codes.ts';
-import type { errorAnswer } from './schemas/error-codes.ts';
 import { buildOpenApi } from './v1/openapi.ts';
-import type { Body } from './schemas/schema.ts';
 
 test('the document is valid OpenAPI 3.1', () => {
   const program = `

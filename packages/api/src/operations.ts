@@ -1,25 +1,25 @@
 import * as Type from '@sinclair/typebox';
-import { accessOperations } from './access/operations.ts';
-import { eventAnswer, eventsHeaders, eventsQuery } from './events/event-schemas.ts';
-import { projectOperations } from './projects/operations.ts';
-import { updateOperations } from './updates/operations.ts';
-import * as cluster from './schemas/cluster-answers.ts';
-import * as moves from './schemas/move-answers.ts';
-import * as machines from './schemas/machine-answers.ts';
-import type { Operations } from './v1/openapi.ts';
+import { homesAnswer } from '@muster/protocol/schemas/discovery-schemas';
+import { eventAnswer, eventsHeaders, eventsQuery } from '@muster/protocol/schemas/event-schemas';
 import {
   drainQuery,
   inspectQuery,
   journalQuery,
   listQuery,
   longListQuery,
-} from './schemas/queries.ts';
-import * as requests from './schemas/requests.ts';
-import * as units from './schemas/unit-answers.ts';
-import { waitLine } from './schemas/wait-line.ts';
+} from '@muster/protocol/schemas/queries';
+import { waitLine } from '@muster/protocol/schemas/wait-line';
+import { accessOperations } from './access/operations.ts';
+import { projectOperations } from './projects/operations.ts';
+import { updateOperations } from './updates/operations.ts';
+import * as cluster from '@muster/protocol/schemas/cluster-answers';
+import * as moves from '@muster/protocol/schemas/move-answers';
+import * as machines from '@muster/protocol/schemas/machine-answers';
+import type { Operations } from './v1/openapi.ts';
+import * as requests from '@muster/protocol/schemas/requests';
+import * as units from '@muster/protocol/schemas/unit-answers';
 import { credentialOperations } from './credentials/operations.ts';
 import { nameOperations } from './names/operations.ts';
-import { homesAnswer } from './schemas/discovery-schemas.ts';
 
 const remote = ['machine-absent', 'machine-unreachable', 'systemd-unavailable'] as const;
 const inspection = {

@@ -1,13 +1,14 @@
 import { once } from 'node:events';
 import { connect, createSecureContext } from 'node:tls';
-import type { ClientTls } from './client/client.ts';
+import { createKey } from '@muster/trust';
+import type { ClientTls } from '../../client/src/target.ts';
 import { operations } from './operations.ts';
 import { requestAt } from './testing/fixture.ts';
 import { firstId, statusAt, TrustedCluster } from './testing/trusted-cluster.ts';
 import type { Served } from './testing/trusted-cluster.ts';
-import { createKey, publicKeyOf } from './trust/keys.ts';
-import { readAuthorities } from './trust/tokens.ts';
-import { sign } from './trust/x509.ts';
+import { publicKeyOf } from '../../trust/src/keys.ts';
+import { readAuthorities } from '../../trust/src/tokens.ts';
+import { sign } from '../../trust/src/x509.ts';
 
 const fleetPaths = ['discovery', 'machines', 'state', 'state/{name}', 'units', 'units/{name}'];
 const fleet = (paths: string[]): string[] =>

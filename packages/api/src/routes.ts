@@ -7,12 +7,24 @@ import type {
   Inspector,
   Origin,
   UnitFile,
+  UnitLinter,
   UnitRegistry,
 } from '@muster/core';
+import { rowKeys } from '@muster/protocol';
+import type {
+  BrakeStatusBody,
+  CordonRequest,
+  MachinesBody,
+  MetadataBody,
+  RebalancePlanBody,
+  RebalanceStandingBody,
+  StatesBody,
+  UnitsBody,
+  VersionBody,
+} from '@muster/protocol';
 import type { ClusterAccess } from './access/cluster-access.ts';
 import { accessHandlers } from './access/handlers.ts';
 import { revokeCertificates } from './access/revoke.ts';
-import type { UnitLinter } from './analyze/unit-linter.ts';
 import { renderDrain, renderMoves } from './render/drain.ts';
 import { renderAbsent, renderBrake } from './render/absent-machines.ts';
 import { EventStreams } from './events/event-streams.ts';
@@ -24,7 +36,6 @@ import { inspectHere, inspectUnit } from './machines/inspect.ts';
 import { getMachineUse, getOwnUse } from './machines/machine-use.ts';
 import type { UseOptions } from './machines/machine-use.ts';
 import { answersFrom, longList } from './lists/answer-list.ts';
-import { rowKeys } from './lists/list-changes.ts';
 import { renderRolling } from './render/rolling-changes.ts';
 import { originOf } from './http/origin.ts';
 import {
@@ -56,16 +67,6 @@ import { operations } from './operations.ts';
 import { projectHandlers } from './projects/handlers.ts';
 import { updateHandlers } from './updates/handlers.ts';
 import { buildOpenApi } from './v1/openapi.ts';
-import type { RebalancePlanBody, RebalanceStandingBody } from './v1/rebalance-types.ts';
-import type {
-  BrakeStatusBody,
-  CordonRequest,
-  MachinesBody,
-  MetadataBody,
-  StatesBody,
-  UnitsBody,
-  VersionBody,
-} from './v1/types.ts';
 import { acceptLosses, forgetMachine } from './machines/write-losses.ts';
 import { writePolicy } from './cluster/write-policy.ts';
 import { beginRebalance, stopRebalance } from './cluster/write-rebalance.ts';

@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Log } from '@muster/core';
+import { fingerprintOf } from '@muster/trust';
 import { Gate } from './access/gate.ts';
 import { fleetPermission } from './fleet/permissions.ts';
 import { AuditLog } from './http/audit.ts';
@@ -22,7 +23,6 @@ import { splitTarget } from './http/request-target.ts';
 import { matchRoute, patternOf } from './http/router.ts';
 import type { Route } from './http/router.ts';
 import { operations } from './operations.ts';
-import { fingerprintOf } from './trust/keys.ts';
 import type { Operations } from './v1/openapi.ts';
 import { createRoutes } from './routes.ts';
 import type { RoutesOptions } from './routes.ts';

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { isRenewalDue } from '@muster/api/trust';
+import { isRenewalDue } from '@muster/trust';
 import { TrustedCluster } from '../../api/src/testing/trusted-cluster.ts';
 import { CliCluster, simple } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';

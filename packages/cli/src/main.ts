@@ -1,4 +1,4 @@
-import { ApiError, BadEndpointError, UnreachableError } from '@muster/api/client';
+import { ApiError, BadEndpointError, UnreachableError } from '@muster/client';
 import { CommanderError } from 'commander';
 import { createContext } from './connection/create-context.ts';
 import {

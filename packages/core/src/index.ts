@@ -293,3 +293,4 @@ export type { NameEntry } from './names/name-table.ts';
 export { hostsLines } from './names/hosts-lines.ts';
 export { mayNameCredentials, namedCredentials } from './unit-file/named-credentials.ts';
 export type { NamedCredential } from './unit-file/named-credentials.ts';
+export type { UnitLinter } from './interfaces/unit-linter.ts';

@@ -6,7 +6,7 @@ import type { EtcdAdmin, Registry } from '@muster/registry';
 import type { Config } from './config/config-model.ts';
 import { memberAddress } from './config/own-address.ts';
 import type { DaemonApi } from './daemon-api.ts';
-import type { Admission } from './membership/admission.ts';
+import type { Admission } from './presence/admission.ts';
 import type { DaemonParts } from './daemon-parts.ts';
 import type { RunningConfig } from './reload/reload.ts';
 import { untilAborted } from './runtime/until-aborted.ts';

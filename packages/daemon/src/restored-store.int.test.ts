@@ -2,9 +2,9 @@
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import { createApiClient } from '@muster/api/client';
-import type { ApiClient } from '@muster/api/client';
-import { startUserManager, noUserManagerReason } from '@muster/systemd/testing';
+import { createApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
 import type { UserManager } from '@muster/systemd/testing';
 import { startEtcd } from '../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../registry/src/testing/etcd.ts';

@@ -1,11 +1,10 @@
 import { hostname } from 'node:os';
 import type { OfflineStart } from '@muster/agent';
-import { QueuedLinter } from '@muster/api';
 import { MusterError, StoreUntrustedError } from '@muster/core';
 import { openEtcdAdmin, openRegistryOn } from '@muster/registry';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 import { createExplainer, Scheduler } from '@muster/scheduler';
-import { openInspector } from '@muster/systemd';
+import { openInspector, QueuedLinter } from '@muster/systemd';
 import { readCapacity } from './machine/capacity.ts';
 import { DaemonApi } from './daemon-api.ts';
 import { startDevEtcd } from './dev-etcd/dev-etcd.ts';
@@ -31,7 +30,7 @@ import {
   watchCertificates,
 } from './certificate-warnings.ts';
 import { watchFacts } from './machine/facts-watch.ts';
-import { Admission } from './membership/admission.ts';
+import { Admission } from './presence/admission.ts';
 import { createMember, memberAccess } from './create-member.ts';
 import type { MemberPart } from './create-member.ts';
 import { assertOwnMembership, knownRefusal } from './known-refusal.ts';

@@ -1,5 +1,5 @@
 // needs: git
-import type { ProjectRequest } from '@muster/api/client';
+import type { ProjectRequest } from '@muster/protocol';
 import { Cluster } from './cluster.ts';
 import { holdApply } from './held-apply.ts';
 import { waitFor } from './lab.ts';

@@ -1,5 +1,6 @@
-import { createApiClient } from '@muster/api/client';
-import type { ApiClient, UnitRequest, UnitStateBody, WaitTarget } from '@muster/api/client';
+import { createApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import type { UnitRequest, UnitStateBody, WaitTarget } from '@muster/protocol';
 import { Lab, waitFor } from './lab.ts';
 import type { Probed, UpOptions } from './lab.ts';
 

@@ -1,5 +1,5 @@
-import { resumeEvents } from '@muster/api/client';
-import type { EventBody } from '@muster/api/client';
+import { resumeEvents } from '@muster/client';
+import type { EventBody } from '@muster/protocol';
 import { Cluster, sleeper } from './cluster.ts';
 import { waitFor } from './lab.ts';
 

@@ -10,13 +10,14 @@ const packages = resolve(__dirname, '../..');
 const order: Readonly<Record<string, string>> = {
   core: 'runtime text model unit-file quadlet interfaces options names projects updates',
   registry: 'store etcd memory records view history presence leader members discovery',
-  systemd: 'dbus files lease-guard fake manager podman host',
+  systemd: 'dbus files lease-guard fake manager podman host analyze',
   agent: 'decide credentials act report outages',
   scheduler:
-    'collections hosts constraints model selection placement moves liveness rollouts reboots addresses planner explain leader',
-  api: 'analyze http schemas v1 lists trust access listen render names credentials units projects machines updates cluster events fleet client',
+    'collections hosts constraints model selection placement moves turns liveness rollouts reboots addresses planner explain leader',
+  protocol: 'events schemas',
+  api: 'http v1 lists access listen render names credentials units projects machines updates cluster events fleet',
   daemon:
-    'runtime config state-files telemetry service-manager membership machine names credentials updates reload dev-etcd servers setup',
+    'runtime config state-files telemetry service-manager presence machine names credentials updates reload dev-etcd servers setup',
   cli: 'args directory output connection help progress units projects sync updates lists web completion commands/units commands/machines commands/projects commands/access commands',
   web: 'model live parts views',
 };

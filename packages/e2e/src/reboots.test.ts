@@ -1,7 +1,7 @@
 import { renderUpdates, writeUpdateGroup } from '@muster/api';
-import type { GroupPatch, UpdatesBody } from '@muster/api/client';
 import { recordVersion } from '@muster/core';
 import type { MachineSystem, RebootTask } from '@muster/core';
+import type { GroupPatch, UpdatesBody } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { MemoryCluster } from './in-memory.ts';
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import type { RolloutBody } from '@muster/api/client';
+import type { RolloutBody } from '@muster/protocol';
 import { Cluster } from './cluster.ts';
 import { waitFor } from './lab.ts';
 import type { Lab } from './lab.ts';

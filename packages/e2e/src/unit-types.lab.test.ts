@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import type { UnitRequest } from '@muster/api/client';
+import type { UnitRequest } from '@muster/protocol';
 import { Cluster, sleeper } from './cluster.ts';
 import { waitFor } from './lab.ts';
 

@@ -16,3 +16,4 @@ export type { HostSystem, Inhibitor } from './host/host-system.ts';
 export { podmanVersionReader } from './podman/generator.ts';
 export { Podman } from './podman/podman.ts';
 export { FakeContainers } from './fake/fake-containers.ts';
+export { QueuedLinter } from './analyze/queued-linter.ts';

@@ -1,6 +1,6 @@
 import type { AccessRegistry, Holder, MachineRole } from '@muster/core';
-import { serverUrl } from '../trust/names.ts';
-import type { Applicant } from '../v1/access-types.ts';
+import type { Applicant } from '@muster/protocol';
+import { serverUrl } from '@muster/trust';
 
 /** The services that the API needs in a cluster that `musterctl init` has made. */
 export interface ClusterAccess {

@@ -1,10 +1,10 @@
 import { checkServerIdentity } from 'node:tls';
 import { generationOf } from '@muster/core';
+import { machineName } from '@muster/trust';
 import { createForwarder } from '../http/forwarder.ts';
 import type { Forwarder, TlsMaterial } from '../http/forwarder.ts';
 import { HttpError } from '../http/http-error.ts';
 import { onWorker } from '../http/permission.ts';
-import { machineName } from '../trust/names.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 
 /**

@@ -1,11 +1,10 @@
 import { isIP } from 'node:net';
 import { ConflictError, InvalidInputError } from '@muster/core';
 import type { Holder, Machine, Token } from '@muster/core';
+import type { JoinRequest } from '@muster/protocol';
+import { assertSameRole, certificateLifeMs, tokenId } from '@muster/trust';
+import type { TimedOrigin } from '@muster/trust';
 import { HttpError } from '../http/http-error.ts';
-import { certificateLifeMs } from '../trust/certificates.ts';
-import type { TimedOrigin } from '../trust/certificates.ts';
-import { assertSameRole, tokenId } from '../trust/tokens.ts';
-import type { JoinRequest } from '../v1/access-types.ts';
 
 const maxSkewMs = 5 * 60_000;
 

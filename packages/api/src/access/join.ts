@@ -1,17 +1,21 @@
 import { ConflictError, isMachineRole } from '@muster/core';
 import type { Clock, Holder, Token, UnitRegistry } from '@muster/core';
+import type { Credentials, JoinRequest } from '@muster/protocol';
+import { joinRequest } from '@muster/protocol/schemas/access-schemas';
+import {
+  certificateLifeMs,
+  etcdUserOf,
+  issue,
+  readAuthorities,
+  readSigningRequest,
+  sha256,
+  tokenId,
+} from '@muster/trust';
+import type { TimedOrigin } from '@muster/trust';
 import { noteForAudit } from '../http/audit.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
-import { certificateLifeMs, issue } from '../trust/certificates.ts';
-import type { TimedOrigin } from '../trust/certificates.ts';
-import { sha256 } from '../trust/keys.ts';
-import { etcdUserOf } from '../trust/names.ts';
-import { readAuthorities, tokenId } from '../trust/tokens.ts';
-import { readSigningRequest } from '../trust/x509.ts';
-import { joinRequest } from '../schemas/access-schemas.ts';
-import type { Credentials, JoinRequest } from '../v1/access-types.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { serverUrls } from './cluster-access.ts';
 import type { ClusterAccess } from './cluster-access.ts';

@@ -1,4 +1,4 @@
-import * as access from '../schemas/access-schemas.ts';
+import * as access from '@muster/protocol/schemas/access-schemas';
 import type { Operations } from '../v1/openapi.ts';
 
 const errors = ['no-authority', 'conflict', 'store-full'] as const;

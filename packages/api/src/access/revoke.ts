@@ -1,6 +1,6 @@
 import { isMachineRole } from '@muster/core';
 import type { Holder, Origin } from '@muster/core';
-import { etcdUserOf } from '../trust/names.ts';
+import { etcdUserOf } from '@muster/trust';
 import type { ClusterAccess, RevocationCause } from './cluster-access.ts';
 import { updateHolder } from './update-holder.ts';
 

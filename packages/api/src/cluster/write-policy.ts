@@ -1,6 +1,6 @@
 import type { Clock, Origin, UnitRegistry } from '@muster/core';
+import type { PolicyBody, PolicyPatch } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
-import type { PolicyBody, PolicyPatch } from '../v1/types.ts';
 import { renderPolicy } from '../render/policy.ts';
 
 /** How often to try again when another client has changed the policy in the meantime. */

@@ -7,12 +7,8 @@ import type {
   Revision,
   UnitRegistry,
 } from '@muster/core';
+import type { RebalanceBegunBody, RebalanceRequest, RebalanceStoppedBody } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
-import type {
-  RebalanceBegunBody,
-  RebalanceRequest,
-  RebalanceStoppedBody,
-} from '../v1/rebalance-types.ts';
 import { renderRebalance } from '../render/policy.ts';
 
 export interface RebalanceWriter {

@@ -1,6 +1,6 @@
+import type { ApiClient } from '@muster/client';
 import { maxCredentialBytes, recordVersion } from '@muster/core';
 import { get, keysUnder } from '../../../registry/src/store/store.ts';
-import type { ApiClient } from '../client/client.ts';
 import { operations } from '../operations.ts';
 import { requestAt } from '../testing/fixture.ts';
 import { firstId, TrustedCluster } from '../testing/trusted-cluster.ts';

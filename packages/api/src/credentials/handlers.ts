@@ -1,5 +1,6 @@
 import { InvalidInputError, maxCredentialBytes } from '@muster/core';
 import type { Clock, ClusterSnapshot, Explainer, UnitRegistry } from '@muster/core';
+import { credentialName, credentialRequest } from '@muster/protocol/schemas/discovery-schemas';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
@@ -7,7 +8,6 @@ import { originOf } from '../http/origin.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { answersFrom } from '../lists/answer-list.ts';
-import { credentialName, credentialRequest } from '../schemas/discovery-schemas.ts';
 import { checkBody, fits } from '../v1/check-body.ts';
 import { copiesThatName } from './credential-uses.ts';
 import type { credentialOperations } from './operations.ts';

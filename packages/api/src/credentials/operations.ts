@@ -1,5 +1,5 @@
-import * as schemas from '../schemas/discovery-schemas.ts';
-import { listQuery } from '../schemas/queries.ts';
+import * as schemas from '@muster/protocol/schemas/discovery-schemas';
+import { listQuery } from '@muster/protocol/schemas/queries';
 import type { Operations } from '../v1/openapi.ts';
 
 export const credentialOperations = {

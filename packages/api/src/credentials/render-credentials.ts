@@ -1,8 +1,8 @@
 import { waitsForRestart } from '@muster/core';
 import type { Assignment, ClusterSnapshot, Credential, Explainer, UnitState } from '@muster/core';
+import type { CredentialListBody, RestartsBody } from '@muster/protocol';
 import { doesAnswer } from '../render/current-state.ts';
 import { failureOf, failureStatus } from '../render/unit-failure.ts';
-import type { CredentialListBody, RestartsBody } from '../schemas/discovery-schemas.ts';
 import { copiesThatName, unitsByCredential, useOf } from './credential-uses.ts';
 
 type Progress = Pick<RestartsBody['copies'][number], 'state' | 'reason'>;

@@ -1,8 +1,8 @@
 import { ConflictError, NotFoundError } from '@muster/core';
 import type { CredentialWrite, UnitRegistry } from '@muster/core';
+import type { CredentialWrittenBody } from '@muster/protocol/schemas/discovery-schemas';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { HttpError } from '../http/http-error.ts';
-import type { CredentialWrittenBody } from '../schemas/discovery-schemas.ts';
 import { unitsByCredential } from './credential-uses.ts';
 
 /** How often to try again when another client has changed the credential in the meantime. */

@@ -1,6 +1,6 @@
 import type { Brake, Loss, RecordChange } from '@muster/core';
+import type { EventBody } from '@muster/protocol';
 import { eventsOf } from './derive-events.ts';
-import type { EventBody } from './event.ts';
 
 const m1 = `1234abcd${'1'.repeat(24)}`;
 const m2 = `5678abcd${'2'.repeat(24)}`;

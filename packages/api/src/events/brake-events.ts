@@ -1,6 +1,6 @@
 import type { RecordChange } from '@muster/core';
-import type { EventContent } from './event.ts';
-import { shortId, transition } from './transition.ts';
+import { shortId, transition } from '@muster/protocol';
+import type { EventContent } from '@muster/protocol';
 
 type Change<T extends RecordChange['type']> = Extract<RecordChange, { readonly type: T }>;
 

@@ -1,5 +1,5 @@
 import type { RecordChange } from '@muster/core';
-import type { EventContent } from './event.ts';
+import type { EventContent } from '@muster/protocol';
 
 export function certificateEvent({
   after,

@@ -10,9 +10,9 @@ import type {
   Unit,
   UnitState,
 } from '@muster/core';
+import { eventTypes } from '@muster/protocol';
+import type { EventBody } from '@muster/protocol';
 import { eventsOf } from './derive-events.ts';
-import { eventTypes } from './event.ts';
-import type { EventBody } from './event.ts';
 
 const m1 = `1234abcd${'1'.repeat(24)}`;
 const m2 = `5678abcd${'2'.repeat(24)}`;

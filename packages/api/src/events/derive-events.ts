@@ -1,5 +1,5 @@
 import type { ChangeBatch, RecordChange } from '@muster/core';
-import type { EventBody, EventContent } from './event.ts';
+import type { EventBody, EventContent } from '@muster/protocol';
 import { brakeEvent, lossEvent } from './brake-events.ts';
 import { certificateEvent } from './certificate-events.ts';
 import { leaderEvent, machineEvent, settingsEvent } from './machine-events.ts';

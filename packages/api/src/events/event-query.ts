@@ -1,11 +1,11 @@
 import { compileGlob, InvalidInputError } from '@muster/core';
-import { quoted } from '../http/quoted.ts';
+import { eventTypes } from '@muster/protocol';
+import type { EventBody, EventType } from '@muster/protocol';
+import { eventsQuery } from '@muster/protocol/schemas/event-schemas';
+import { quoted } from '@muster/protocol/schemas/quoted';
 import { readMachineId } from '../v1/read-request.ts';
 import { parseCursor } from './cursor.ts';
 import type { Cursor } from './cursor.ts';
-import { eventTypes } from './event.ts';
-import type { EventBody, EventType } from './event.ts';
-import { eventsQuery } from './event-schemas.ts';
 
 export interface EventsRequest {
   /** `oldest`: all events that are still kept. `now`: only new events. */

@@ -2,16 +2,16 @@ import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { HistoryCompactedError, MusterError } from '@muster/core';
 import type { ChangeBatch, Clock, History, HistoryQuery } from '@muster/core';
+import { formatSse, sseComment, sseRetry } from '@muster/protocol';
+import type { EventBody, EventsEnd, EventsError } from '@muster/protocol';
 import { endWithClient, startStream } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { formatCursor } from './cursor.ts';
 import type { Cursor } from './cursor.ts';
 import { eventsOf } from './derive-events.ts';
-import type { EventBody, EventsEnd, EventsError } from './event.ts';
 import { readEventsRequest } from './event-query.ts';
 import type { EventsRequest } from './event-query.ts';
-import { formatSse, sseComment, sseRetry } from './sse.ts';
 
 export interface EventStreamsOptions {
   readonly history: History;

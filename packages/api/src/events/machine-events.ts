@@ -1,7 +1,7 @@
-import { formatBytes, allocatableOf } from '@muster/core';
+import { allocatableOf, formatBytes } from '@muster/core';
 import type { Machine, RecordChange } from '@muster/core';
-import type { EventContent, MachineFacts } from './event.ts';
-import { shortId, transition } from './transition.ts';
+import { shortId, transition } from '@muster/protocol';
+import type { EventContent, MachineFacts } from '@muster/protocol';
 
 type Change<T extends RecordChange['type']> = Extract<RecordChange, { readonly type: T }>;
 

@@ -1,6 +1,6 @@
 import type { RecordChange } from '@muster/core';
-import type { EventContent, MaintenanceEventType } from './event.ts';
-import { shortId, transition } from './transition.ts';
+import { shortId, transition } from '@muster/protocol';
+import type { EventContent, MaintenanceEventType } from '@muster/protocol';
 
 type Change = Extract<RecordChange, { readonly type: 'maintenance' }>;
 type Content = Pick<EventContent, 'time' | 'by' | 'reason' | 'text'> & {

@@ -1,6 +1,6 @@
 import { isRolledOut } from '@muster/core';
 import type { RecordChange } from '@muster/core';
-import type { EventContent } from './event.ts';
+import type { EventContent } from '@muster/protocol';
 
 type Change<T extends RecordChange['type']> = Extract<RecordChange, { readonly type: T }>;
 

@@ -1,6 +1,6 @@
 import type { Rebalance, RecordChange } from '@muster/core';
-import type { EventContent } from './event.ts';
-import { transition } from './transition.ts';
+import { transition } from '@muster/protocol';
+import type { EventContent } from '@muster/protocol';
 
 type Change = Extract<RecordChange, { readonly type: 'rebalance' }>;
 type Content = Pick<EventContent, 'time' | 'by' | 'reason' | 'text'> & {

@@ -1,7 +1,7 @@
 import { formatTimeSpan } from '@muster/core';
 import type { RecordChange } from '@muster/core';
-import type { EventContent } from './event.ts';
-import { transition } from './transition.ts';
+import { transition } from '@muster/protocol';
+import type { EventContent } from '@muster/protocol';
 
 /** Returns null when the settings of the group are as before. */
 export function updatesEvent(

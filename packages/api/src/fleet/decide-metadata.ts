@@ -1,4 +1,4 @@
-import { isMetadataKey, isMetadataValue } from '../schemas/metadata.ts';
+import { isMetadataKey, isMetadataValue } from '@muster/protocol/schemas/metadata';
 import { isMachineId } from '../v1/read-request.ts';
 import type { MetadataOpBody } from './read-body.ts';
 

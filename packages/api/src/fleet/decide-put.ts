@@ -8,9 +8,9 @@ import {
   serializeUnitFile,
 } from '@muster/core';
 import type { Origin, Unit, UnitFile, UnitWrite } from '@muster/core';
+import { quoted } from '@muster/protocol/schemas/quoted';
 import { decideUnitWrite } from '../units/decide-unit-write.ts';
 import type { StoredUnit, UnitContent, CheckedRequest } from '../units/decide-unit-write.ts';
-import { quoted } from '../http/quoted.ts';
 import { nowhere } from '../units/unit-placements.ts';
 import type { UnitPlacements } from '../units/unit-placements.ts';
 import type { PutBody } from './read-body.ts';

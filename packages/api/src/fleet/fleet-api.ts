@@ -1,11 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { checkUnitName, InvalidInputError, templateOf } from '@muster/core';
 import type { Clock, ClusterSnapshot, DesiredState, Revision, UnitDetail } from '@muster/core';
+import { quoted } from '@muster/protocol/schemas/quoted';
 import { deriveCurrentState } from '../render/current-state.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { originOf } from '../http/origin.ts';
-import { quoted } from '../http/quoted.ts';
 import { parseJson, readBody } from '../http/request-body.ts';
 import { GlobalUnits } from '../render/global-units.ts';
 import { metadataAfter, writeMetadata } from '../machines/write-metadata.ts';

@@ -1,4 +1,4 @@
-import { quoted } from '../http/quoted.ts';
+import { quoted } from '@muster/protocol/schemas/quoted';
 
 /** fleet serves the same resources under two prefixes. `/v1-alpha` is the older one. */
 const prefixes = ['/fleet/v1', '/v1-alpha'] as const;

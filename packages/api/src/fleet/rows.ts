@@ -8,9 +8,9 @@ import type {
   UnitDetail,
   UnitState,
 } from '@muster/core';
+import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { doesAnswer, holders } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
-import { mergedMetadata } from '../schemas/metadata.ts';
 import type { GlobalUnits } from '../render/global-units.ts';
 import { fleetCurrentState } from './current-state.ts';
 import type { FleetMachine, FleetOption, FleetUnit, FleetUnitState } from './entities.ts';

@@ -1,11 +1,11 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { HistoryCompactedError, MusterError } from '@muster/core';
+import type { ErrorBody } from '@muster/protocol';
 import type { Caller } from './caller.ts';
 import { HttpError, UnitsRefusedError } from './http-error.ts';
 import { toJson } from './response-cache.ts';
 import type { BodyMemoryLimit } from './request-body.ts';
-import type { ErrorBody } from './http-error.ts';
 
 /** An HTTP request with its response, as route handlers get it. */
 export interface Exchange {

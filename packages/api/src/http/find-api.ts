@@ -1,6 +1,6 @@
 import type { UnitRegistry } from '@muster/core';
+import { shorten } from '@muster/protocol/schemas/quoted';
 import { HttpError } from './http-error.ts';
-import { shorten } from './quoted.ts';
 
 /**
  * Returns the URL of another machine's API.

@@ -1,7 +1,7 @@
 import { InvalidInputError } from '@muster/core';
+import { quoted, shorten } from '@muster/protocol/schemas/quoted';
 import type { Exchange } from './exchange.ts';
 import { HttpError } from './http-error.ts';
-import { quoted, shorten } from './quoted.ts';
 
 type Handler = (exchange: Exchange) => Promise<void>;
 type Method = 'GET' | 'PUT' | 'POST' | 'DELETE' | 'PATCH';

@@ -1,7 +1,7 @@
 import type { Clock, UnitRegistry } from '@muster/core';
+import { rowKeys } from '@muster/protocol';
 import type { Exchange } from '../http/exchange.ts';
 import { longList } from './answer-list.ts';
-import { rowKeys } from './list-changes.ts';
 
 test('a long list is written once for a snapshot, also while the store is silent', async () => {
   const snapshot = { revision: 7, units: new Map() };

@@ -3,9 +3,9 @@ import { get } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
 import fc from 'fast-check';
-import { createApiClient } from '../client/client.ts';
-import type { ApiClient } from '../client/client.ts';
-import type { ListClient } from '../client/list-client.ts';
+import { createApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import type { ListClient } from '../../../client/src/list-client.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { ListHistory } from './list-history.ts';
 

@@ -1,11 +1,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { createApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client';
 import { VirtualClock } from '@muster/core/testing';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
-import { createApiClient } from '../client/client.ts';
-import type { ApiClient } from '../client/client.ts';
 import { createForwarder } from '../http/forwarder.ts';
 import { createApiServer } from '../server.ts';
 import type { ApiServer } from '../server.ts';

@@ -1,7 +1,7 @@
 import type { Clock, ClusterSnapshot, ClusterView, UnitRegistry } from '@muster/core';
+import { changeHoldMs } from '@muster/protocol';
 import type { Exchange } from '../http/exchange.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
-import { changeHoldMs } from '../v1/types.ts';
 
 /** How long a list waits until the view has the revision of `afterRevision`. */
 const catchUpMs = 5000;

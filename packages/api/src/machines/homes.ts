@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, Home } from '@muster/core';
-import type { HomesBody } from '../schemas/discovery-schemas.ts';
+import type { HomesBody } from '@muster/protocol';
 
 export function renderHomes({ revision, homes }: ClusterSnapshot): HomesBody {
   const rows = [...homes.values()].map(({ unit, machine, hostname = null }) => ({

@@ -1,4 +1,4 @@
-import { createApiClient } from '../client/client.ts';
+import { createApiClient } from '@muster/client';
 import { totalUse } from './machine-use.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 

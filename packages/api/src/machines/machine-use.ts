@@ -1,10 +1,10 @@
 import type { Clock, UnitUse } from '@muster/core';
+import type { MachineUseBody } from '@muster/protocol';
 import { sendJson, sendStream } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { findApi } from '../http/find-api.ts';
 import type { InspectOptions } from './inspect.ts';
 import { readMachineId } from '../v1/read-request.ts';
-import type { MachineUseBody } from '../v1/types.ts';
 
 export interface UseOptions extends InspectOptions {
   readonly clock: Clock;

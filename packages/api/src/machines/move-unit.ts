@@ -1,9 +1,9 @@
 import { maxMoves, movesUnderWay, NotFoundError, parseUnitName } from '@muster/core';
 import type { ClusterSnapshot, Explainer } from '@muster/core';
+import type { MoveBegunBody, MoveRequest } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import type { MaintenanceWriter } from './write-maintenance.ts';
-import type { MoveBegunBody, MoveRequest } from '../v1/move-types.ts';
 import { isAbsent } from '../render/absent-machines.ts';
 import { isSticky } from '../units/sticky-files.ts';
 

@@ -1,6 +1,6 @@
 import { rebootFacts } from '@muster/core';
 import type { ClusterSnapshot, Maintenance } from '@muster/core';
-import type { CordonBody, CordonRequest } from '../v1/types.ts';
+import type { CordonBody, CordonRequest } from '@muster/protocol';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { writeMaintenance } from './write-maintenance.ts';
 import type { MaintenanceWriter } from './write-maintenance.ts';

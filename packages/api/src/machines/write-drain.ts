@@ -1,6 +1,6 @@
 import type { ClusterSnapshot, DrainTask } from '@muster/core';
+import type { DrainBegunBody, DrainRequest } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
-import type { DrainBegunBody, DrainRequest } from '../v1/move-types.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { writeMaintenance } from './write-maintenance.ts';
 import type { MaintenanceWriter } from './write-maintenance.ts';

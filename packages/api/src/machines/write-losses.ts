@@ -6,9 +6,9 @@ import type {
   Revision,
   UnitRegistry,
 } from '@muster/core';
+import type { ForgottenBody, LossesAcceptedBody } from '@muster/protocol';
 import { isAbsent, unitsAssignedTo } from '../render/absent-machines.ts';
 import { HttpError } from '../http/http-error.ts';
-import type { ForgottenBody, LossesAcceptedBody } from '../v1/types.ts';
 import { homesOn } from './homes.ts';
 
 export interface LossWriter {

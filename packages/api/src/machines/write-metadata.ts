@@ -1,7 +1,7 @@
 import { InvalidInputError } from '@muster/core';
-import type { ClusterSnapshot, Clock, Origin, Revision, UnitRegistry } from '@muster/core';
+import type { Clock, ClusterSnapshot, Origin, Revision, UnitRegistry } from '@muster/core';
+import { patchMetadata } from '@muster/protocol/schemas/metadata';
 import { HttpError } from '../http/http-error.ts';
-import { patchMetadata } from '../schemas/metadata.ts';
 
 export interface MetadataWriter {
   readonly units: UnitRegistry;

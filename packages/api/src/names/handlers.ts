@@ -1,12 +1,13 @@
 import { hostsLines, nameTable, networkNames, parseUnitName } from '@muster/core';
 import type { Address, Clock, ClusterSnapshot, UnitRegistry } from '@muster/core';
+import type { NamesBody } from '@muster/protocol';
+import type { TargetsBody } from '@muster/protocol/schemas/discovery-schemas';
+import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { toJson } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { answersFrom } from '../lists/answer-list.ts';
 import { snapshotFor } from '../lists/list-snapshot.ts';
 import { sendList } from '../lists/send-list.ts';
-import type { NamesBody, TargetsBody } from '../schemas/discovery-schemas.ts';
-import { mergedMetadata } from '../schemas/metadata.ts';
 import type { nameOperations } from './operations.ts';
 
 export function nameHandlers(context: {

@@ -1,5 +1,5 @@
-import { namesAnswer, targetsAnswer } from '../schemas/discovery-schemas.ts';
-import { listQuery } from '../schemas/queries.ts';
+import { namesAnswer, targetsAnswer } from '@muster/protocol/schemas/discovery-schemas';
+import { listQuery } from '@muster/protocol/schemas/queries';
 import type { Operations } from '../v1/openapi.ts';
 
 export const nameOperations = {

@@ -5,10 +5,10 @@ import type {
   RevisionSwitch,
   UnitRegistry,
 } from '@muster/core';
+import type { AppliedBody, ProjectPlanBody, ProjectRequest } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { UnitFileReader } from '../units/check-requests.ts';
-import type { AppliedBody, ProjectPlanBody, ProjectRequest } from '../v1/project-types.ts';
 import { draftRevision } from './draft.ts';
 import type { Draft } from './draft.ts';
 import { placementOf, previewDraft, unitsInTheWay } from './placements.ts';

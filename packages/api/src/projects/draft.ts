@@ -1,8 +1,8 @@
 import { dueUnits, wantedRevision } from '@muster/core';
 import type { ClusterSnapshot, DueUnits, Project, ProjectRevision } from '@muster/core';
+import type { ProjectRequest } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 import type { UnitFileReader } from '../units/check-requests.ts';
-import type { ProjectRequest } from '../v1/project-types.ts';
 import { nextRevision } from './next-revision.ts';
 import type { NextRevision } from './next-revision.ts';
 import { wantedUnits } from './wanted-units.ts';

@@ -1,3 +1,4 @@
+import { projectName, projectRequest } from '@muster/protocol/schemas/project-schemas';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { originOf } from '../http/origin.ts';
@@ -6,7 +7,6 @@ import type { HandlersOf } from '../http/router.ts';
 import type { ExplainOptions } from '../units/explain-units.ts';
 import { answersFrom } from '../lists/answer-list.ts';
 import { checkBody } from '../v1/check-body.ts';
-import { projectName, projectRequest } from '../schemas/project-schemas.ts';
 import { applyProject, planProject } from './apply-project.ts';
 import type { projectOperations } from './operations.ts';
 import { renderProjects, renderRevisions, renderRollout } from './render-projects.ts';

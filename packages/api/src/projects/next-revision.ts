@@ -10,7 +10,7 @@ import type {
   Unit,
   WantedUnit,
 } from '@muster/core';
-import type { ProjectRequest } from '../v1/project-types.ts';
+import type { ProjectRequest } from '@muster/protocol';
 
 export type RevisionOptions = Pick<ProjectRequest, 'prune' | 'adopt' | 'reset'>;
 

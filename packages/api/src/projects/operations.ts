@@ -1,6 +1,6 @@
+import { listQuery } from '@muster/protocol/schemas/queries';
 import type { Operations } from '../v1/openapi.ts';
-import * as projects from '../schemas/project-schemas.ts';
-import { listQuery } from '../schemas/queries.ts';
+import * as projects from '@muster/protocol/schemas/project-schemas';
 
 const planErrors = [
   'content-missing',

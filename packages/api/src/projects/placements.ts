@@ -1,6 +1,6 @@
 import { groupReasons, summarizeRefusals } from '@muster/core';
 import type { Explainer, Explanation, Preview, RevisionContent } from '@muster/core';
-import type { UnitChangeBody } from '../v1/project-types.ts';
+import type { UnitChangeBody } from '@muster/protocol';
 import type { Draft } from './draft.ts';
 
 /** Each candidate for an early end costs one more preview, in which the whole cluster is planned. */

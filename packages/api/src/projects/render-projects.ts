@@ -1,6 +1,6 @@
-import { isRolledOut, NotFoundError, wantedRevision, olderMachines } from '@muster/core';
+import { isRolledOut, NotFoundError, olderMachines, wantedRevision } from '@muster/core';
 import type { ClusterSnapshot, Explainer, Project, ProjectRevision } from '@muster/core';
-import type { ProjectsBody, RevisionsBody, RolloutBody } from '../v1/project-types.ts';
+import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/protocol';
 import { rolloutUnits } from './rollout-units.ts';
 import type { RolloutUnit } from './rollout-units.ts';
 import { noSuchProject } from './wanted-units.ts';

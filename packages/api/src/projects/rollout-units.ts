@@ -1,16 +1,16 @@
 import {
   dueUnits,
   goesEarly,
+  heldUnits,
   isRolledOut,
   movesUnderWay,
+  owedRuns,
   removalProgress,
   rolloutScope,
   unitProgress,
-  heldUnits,
-  owedRuns,
 } from '@muster/core';
 import type { ClusterSnapshot, Explainer, Project, ProjectRevision, Unit } from '@muster/core';
-import type { RolloutBody } from '../v1/project-types.ts';
+import type { RolloutBody } from '@muster/protocol';
 import { placementOf, withPruneHint } from './placements.ts';
 
 export type RolloutUnit = RolloutBody['units'][number] & {

@@ -9,7 +9,7 @@ import {
   unitsThatMayBeDown,
 } from '@muster/core';
 import type { DueUnit, Unit, UnitFile } from '@muster/core';
-import type { UnitChangeBody } from '../v1/project-types.ts';
+import type { UnitChangeBody } from '@muster/protocol';
 import type { Draft } from './draft.ts';
 import { unsetWarnings } from '../credentials/credential-uses.ts';
 

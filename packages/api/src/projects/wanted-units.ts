@@ -1,17 +1,17 @@
 import {
   InvalidInputError,
+  isSystemdRefusal,
   maxProjectUnits,
   NotFoundError,
   parseUnitName,
   templateOf,
   UnitFileSyntaxError,
-  isSystemdRefusal,
 } from '@muster/core';
 import type { ClusterSnapshot, Project, ProjectRevision, WantedUnit } from '@muster/core';
+import type { ProjectRequest } from '@muster/protocol';
 import { HttpError, UnitsRefusedError } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
 import type { UnitFileReader } from '../units/check-requests.ts';
-import type { ProjectRequest } from '../v1/project-types.ts';
 
 /** The units that a request wants a project to have, and where they come from. */
 export interface Wanted extends Pick<ProjectRevision, 'subject' | 'restores'> {

@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, Loss } from '@muster/core';
-import type { AbsentMachineBody, BrakeBody } from '../v1/types.ts';
+import type { AbsentMachineBody, BrakeBody } from '@muster/protocol';
 
 /** Returns the absent machines that have assignments or a `loss` record, sorted by id. */
 export function renderAbsent(snapshot: ClusterSnapshot): AbsentMachineBody[] {

@@ -1,12 +1,12 @@
 import {
   amountOn,
+  capacityOf,
   parseRequirements,
   parseUnitFile,
-  capacityOf,
   UnitFileSyntaxError,
 } from '@muster/core';
 import type { ClusterSnapshot, Machine, Need } from '@muster/core';
-import type { MachineBody } from '../v1/types.ts';
+import type { MachineBody } from '@muster/protocol';
 
 /** An amount has a specifier, or goes on in the next line. Otherwise instances share an entry. */
 const mayDependOnInstance = /^[\w-]*(?:Memory|CPU|Disk|Tasks)\w*=.*(?:%[a-z]|\\$)/im;

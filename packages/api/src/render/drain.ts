@@ -1,7 +1,6 @@
 import { movesUnderWay } from '@muster/core';
 import type { ClusterSnapshot, Explainer, MachineTask, UnitDeparture } from '@muster/core';
-import type { DrainBody, MovesBody } from '../v1/move-types.ts';
-import type { MachineBody } from '../v1/types.ts';
+import type { DrainBody, MachineBody, MovesBody } from '@muster/protocol';
 
 /** Says how far the drain of a machine is, or what it would do. */
 export function renderDrain(

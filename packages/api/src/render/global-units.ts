@@ -5,7 +5,7 @@ import {
   UnitFileSyntaxError,
 } from '@muster/core';
 import type { ClusterSnapshot, Requirements, Unit, UnitFile } from '@muster/core';
-import { mergedMetadata } from '../schemas/metadata.ts';
+import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 
 /**
  * Which machines a global unit runs on, as far as the API needs this; null: the unit is not global.

@@ -1,6 +1,5 @@
 import type { ClusterSnapshot } from '@muster/core';
-import type { PolicyBody } from '../v1/types.ts';
-import type { RebalanceBody } from '../v1/rebalance-types.ts';
+import type { PolicyBody, RebalanceBody } from '@muster/protocol';
 
 /** The policy of the cluster, with defaults for what no operator has set. */
 export function renderPolicy({ policy }: ClusterSnapshot): PolicyBody {

@@ -10,17 +10,6 @@ import type {
   UnitFile,
   UnitState,
 } from '@muster/core';
-import { renderBrake, renderNamedAbsent } from './absent-machines.ts';
-import { renderTask } from './drain.ts';
-import { renderPolicy } from './policy.ts';
-import { renderRebalance } from './policy.ts';
-import { deriveCurrentState, doesAnswer } from './current-state.ts';
-import type { UnitRecords } from './current-state.ts';
-import { mergedMetadata } from '../schemas/metadata.ts';
-import { allocatedByMachine } from './allocated-resources.ts';
-import type { ResourceCache } from './allocated-resources.ts';
-import type { GlobalUnits } from './global-units.ts';
-import { failurePhrase, renderFailures } from './unit-failure.ts';
 import type {
   ClusterBody,
   FailuresBody,
@@ -28,7 +17,18 @@ import type {
   UnitBody,
   UnitDetailBody,
   UnitStateBody,
-} from '../v1/types.ts';
+} from '@muster/protocol';
+import { mergedMetadata } from '@muster/protocol/schemas/metadata';
+import { renderBrake, renderNamedAbsent } from './absent-machines.ts';
+import { renderTask } from './drain.ts';
+import { renderPolicy } from './policy.ts';
+import { renderRebalance } from './policy.ts';
+import { deriveCurrentState, doesAnswer } from './current-state.ts';
+import type { UnitRecords } from './current-state.ts';
+import { allocatedByMachine } from './allocated-resources.ts';
+import type { ResourceCache } from './allocated-resources.ts';
+import type { GlobalUnits } from './global-units.ts';
+import { failurePhrase, renderFailures } from './unit-failure.ts';
 
 const none: ReadonlyMap<string, never> = new Map<string, never>();
 

@@ -1,6 +1,6 @@
 import { templateOf, waitsForTurn } from '@muster/core';
 import type { ClusterSnapshot, Explainer } from '@muster/core';
-import type { ClusterBody } from '../v1/types.ts';
+import type { ClusterBody } from '@muster/protocol';
 
 /** The reasons take a model of the whole cluster, so that a large one keeps them for longer. */
 const reasonsMsPerUnit = 0.5;

@@ -6,7 +6,7 @@ import {
   UnitFileSyntaxError,
 } from '@muster/core';
 import type { PlacementFailures, Unit, UnitState } from '@muster/core';
-import type { FailuresBody } from '../v1/types.ts';
+import type { FailuresBody } from '@muster/protocol';
 
 /** Returns why muster or systemd refuses the unit on this machine; null: neither does. */
 export function refusalOf({ problem, loadState }: UnitState): string | null {

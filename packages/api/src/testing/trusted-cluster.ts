@@ -3,23 +3,28 @@ import { request } from 'node:https';
 import type { RequestOptions } from 'node:https';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { createApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client';
 import { isMachineRole } from '@muster/core';
 import type { AccessRole, MachineRole } from '@muster/core';
+import { createKey } from '@muster/trust';
 import { openFakeRegistry, silentLog } from '../../../registry/src/fake-registry.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import type { MachineHooks } from '../access/cluster-access.ts';
 import { clusterForwarder } from '../access/cluster-forwarder.ts';
-import { createApiClient } from '../client/client.ts';
-import type { ApiClient, ClientTls } from '../client/client.ts';
-import { joinCluster } from '../client/join-cluster.ts';
+import type { ClientTls } from '../../../client/src/target.ts';
+import { joinCluster } from '../../../client/src/join-cluster.ts';
 import type { TlsMaterial } from '../http/forwarder.ts';
 import { createApiServer } from '../server.ts';
 import type { ApiServer } from '../server.ts';
-import { createAuthorities, foundCluster, issueFirstServer } from '../trust/certificates.ts';
-import { createKey } from '../trust/keys.ts';
-import { anyMachineName } from '../trust/names.ts';
+import {
+  createAuthorities,
+  foundCluster,
+  issueFirstServer,
+} from '../../../trust/src/certificates.ts';
+import { anyMachineName } from '../../../trust/src/names.ts';
 
 export const firstId = 'a'.repeat(32);
 

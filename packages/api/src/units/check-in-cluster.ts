@@ -1,7 +1,7 @@
 import { mayNameCredentials } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
+import type { UnitResultBody } from '@muster/protocol';
 import { unsetWarnings } from '../credentials/credential-uses.ts';
-import type { UnitResultBody } from '../v1/types.ts';
 import type { UnitDecision } from './decide-unit-write.ts';
 import { assertStickyHeeded } from './sticky-files.ts';
 

@@ -8,10 +8,10 @@ import {
   UnitFileSyntaxError,
 } from '@muster/core';
 import type { UnitFile } from '@muster/core';
+import type { UnitRequest } from '@muster/protocol';
 import type { UnitContent, CheckedRequest } from './decide-unit-write.ts';
 import type { UnitProblem } from '../http/http-error.ts';
 import { readGlobalConstraints } from '../render/global-units.ts';
-import type { UnitRequest } from '../v1/types.ts';
 
 interface Parsed {
   readonly content: UnitContent;

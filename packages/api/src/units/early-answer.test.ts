@@ -1,7 +1,7 @@
 import { VirtualClock } from '@muster/core/testing';
+import type { WaitRequest } from '@muster/protocol';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { GlobalUnits } from '../render/global-units.ts';
-import type { WaitRequest } from '../v1/types.ts';
 import { earlyAnswer } from './early-answer.ts';
 
 const name = 'web.service';

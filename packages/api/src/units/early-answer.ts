@@ -1,7 +1,7 @@
 import { MusterError } from '@muster/core';
 import type { Clock, UnitRegistry } from '@muster/core';
+import type { WaitLine, WaitRequest } from '@muster/protocol';
 import type { GlobalUnits } from '../render/global-units.ts';
-import type { WaitLine, WaitRequest } from '../v1/types.ts';
 import { waitOutcome } from './wait-outcome.ts';
 
 interface Sources {

@@ -1,5 +1,5 @@
-import { createApiClient } from '../client/client.ts';
-import type { ApiClient } from '../client/client.ts';
+import { createApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import type { Answer } from '../testing/fixture.ts';
 

@@ -1,12 +1,12 @@
 import { closestWithin, NotFoundError } from '@muster/core';
 import type { Clock, ClusterSnapshot, Explainer, Explanation, UnitRegistry } from '@muster/core';
+import type { ExplanationBody, UnitsPlannedBody } from '@muster/protocol';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { silenceOf, snapshotFor } from '../lists/list-snapshot.ts';
 import { originOf } from '../http/origin.ts';
 import { readPlanRequest, readUnitName } from '../v1/read-request.ts';
 import { readJson } from '../http/request-body.ts';
-import type { ExplanationBody, UnitsPlannedBody } from '../v1/types.ts';
 import { dryRunUnits } from './write-units.ts';
 
 export interface ExplainOptions {

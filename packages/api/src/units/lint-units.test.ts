@@ -1,5 +1,5 @@
-import type { UnitLinter } from '../analyze/unit-linter.ts';
-import { createApiClient } from '../client/client.ts';
+import { createApiClient } from '@muster/client';
+import type { UnitLinter } from '@muster/core';
 import { ApiFixture } from '../testing/fixture.ts';
 
 const linted: string[][] = [];

@@ -4,9 +4,8 @@ import {
   parseUnitFile,
   UnitFileSyntaxError,
 } from '@muster/core';
-import type { Clock, KnownUnit, UnitFile, UnitRegistry } from '@muster/core';
-import type { UnitLinter } from '../analyze/unit-linter.ts';
-import type { UnitRequest, UnitResultBody } from '../v1/types.ts';
+import type { Clock, KnownUnit, UnitFile, UnitLinter, UnitRegistry } from '@muster/core';
+import type { UnitRequest, UnitResultBody } from '@muster/protocol';
 
 interface Sources {
   readonly units: Pick<UnitRegistry, 'units'>;

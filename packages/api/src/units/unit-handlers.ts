@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { NotFoundError } from '@muster/core';
-import type { Clock } from '@muster/core';
-import type { UnitLinter } from '../analyze/unit-linter.ts';
+import type { Clock, UnitLinter } from '@muster/core';
+import type { UnitRequest, UnitResultBody } from '@muster/protocol';
 import { noteUnits } from '../http/audit.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
@@ -14,7 +14,6 @@ import {
   readUnitRequest,
   readUnitsRequest,
 } from '../v1/read-request.ts';
-import type { UnitRequest, UnitResultBody } from '../v1/types.ts';
 import { writeWithWarnings } from './lint-units.ts';
 import type { LiveStateOptions } from './live-states.ts';
 import { destroyUnits, writeUnits } from './write-units.ts';

@@ -1,8 +1,8 @@
 import type { UnitRegistry } from '@muster/core';
+import type { WaitLine } from '@muster/protocol';
 import type { Exchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
 import { readWaitRequest } from '../v1/read-request.ts';
-import type { WaitLine } from '../v1/types.ts';
 import { earlyAnswer } from './early-answer.ts';
 import { waitForUnits } from './wait.ts';
 import type { WaitOptions } from './wait.ts';

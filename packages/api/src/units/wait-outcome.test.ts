@@ -1,9 +1,9 @@
 import type { Assignment, Unit, UnitState } from '@muster/core';
+import type { WaitTarget } from '@muster/protocol';
 import { deriveCurrentState } from '../render/current-state.ts';
 import { assignment, state, unit } from '../testing/active-unit.ts';
 import { waitOutcome } from './wait-outcome.ts';
 import type { WaitSubject } from './wait-outcome.ts';
-import type { WaitTarget } from '../v1/types.ts';
 
 interface Row {
   unit?: Partial<Unit> | null;

@@ -7,11 +7,11 @@ import type {
   UnitState,
 } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
+import type { WaitLine, WaitTarget } from '@muster/protocol';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import { assignment, state, unit } from '../testing/active-unit.ts';
 import { GlobalUnits } from '../render/global-units.ts';
 import { waitForUnits } from './wait.ts';
-import type { WaitLine, WaitTarget } from '../v1/types.ts';
 
 const machine: Machine = {
   id: 'm1',

@@ -1,11 +1,11 @@
 import { MusterError, ReconcileLoop } from '@muster/core';
 import type { ChangedRecords, Clock, ClusterSnapshot, ClusterView, Explainer } from '@muster/core';
+import type { WaitLine, WaitRequest } from '@muster/protocol';
 import { hasMatchingMachine } from '../render/global-units.ts';
 import type { GlobalUnits } from '../render/global-units.ts';
 import { RollingFailures } from './rolling-failures.ts';
 import { waitOutcome } from './wait-outcome.ts';
 import type { WaitSubject } from './wait-outcome.ts';
-import type { WaitLine, WaitRequest } from '../v1/types.ts';
 
 export interface WaitOptions {
   readonly view: ClusterView;

@@ -1,5 +1,5 @@
+import type { UnitRequest } from '@muster/protocol';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
-import type { UnitRequest } from '../v1/types.ts';
 import { writeUnits } from './write-units.ts';
 
 const name = 'web.service';

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { StoreFullError } from '@muster/core';
 import type { Origin, Unit, UnitRegistry, UnitWrite } from '@muster/core';
+import type { DestroyResultBody, UnitRequest, UnitResultBody } from '@muster/protocol';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { needsPlacements, decideUnitWrite } from './decide-unit-write.ts';
 import type {
@@ -17,7 +18,6 @@ import type { LiveStateOptions } from './live-states.ts';
 import { nowhere, readPlacements } from './unit-placements.ts';
 import type { UnitPlacements } from './unit-placements.ts';
 import { checkRequests, UnitFileReader } from './check-requests.ts';
-import type { DestroyResultBody, UnitRequest, UnitResultBody } from '../v1/types.ts';
 import { checkInCluster, withWarnings } from './check-in-cluster.ts';
 import type { Warnings } from './check-in-cluster.ts';
 import { isSticky } from './sticky-files.ts';

@@ -1,4 +1,6 @@
 import type { ClusterSnapshot, EtcdMembers } from '@muster/core';
+import type { GroupPatch } from '@muster/protocol';
+import { groupName, groupPatch } from '@muster/protocol/schemas/update-schemas';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { originOf } from '../http/origin.ts';
@@ -11,8 +13,6 @@ import { checkBody } from '../v1/check-body.ts';
 import { silenceOf, snapshotFor } from '../lists/list-snapshot.ts';
 import { readDrainRequest, readMachineId } from '../v1/read-request.ts';
 import { sendList } from '../lists/send-list.ts';
-import { groupName, groupPatch } from '../schemas/update-schemas.ts';
-import type { GroupPatch } from '../schemas/update-schemas.ts';
 import type { updateOperations } from './operations.ts';
 import { renderUpdates } from './render-updates.ts';
 import { writeUpdateGroup } from './write-group.ts';

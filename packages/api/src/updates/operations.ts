@@ -1,7 +1,7 @@
+import { listQuery } from '@muster/protocol/schemas/queries';
+import { drainRequest } from '@muster/protocol/schemas/requests';
 import type { Operations } from '../v1/openapi.ts';
-import { listQuery } from '../schemas/queries.ts';
-import { drainRequest } from '../schemas/requests.ts';
-import * as updates from '../schemas/update-schemas.ts';
+import * as updates from '@muster/protocol/schemas/update-schemas';
 
 /** The routes about reboots. `handlers.ts` answers them. */
 export const updateOperations = {

@@ -1,7 +1,7 @@
 import { anyOtherVersion, updateGroupOf, windowState } from '@muster/core';
 import type { ClusterSnapshot, Explainer, Machine, RebootTask, UpdateGroup } from '@muster/core';
+import type { UpdatesBody } from '@muster/protocol';
 import { renderDrain } from '../render/drain.ts';
-import type { UpdatesBody } from '../schemas/update-schemas.ts';
 
 type Row = UpdatesBody['machines'][number];
 

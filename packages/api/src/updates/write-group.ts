@@ -1,10 +1,11 @@
 import { defaultUpdateSettings, InvalidInputError, NotFoundError, parseWindow } from '@muster/core';
 import type { Origin, UpdateGroup } from '@muster/core';
+import type { GroupPatch } from '@muster/protocol';
+import { quoted } from '@muster/protocol/schemas/quoted';
+import type { GroupWrittenBody } from '@muster/protocol/schemas/update-schemas';
 import { HttpError } from '../http/http-error.ts';
-import { quoted } from '../http/quoted.ts';
 import type { MaintenanceWriter } from '../machines/write-maintenance.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
-import type { GroupPatch, GroupWrittenBody } from '../schemas/update-schemas.ts';
 import { renderGroup } from './render-updates.ts';
 
 const maxAttempts = 5;

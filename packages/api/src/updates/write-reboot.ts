@@ -1,11 +1,10 @@
 import { rebootFacts } from '@muster/core';
 import type { MachineTask, RebootTask } from '@muster/core';
+import type { DrainRequest, RebootBegunBody } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 import { writeMaintenance } from '../machines/write-maintenance.ts';
 import type { MaintenanceWriter } from '../machines/write-maintenance.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
-import type { DrainRequest } from '../v1/move-types.ts';
-import type { RebootBegunBody } from '../schemas/update-schemas.ts';
 
 /**
  * Asks the leader to reboot a machine. A second request before the reboot joins the first one.

@@ -3,8 +3,8 @@ import { Errors, ValueErrorType } from '@sinclair/typebox/errors';
 import type { ValueError } from '@sinclair/typebox/errors';
 import { Check } from '@sinclair/typebox/value';
 import { InvalidInputError } from '@muster/core';
-import { quoted } from '../http/quoted.ts';
-import type { Body, Faults } from '../schemas/schema.ts';
+import { quoted } from '@muster/protocol/schemas/quoted';
+import type { Body, Faults } from '@muster/protocol/schemas/schema';
 
 /**
  * Returns the body with its type.

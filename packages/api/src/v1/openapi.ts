@@ -1,12 +1,12 @@
 import type { TObject, TSchema } from '@sinclair/typebox';
+import { holderName, tokenId } from '@muster/protocol/schemas/access-schemas';
+import { credentialName } from '@muster/protocol/schemas/discovery-schemas';
+import { errorAnswer, errorCodes } from '@muster/protocol/schemas/error-codes';
+import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
+import { projectName } from '@muster/protocol/schemas/project-schemas';
+import { machineId, unitName } from '@muster/protocol/schemas/requests';
+import { groupName } from '@muster/protocol/schemas/update-schemas';
 import type { Permission } from '../http/permission.ts';
-import { holderName, tokenId } from '../schemas/access-schemas.ts';
-import { errorAnswer, errorCodes } from '../schemas/error-codes.ts';
-import type { ErrorCode } from '../schemas/error-codes.ts';
-import { projectName } from '../schemas/project-schemas.ts';
-import { machineId, unitName } from '../schemas/requests.ts';
-import { groupName } from '../schemas/update-schemas.ts';
-import { credentialName } from '../schemas/discovery-schemas.ts';
 
 /** One method of one route. */
 interface Operation extends Permission {

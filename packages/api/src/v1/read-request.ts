@@ -1,8 +1,17 @@
 import { InvalidInputError, reservedNameProblem } from '@muster/core';
 import type { JournalQuery } from '@muster/core';
-import { quoted } from '../http/quoted.ts';
-import { checkBody, checkQuery, fits } from './check-body.ts';
-import { drainQuery, journalQuery, longListQuery } from '../schemas/queries.ts';
+import type {
+  CordonRequest,
+  DrainRequest,
+  MoveRequest,
+  PlanRequest,
+  PolicyPatch,
+  RebalanceRequest,
+  UnitRequest,
+  WaitRequest,
+} from '@muster/protocol';
+import { drainQuery, journalQuery, longListQuery } from '@muster/protocol/schemas/queries';
+import { quoted } from '@muster/protocol/schemas/quoted';
 import {
   cordonRequest,
   destroyRequest,
@@ -18,10 +27,8 @@ import {
   unitName,
   unitsRequest,
   waitRequest,
-} from '../schemas/requests.ts';
-import type { DrainRequest, MoveRequest } from './move-types.ts';
-import type { RebalanceRequest } from './rebalance-types.ts';
-import type { CordonRequest, PlanRequest, PolicyPatch, UnitRequest, WaitRequest } from './types.ts';
+} from '@muster/protocol/schemas/requests';
+import { checkBody, checkQuery, fits } from './check-body.ts';
 
 /*
  * Each function reads a body, a query or a part of the path. It throws {InvalidInputError} with one

@@ -1,4 +1,4 @@
-import type { PolicyBody } from '@muster/api/client';
+import type { PolicyBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { assertCurrent } from '../connection/assert-current.ts';
 import type { Context } from '../connection/context.ts';

@@ -1,5 +1,5 @@
-import type { CredentialListBody } from '@muster/api/client';
 import { credentialNameProblem } from '@muster/core';
+import type { CredentialListBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { UsageError } from '../args/errors.ts';
 import { readSecret } from '../args/read-secret.ts';

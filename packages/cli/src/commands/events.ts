@@ -1,6 +1,8 @@
-import { ApiError, eventTypes, resumeEvents } from '@muster/api/client';
-import type { ApiClient, EventBody, EventsQuery } from '@muster/api/client';
+import { ApiError, resumeEvents } from '@muster/client';
+import type { ApiClient, EventsQuery } from '@muster/client';
 import { escapeGlob } from '@muster/core';
+import { eventTypes } from '@muster/protocol';
+import type { EventBody } from '@muster/protocol';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { parseCount } from '../args/number-values.ts';

@@ -1,4 +1,4 @@
-import type { NamesBody } from '@muster/api/client';
+import type { NamesBody } from '@muster/protocol';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { assertCurrent, explainOldVersion } from '../connection/assert-current.ts';

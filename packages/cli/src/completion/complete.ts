@@ -1,4 +1,4 @@
-import type { ApiClient } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
 import type { Command } from 'commander';
 import type { Context } from '../connection/context.ts';
 import { findCandidates } from './find-candidates.ts';

@@ -1,15 +1,15 @@
-import { eventTypes } from '@muster/api/client';
+import { accessRoles, desiredStates, parseUnitName } from '@muster/core';
+import { eventTypes } from '@muster/protocol';
 import type {
   AbsentMachineBody,
   CredentialListBody,
   MachineBody,
   ProjectsBody,
-  UpdatesBody,
   RevisionsBody,
   UnitBody,
   UnitStateBody,
-} from '@muster/api/client';
-import { accessRoles, desiredStates, parseUnitName } from '@muster/core';
+  UpdatesBody,
+} from '@muster/protocol';
 import type { Option } from 'commander';
 import { matchesMachine } from '../connection/find-machine.ts';
 import { clusterNames } from '../connection/logins.ts';

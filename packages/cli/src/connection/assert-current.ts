@@ -1,5 +1,5 @@
-import { ApiError } from '@muster/api/client';
-import type { ApiClient } from '@muster/api/client';
+import { ApiError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
 import { exitStatus, OperationError, UnitStatusError } from '../args/errors.ts';
 import type { Context } from './context.ts';
 

@@ -1,5 +1,5 @@
-import type { ApiClientOptions, Target } from '@muster/api/client';
-import { fingerprintOf } from '@muster/api/trust';
+import type { ApiClientOptions, Target } from '@muster/client';
+import { fingerprintOf } from '@muster/trust';
 import { UsageError } from '../args/errors.ts';
 import type { Context } from './context.ts';
 import { chooseEndpoint, machineSocket, readTls } from './endpoint-option.ts';

@@ -1,4 +1,4 @@
-import type { ApiClient } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
 import type { Command } from 'commander';
 import type { ProgramName } from '../args/program-name.ts';
 import type { Terminal } from '../output/terminal.ts';

@@ -1,6 +1,6 @@
 import { userInfo } from 'node:os';
-import { createApiClient } from '@muster/api/client';
-import type { ApiClient, ApiClientOptions } from '@muster/api/client';
+import { createApiClient } from '@muster/client';
+import type { ApiClient, ApiClientOptions } from '@muster/client';
 import type { Command } from 'commander';
 import { chooseTarget } from './choose-target.ts';
 import type { EndpointOptions } from './endpoint-option.ts';

@@ -1,6 +1,6 @@
 import { accessSync, constants, existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import type { ClientTls } from '@muster/api/client';
+import type { ClientTls } from '@muster/client';
 import { decodeLeniently } from '@muster/core';
 import type { Context } from './context.ts';
 import { UsageError } from '../args/errors.ts';

@@ -1,4 +1,5 @@
-import type { ApiClient, HomesBody, MachineBody, MachinesBody } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
+import type { HomesBody, MachineBody, MachinesBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { OperationError } from '../args/errors.ts';
 

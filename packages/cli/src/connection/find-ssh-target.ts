@@ -1,4 +1,4 @@
-import type { MachineBody, UnitBody } from '@muster/api/client';
+import type { MachineBody, UnitBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { matchesMachine } from './find-machine.ts';
 import { machineLabel } from '../output/machine-label.ts';

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { UnreachableError } from '@muster/api/client';
-import type { ApiClient, JournalOptions } from '@muster/api/client';
+import { UnreachableError } from '@muster/client';
+import type { ApiClient, JournalOptions } from '@muster/client';
 import { isUnavailable } from './is-unavailable.ts';
 import type { Terminal } from '../output/terminal.ts';
 

@@ -1,4 +1,4 @@
-import { ApiError, UnreachableError } from '@muster/api/client';
+import { ApiError, UnreachableError } from '@muster/client';
 
 /** Tells whether musterd, etcd or the machine did not answer. A later request may succeed. */
 export function isUnavailable(error: unknown): error is ApiError | UnreachableError {

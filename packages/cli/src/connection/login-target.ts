@@ -1,7 +1,7 @@
 import path from 'node:path';
-import { createApiClient } from '@muster/api/client';
-import type { Target } from '@muster/api/client';
-import { expiryOf, isRenewalDue, serverName } from '@muster/api/trust';
+import { createApiClient } from '@muster/client';
+import type { Target } from '@muster/client';
+import { expiryOf, isRenewalDue, serverName } from '@muster/trust';
 import { fileProblem } from '../args/file-problem.ts';
 import { OperationError } from '../args/errors.ts';
 import type { Terminal } from '../output/terminal.ts';

@@ -8,8 +8,8 @@ import {
 } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
-import { fingerprintOf } from '@muster/api/trust';
-import type { Credentials } from '@muster/api/trust';
+import type { Credentials } from '@muster/protocol';
+import { fingerprintOf } from '@muster/trust';
 import { OperationError, UsageError } from '../args/errors.ts';
 import { fileProblem } from '../args/file-problem.ts';
 import type { Context } from './context.ts';

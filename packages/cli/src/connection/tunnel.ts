@@ -1,4 +1,4 @@
-import type { Dialer, Endpoint } from '@muster/api/client';
+import type { Dialer, Endpoint } from '@muster/client';
 import { argumentsFor, quote } from './ssh-arguments.ts';
 import type { Destination, SshOptions } from './ssh-arguments.ts';
 import { endSsh, SshStream } from './ssh-stream.ts';

@@ -1,4 +1,5 @@
-import type { ApiClient, MachineBody } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
+import type { MachineBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { UsageError } from '../args/errors.ts';
 import { chooseMachines, collect, withMachines } from '../connection/find-machine.ts';

@@ -1,4 +1,4 @@
-import type { StatesBody, UnitBody } from '@muster/api/client';
+import type { StatesBody, UnitBody } from '@muster/protocol';
 import { groupsOf, templateLine } from './unit-groups.ts';
 
 const unit = (name: string, desiredState: UnitBody['desiredState'] = 'launched'): UnitBody => ({

@@ -1,5 +1,5 @@
-import type { StatesBody, UnitBody } from '@muster/api/client';
 import { parseUnitName, templateOf } from '@muster/core';
+import type { StatesBody, UnitBody } from '@muster/protocol';
 import type { Columns } from './list.ts';
 import type { Cell } from '../output/table.ts';
 

@@ -1,4 +1,5 @@
-import type { ApiClient, MachineBody, StatesBody, UnitBody } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
+import type { MachineBody, StatesBody, UnitBody } from '@muster/protocol';
 import type { Context } from '../connection/context.ts';
 import { machineLabels } from '../output/machine-label.ts';
 import { chosenMachines, machinesFor, statesOf } from './list-filters.ts';

@@ -1,4 +1,4 @@
-import type { StatesBody, UnitBody, UnitStateBody } from '@muster/api/client';
+import type { StatesBody, UnitBody, UnitStateBody } from '@muster/protocol';
 import type { Columns, ListOptions } from './list.ts';
 import { filterByUnit } from '../units/select-units.ts';
 import type { Cell } from '../output/table.ts';

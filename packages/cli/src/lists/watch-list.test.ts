@@ -1,4 +1,4 @@
-import { UnreachableError } from '@muster/api/client';
+import { UnreachableError } from '@muster/client';
 import type { Context } from '../connection/context.ts';
 import { watchList } from './watch-list.ts';
 

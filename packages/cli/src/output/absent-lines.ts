@@ -1,4 +1,4 @@
-import type { AbsentMachineBody, BrakeBody, UnitBody } from '@muster/api/client';
+import type { AbsentMachineBody, BrakeBody, UnitBody } from '@muster/protocol';
 
 /** The maximum number of units that are listed for a machine. */
 const maxListedUnits = 10;

@@ -1,4 +1,4 @@
-import type { ClusterBody } from '@muster/api/client';
+import type { ClusterBody } from '@muster/protocol';
 import { clusterLines } from './cluster-lines.ts';
 
 const quiet: ClusterBody = {

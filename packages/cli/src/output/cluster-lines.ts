@@ -1,7 +1,7 @@
 import { firstFewSentences } from '@muster/core';
+import type { ClusterBody } from '@muster/protocol';
 import { absentLines } from './absent-lines.ts';
 import { rebalanceLines } from './rebalance-lines.ts';
-import type { ClusterBody } from '@muster/api/client';
 import { printable } from './plain-text.ts';
 
 /** The text output of `musterctl status` without units. */

@@ -1,4 +1,4 @@
-import type { DrainBody } from '@muster/api/client';
+import type { DrainBody } from '@muster/protocol';
 import { withMachineLabels } from './machine-label.ts';
 import { formatTable } from './table.ts';
 

@@ -1,4 +1,4 @@
-import type { EventBody } from '@muster/api/client';
+import type { EventBody } from '@muster/protocol';
 import { paintCell } from './table.ts';
 import type { Cell } from './table.ts';
 

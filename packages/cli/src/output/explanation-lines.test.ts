@@ -1,5 +1,5 @@
-import type { ExplanationBody } from '@muster/api/client';
 import type { MachineVerdict } from '@muster/core';
+import type { ExplanationBody } from '@muster/protocol';
 import { explanationLines } from './explanation-lines.ts';
 import { machineLabels } from './machine-label.ts';
 

@@ -1,5 +1,5 @@
-import type { ExplanationBody } from '@muster/api/client';
 import { groupReasons, groupText, verdicts } from '@muster/core';
+import type { ExplanationBody } from '@muster/protocol';
 import { withMachineLabels } from './machine-label.ts';
 import { formatTable } from './table.ts';
 import type { Cell } from './table.ts';

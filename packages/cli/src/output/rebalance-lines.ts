@@ -1,4 +1,4 @@
-import type { RebalanceBody, RebalancePlanBody } from '@muster/api/client';
+import type { RebalanceBody, RebalancePlanBody } from '@muster/protocol';
 import { formatTable } from './table.ts';
 
 type Move = RebalancePlanBody['moves'][number];

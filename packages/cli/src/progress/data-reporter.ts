@@ -1,4 +1,4 @@
-import type { UnitResultBody, WaitTarget } from '@muster/api/client';
+import type { UnitResultBody, WaitTarget } from '@muster/protocol';
 import type { Terminal } from '../output/terminal.ts';
 import type { UnitReporter } from './unit-reporter.ts';
 

@@ -1,4 +1,4 @@
-import type { RestartsBody } from '@muster/api/client';
+import type { RestartsBody } from '@muster/protocol';
 import { RestartProgress } from './restart-progress.ts';
 
 type Copy = RestartsBody['copies'][number];

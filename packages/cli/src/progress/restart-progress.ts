@@ -1,4 +1,4 @@
-import type { RestartsBody } from '@muster/api/client';
+import type { RestartsBody } from '@muster/protocol';
 import { machineLabel } from '../output/machine-label.ts';
 
 type Copy = RestartsBody['copies'][number];

@@ -1,4 +1,4 @@
-import type { UnitResultBody, WaitLine, WaitTarget } from '@muster/api/client';
+import type { UnitResultBody, WaitLine, WaitTarget } from '@muster/protocol';
 import { machineLabel } from '../output/machine-label.ts';
 import type { Terminal } from '../output/terminal.ts';
 import type { ChangeVerb, UnitReporter } from './unit-reporter.ts';

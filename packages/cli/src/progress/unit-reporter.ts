@@ -1,4 +1,4 @@
-import type { UnitResultBody, WaitLine, WaitTarget } from '@muster/api/client';
+import type { UnitResultBody, WaitLine, WaitTarget } from '@muster/protocol';
 
 export type ChangeVerb = 'load' | 'start' | 'stop' | 'unload' | 'restart' | 'destroy';
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RestartsBody } from '@muster/api/client';
+import type { RestartsBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
 import { isUnavailable } from '../connection/is-unavailable.ts';
 import { printable } from '../output/plain-text.ts';

@@ -1,5 +1,6 @@
-import { UnreachableError } from '@muster/api/client';
-import type { ApiClient, AppliedBody, RolloutBody } from '@muster/api/client';
+import { UnreachableError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import type { AppliedBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
 import type { Context } from '../connection/context.ts';
 import { isUnavailable } from '../connection/is-unavailable.ts';

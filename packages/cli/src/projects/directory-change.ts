@@ -1,5 +1,5 @@
-import type { ProjectRequest } from '@muster/api/client';
 import { maxProjectUnits, templateOf } from '@muster/core';
+import type { ProjectRequest } from '@muster/protocol';
 import { OperationError, UsageError } from '../args/errors.ts';
 import { placeOfLine } from '../directory/merge-options.ts';
 import { readCommit } from '../directory/read-commit.ts';

@@ -1,4 +1,4 @@
-import type { ProjectPlanBody, UnitChangeBody } from '@muster/api/client';
+import type { ProjectPlanBody, UnitChangeBody } from '@muster/protocol';
 
 /** A position in the user's files. */
 export interface Place {

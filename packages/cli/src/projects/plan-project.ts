@@ -1,5 +1,6 @@
-import { ApiError } from '@muster/api/client';
-import type { ApiClient, ProjectRequest } from '@muster/api/client';
+import { ApiError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import type { ProjectRequest } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { explainOldVersion } from '../connection/assert-current.ts';
 import { machineLabels, withMachineLabels } from '../output/machine-label.ts';

@@ -1,5 +1,5 @@
-import type { ProjectRequest } from '@muster/api/client';
 import { projectNamePattern } from '@muster/core';
+import type { ProjectRequest } from '@muster/protocol';
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { UsageError } from '../args/errors.ts';

@@ -1,4 +1,4 @@
-import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/api/client';
+import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/protocol';
 import { ageText } from '../output/age.ts';
 import { groupBy, nameList } from '../output/fold-names.ts';
 import { machineLabels, withMachineLabels } from '../output/machine-label.ts';

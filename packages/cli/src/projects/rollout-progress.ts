@@ -1,5 +1,5 @@
-import type { RolloutBody } from '@muster/api/client';
 import { parseUnitName } from '@muster/core';
+import type { RolloutBody } from '@muster/protocol';
 import { withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';

@@ -1,5 +1,5 @@
-import { ApiError, UnreachableError } from '@muster/api/client';
-import type { RolloutBody } from '@muster/api/client';
+import { ApiError, UnreachableError } from '@muster/client';
+import type { RolloutBody } from '@muster/protocol';
 import { waitForRollout } from './wait-for-rollout.ts';
 import type { RolloutWait } from './wait-for-rollout.ts';
 

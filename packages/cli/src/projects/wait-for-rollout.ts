@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ApiError, UnreachableError } from '@muster/api/client';
-import type { ApiClient, RolloutBody } from '@muster/api/client';
+import { ApiError, UnreachableError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import type { RolloutBody } from '@muster/protocol';
 import { isUnavailable } from '../connection/is-unavailable.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 import type { RolloutProgress } from './rollout-progress.ts';

@@ -1,7 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import type { ApiClient, ProjectsBody } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
+import type { ProjectsBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
 import { assertCurrent, explainOldVersion } from '../connection/assert-current.ts';
 import type { Context } from '../connection/context.ts';

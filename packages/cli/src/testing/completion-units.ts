@@ -1,4 +1,4 @@
-import { createApiClient } from '@muster/api/client';
+import { createApiClient } from '@muster/client';
 import { simple } from './cli-cluster.ts';
 import type { CliCluster } from './cli-cluster.ts';
 

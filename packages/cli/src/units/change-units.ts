@@ -1,12 +1,7 @@
-import { ApiError } from '@muster/api/client';
-import type {
-  ApiClient,
-  UnitBody,
-  UnitRequest,
-  UnitResultBody,
-  WaitTarget,
-} from '@muster/api/client';
+import { ApiError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
 import { parseUnitName } from '@muster/core';
+import type { UnitBody, UnitRequest, UnitResultBody, WaitTarget } from '@muster/protocol';
 import type { Command } from 'commander';
 import { waitLimitMs } from '../progress/block-options.ts';
 import type { BlockOptions } from '../progress/block-options.ts';

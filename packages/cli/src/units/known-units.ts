@@ -1,4 +1,5 @@
-import type { ApiClient, UnitBody } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
+import type { UnitBody } from '@muster/protocol';
 import { expandRanges } from '../args/expand-ranges.ts';
 import { isPattern, unitNameOf } from '../directory/file-names.ts';
 

@@ -1,5 +1,6 @@
-import type { ApiClient, UnitsPlannedBody } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
 import { summarizeRefusals } from '@muster/core';
+import type { UnitsPlannedBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import type { Context } from '../connection/context.ts';
 import { OperationError } from '../args/errors.ts';

@@ -1,4 +1,4 @@
-import type { ApiError } from '@muster/api/client';
+import type { ApiError } from '@muster/client';
 import { locateOptions, serializeUnitFile } from '@muster/core';
 import { programDefaults } from '../args/program-defaults.ts';
 import type { ProgramName } from '../args/program-name.ts';

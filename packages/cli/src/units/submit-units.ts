@@ -1,6 +1,7 @@
-import { ApiError } from '@muster/api/client';
-import type { ApiClient, UnitRequest, UnitResultBody } from '@muster/api/client';
+import { ApiError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
 import { parseUnitName, serializeUnitFile } from '@muster/core';
+import type { UnitRequest, UnitResultBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { waitLimitMs } from '../progress/block-options.ts';
 import type { BlockOptions } from '../progress/block-options.ts';

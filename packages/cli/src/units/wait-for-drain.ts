@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ApiClient, DrainBody } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
+import type { DrainBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
 import type { Terminal } from '../output/terminal.ts';

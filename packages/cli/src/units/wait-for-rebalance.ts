@@ -1,4 +1,5 @@
-import type { ApiClient, RebalanceBegunBody, RebalanceBody } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
+import type { RebalanceBegunBody, RebalanceBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
 import { movingLine } from '../output/rebalance-lines.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';

@@ -1,4 +1,5 @@
-import type { ApiClient, WaitLine, WaitTarget } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
+import type { WaitLine, WaitTarget } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
 import type { Terminal } from '../output/terminal.ts';
 import type { UnitReporter } from '../progress/unit-reporter.ts';

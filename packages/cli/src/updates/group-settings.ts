@@ -1,5 +1,5 @@
-import type { GroupPatch } from '@muster/api/client';
 import { parseTimeSpan, parseWindow } from '@muster/core';
+import type { GroupPatch } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
 
 const maxSlots = 1000;

@@ -1,5 +1,5 @@
-import type { UpdatesBody } from '@muster/api/client';
 import { formatTimeSpan } from '@muster/core';
+import type { UpdatesBody } from '@muster/protocol';
 import { ageText } from '../output/age.ts';
 import { machineLabel, withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';

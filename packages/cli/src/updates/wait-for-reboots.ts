@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ApiClient, RebootBegunBody, UpdatesBody } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
+import type { RebootBegunBody, UpdatesBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
 import { isUnavailable } from '../connection/is-unavailable.ts';
 import type { Terminal } from '../output/terminal.ts';

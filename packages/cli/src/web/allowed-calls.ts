@@ -1,4 +1,4 @@
-import type { UnitRequest } from '@muster/api/client';
+import type { UnitRequest } from '@muster/protocol';
 import { refusal } from './refusal.ts';
 
 /*

@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { text as readText } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
-import { ApiError } from '@muster/api/client';
-import type { ApiClient } from '@muster/api/client';
+import { ApiError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
 import { allowedRead, allowedWrite, fieldsOf } from './allowed-calls.ts';
 import { safetyHeaders } from './guards.ts';
 import type { Guard } from './guards.ts';

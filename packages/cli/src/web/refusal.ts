@@ -1,4 +1,4 @@
-import { ApiError } from '@muster/api/client';
+import { ApiError } from '@muster/client';
 
 const codes = {
   400: 'invalid-input',

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { ApiClient } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
 import type { Context } from '../connection/context.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 import { answerRequest } from './answer-request.ts';

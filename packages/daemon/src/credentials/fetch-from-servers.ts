@@ -1,6 +1,6 @@
 import type { FetchValue } from '@muster/agent';
-import { createApiClient } from '@muster/api/client';
-import { serverName } from '@muster/api/trust';
+import { createApiClient } from '@muster/client';
+import { serverName } from '@muster/trust';
 import { readMembership, tlsPaths, urlOf } from '../config/membership.ts';
 import { readApiTls } from '../config/tls-files.ts';
 

@@ -1,7 +1,7 @@
 import { forgetMachine, revokeCertificates, writeDrain } from '@muster/api';
-import { etcdUserOf } from '@muster/api/trust';
 import type { Clock, Log } from '@muster/core';
 import type { Departure, EtcdAdmin, Registry, Roster } from '@muster/registry';
+import { etcdUserOf } from '@muster/trust';
 
 interface DepartureParts {
   readonly admin: EtcdAdmin;

@@ -1,7 +1,8 @@
 import { mkdir, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { createKey, expiryOf, isRenewalDue, renewCertificate } from '@muster/api/trust';
-import type { Credentials } from '@muster/api/trust';
+import { renewCertificate } from '@muster/client';
+import type { Credentials } from '@muster/protocol';
+import { createKey, expiryOf, isRenewalDue } from '@muster/trust';
 import { tlsPaths, urlOf } from '../config/membership.ts';
 import { readApiTls } from '../config/tls-files.ts';
 import { readFileIfPresent, writeFileAtomically } from '../state-files/atomic-file.ts';

@@ -1,14 +1,14 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import type { Authorities, InitRequest } from '@muster/core';
 import {
   createAuthorities,
   createToken,
   fingerprintOf,
   foundCluster,
   issueFirstServer,
-} from '@muster/api/trust';
-import type { Authorities, InitRequest } from '@muster/core';
+} from '@muster/trust';
 import { urlOf } from '../config/membership.ts';
 import type { ExternalEtcd, Membership } from '../config/membership.ts';
 import { LocalEtcd } from '../servers/local-etcd.ts';

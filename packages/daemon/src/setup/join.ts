@@ -1,10 +1,10 @@
 import { lookup } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ApiError, UnreachableError } from '@muster/api/client';
-import { fingerprintOf, joinCluster, parseToken, urlOfAddress } from '@muster/api/trust';
+import { ApiError, joinCluster, UnreachableError, urlOfAddress } from '@muster/client';
 import { isMachineRole } from '@muster/core';
 import type { JoinRequest } from '@muster/core';
+import { fingerprintOf, parseToken } from '@muster/trust';
 import { isEtcdLocation, ports, tlsPaths } from '../config/membership.ts';
 import type { Membership } from '../config/membership.ts';
 import { addressTowards } from '../config/own-address.ts';

@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
-import { createApiClient, UnreachableError } from '@muster/api/client';
-import { serverName } from '@muster/api/trust';
+import { createApiClient, UnreachableError } from '@muster/client';
 import { StoreUnavailableError } from '@muster/core';
 import type { LeaveRequest } from '@muster/core';
 import { isPermissionDenied } from '@muster/registry';
 import type { Roster } from '@muster/registry';
+import { serverName } from '@muster/trust';
 import { readApiTls } from '../config/tls-files.ts';
 import { tlsPaths, urlOf } from '../config/membership.ts';
 import type { Membership } from '../config/membership.ts';

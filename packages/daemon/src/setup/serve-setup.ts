@@ -1,6 +1,6 @@
 import { mkdir } from 'node:fs/promises';
 import { join as joinPath } from 'node:path';
-import { ApiError, UnreachableError } from '@muster/api/client';
+import { ApiError, UnreachableError } from '@muster/client';
 import { InvalidInputError, StoreUnavailableError } from '@muster/core';
 import type { SetupMessage, SetupRequest } from '@muster/core';
 import { ConfigError, loadOperatorConfig } from '../config/config.ts';

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { createApiClient } from '@muster/api/client';
-import type { ApiClient } from '@muster/api/client';
+import { createApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client';
 import { roleKey } from '../config/membership.ts';
 import type { Membership } from '../config/membership.ts';
 import { etcdService } from '../servers/local-etcd.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { UnreachableError } from '@muster/api/client';
+import { UnreachableError } from '@muster/client';
 import { MusterError } from '@muster/core';
 import type { Clock } from '@muster/core';
 import type { Config } from '../config/config-model.ts';

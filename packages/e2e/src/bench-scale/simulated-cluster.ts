@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { UnitRequest, WaitTarget } from '@muster/protocol';
 import { startEtcd } from '@muster/registry/testing';
 import type { TestEtcd } from '@muster/registry/testing';
-import type { UnitRequest, WaitTarget } from '@muster/api/client';
 import { waitFor } from '../lab.ts';
 import { Endings } from './endings.ts';
 import { Leader } from './leader.ts';

@@ -1,5 +1,6 @@
-import { ApiError, createApiClient } from '@muster/api/client';
-import type { ApiClient, UnitRequest } from '@muster/api/client';
+import { ApiError, createApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import type { UnitRequest } from '@muster/protocol';
 import type { Cluster } from '../cluster.ts';
 import { monotonicMs } from './evidence.ts';
 import type { Request, RequestContent } from './evidence.ts';

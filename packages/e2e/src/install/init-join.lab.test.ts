@@ -1,7 +1,7 @@
 // needs: etcdctl
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { X509Certificate } from 'node:crypto';
-import { issueFirstServer } from '@muster/api/trust';
+import { issueFirstServer } from '@muster/trust';
 import { Lab } from '../lab.ts';
 import { FreshMachines, untilText } from './fresh-machines.ts';
 import { sequenceIn } from './testing/sequence.ts';

@@ -1,5 +1,5 @@
 import { styleText } from 'node:util';
-import type { UnitStateBody } from '@muster/api/client';
+import type { UnitStateBody } from '@muster/protocol';
 import { rackOf } from './five-machines.ts';
 import type { Row } from './update-lab.ts';
 

@@ -1,5 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import type { ApiClient, UnitRequest, UpdatesBody } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
+import type { UnitRequest, UpdatesBody } from '@muster/protocol';
 import { Cluster } from '../cluster.ts';
 import { waitFor } from '../lab.ts';
 import type { Lab, UpOptions } from '../lab.ts';

@@ -1,12 +1,12 @@
 import { applyProject, createForwarder, planProject, renderRollout, writeUnits } from '@muster/api';
+import type { ClusterSnapshot } from '@muster/core';
 import type {
   AppliedBody,
   ProjectPlanBody,
   ProjectRequest,
   RolloutBody,
   UnitRequest,
-} from '@muster/api/client';
-import type { ClusterSnapshot } from '@muster/core';
+} from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { MemoryCluster } from '../in-memory.ts';
 

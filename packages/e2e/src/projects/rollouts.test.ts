@@ -1,4 +1,4 @@
-import type { ProjectRequest } from '@muster/api/client';
+import type { ProjectRequest } from '@muster/protocol';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 
 let cluster: ProjectCluster;

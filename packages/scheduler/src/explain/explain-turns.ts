@@ -4,9 +4,9 @@ import { hasArrived } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { depart, renewedGroupOf } from '../moves/departure.ts';
 import { DownBudget } from '../moves/down-budget.ts';
-import { hasFailedOn, holdersOf } from '../moves/turn-context.ts';
-import type { Obstacle } from '../moves/turn-context.ts';
-import { findObstacles } from '../moves/turns.ts';
+import { hasFailedOn, holdersOf } from '../turns/turn-context.ts';
+import type { Obstacle } from '../turns/turn-context.ts';
+import { findObstacles } from '../turns/turns.ts';
 import type { DryRun } from './dry-run.ts';
 
 type Answers = ReturnType<Explainer['waiting']>;

@@ -16,7 +16,7 @@ import { rejectionReason } from '../constraints/filter.ts';
 import { isFull } from '../constraints/resources.ts';
 import { keepReleased, decideReleased } from '../placement/released.ts';
 import { planReschedules } from '../placement/failures.ts';
-import { applyTurns, decideTurns } from '../moves/turns.ts';
+import { applyTurns, decideTurns } from '../turns/turns.ts';
 import { continueMoves } from '../moves/move-progress.ts';
 
 /**

@@ -1,3 +1,4 @@
+import { ListCopy, rowKeys } from '@muster/protocol';
 import type {
   ClusterBody,
   DrainBody,
@@ -8,8 +9,7 @@ import type {
   UnitsBody,
   UnitStateBody,
   UpdatesBody,
-} from '@muster/api/client';
-import { ListCopy, rowKeys } from '@muster/api/lists';
+} from '@muster/protocol';
 import type { Answers } from '../model/cluster.ts';
 import { ask, hasStatus } from './calls.ts';
 

@@ -1,4 +1,4 @@
-import type { ErrorBody } from '@muster/api/client';
+import type { ErrorBody } from '@muster/protocol';
 import { recall, remember } from './storage.ts';
 import { sleep } from './waiting.ts';
 

@@ -1,4 +1,4 @@
-import type { EventBody } from '@muster/api/client';
+import type { EventBody } from '@muster/protocol';
 import { entryOf, fillTimes } from '../model/events.ts';
 import type { Entry } from '../model/events.ts';
 import { hasStatus, messageOf } from './calls.ts';

@@ -1,4 +1,4 @@
-import type { EventBody } from '@muster/api/client';
+import type { EventBody } from '@muster/protocol';
 import { buildCluster } from '../model/cluster.ts';
 import type { Cluster } from '../model/cluster.ts';
 import { AnswerReader } from './answer-reader.ts';

@@ -1,4 +1,4 @@
-import type { EventBody } from '@muster/api/client';
+import type { EventBody } from '@muster/protocol';
 import type { Answers, KnownMachine } from '../model/cluster.ts';
 import { readEvents } from './read-events.ts';
 

@@ -1,4 +1,4 @@
-import type { ErrorBody, EventBody } from '@muster/api/client';
+import type { ErrorBody, EventBody } from '@muster/protocol';
 import { CallError, readLines } from './calls.ts';
 
 /** musterd sends a keep-alive every 15 s. */

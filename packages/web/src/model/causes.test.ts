@@ -1,5 +1,5 @@
-import { createApiClient } from '@muster/api/client';
-import type { ApiClient } from '@muster/api/client';
+import { createApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client';
 import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';
 import { causesOf } from './causes.ts';
 import { buildCluster } from './cluster.ts';

@@ -7,7 +7,7 @@ import type {
   UnitBody,
   UnitStateBody,
   UpdatesBody,
-} from '@muster/api/client';
+} from '@muster/protocol';
 import { statusOf, worse } from './status.ts';
 import type { Status } from './status.ts';
 import { naturally } from './text.ts';

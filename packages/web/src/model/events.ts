@@ -1,4 +1,4 @@
-import type { EventBody } from '@muster/api/client';
+import type { EventBody } from '@muster/protocol';
 import { groupOf, number } from './text.ts';
 
 /** The fields of an event that the page keeps. */

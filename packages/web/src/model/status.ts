@@ -1,4 +1,4 @@
-import type { UnitStateBody } from '@muster/api/client';
+import type { UnitStateBody } from '@muster/protocol';
 
 /** The worst comes first. `pending`: no machine can take the unit. */
 export const statuses = ['failed', 'flapping', 'pending', 'changing', 'up', 'idle'] as const;

@@ -1,4 +1,4 @@
-import type { UpdatesBody } from '@muster/api/client';
+import type { UpdatesBody } from '@muster/protocol';
 import type { Answers, Cluster } from './cluster.ts';
 import { groupBy } from './group-by.ts';
 import { count, dotted, number, some } from './text.ts';

@@ -1,4 +1,4 @@
-import type { UnitRequest, UnitsWrittenBody } from '@muster/api/client';
+import type { UnitRequest, UnitsWrittenBody } from '@muster/protocol';
 import { useEffect, useState } from 'preact/hooks';
 import { ask, messageOf } from '../live/calls.ts';
 import type { Unit } from '../model/cluster.ts';

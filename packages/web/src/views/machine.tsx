@@ -1,4 +1,4 @@
-import type { MachineBody, MachineUseBody } from '@muster/api/client';
+import type { MachineBody, MachineUseBody } from '@muster/protocol';
 import { useMemo } from 'preact/hooks';
 import { ask } from '../live/calls.ts';
 import { noteOf } from '../model/cluster.ts';

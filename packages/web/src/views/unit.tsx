@@ -1,4 +1,4 @@
-import type { ExplanationBody, UnitDetailBody } from '@muster/api/client';
+import type { ExplanationBody, UnitDetailBody } from '@muster/protocol';
 import { useMemo, useRef, useState } from 'preact/hooks';
 import { ask, unitPath } from '../live/calls.ts';
 import { machineName } from '../model/cluster.ts';

@@ -1,4 +1,4 @@
-import type { HolderBody } from '@muster/api/trust';
+import type { HolderBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { OperationError } from '../../args/errors.ts';
 import { explainOldVersion } from '../../connection/assert-current.ts';

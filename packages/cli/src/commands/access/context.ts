@@ -1,4 +1,4 @@
-import { expiryOf } from '@muster/api/trust';
+import { expiryOf } from '@muster/trust';
 import type { Command } from 'commander';
 import { OperationError, UsageError } from '../../args/errors.ts';
 import type { Context } from '../../connection/context.ts';

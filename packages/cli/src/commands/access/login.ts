@@ -1,11 +1,6 @@
-import {
-  createKey,
-  joinCluster,
-  parseToken,
-  urlOfAddress,
-  WrongClusterError,
-} from '@muster/api/trust';
+import { joinCluster, urlOfAddress, WrongClusterError } from '@muster/client';
 import { InvalidInputError } from '@muster/core';
+import { createKey, parseToken } from '@muster/trust';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { OperationError, UsageError } from '../../args/errors.ts';

@@ -1,7 +1,7 @@
-import { apiPort, idOfToken } from '@muster/api/trust';
-import type { TokenBody } from '@muster/api/trust';
 import { accessRoles, InvalidInputError, isMachineRole, parseTimeSpan } from '@muster/core';
 import type { AccessRole } from '@muster/core';
+import type { TokenBody } from '@muster/protocol';
+import { apiPort, idOfToken } from '@muster/trust';
 import { Argument, InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';

@@ -1,4 +1,5 @@
-import type { ApiClient, LossesAcceptedBody, UnitBody } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
+import type { LossesAcceptedBody, UnitBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { brakeLines, lossLines } from '../../output/absent-lines.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';

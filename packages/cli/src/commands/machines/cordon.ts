@@ -1,4 +1,5 @@
-import type { ApiClient, CordonBody } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
+import type { CordonBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { explainOldVersion } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';

@@ -1,5 +1,5 @@
-import type { DrainBody } from '@muster/api/client';
 import { firstFewSentences, groupReasons } from '@muster/core';
+import type { DrainBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { OperationError } from '../../args/errors.ts';
 import { explainOldVersion } from '../../connection/assert-current.ts';

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
-import { unreachable } from '@muster/api/client';
+import { unreachable } from '@muster/client';
 import type { Command } from 'commander';
 import type { Context } from '../../connection/context.ts';
 

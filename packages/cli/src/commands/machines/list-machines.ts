@@ -1,12 +1,12 @@
-import { ApiError } from '@muster/api/client';
+import { ApiError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import { formatBytes } from '@muster/core';
 import type {
   AbsentMachineBody,
-  ApiClient,
   MachineBody,
   MachinesBody,
   MachineUseBody,
-} from '@muster/api/client';
-import { formatBytes } from '@muster/core';
+} from '@muster/protocol';
 import type { Command } from 'commander';
 import { assertCurrent } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';

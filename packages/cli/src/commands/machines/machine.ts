@@ -1,4 +1,4 @@
-import type { ForgottenBody, MachineBody } from '@muster/api/client';
+import type { ForgottenBody, MachineBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';

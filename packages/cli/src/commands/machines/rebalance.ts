@@ -1,4 +1,4 @@
-import type { RebalancePlanBody } from '@muster/api/client';
+import type { RebalancePlanBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { parseCount } from '../../args/number-values.ts';
 import type { Context } from '../../connection/context.ts';

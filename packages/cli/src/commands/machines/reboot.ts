@@ -1,4 +1,5 @@
-import type { ApiClient, DrainBody, RebootBegunBody } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
+import type { DrainBody, RebootBegunBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { explainOldVersion } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';

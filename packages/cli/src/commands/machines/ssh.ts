@@ -1,5 +1,6 @@
-import { ApiError } from '@muster/api/client';
-import type { ApiClient, MachineBody, UnitDetailBody } from '@muster/api/client';
+import { ApiError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import type { MachineBody, UnitDetailBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import type { Context } from '../../connection/context.ts';
 import { OperationError, UsageError } from '../../args/errors.ts';

@@ -1,4 +1,4 @@
-import type { GroupPatch } from '@muster/api/client';
+import type { GroupPatch } from '@muster/protocol';
 import type { Command } from 'commander';
 import { assertCurrent, explainOldVersion } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';

@@ -1,4 +1,4 @@
-import type { ApiClient } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { assertCurrent, explainOldVersion } from '../../connection/assert-current.ts';

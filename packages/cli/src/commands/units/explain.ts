@@ -1,5 +1,6 @@
-import { ApiError } from '@muster/api/client';
-import type { ApiClient, ExplanationBody } from '@muster/api/client';
+import { ApiError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import type { ExplanationBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import type { Context } from '../../connection/context.ts';
 import { OperationError } from '../../args/errors.ts';

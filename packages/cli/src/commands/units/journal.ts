@@ -1,5 +1,5 @@
-import { ApiError } from '@muster/api/client';
-import type { ApiClient, JournalOptions } from '@muster/api/client';
+import { ApiError } from '@muster/client';
+import type { ApiClient, JournalOptions } from '@muster/client';
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { parseCount } from '../../args/number-values.ts';

@@ -1,5 +1,5 @@
-import type { UnitBody } from '@muster/api/client';
 import { desiredStates, expandSpecifiers, parseUnitName } from '@muster/core';
+import type { UnitBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { assertCurrent } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';

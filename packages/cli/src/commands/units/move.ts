@@ -1,5 +1,5 @@
-import { ApiError } from '@muster/api/client';
-import type { ApiClient } from '@muster/api/client';
+import { ApiError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
 import type { Command } from 'commander';
 import { InterruptedError, OperationError } from '../../args/errors.ts';
 import { explainOldVersion } from '../../connection/assert-current.ts';

@@ -1,4 +1,4 @@
-import type { UnitBody } from '@muster/api/client';
+import type { UnitBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';
 import { withBlockOptions } from '../../progress/block-options.ts';

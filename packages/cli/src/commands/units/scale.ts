@@ -1,5 +1,5 @@
 import path from 'node:path';
-import type { ApiClient } from '@muster/api/client';
+import type { ApiClient } from '@muster/client';
 import { parseUnitName } from '@muster/core';
 import type { Command } from 'commander';
 import { parseCount } from '../../args/number-values.ts';

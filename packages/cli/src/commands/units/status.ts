@@ -1,6 +1,7 @@
-import { ApiError } from '@muster/api/client';
-import type { ApiClient, FailuresBody, ProjectsBody, UnitBody } from '@muster/api/client';
+import { ApiError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
 import { parseRequirements, parseUnitFile, parseUnitName, UnitFileSyntaxError } from '@muster/core';
+import type { FailuresBody, ProjectsBody, UnitBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { clusterLines } from '../../output/cluster-lines.ts';
 import { assertCurrent } from '../../connection/assert-current.ts';

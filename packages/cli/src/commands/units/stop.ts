@@ -1,4 +1,4 @@
-import type { UnitBody } from '@muster/api/client';
+import type { UnitBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { withBlockOptions } from '../../progress/block-options.ts';
 import type { BlockOptions } from '../../progress/block-options.ts';

@@ -1,14 +1,14 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import {
+  isSystemdRefusal,
   parseUnitFile,
   serializeUnitFile,
   TextEncodingError,
   UnitFileSyntaxError,
-  isSystemdRefusal,
 } from '@muster/core';
 import type { KnownUnit, SystemdFinding } from '@muster/core';
-import { analyzeUnits } from '@muster/api/analyze';
+import { analyzeUnits } from '@muster/systemd/analyze';
 import type { Command } from 'commander';
 import type { Context } from '../../connection/context.ts';
 import { OperationError, UsageError } from '../../args/errors.ts';

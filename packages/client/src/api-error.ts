@@ -1,0 +1,21 @@
+import type { ErrorBody } from '@muster/protocol';
+
+/** The API answered with an error status. */
+export class ApiError extends Error {
+  override readonly name = 'ApiError';
+  readonly status: number;
+  readonly code: string;
+  /** The units that caused the error; empty when the error is not about units. */
+  readonly units: NonNullable<ErrorBody['error']['units']>;
+
+  /** With the code `compacted`: the revision after which etcd has every change. Otherwise null. */
+  readonly oldest: number | null;
+
+  constructor(status: number, body: ErrorBody) {
+    super(body.error.message);
+    this.status = status;
+    this.code = body.error.code;
+    this.units = body.error.units ?? [];
+    this.oldest = body.error.oldest ?? null;
+  }
+}

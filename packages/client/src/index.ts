@@ -1,0 +1,11 @@
+export { ApiError } from './api-error.ts';
+export { createApiClient } from './client.ts';
+export type { ApiClient, JournalOptions } from './client.ts';
+export { BadEndpointError, unreachable, UnreachableError } from './endpoint.ts';
+export type { Endpoint } from './endpoint.ts';
+export { joinCluster, renewCertificate, urlOfAddress, WrongClusterError } from './join-cluster.ts';
+export type { EventsQuery } from './read-events.ts';
+export { resumeEvents } from './resume-events.ts';
+export type { Dialer } from './stream-agent.ts';
+export type { ClientTls, Target } from './target.ts';
+export type { ApiClientOptions } from './transport.ts';

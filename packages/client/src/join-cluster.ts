@@ -1,0 +1,151 @@
+import type { DetailedPeerCertificate } from 'node:tls';
+import { InvalidInputError, MusterError } from '@muster/core';
+import type { Applicant, Credentials } from '@muster/protocol';
+import {
+  apiPort,
+  createSigningRequest,
+  fingerprintOf,
+  nodeCrypto,
+  parseToken,
+  serverName,
+  serverUrl,
+} from '@muster/trust';
+import { createApiClient } from './client.ts';
+import { codeOf, parseEndpoint, unreachable, UnreachableError } from './endpoint.ts';
+import type { ClientTls } from './target.ts';
+
+/** Something answers that is no server of the token's cluster. It has not seen the secret. */
+export class WrongClusterError extends MusterError {
+  readonly code = 'wrong-cluster';
+}
+
+export interface JoinOptions {
+  /** `HOST` or `HOST:PORT` of servers. The first one that proves to be a server is asked. */
+  readonly addresses: readonly string[];
+  readonly token: string;
+  /** The private key for the certificates. It is not sent. */
+  readonly key: string;
+  /** Absent: a person or program logs in. */
+  readonly machine?: Applicant;
+  /** Passed to `MachineHooks.admit` on the server. */
+  readonly details?: Readonly<Record<string, unknown>>;
+  readonly timeoutMs?: number;
+}
+
+const handshakeMs = { withOthersLeft: 2000, last: 10_000 };
+
+/**
+ * Exchanges a token for certificates. A first connection only fetches the CA, which has to match
+ * the token. The secret goes over a second one, which trusts only servers of that CA.
+ * @throws {WrongClusterError | UnreachableError | ApiError | InvalidInputError}
+ */
+export async function joinCluster(options: JoinOptions): Promise<Credentials> {
+  const { addresses, key, machine, details, timeoutMs = 60_000 } = options;
+  const { fingerprint, secret } = parseToken(options.token);
+  const { url, ca } = await findServer(addresses, fingerprint);
+  const client = createApiClient({ endpoint: url, tls: { ca, servername: serverName }, timeoutMs });
+  try {
+    return await client.join({
+      secret,
+      request: await createSigningRequest(key),
+      time: Date.now(),
+      ...(machine === undefined ? {} : { machine }),
+      ...(details === undefined ? {} : { details }),
+    });
+  } catch (error) {
+    const code = error instanceof UnreachableError ? codeOf(error.cause) : '';
+    if (code !== 'CERT_NOT_YET_VALID' && code !== 'CERT_HAS_EXPIRED') throw error;
+    throw new InvalidInputError(
+      `the certificate of ${url} is not valid now: it is ${new Date().toISOString()} here and ${await timeAt(url)} there; set the clocks right`,
+    );
+  }
+}
+
+/** Asks a server for new certificates with the same key. */
+export function renewCertificate(options: {
+  readonly servers: readonly string[];
+  readonly tls: ClientTls;
+}): Promise<Credentials> {
+  const tls = { ...options.tls, servername: serverName };
+  return createApiClient({ endpoint: options.servers.join(','), tls }).renewCertificate();
+}
+
+/** @param address - `HOST`, `HOST:PORT`, an IPv6 address or an https URL */
+export function urlOfAddress(address: string): string {
+  if (process.getBuiltinModule('node:net').isIPv6(address)) return serverUrl(address);
+  const pattern = /^(?:https:\/\/)?([\w.-]+|\[[\da-f:.]+\])(?::(\d+))?\/?$/i;
+  const [, host, port = apiPort] = pattern.exec(address.trim()) ?? [];
+  const url = `https://${host}:${port}`;
+  if (host !== undefined && URL.canParse(url)) return url;
+  throw new InvalidInputError(`the address ${JSON.stringify(address)} must be HOST or HOST:PORT`);
+}
+
+async function findServer(
+  addresses: readonly string[],
+  fingerprint: string,
+): Promise<{ url: string; ca: string }> {
+  const servers = addresses.map((address) => ({ address, url: urlOfAddress(address) }));
+  let failure: unknown = new InvalidInputError('the address of a server is missing');
+  for (const [i, { address, url }] of servers.entries()) {
+    const limitMs = i < servers.length - 1 ? handshakeMs.withOthersLeft : handshakeMs.last;
+    try {
+      return { url, ca: findAuthority(await fetchChain(url, limitMs), fingerprint, address) };
+    } catch (error) {
+      // An address that does not answer may be the right one, so the caller may want to wait.
+      if (!(failure instanceof UnreachableError)) failure = error;
+    }
+  }
+  throw failure;
+}
+
+function findAuthority(chain: readonly Buffer[], fingerprint: string, address: string): string {
+  const [own, ...issuers] = chain.map((der) => new (nodeCrypto().X509Certificate)(der));
+  const ca = issuers.find((cert) => fingerprintOf(cert.toString()) === fingerprint);
+  if (own === undefined || ca === undefined || !own.verify(ca.publicKey)) {
+    throw new WrongClusterError(`${address} does not belong to the cluster of this token`);
+  }
+  if (own.checkHost(serverName, { subject: 'never' }) === undefined) {
+    throw new WrongClusterError(`${address} is no server of this cluster: name one of its servers`);
+  }
+  return ca.toString();
+}
+
+/** Returns the certificates that a server shows, its own first. They are not checked. */
+function fetchChain(url: string, limitMs: number): Promise<Buffer[]> {
+  const endpoint = parseEndpoint(url);
+  if (endpoint.type === 'unix') throw new TypeError('a server has a TCP address');
+  const { host, port } = endpoint;
+  const { connect } = process.getBuiltinModule('node:tls');
+  return new Promise((resolve, reject) => {
+    const socket = connect({ host, port, servername: serverName, rejectUnauthorized: false });
+    const giveUp = (): void =>
+      void socket.destroy(new Error(`no answer within ${limitMs / 1000} s`));
+    const timer = setTimeout(giveUp, limitMs);
+    socket.once('close', () => clearTimeout(timer));
+    socket.on('error', (cause) => reject(unreachable(endpoint, cause)));
+    socket.once('secureConnect', () => {
+      const chain = new Set<Buffer>();
+      let cert: Partial<DetailedPeerCertificate> | undefined = socket.getPeerCertificate(true);
+      // A CA is its own issuer.
+      while (cert?.raw !== undefined && !chain.has(cert.raw)) {
+        chain.add(cert.raw);
+        cert = cert.issuerCertificate;
+      }
+      socket.destroy();
+      resolve([...chain]);
+    });
+  });
+}
+
+/** Asks for the time without trusting the server. The answer is only for a message. */
+function timeAt(url: string): Promise<string> {
+  const signal = AbortSignal.timeout(handshakeMs.last);
+  const options = { rejectUnauthorized: false, agent: false, signal };
+  const { get } = process.getBuiltinModule('node:https');
+  return new Promise((resolve) => {
+    get(`${url}/v1/version`, options, (response) => {
+      resolve(new Date(response.headers.date ?? '').toJSON() ?? 'an unknown time');
+      response.destroy();
+    }).on('error', () => resolve('an unknown time'));
+  });
+}

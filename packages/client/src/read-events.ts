@@ -1,0 +1,73 @@
+import { parseSse } from '@muster/protocol';
+import type { EventBody, EventsError, ServerSentEvent } from '@muster/protocol';
+import { ApiError } from './api-error.ts';
+import { UnreachableError } from './endpoint.ts';
+
+/**
+ * Selects events. `units`, `machines` and `types` are filters: an event has to match one value of
+ * each filter that is present.
+ */
+export interface EventsQuery {
+  /**
+   * An event id or a revision: only later events are sent. `0`: all events that are still kept.
+   * Absent: new events if `follow` is true, else all that are kept.
+   */
+  readonly after?: string;
+  /** false: ends after the events up to now. Default: true. */
+  readonly follow?: boolean;
+  /** Unit names or glob patterns. */
+  readonly units?: readonly string[];
+  /** Machine ids. */
+  readonly machines?: readonly string[];
+  readonly types?: readonly string[];
+}
+
+/**
+ * `id` is the position in the stream, to be used as `after` of the next query. A line `position`
+ * contains only this.
+ */
+export type EventsLine =
+  | { readonly type: 'event'; readonly id: string; readonly event: EventBody }
+  | { readonly type: 'position'; readonly id: string }
+  | { readonly type: 'end'; readonly id: string };
+
+export function eventsSearch({ after, follow, units, machines, types }: EventsQuery): string {
+  const query = new URLSearchParams();
+  if (after !== undefined) query.set('after', after);
+  if (follow !== undefined) query.set('follow', String(follow));
+  for (const unit of units ?? []) query.append('unit', unit);
+  for (const machine of machines ?? []) query.append('machine', machine);
+  for (const type of types ?? []) query.append('type', type);
+  return query.toString();
+}
+
+/**
+ * @param shown - the endpoint as messages name it
+ * @throws {UnreachableError} when the response stops without a line `end`
+ */
+export async function* readEvents(
+  pieces: AsyncIterable<Uint8Array>,
+  shown: string,
+): AsyncGenerator<EventsLine> {
+  for await (const sent of parseSse(pieces)) {
+    const line = lineOf(sent);
+    if (line === null) continue;
+    yield line;
+    if (line.type === 'end') return;
+  }
+  throw new UnreachableError(`musterd at ${shown} ended the events early`);
+}
+
+/** Returns null for an event without an id, which musterd does not send. */
+function lineOf({ id, event, data }: ServerSentEvent): EventsLine | null {
+  if (event === 'error' && data !== null) throw toApiError(JSON.parse(data));
+  if (id === null) return null;
+  if (data === null) return { type: 'position', id };
+  if (event === 'end') return { type: 'end', id };
+  const body: EventBody = JSON.parse(data);
+  return { type: 'event', id, event: body };
+}
+
+function toApiError(error: EventsError): ApiError {
+  return new ApiError(error.code === 'compacted' ? 410 : 503, { error });
+}

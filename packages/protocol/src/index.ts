@@ -1,0 +1,115 @@
+import type * as access from './schemas/access-schemas.ts';
+import type * as cluster from './schemas/cluster-answers.ts';
+import type * as machines from './schemas/machine-answers.ts';
+import type * as moves from './schemas/move-answers.ts';
+import type * as projects from './schemas/project-schemas.ts';
+import type * as requests from './schemas/requests.ts';
+import type * as units from './schemas/unit-answers.ts';
+import type * as wait from './schemas/wait-line.ts';
+import type { Body } from './schemas/schema.ts';
+
+export type { ErrorBody } from './error-body.ts';
+export { eventTypes } from './events/event.ts';
+export type {
+  AssignmentFacts,
+  EventBody,
+  EventContent,
+  EventsEnd,
+  EventsError,
+  EventType,
+  MachineFacts,
+  MaintenanceEventType,
+  StateFacts,
+  UnitFacts,
+} from './events/event.ts';
+export { formatSse, parseSse, sseComment, sseRetry } from './events/sse.ts';
+export type { ServerSentEvent } from './events/sse.ts';
+export { shortHash, shortId, transition } from './events/transition.ts';
+export { changeHoldMs, ListCopy, rowKeys } from './list-changes.ts';
+export type {
+  CredentialListBody,
+  CredentialValueBody,
+  CredentialWrittenBody,
+  HomesBody,
+  NamesBody,
+  RestartsBody,
+} from './schemas/discovery-schemas.ts';
+export type {
+  GroupPatch,
+  GroupWrittenBody,
+  RebootBegunBody,
+  UpdatesBody,
+} from './schemas/update-schemas.ts';
+
+/*
+ * The types of all bodies. They are made from the schemas, which describe each field. This file
+ * loads no schemas itself, because clients need only the types.
+ */
+
+export type UnitRequest = Body<typeof requests.unitRequest>;
+export type PlanRequest = Body<typeof requests.planRequest>;
+export type WaitRequest = Body<typeof requests.waitRequest>;
+export type WaitTarget = WaitRequest['until'];
+export type CordonRequest = Body<typeof requests.cordonRequest>;
+export type PolicyPatch = Body<typeof requests.policyPatch>;
+
+export type VersionBody = Body<typeof cluster.versionAnswer>;
+export type ClusterBody = Body<typeof cluster.clusterAnswer>;
+export type PolicyBody = Body<typeof cluster.policyAnswer>;
+
+export type MachineBody = Body<typeof machines.machineAnswer>;
+export type MachinesBody = Body<typeof machines.machinesAnswer>;
+export type AbsentMachineBody = Body<typeof machines.absentMachine>;
+export type BrakeBody = Body<typeof machines.brakeAnswer>;
+export type BrakeStatusBody = Body<typeof machines.brakeStatusAnswer>;
+export type LossesAcceptedBody = Body<typeof machines.lossesAnswer>;
+export type ForgottenBody = Body<typeof machines.forgottenAnswer>;
+export type MachineUseBody = Body<typeof machines.machineUseAnswer>;
+export type CordonBody = Body<typeof machines.cordonAnswer>;
+export type MetadataBody = Body<typeof machines.metadataAnswer>;
+
+export type UnitBody = Body<typeof units.unitAnswer>;
+export type UnitsBody = Body<typeof units.unitsAnswer>;
+export type UnitDetailBody = Body<typeof units.unitDetailAnswer>;
+export type UnitStateBody = Body<typeof units.stateAnswer>;
+export type StatesBody = Body<typeof units.statesAnswer>;
+export type FailuresBody = NonNullable<UnitBody['failures']>;
+export type UnitResultBody = Body<typeof units.unitResult>;
+export type UnitsWrittenBody = Body<typeof units.unitsWrittenAnswer>;
+export type DestroyResultBody = Body<typeof units.destroyResult>;
+export type UnitsDestroyedBody = Body<typeof units.unitsDestroyedAnswer>;
+export type ExplanationBody = Body<typeof units.explanationAnswer>;
+export type UnitsPlannedBody = Body<typeof units.unitsPlannedAnswer>;
+
+export type WaitLine = Body<typeof wait.waitLine>;
+
+/** A machine that asks to join. */
+export type Applicant = Body<typeof access.applicant>;
+export type JoinRequest = Body<typeof access.joinRequest>;
+export type Credentials = Body<typeof access.credentialsAnswer>;
+export type TokenRequest = Body<typeof access.tokenRequest>;
+export type TokenBody = Body<typeof access.tokenAnswer>;
+export type NewTokenBody = Body<typeof access.newTokenAnswer>;
+export type HolderBody = Body<typeof access.holderAnswer>;
+
+export type DrainRequest = Body<typeof requests.drainRequest>;
+export type DrainBody = Body<typeof moves.drainAnswer>;
+export type DrainBegunBody = Body<typeof moves.drainBegunAnswer>;
+export type MoveRequest = Body<typeof requests.moveRequest>;
+export type MovesBody = Body<typeof moves.movesAnswer>;
+export type MoveBegunBody = Body<typeof moves.moveBegunAnswer>;
+
+export type ProjectRequest = Body<typeof projects.projectRequest>;
+export type ProjectPlanBody = Body<typeof projects.projectPlanAnswer>;
+export type UnitChangeBody = ProjectPlanBody['changes'][number];
+export type AppliedBody = Body<typeof projects.appliedAnswer>;
+export type ProjectsBody = Body<typeof projects.projectsAnswer>;
+export type RolloutBody = Body<typeof projects.rolloutAnswer>;
+export type RevisionsBody = Body<typeof projects.revisionsAnswer>;
+
+export type RebalanceRequest = Body<typeof requests.rebalanceRequest>;
+export type RebalanceBody = Body<typeof cluster.rebalanceAnswer>;
+export type RebalanceStandingBody = Body<typeof cluster.rebalanceStatusAnswer>;
+export type RebalanceBegunBody = Body<typeof cluster.rebalanceBegunAnswer>;
+export type RebalanceStoppedBody = Body<typeof cluster.rebalanceStoppedAnswer>;
+export type RebalancePlanBody = Body<typeof cluster.rebalancePlanAnswer>;

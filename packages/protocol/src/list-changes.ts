@@ -1,0 +1,53 @@
+/* musterd and its clients have to agree on these rules of lists. This file also runs in browsers. */
+
+/** How long `newerThan` makes a list wait for a change. */
+export const changeHoldMs = 20_000;
+
+/** The key of a row in each long list. The lists are sorted by it. */
+export const rowKeys = {
+  machines: ({ id }: { readonly id: string }): string => id,
+  units: ({ name }: { readonly name: string }): string => name,
+  states: (row: { readonly unit: string; readonly machine: string }): string =>
+    `${row.unit} ${row.machine}`,
+};
+
+interface Changes {
+  readonly revision: number;
+  /** Absent: the answer has the whole list. */
+  readonly since?: number;
+  readonly gone?: readonly string[];
+}
+
+/** A client's copy of a list. It is kept up to date with the answers to `?since=`. */
+export class ListCopy<Row> {
+  readonly #keyOf: (row: Row) => string;
+  #rows: readonly Row[] = [];
+  /** The value of `since` for the next request. */
+  revision = 0;
+
+  constructor(keyOf: (row: Row) => string) {
+    this.#keyOf = keyOf;
+  }
+
+  /** Takes an answer and its rows. @returns the whole list; the same array if nothing has changed */
+  apply({ revision, since, gone = [] }: Changes, rows: readonly Row[]): readonly Row[] {
+    this.revision = revision;
+    if (since === undefined) this.#rows = rows;
+    else if (rows.length + gone.length > 0) this.#rows = this.#merged(rows, gone);
+    return this.#rows;
+  }
+
+  #merged(changed: readonly Row[], gone: readonly string[]): Row[] {
+    const outdated = new Set([...gone, ...changed.map(this.#keyOf)]);
+    const rest = changed.values();
+    let next = rest.next();
+    const merged: Row[] = [];
+    for (const row of this.#rows) {
+      const key = this.#keyOf(row);
+      for (; !next.done && this.#keyOf(next.value) < key; next = rest.next())
+        merged.push(next.value);
+      if (!outdated.has(key)) merged.push(row);
+    }
+    return next.done ? merged : [...merged, next.value, ...rest];
+  }
+}

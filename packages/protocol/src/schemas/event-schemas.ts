@@ -1,0 +1,59 @@
+import * as Type from '@sinclair/typebox';
+import { machineId } from './requests.ts';
+import { count, nullable, words } from './schema.ts';
+import { eventTypes } from '../events/event.ts';
+
+const position = 'A revision, or the `id` of an event.';
+
+/** The parameters of `/v1/events`. The last three can be given more than once. */
+export const eventsQuery = Type.Object({
+  after: Type.Optional(
+    Type.String({
+      description: `${position} Everything after it is sent, or with \`0\` everything that is kept. Without it the stream begins now, or with \`follow=false\` with the oldest event.`,
+    }),
+  ),
+  follow: Type.Optional(
+    words(['true', 'false'], {
+      description: '`false`: the stream ends with the latest event.',
+      default: 'true',
+    }),
+  ),
+  unit: Type.Optional(
+    Type.Array(Type.String(), { description: 'Names or patterns, such as `web@*.service`.' }),
+  ),
+  machine: Type.Optional(Type.Array(machineId, { description: 'Ids of machines.' })),
+  type: Type.Optional(Type.Array(words(eventTypes), { description: 'Types of events.' })),
+});
+
+export const eventsHeaders = Type.Object({
+  'Last-Event-ID': Type.Optional(
+    Type.String({ description: `${position} It takes precedence over \`after\`.` }),
+  ),
+});
+
+/** The `data` of one server-sent event. A test compares it with `EventBody`. */
+export const eventAnswer = Type.Object(
+  {
+    id: Type.String({ description: '`REVISION.INDEX`. Send it as `after` to continue after it.' }),
+    revision: count({ description: "etcd's revision. All events of one transaction share it." }),
+    index: count({ description: 'Position in the transaction. Not every position has an event.' }),
+    type: words(eventTypes, { description: 'Ignore unknown types: later versions may have more.' }),
+    time: nullable(Type.Number(), {
+      description: 'In ms since the epoch, if it was recorded. Only ids give the order of events.',
+    }),
+    unit: nullable(Type.String()),
+    machine: nullable(Type.String()),
+    by: nullable(Type.String(), { description: 'Who asked for the change, if it is known.' }),
+    reason: nullable(Type.String(), { description: 'One phrase, if there is a reason.' }),
+    text: Type.String({ description: 'The whole event in one sentence.' }),
+    details: Type.Object(
+      {},
+      {
+        additionalProperties: true,
+        description:
+          '`from` and `to`: the record before and after the change, or null. `changed`: names of the fields that differ.',
+      },
+    ),
+  },
+  { title: 'Event' },
+);

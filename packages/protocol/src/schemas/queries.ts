@@ -1,0 +1,94 @@
+import * as Type from '@sinclair/typebox';
+import { quoted } from './quoted.ts';
+import { machineId } from './requests.ts';
+import { count, words } from './schema.ts';
+
+/** The parameters that follow the `?` of a URL. All of them are optional. */
+
+const printable = /^[^\p{Cc}]{1,512}$/u;
+Type.FormatRegistry.Set('search-text', (text) => printable.test(text));
+
+const timeOptions = {
+  pattern: '^[\\w:+.@ /-]{1,64}$',
+  fault: (value: unknown) => `${quoted(value)} is not a time as journalctl(1) takes it`,
+};
+
+export const journalQuery = Type.Object({
+  lines: Type.Optional(
+    Type.String({
+      description: 'How many of the latest lines to return, or `all`.',
+      pattern: '^(all|\\d{1,9})$',
+      default: '10',
+      fault: (value: unknown) => `must be a number or "all", not ${quoted(value)}`,
+    }),
+  ),
+  follow: Type.Optional(
+    words(['true', 'false'], {
+      description: '`true`: the answer goes on with new lines.',
+      default: 'false',
+      fault: (value: unknown) => `must be true or false, not ${quoted(value)}`,
+    }),
+  ),
+  output: Type.Optional(
+    Type.String({
+      description: 'An output format of journalctl(1).',
+      pattern: '^[a-z][a-z-]{0,31}$',
+      default: 'short',
+      fault: (value: unknown) => `${quoted(value)} is not an output format of journalctl(1)`,
+    }),
+  ),
+  until: Type.Optional(
+    Type.String({ description: 'A time as journalctl(1) takes it.', ...timeOptions }),
+  ),
+  grep: Type.Optional(
+    Type.String({
+      description: 'A pattern for `journalctl --grep`.',
+      format: 'search-text',
+      fault: () => 'must be 1 to 512 printable characters',
+    }),
+  ),
+  since: Type.Optional(
+    Type.String({ description: 'A time as journalctl(1) takes it.', ...timeOptions }),
+  ),
+});
+
+/** `machine` is required if the unit is on several machines. */
+export const inspectQuery = Type.Object({
+  machine: Type.Optional(machineId),
+});
+
+/** The query of a drain's state. */
+export const drainQuery = Type.Object({
+  force: Type.Optional(
+    words(['true', 'false'], {
+      description: '`true`: what a forced drain would do.',
+      default: 'false',
+      fault: (value: unknown) => `must be true or false, not ${quoted(value)}`,
+    }),
+  ),
+});
+
+export const listQuery = Type.Object({
+  afterRevision: Type.Optional(
+    count({
+      description:
+        'The answer is at least as new as this revision, or it is a 503 after 5 seconds.',
+    }),
+  ),
+  newerThan: Type.Optional(
+    count({
+      description:
+        'The answer comes when the store has changed since this revision, or after 20 seconds.',
+    }),
+  ),
+});
+
+export const longListQuery = Type.Object({
+  ...listQuery.properties,
+  since: Type.Optional(
+    count({
+      description:
+        'The `revision` of an earlier answer. Only changes are sent, if musterd still knows them.',
+    }),
+  ),
+});

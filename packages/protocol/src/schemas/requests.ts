@@ -1,0 +1,223 @@
+import * as Type from '@sinclair/typebox';
+import { checkUnitName, desiredStates, packings } from '@muster/core';
+import { quoted } from './quoted.ts';
+import { isMetadataValue } from './metadata.ts';
+import { count, nullable, request, requestList, words } from './schema.ts';
+
+/** The bodies that clients send. `read-request.ts` has the rules that concern several fields. */
+
+Type.FormatRegistry.Set('unit-name', (name) => checkUnitName(name) === null);
+Type.FormatRegistry.Set('metadata-value', isMetadataValue);
+
+export const unitName = Type.String({
+  description: 'Name of a unit with its type, such as `web@1.service`.',
+  format: 'unit-name',
+  fault: (value: unknown) =>
+    typeof value === 'string' ? `${quoted(value)}: ${checkUnitName(value)}` : 'must be a string',
+});
+
+export const machineId = Type.String({
+  description: 'Id of a machine, see machine-id(5).',
+  pattern: '^[0-9a-f]{32}$',
+  fault: () => 'must be 32 lower-case hexadecimal digits',
+});
+
+const machineIds = requestList(machineId, {
+  minItems: 1,
+  emptyFault: () => 'must name at least one machine',
+});
+
+const unitFields = {
+  file: Type.Optional(
+    Type.String({
+      description:
+        'Text of the unit file. Without it the stored file stays, and a new instance gets the file of its template.',
+    }),
+  ),
+  desiredState: Type.Optional(
+    words(desiredStates, {
+      description:
+        '`inactive`: the unit is only stored. `loaded`: a machine has its unit file. `launched`: a machine runs it. Without it a new unit is `inactive`, and others stay as they are.',
+    }),
+  ),
+  restart: Type.Optional(
+    Type.Union([Type.Boolean(), request({ machines: machineIds })], {
+      description:
+        '`true` restarts the unit on all its machines, and launches it if it was not launched. `machines` restarts a launched unit on these machines only.',
+      fault: (value: unknown) =>
+        Array.isArray(value) ? 'must be an object' : 'must be true, false or {"machines": [id, …]}',
+    }),
+  ),
+  startFailed: Type.Optional(
+    Type.Boolean({
+      description:
+        'Only with `launched`: starts the unit again on machines where it failed or was stopped. A oneshot that has done its work is left alone.',
+    }),
+  ),
+  stop: Type.Optional(
+    Type.Boolean({
+      description:
+        'Only with `loaded`: stops the unit once, even if its timer or socket started it.',
+    }),
+  ),
+  replace: Type.Optional(
+    Type.Boolean({
+      description:
+        'Allows another unit file than the stored one. The unit keeps its identity and its desired state.',
+    }),
+  ),
+  rolling: Type.Optional(
+    Type.Boolean({
+      description:
+        'The new file, or the restart, reaches the instances of a template and the copies of a global unit one after the other (`MaxUnavailable=`). If one fails, the others stay as they are.',
+    }),
+  ),
+};
+
+export const unitRequest = request(
+  { name: unitName, ...unitFields },
+  {
+    title: 'UnitRequest',
+    description: 'The desired state of one unit. Absent fields change nothing.',
+  },
+);
+
+export const namedUnitRequest = request(
+  {
+    // Any value is accepted here, because `readUnitRequest` compares it with the name in the path.
+    name: Type.Optional(
+      Type.Unsafe<string>(
+        Type.Unknown({ type: 'string', description: 'The same name as in the path.' }),
+      ),
+    ),
+    ...unitFields,
+  },
+  { title: 'NamedUnitRequest', description: 'The desired state of the unit in the path.' },
+);
+
+export const unitsRequest = request({ units: requestList(unitRequest) }, { title: 'UnitsRequest' });
+
+export const planRequest = request(
+  {
+    units: requestList(unitRequest),
+    destroy: Type.Optional(
+      requestList(unitName, { description: 'Names of units that would be destroyed.' }),
+    ),
+  },
+  { title: 'PlanRequest' },
+);
+
+export const destroyRequest = request(
+  { names: requestList(unitName) },
+  { title: 'DestroyRequest' },
+);
+
+export const waitRequest = request(
+  {
+    units: requestList(unitName),
+    until: words(['launched', 'loaded', 'inactive', 'absent'], {
+      description: '`absent`: the unit is destroyed, and has ended on its machines.',
+    }),
+    machines: Type.Optional(
+      nullable(machineIds, {
+        description: 'Only with `launched`: reports of other machines do not count.',
+      }),
+    ),
+    afterRevision: Type.Optional(
+      // null is accepted as well, for old clients.
+      Type.Unsafe<number>(
+        nullable(count(), {
+          description: 'A revision that a write returned. Older states do not count.',
+        }),
+      ),
+    ),
+    timeoutMs: Type.Optional(nullable(count(), { description: 'Absent or null: no limit.' })),
+  },
+  { title: 'WaitRequest' },
+);
+
+export const metadataPatch = Type.Record(
+  Type.String({ pattern: '^[A-Za-z0-9_.-]{1,128}$' }),
+  nullable(Type.String({ format: 'metadata-value' }), {
+    description: '1 to 1024 characters, none of them a control character. null removes the key.',
+    fault: () => 'must be a string of 1 to 1024 printable characters, or null to remove it',
+  }),
+  {
+    title: 'MetadataPatch',
+    minProperties: 1,
+    additionalProperties: false,
+    emptyFault: () => 'must name at least one metadata key',
+    keyFault: (key: string) => `metadata key ${quoted(key)} must be 1 to 128 of A-Z a-z 0-9 _ . -`,
+  },
+);
+
+export const cordonRequest = request(
+  {
+    reason: Type.Optional(
+      Type.String({
+        description: 'Shown to people. 1 to 1024 characters, none of them a control character.',
+        format: 'metadata-value',
+        fault: () => 'must be a string of 1 to 1024 printable characters',
+      }),
+    ),
+  },
+  { title: 'CordonRequest' },
+);
+
+export const drainRequest = request(
+  {
+    force: Type.Optional(
+      Type.Boolean({
+        description: 'Stops running jobs, and units that `MaxUnavailable=` does not let be down.',
+      }),
+    ),
+  },
+  { title: 'DrainRequest' },
+);
+
+export const moveRequest = request(
+  {
+    machine: machineId,
+    leaveData: Type.Optional(
+      Type.Boolean({ description: 'Also move units with `Sticky=yes`. Their data stay behind.' }),
+    ),
+  },
+  { title: 'MoveRequest' },
+);
+
+export const policyPatch = request(
+  {
+    placement: Type.Optional(
+      words(packings, {
+        description:
+          'Which of equally suitable machines gets a unit: the least loaded (`spread`) or the fullest (`pack`).',
+      }),
+    ),
+    rebalance: Type.Optional(
+      words(['manual', 'auto'], {
+        description: '`auto`: a rebalance starts when a machine has joined.',
+      }),
+    ),
+  },
+  {
+    title: 'PolicyPatch',
+    minProperties: 1,
+    emptyFault: () => 'must have placement or rebalance',
+  },
+);
+
+export const rebalanceRequest = request(
+  {
+    limit: Type.Optional(
+      nullable(count({ minimum: 1 }), {
+        description: 'The largest number of moves. Absent or null: no limit.',
+      }),
+    ),
+    atOnce: Type.Optional(
+      count({ minimum: 1, default: 1, description: 'How many moves may be under way at once.' }),
+    ),
+  },
+  { title: 'RebalanceRequest' },
+);
+
+export const machinesRequest = request({ machines: machineIds }, { title: 'MachinesRequest' });

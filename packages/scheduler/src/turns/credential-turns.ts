@@ -1,0 +1,328 @@
+import { movesUnderWay } from '@muster/core';
+import type { Assignment } from '@muster/core';
+import type { UnitSpec } from '../hosts/unit-spec.ts';
+import { answeringState, hasEndedWell, isRunning } from '../hosts/unit-status.ts';
+import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
+import type { Model } from '../model/model.ts';
+import { DownBudget, isDownOn, isUpOn } from '../moves/down-budget.ts';
+import { orderFor } from '../moves/move-group.ts';
+import {
+  awayObstacle,
+  failedMoveOf,
+  hasFailedOn,
+  holdersOf,
+  isStartingOn,
+} from './turn-context.ts';
+import type { Obstacle, TurnContext } from './turn-context.ts';
+
+export interface CredentialTurns {
+  /** Copies that get the latest values now, as `unit on machine`. */
+  readonly turns: ReadonlySet<string>;
+  /** Units that may not be down, and get the values by a move. */
+  readonly toMove: readonly string[];
+  /** Units that count as down, because they have not proven a change yet. */
+  readonly settling: ReadonlySet<string>;
+  /** unit → why one of its copies waits */
+  readonly obstacles: ReadonlyMap<string, Obstacle>;
+}
+
+/**
+ * Decides which copies are restarted now for new values of their credentials. All copies that name
+ * a credential form one queue, whatever their units, so that a wrong value takes down only one. The
+ * progress is read from assignments and states, so that any leader goes on.
+ * @param context - its `turns` are those that rolling changes have got in the same plan
+ * @param settling - units that count as down because of rolling changes
+ */
+export function decideCredentialTurns(
+  context: TurnContext,
+  settling: ReadonlySet<string>,
+): CredentialTurns {
+  return new Decision(context, settling).decide();
+}
+
+/**
+ * - `away`: no agent could restart the copy.
+ * - `changing`: its machine has not carried out the assignment, or may reboot.
+ * - `idle`: it is down or has finished, and gets the values at its next start.
+ * - `working`: it is a oneshot at work, which is not interrupted.
+ * - `troubled`: it hangs in its start or is flapping, perhaps because of the value before.
+ */
+type Condition = 'away' | 'changing' | 'idle' | 'working' | 'troubled' | 'up';
+
+function conditionOf(model: Model, { unit, machine }: Assignment): Condition {
+  if ((model.hosts.get(machine)?.rank ?? -1) < 0) return 'away';
+  const state = answeringState(model, unit, machine);
+  if (state === null) return 'changing';
+  if (isDownOn(model, unit, machine) || hasEndedWell(model, unit, machine)) return 'idle';
+  // A copy can serve in spite of a problem, as after a failed pull. Its restart needs the budget.
+  if (isRunning(model, unit, machine) && state.flapping === undefined)
+    return isUpOn(model, unit, machine) ? 'up' : 'changing';
+  if (isStartingOn(model, unit, machine) || hasFailedOn(model, unit, machine)) return 'troubled';
+  return state.activeState === 'activating' ? 'working' : 'changing';
+}
+
+/** The reasons for which the copies that name one credential wait. */
+interface Queue {
+  /** A copy with the new value has failed, or is not proven yet. All others wait for this. */
+  trial: Obstacle | null;
+  /** A unit moves, is restarted or has lost its machine. Only copies that are up wait for this. */
+  unrest: Obstacle | null;
+}
+
+class Decision {
+  readonly #context: TurnContext;
+  readonly #model: Model;
+  readonly #queues = new Map<string, Queue>();
+  readonly #turns = new Set<string>();
+  readonly #toMove: string[] = [];
+  readonly #settling: Set<string>;
+  readonly #obstacles = new Map<string, Obstacle>();
+  /** Units that move, or have their turn in a rolling change. */
+  readonly #busy: ReadonlySet<string>;
+  readonly #budget: DownBudget;
+
+  constructor(context: TurnContext, settling: ReadonlySet<string>) {
+    const { model, turns } = context;
+    const { rebalance, moves } = model.snapshot;
+    const moving = [...(rebalance?.moves ?? []), ...movesUnderWay(moves)];
+    this.#context = context;
+    this.#model = model;
+    this.#settling = new Set(settling);
+    this.#busy = new Set([
+      ...moving.flatMap(({ units }) => units),
+      ...[...turns].map((turn) => turn.split(' on ')[0] ?? turn),
+    ]);
+    this.#budget = new DownBudget(model, new Set([...this.#busy, ...settling]));
+  }
+
+  decide(): CredentialTurns {
+    const model = this.#model;
+    const waiting = [...model.credentials.outdated]
+      .filter((name) => !model.unreadableUnits.has(name))
+      .sort()
+      .flatMap((name) => holdersOf(model, name))
+      .filter((copy) => newerCredentials(model, copy).length > 0)
+      .map((copy) => ({ copy, condition: conditionOf(model, copy) }));
+    const copies = (...conditions: readonly Condition[]): Assignment[] =>
+      waiting.filter(({ condition }) => conditions.includes(condition)).map(({ copy }) => copy);
+    // Of a global unit's obstacles, the last one is shown.
+    for (const { unit, machine } of copies('away'))
+      this.#obstacles.set(unit, awayObstacle(model, machine));
+    for (const { unit } of copies('working'))
+      this.#obstacles.set(unit, { type: 'busy', reason: `${unit} runs now` });
+    for (const { unit } of copies('changing')) this.#obstacles.set(unit, busyObstacle(unit));
+    const awaited = new Set(
+      copies('changing', 'troubled', 'up').flatMap((copy) => newerCredentials(model, copy)),
+    );
+    for (const copy of copies('idle')) this.#decideIdle(copy, awaited);
+    for (const copy of copies('troubled')) this.#decideCopy(copy, this.#queued(copy, 'trial'));
+    for (const copy of this.#movesLast(copies('up')))
+      this.#decideCopy(copy, this.#obstacleOf(copy));
+    return {
+      turns: this.#turns,
+      toMove: this.#toMove,
+      settling: this.#settling,
+      obstacles: this.#obstacles,
+    };
+  }
+
+  /**
+   * A copy that is down never waits, so that the right value mends it.
+   * @param awaited - credentials for which running copies still have to be restarted
+   */
+  #decideIdle(copy: Assignment, awaited: ReadonlySet<string>): void {
+    const model = this.#model;
+    const { unit, machine, desiredState } = copy;
+    if (desiredState === 'launched' && !hasEndedWell(model, unit, machine)) {
+      return this.#decideCopy(copy, null);
+    }
+    // Nothing starts this copy, so an old failure would be blamed on the new value. It comes last.
+    const isLast =
+      hasFailedOn(model, unit, machine) &&
+      newerCredentials(model, copy).some((name) => awaited.has(name));
+    if (!isLast) this.#turns.add(`${unit} on ${machine}`);
+    else
+      this.#obstacles.set(
+        unit,
+        this.#queued(copy, 'trial') ?? { type: 'busy', reason: 'it comes last' },
+      );
+  }
+
+  /** A move may find no machine, and must not hold up the copies that need none. */
+  #movesLast(copies: readonly Assignment[]): Assignment[] {
+    const rank = ({ unit }: Assignment): number => (mayBeDown(this.#model.specs.get(unit)) ? 0 : 1);
+    return copies.toSorted((a, b) => rank(a) - rank(b));
+  }
+
+  #decideCopy(copy: Assignment, obstacle: Obstacle | null): void {
+    const { unit, machine } = copy;
+    if (obstacle === null) {
+      this.#turns.add(`${unit} on ${machine}`);
+      this.#budget.spend({ name: unit });
+    } else {
+      this.#obstacles.set(unit, obstacle);
+      if (obstacle.type !== 'move' || obstacle.unit !== unit) return;
+      this.#toMove.push(unit);
+    }
+    for (const queue of this.#queuesOf(copy)) queue.trial ??= obstacle ?? trialObstacle(unit);
+  }
+
+  #obstacleOf(copy: Assignment): Obstacle | null {
+    const { unit } = copy;
+    const spec = this.#model.specs.get(unit);
+    const queued = this.#queued(copy, 'trial') ?? this.#queued(copy, 'unrest');
+    if (queued !== null || spec === undefined) return queued;
+    const { isGlobal, machineId } = spec.requirements;
+    if (!mayBeDown(spec)) {
+      if (isGlobal || machineId !== null || orderFor([spec]) === 'stop-first') {
+        return {
+          type: 'held',
+          reason: `MaxUnavailable=0 does not let it be down; musterctl restart ${unit} gives it the new value`,
+        };
+      }
+      // A move would give it the new file as well, out of turn.
+      if (this.#model.pending.has(unit)) return busyObstacle(unit);
+      return { type: 'move', unit, reason: `${unit} has to move because of MaxUnavailable=0` };
+    }
+    // The copies of a global unit are its group, and the queue has all of them.
+    const refusal = isGlobal ? null : this.#budget.refusal(spec);
+    return refusal && { type: 'down', units: this.#budget.downWith(unit), reason: refusal.reason };
+  }
+
+  /** A restart loads all new values, so the copy waits in the queue of each. */
+  #queued(copy: Assignment, kind: keyof Queue): Obstacle | null {
+    return this.#queuesOf(copy).find((queue) => queue[kind] !== null)?.[kind] ?? null;
+  }
+
+  #queuesOf(copy: Assignment): Queue[] {
+    return newerCredentials(this.#model, copy).map((credential) => {
+      const queue = this.#queues.get(credential) ?? this.#readQueue(credential);
+      this.#queues.set(credential, queue);
+      return queue;
+    });
+  }
+
+  #readQueue(credential: string): Queue {
+    const model = this.#model;
+    const users = [...model.credentials.usersOf(credential)].sort();
+    const copies = users
+      .flatMap((name) => holdersOf(model, name))
+      .filter((copy) => credentialsOf(model, copy).includes(credential));
+    const restarted = copies.filter(
+      (copy) =>
+        !newerCredentials(model, copy).includes(credential) && !lacksCredential(model, copy),
+    );
+    const unsteady =
+      users.find((name) => this.#busy.has(name) || isBetweenMachines(model, name)) ??
+      copies.find((copy) => conditionOf(model, copy) === 'changing')?.unit;
+    const waiting = users.filter((name) => model.credentials.outdated.has(name));
+    return {
+      trial:
+        failedMoveOf(model, waiting) ??
+        failureOf(model, credential, restarted) ??
+        this.#unproven(restarted),
+      unrest:
+        unsteady === undefined
+          ? unplacedFailureOf(model, credential, users)
+          : busyObstacle(unsteady),
+    };
+  }
+
+  #unproven(restarted: readonly Assignment[]): Obstacle | null {
+    const model = this.#model;
+    let obstacle: Obstacle | null = null;
+    let away: Obstacle | null = null;
+    let isAnyProven = false;
+    for (const copy of restarted) {
+      const { unit, machine, desiredState } = copy;
+      const condition = conditionOf(model, copy);
+      const rests = desiredState === 'loaded' || hasEndedWell(model, unit, machine);
+      if (condition === 'working' || (condition === 'idle' && rests)) continue;
+      if (condition === 'away') away ??= awayObstacle(model, machine);
+      else if (isRunning(model, unit, machine) && this.#context.isProven(unit, machine))
+        isAnyProven = true;
+      else {
+        this.#settling.add(unit);
+        obstacle ??= trialObstacle(unit);
+      }
+    }
+    // If the only copies with the new value are out of sight, it may have taken them down.
+    return (
+      obstacle ?? (isAnyProven || away === null ? null : { type: 'busy', reason: away.reason })
+    );
+  }
+}
+
+/** Whether the agent does not start the copy until a credential is set. It has tried no value. */
+function lacksCredential(model: Model, copy: Assignment): boolean {
+  const problem = answeringState(model, copy.unit, copy.machine)?.problem ?? '';
+  return credentialsOf(model, copy).some(
+    (name) => !model.snapshot.credentials.has(name) && problem.startsWith(`${name} is not set: `),
+  );
+}
+
+/**
+ * A copy that had failed with the previous value too counts, because both values may be wrong. The
+ * failure of a unit that a user has stopped since does not count, nor that of a timer's job.
+ */
+function failureOf(
+  model: Model,
+  credential: string,
+  restarted: readonly Assignment[],
+): Obstacle | null {
+  const { units, credentials } = model.snapshot;
+  const setAt = credentials.get(credential)?.restartRevision ?? 0;
+  const failed = restarted.find(({ unit, machine, desiredState }) => {
+    if (!hasFailedOn(model, unit, machine)) return false;
+    if (desiredState === 'launched') return true;
+    return model.specs.get(unit)?.isOneshot !== true && (units.get(unit)?.modRevision ?? 0) < setAt;
+  });
+  if (failed === undefined) return null;
+  const { unit, machine } = failed;
+  return model.specs.get(unit)?.requirements.isGlobal === true
+    ? { type: 'held', reason: `${unit} has failed on ${machine}` }
+    : { type: 'failed', unit, reason: `${unit} has failed` };
+}
+
+/** Whether the unit has left its machine, perhaps because the new value made it fail there. */
+function isBetweenMachines(model: Model, name: string): boolean {
+  return lacksMachine(model, name) && model.snapshot.states.has(name);
+}
+
+/**
+ * Looks for a failed unit without a machine that may have had the value. A placement is written with
+ * each assignment, so one that is older than the value shows that the unit had no turn with it.
+ */
+function unplacedFailureOf(
+  model: Model,
+  credential: string,
+  users: readonly string[],
+): Obstacle | null {
+  const { placements, credentials } = model.snapshot;
+  const setAt = credentials.get(credential)?.restartRevision ?? 0;
+  const unit = users.find((name) => {
+    const placement = placements.get(name);
+    if (placement?.failures === undefined || !lacksMachine(model, name)) return false;
+    return placement.machines.length > 0 || placement.modRevision > setAt;
+  });
+  if (unit === undefined) return null;
+  const reason = `${unit} has failed and has no machine; if the value is right, musterctl stop ${unit} lets the others go on`;
+  return { type: 'failed', unit, reason };
+}
+
+function lacksMachine(model: Model, name: string): boolean {
+  const isLaunched = model.snapshot.units.get(name)?.desiredState === 'launched';
+  return isLaunched && holdersOf(model, name).length === 0;
+}
+
+function mayBeDown(unit: UnitSpec | undefined): boolean {
+  return unit?.requirements.availability.maxUnavailable.amount !== 0;
+}
+
+function busyObstacle(unit: string): Obstacle {
+  return { type: 'busy', reason: `${unit} is being changed or moved` };
+}
+
+function trialObstacle(unit: string): Obstacle {
+  return { type: 'busy', reason: `${unit} has to be up first` };
+}

@@ -1,0 +1,68 @@
+import { execFailed, waitsForRestart } from '@muster/core';
+import type { Assignment } from '@muster/core';
+import { answeringState, arrivalFailure, isHolder } from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+import { isForPresentChange } from '../moves/move-progress.ts';
+
+/**
+ * The obstacle that keeps a unit from its turn in a rolling change:
+ * - `failed`: `unit` has failed with the new content.
+ * - `down`: `units` have to be up first.
+ * - `move`: `unit` has to get its new content on another machine first.
+ * - `busy`: something is under way that ends by itself.
+ * - `held`: only a person can let it go on.
+ * - `away`: its machine is absent, or musterd was stopped there.
+ */
+export type Obstacle = { readonly reason: string } & (
+  | { readonly type: 'failed' | 'move'; readonly unit: string }
+  | { readonly type: 'down'; readonly units: ReadonlySet<string> }
+  | { readonly type: 'busy' | 'held' | 'away' }
+);
+
+/** The facts that turns are decided from, by the leader and for explanations. */
+export interface TurnContext {
+  readonly model: Model;
+  /** Units that are between two machines. */
+  readonly activeMoves: Pick<ReadonlySet<string>, 'has'>;
+  /** Whether the copy has been up for long enough. */
+  readonly isProven: (name: string, machine: string) => boolean;
+  /** Gets the copies whose turn has come, as in `PlanState`. */
+  readonly turns: Set<string>;
+}
+
+/** Sorted by machine. */
+export function holdersOf({ snapshot }: Model, name: string): Assignment[] {
+  const stored = [...(snapshot.assignments.get(name)?.values() ?? [])];
+  return stored.filter(isHolder).sort((a, b) => (a.machine < b.machine ? -1 : 1));
+}
+
+/** Whether the copy is down for good, or systemd restarts it in vain. */
+export function hasFailedOn(model: Model, name: string, machine: string): boolean {
+  const state = answeringState(model, name, machine);
+  if (state === null) return false;
+  // With a long `RestartSec=` such a unit neither flaps nor reaches its start limit.
+  const cannotRun = waitsForRestart(state.subState) && state.exit?.status === execFailed;
+  return cannotRun || state.flapping !== undefined || arrivalFailure(model, name, machine) !== null;
+}
+
+/** Whether a service is still starting. A oneshot in the same state is at work instead. */
+export function isStartingOn(model: Model, name: string, machine: string): boolean {
+  const isActivating = answeringState(model, name, machine)?.activeState === 'activating';
+  return isActivating && model.specs.get(name)?.isOneshot !== true;
+}
+
+export function awayObstacle({ hosts }: Model, machine: string): Obstacle {
+  const reason = hosts.has(machine)
+    ? `musterd was stopped on ${machine}`
+    : `machine ${machine} is absent`;
+  return { type: 'away', reason };
+}
+
+/** Looks for a unit that was tried on other machines with the present change, and ran on none. */
+export function failedMoveOf(model: Model, names: readonly string[]): Obstacle | null {
+  const move = model.snapshot.moves?.moves.find((each) => {
+    const isOurs = each.isOver === true && each.units.some((name) => names.includes(name));
+    return isOurs && isForPresentChange(model, each);
+  });
+  return move === undefined ? null : { type: 'held', reason: move.failure ?? move.reason };
+}

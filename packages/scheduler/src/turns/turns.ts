@@ -1,0 +1,307 @@
+import { movesUnderWay, templateOf } from '@muster/core';
+import { addUnit } from '../hosts/host.ts';
+import type { Host } from '../hosts/host.ts';
+import type { UnitSpec } from '../hosts/unit-spec.ts';
+import type { Model } from '../model/model.ts';
+import { isProven } from '../placement/arrivals.ts';
+import type { RollingChanges } from '../placement/plan.ts';
+import type { PlanState } from '../placement/plan-state.ts';
+import {
+  changesResources,
+  mayCauseEviction,
+  needsOtherMachine,
+  restartsCopy,
+} from './content-change.ts';
+import { groupOf } from '../moves/departure.ts';
+import { DownBudget, isDownOn, isUpOn } from '../moves/down-budget.ts';
+import { decideCopies } from './global-turns.ts';
+import {
+  awayObstacle,
+  failedMoveOf,
+  hasFailedOn,
+  holdersOf,
+  isStartingOn,
+} from './turn-context.ts';
+import type { Obstacle, TurnContext } from './turn-context.ts';
+import { decideCredentialTurns } from './credential-turns.ts';
+
+/** Units of one template that were changed with one request. */
+interface Group {
+  readonly id: string;
+  /** Those that wait for their turn on a machine whose agent runs. */
+  readonly waiting: Waiting[];
+  /** Those that have had their turn and are not proven yet, and those that are moving. */
+  readonly busy: Set<string>;
+  /** Instances that the request has created, until they are proven. */
+  readonly added: Set<string>;
+  /** null: none has failed with the new content. */
+  failure: Obstacle | null;
+}
+
+interface Waiting {
+  /** The unit with its new content. */
+  readonly next: UnitSpec;
+  readonly host: Host;
+  readonly group: Group;
+}
+
+/**
+ * Decides which copies get their new content now, in rolling changes. A group goes on when those
+ * before have proven themselves, and stops when one has failed. A change that interrupts nothing
+ * does not wait. Restarts for credentials get what is left of the budget.
+ */
+export function decideTurns(plan: PlanState): RollingChanges {
+  const { model, activeMoves, turns } = plan;
+  if (model.pending.size + model.credentials.outdated.size === 0)
+    return { settling: new Set(), toMove: [] };
+  const context: TurnContext = {
+    model,
+    activeMoves,
+    turns,
+    isProven: (name, machine) => isProven(plan, name, machine),
+  };
+  const rolling = new Turns(context).decide();
+  const credentials = decideCredentialTurns(context, rolling.settling);
+  for (const turn of credentials.turns) {
+    plan.credentialTurns.add(turn);
+    // The next plan may see the copy up again already. Its time has to begin anew.
+    plan.arrivals.delete(turn);
+  }
+  return { settling: credentials.settling, toMove: [...rolling.toMove, ...credentials.toMove] };
+}
+
+/** Decides as `decideTurns` does. @returns unit → why it does not get its turn now */
+export function findObstacles(context: TurnContext): ReadonlyMap<string, Obstacle> {
+  const { settling, obstacles } = new Turns(context).decide();
+  const credentials = decideCredentialTurns(context, settling);
+  for (const turn of credentials.turns) context.turns.add(turn);
+  return new Map([...credentials.obstacles, ...obstacles]);
+}
+
+/**
+ * From now on, others are placed with regard to the new content of units whose turn has come. This
+ * has to run after all evictions: units that do not fit together any more leave with the next plan.
+ */
+export function applyTurns({ model, turns }: PlanState): void {
+  const { pending, hosts, specs } = model;
+  for (const turn of turns) {
+    const [name = '', machine = ''] = turn.split(' on ');
+    // The demands of a global unit change when all its copies have the new content.
+    if (specs.get(name)?.requirements.isGlobal === true) continue;
+    const [unit, host] = [pending.get(name), hosts.get(machine)];
+    if (unit !== undefined && host?.placed.has(name) === true) addUnit(host, unit);
+  }
+}
+
+/** The turns of one plan. */
+class Turns {
+  readonly #context: TurnContext;
+  readonly #model: Model;
+  readonly #groups = new Map<string, Group>();
+  /** By name. A unit is removed when it gets its turn. */
+  readonly #waiting = new Map<string, Waiting>();
+  readonly #obstacles = new Map<string, Obstacle>();
+  readonly #settling = new Set<string>();
+  readonly #toMove: string[] = [];
+  /** Machines on which a turn changes what is reserved. Only the next plan knows what is left. */
+  readonly #resized = new Set<Host>();
+
+  constructor(context: TurnContext) {
+    this.#context = context;
+    this.#model = context.model;
+  }
+
+  decide(): RollingChanges & { readonly obstacles: ReadonlyMap<string, Obstacle> } {
+    const { pending, specs, snapshot } = this.#model;
+    const moves = [...(snapshot.rebalance?.moves ?? []), ...movesUnderWay(snapshot.moves)];
+    const moved = new Set(moves.flatMap(({ units }) => units));
+    const superseded = new Set(
+      [...snapshot.projects.values()].flatMap(({ unwritten }) => unwritten),
+    );
+    for (const next of [...pending.values()].sort((a, b) => (a.name < b.name ? -1 : 1))) {
+      if (superseded.has(next.name)) {
+        this.#obstacles.set(next.name, {
+          type: 'held',
+          reason: 'a newer revision is to change it',
+        });
+        continue;
+      }
+      const obstacle =
+        specs.get(next.name)?.requirements.isGlobal === true
+          ? decideCopies(this.#context, next)
+          : this.#admit(next, moved);
+      if (obstacle !== null) this.#obstacles.set(next.name, obstacle);
+    }
+    const stopping = moves.flatMap(({ order, units }) => (order === 'stop-first' ? units : []));
+    const budget = new DownBudget(this.#model, new Set([...stopping, ...this.#settling]));
+    for (const group of this.#groups.values()) this.#decideGroup(group, budget);
+    return { settling: this.#settling, toMove: this.#toMove, obstacles: this.#obstacles };
+  }
+
+  /**
+   * Gives the unit its turn if that interrupts nothing, or else lets it queue in its group.
+   * @returns why neither is possible now
+   */
+  #admit(next: UnitSpec, moved: ReadonlySet<string>): Obstacle | null {
+    const { name } = next;
+    const model = this.#model;
+    const group = this.#groupOf(name);
+    const [holder] = holdersOf(model, name);
+    if (holder === undefined) {
+      if (moved.has(name)) return movingObstacle(name);
+      if (group.failure === null) this.#context.turns.add(name);
+      return group.failure;
+    }
+    const host = model.hosts.get(holder.machine);
+    if (host === undefined || host.rank < 0) return awayObstacle(model, holder.machine);
+    const unit = { next, host, group };
+    const interrupts =
+      restartsCopy(model, next, holder) ||
+      mayCauseEviction(next, host) ||
+      needsOtherMachine(model, next, host);
+    if (interrupts) {
+      group.waiting.push(unit);
+      this.#waiting.set(name, unit);
+      return null;
+    }
+    // A stored move ends when the assignment changes.
+    const obstacle = moved.has(name) ? movingObstacle(name) : this.#resizeObstacle(unit);
+    if (obstacle === null) this.#giveTurn(unit);
+    return obstacle;
+  }
+
+  #groupOf(name: string): Group {
+    const { snapshot, instances } = this.#model;
+    const template = templateOf(name);
+    const id = snapshot.units.get(name)?.rolling?.id ?? '';
+    const key = `${template ?? name} ${id}`;
+    const known = this.#groups.get(key);
+    if (known !== undefined) return known;
+    const all = template === null ? [name] : [...(instances.get(template) ?? [])].sort();
+    const members = all.filter((each) => snapshot.units.get(each)?.rolling?.id === id);
+    const failure = failedMoveOf(this.#model, members);
+    const group: Group = { id, waiting: [], busy: new Set(), added: new Set(), failure };
+    for (const member of members) if (group.failure === null) this.#review(group, member);
+    this.#groups.set(key, group);
+    return group;
+  }
+
+  /** Notes in the group how a unit fares that has had its turn. */
+  #review(group: Group, name: string): void {
+    const { model, activeMoves } = this.#context;
+    const unit = model.snapshot.units.get(name);
+    if (activeMoves.has(name)) group.busy.add(name);
+    if (unit?.desiredState !== 'launched' || model.pending.has(name)) return;
+    const [holder] = holdersOf(model, name);
+    if (holder !== undefined) {
+      if (hasFailedOn(model, name, holder.machine)) {
+        group.failure = { type: 'failed', unit: name, reason: `${name} has failed` };
+        return;
+      }
+      if (this.#context.isProven(name, holder.machine)) return;
+      this.#settling.add(name);
+      group.busy.add(name);
+    }
+    if (unit.createRevision === unit.modRevision) group.added.add(name);
+  }
+
+  /** Gives units their turn until one cannot have it. The rest wait behind that one. */
+  #decideGroup(group: Group, budget: DownBudget): void {
+    const ranked = group.waiting.map((unit) => ({ unit, rank: rankOf(this.#model, unit) }));
+    let obstacle = group.failure;
+    for (const { unit } of ranked.sort((a, b) => a.rank - b.rank)) {
+      if (!this.#waiting.has(unit.next.name)) continue;
+      obstacle ??= this.#replace(unit, budget);
+      if (obstacle !== null) this.#obstacles.set(unit.next.name, obstacle);
+    }
+  }
+
+  /** Gives a unit and its companions their turn, or asks for their move. @returns why it waits */
+  #replace(unit: Waiting, budget: DownBudget): Obstacle | null {
+    const own = this.#obstacleOf(unit, budget);
+    if (own !== null && own.type !== 'move') return own;
+    const companions = this.#companionsOf(unit);
+    if (own !== null) {
+      // The move would give them their new content, too.
+      const failure = companions.find(({ group }) => group.failure !== null)?.group.failure ?? null;
+      if (failure === null) this.#toMove.push(unit.next.name);
+      return failure ?? own;
+    }
+    const [theirs] = companions.flatMap((each) => this.#obstacleOf(each, budget) ?? []);
+    // A unit that is down does not wait for them: they may be waiting for it to come up.
+    if (theirs !== undefined && isUpOn(this.#model, unit.next.name, unit.host.id)) return theirs;
+    for (const each of theirs === undefined ? [unit, ...companions] : [unit]) {
+      budget.spend(each.next);
+      this.#giveTurn(each);
+    }
+    return null;
+  }
+
+  /** Why the unit cannot be restarted on its machine now; null: it can. */
+  #obstacleOf(unit: Waiting, budget: DownBudget): Obstacle | null {
+    const { model, activeMoves } = this.#context;
+    const { next, host, group } = unit;
+    const { name } = next;
+    if (group.failure !== null) return group.failure;
+    if (activeMoves.has(name)) return movingObstacle(name);
+    // New instances try the content at no cost.
+    if (group.added.size > 0 && isUpOn(model, name, host.id)) return unprovenObstacle(group.added);
+    // A unit that hangs in its start must not hold up the change that corrects it.
+    const isStarting = group.busy.size === 0 && isStartingOn(model, name, host.id);
+    const refusal = isStarting ? null : budget.refusal(next);
+    if (refusal?.isFinal === true || needsOtherMachine(model, next, host)) {
+      if (group.busy.size > 0) return unprovenObstacle(group.busy);
+      const why = refusal?.isFinal === true ? 'MaxUnavailable=0' : 'its new content';
+      return { type: 'move', unit: name, reason: `${name} has to move because of ${why}` };
+    }
+    if (refusal === null) return this.#resizeObstacle(unit);
+    return { type: 'down', units: budget.downWith(name), reason: refusal.reason };
+  }
+
+  /**
+   * Units of the same request that `MachineOf=` ties to this one, and that are restarted together
+   * with it. Several instances of one template are not: they have to take turns.
+   */
+  #companionsOf(unit: Waiting): Waiting[] {
+    const tied = groupOf(this.#model, unit.next, unit.host)
+      .flatMap(({ name }) => this.#waiting.get(name) ?? [])
+      .filter(({ group }) => group.id === unit.group.id);
+    const counts = new Map<Group, number>();
+    for (const { group } of tied) counts.set(group, (counts.get(group) ?? 0) + 1);
+    if (counts.get(unit.group) !== 1) return [];
+    return tied.filter((each) => each !== unit && counts.get(each.group) === 1);
+  }
+
+  #resizeObstacle({ next, host }: Waiting): Obstacle | null {
+    if (!this.#resized.has(host) || !changesResources(next, host)) return null;
+    return { type: 'busy', reason: `another unit on ${host.id} is being changed` };
+  }
+
+  #giveTurn({ next, host, group }: Waiting): void {
+    this.#context.turns.add(`${next.name} on ${host.id}`);
+    this.#waiting.delete(next.name);
+    this.#obstacles.delete(next.name);
+    group.busy.add(next.name);
+    if (changesResources(next, host)) this.#resized.add(host);
+  }
+}
+
+/**
+ * Units that are down come first, as this makes nothing worse. Those that would evict a neighbour
+ * come last: it may have moved away in its own turn by then.
+ */
+function rankOf(model: Model, { next, host }: Waiting): number {
+  const { name } = next;
+  if (isDownOn(model, name, host.id) || hasFailedOn(model, name, host.id)) return 0;
+  if (!isUpOn(model, name, host.id)) return 1;
+  return mayCauseEviction(next, host) && !needsOtherMachine(model, next, host) ? 3 : 2;
+}
+
+function movingObstacle(name: string): Obstacle {
+  return { type: 'busy', reason: `${name} is moving` };
+}
+
+function unprovenObstacle(units: ReadonlySet<string>): Obstacle {
+  const [first = ''] = units;
+  return { type: 'down', units, reason: `${first} has to be up first` };
+}

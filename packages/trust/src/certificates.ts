@@ -1,0 +1,102 @@
+import { isMachineRole } from '@muster/core';
+import type { AccessRegistry, Authorities, Holder, Origin } from '@muster/core';
+import type { Applicant, Credentials } from '@muster/protocol';
+import { publicKeyOf, sha256 } from './keys.ts';
+import { anyMachineName, domain, etcdUserOf, machineName, serverName, serverUrl } from './names.ts';
+import { createAuthority, sign } from './x509.ts';
+
+export const certificateLifeMs = 365 * 24 * 3600_000;
+const authorityLifeMs = 20 * certificateLifeMs;
+/** Certificates begin in the past, for machines whose clocks are behind. */
+const backdateMs = 3600_000;
+
+/** @param cluster - the name of the cluster, for people */
+export async function createAuthorities(cluster: string, now: number): Promise<Authorities> {
+  const time = { from: now - backdateMs, until: now + authorityLifeMs };
+  return {
+    cluster,
+    api: await createAuthority('muster API CA', time),
+    etcd: await createAuthority('muster etcd CA', time),
+  };
+}
+
+/** Signs the certificates that a holder's record describes. Nothing is stored. */
+export async function issue(
+  { cluster, api, etcd }: Authorities,
+  holder: Holder,
+  publicKey: Buffer,
+): Promise<Omit<Credentials, 'servers'>> {
+  const { name, role, generation, address, expiresAt } = holder;
+  const from = expiresAt - certificateLifeMs - backdateMs;
+  const common = { role, generation, publicKey, from, until: expiresAt };
+  const addresses = address === null ? [] : [address];
+  const dnsNames = dnsNamesOf(holder);
+  const cert = await sign(api, { ...common, commonName: name, dnsNames, addresses });
+  const forApi = { cluster, name, role, expiresAt, ca: api.cert, cert };
+  if (!isMachineRole(role)) return forApi;
+  const user = etcdUserOf(holder);
+  // The members of etcd recognise each other by the DNS name of servers.
+  const names =
+    role === 'server'
+      ? { dnsNames, addresses: [...new Set([...addresses, '127.0.0.1'])] }
+      : { dnsNames: [], addresses: [] };
+  const forEtcd = await sign(etcd, { ...common, commonName: user, ...names });
+  return { ...forApi, etcd: { ca: etcd.cert, cert: forEtcd, user } };
+}
+
+function dnsNamesOf({ name, role, hostname }: Holder): string[] {
+  if (!isMachineRole(role)) return [];
+  const names = [machineName(name), anyMachineName];
+  if (role === 'worker') return names;
+  const host = (hostname ?? '').toLowerCase();
+  const isUsable = /^[a-z\d-]+(\.[a-z\d-]+)*$/.test(host) && !host.endsWith(domain);
+  return [...names, serverName, ...(isUsable ? [host] : [])];
+}
+
+interface FirstServer {
+  /** Its private key. */
+  readonly key: string;
+  readonly machine: Applicant;
+}
+
+/** The first server needs its certificates before there is an etcd. */
+export async function issueFirstServer(
+  authorities: Authorities,
+  server: FirstServer & { readonly now: number },
+): Promise<Credentials> {
+  const { key, machine, now } = server;
+  const holder = firstHolder(server, { by: machine.hostname, at: now });
+  const servers = machine.address === null ? [] : [serverUrl(machine.address)];
+  return { ...(await issue(authorities, holder, publicKeyOf(key))), servers };
+}
+
+/**
+ * Stores the authorities and the record of the first server. It can be repeated.
+ * @returns `taken` if etcd has other authorities; nothing is changed then
+ */
+export async function foundCluster(
+  registry: AccessRegistry,
+  authorities: Authorities,
+  server: FirstServer & { readonly origin: TimedOrigin },
+): Promise<'founded' | 'taken'> {
+  const stored = await registry.found(authorities, firstHolder(server, server.origin));
+  return stored.api.cert === authorities.api.cert ? 'founded' : 'taken';
+}
+
+/** The time of a request is also the beginning of what it creates. */
+export type TimedOrigin = Origin & { readonly at: number };
+
+function firstHolder({ key, machine }: FirstServer, origin: TimedOrigin): Holder {
+  return {
+    name: machine.id,
+    role: 'server',
+    generation: 1,
+    keyHash: sha256(publicKeyOf(key)),
+    hostname: machine.hostname,
+    address: machine.address,
+    expiresAt: origin.at + certificateLifeMs,
+    origin,
+    token: null,
+    modRevision: 0,
+  };
+}

@@ -1,0 +1,20 @@
+export {
+  certificateLifeMs,
+  createAuthorities,
+  foundCluster,
+  issue,
+  issueFirstServer,
+} from './certificates.ts';
+export type { TimedOrigin } from './certificates.ts';
+export { createKey, expiryOf, fingerprintOf, isRenewalDue, nodeCrypto, sha256 } from './keys.ts';
+export { apiPort, etcdUserOf, machineName, serverName, serverUrl } from './names.ts';
+export {
+  assertSameRole,
+  createToken,
+  idOfToken,
+  parseToken,
+  readAuthorities,
+  renderToken,
+  tokenId,
+} from './tokens.ts';
+export { createSigningRequest, readSigningRequest } from './x509.ts';

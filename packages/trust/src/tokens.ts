@@ -1,0 +1,77 @@
+import { ConflictError, InvalidInputError, isMachineRole } from '@muster/core';
+import type { AccessRegistry, AccessRole, Authorities, Holder, Token } from '@muster/core';
+import type { NewTokenBody, TokenBody } from '@muster/protocol';
+import type { TimedOrigin } from './certificates.ts';
+import { fingerprintOf, nodeCrypto, sha256 } from './keys.ts';
+
+const defaultValidMs = 24 * 3600_000;
+
+/** @throws {InvalidInputError} whose message does not repeat the text, as it may have a secret */
+export function parseToken(text: string): { fingerprint: string; secret: string } {
+  const [, fingerprint, secret] = /^muster1_([\da-f]{64})_([\da-f]{32})$/.exec(text.trim()) ?? [];
+  if (fingerprint !== undefined && secret !== undefined) return { fingerprint, secret };
+  throw new InvalidInputError(
+    'this is not a whole token: it begins with muster1_ and has 105 characters; copy it again',
+  );
+}
+
+/** The id names a token in lists and logs. It does not reveal the secret. */
+export function tokenId(hash: string): string {
+  return hash.slice(0, 12);
+}
+
+/** @throws {InvalidInputError} */
+export function idOfToken(text: string): string {
+  return tokenId(sha256(parseToken(text).secret));
+}
+
+export function renderToken({ hash, role, name, expiresAt, origin }: Token): TokenBody {
+  return { id: tokenId(hash), role, name, expiresAt, createdBy: origin.by };
+}
+
+interface WantedToken {
+  readonly role: AccessRole;
+  /** null for machines. */
+  readonly name: string | null;
+  /** Default: 24 hours. */
+  readonly validMs?: number;
+  readonly origin: TimedOrigin;
+}
+
+/** Stores a new token, and removes those that have expired. */
+export async function createToken(
+  registry: AccessRegistry,
+  { role, name, validMs = defaultValidMs, origin }: WantedToken,
+): Promise<NewTokenBody> {
+  if (isMachineRole(role) !== (name === null)) {
+    throw new InvalidInputError(
+      name === null
+        ? `a token for ${role}s needs the name of the person or program that will use it`
+        : `a token for ${role}s takes no name: any number of machines can use it`,
+    );
+  }
+  const { api } = await readAuthorities(registry);
+  if (name !== null) assertSameRole(await registry.holder(name), role, origin.at);
+  for (const { hash, expiresAt } of await registry.tokens()) {
+    if (expiresAt <= origin.at) await registry.deleteToken(hash);
+  }
+  const secret = nodeCrypto().randomBytes(16).toString('hex');
+  const token = { hash: sha256(secret), role, name, expiresAt: origin.at + validMs, origin };
+  await registry.putToken(token);
+  return { ...renderToken(token), token: `muster1_${fingerprintOf(api.cert)}_${secret}` };
+}
+
+/** A name has one role at a time, so that the list of certificates tells what it may do. */
+export function assertSameRole(holder: Holder | null, role: AccessRole, now: number): void {
+  if (holder === null || holder.revoked !== undefined || holder.expiresAt <= now) return;
+  if (holder.role === role) return;
+  throw new ConflictError(
+    `${holder.name} has a certificate as ${holder.role}; take another name, or run "musterctl certificate revoke ${holder.name}" first`,
+  );
+}
+
+export async function readAuthorities(registry: AccessRegistry): Promise<Authorities> {
+  const authorities = await registry.authorities();
+  if (authorities !== null) return authorities;
+  throw new ConflictError('etcd has no certificate authorities: "musterctl init" creates them');
+}
