@@ -14,7 +14,7 @@ const order: Readonly<Record<string, string>> = {
   agent: 'decide credentials act report outages',
   scheduler:
     'collections hosts constraints model selection placement moves turns liveness rollouts reboots addresses planner explain leader',
-  protocol: 'events schemas',
+  protocol: 'schemas',
   api: 'http v1 lists access listen render names credentials units projects machines updates cluster events fleet',
   daemon:
     'runtime config state-files telemetry service-manager presence machine names credentials updates reload dev-etcd servers setup',

@@ -9,7 +9,7 @@ import type * as wait from './schemas/wait-line.ts';
 import type { Body } from './schemas/schema.ts';
 
 export type { ErrorBody } from './error-body.ts';
-export { eventTypes } from './events/event.ts';
+export { eventTypes } from './schemas/event.ts';
 export type {
   AssignmentFacts,
   EventBody,
@@ -21,10 +21,10 @@ export type {
   MaintenanceEventType,
   StateFacts,
   UnitFacts,
-} from './events/event.ts';
-export { formatSse, parseSse, sseComment, sseRetry } from './events/sse.ts';
-export type { ServerSentEvent } from './events/sse.ts';
-export { shortHash, shortId, transition } from './events/transition.ts';
+} from './schemas/event.ts';
+export { formatSse, parseSse, sseComment, sseRetry } from './sse.ts';
+export type { ServerSentEvent } from './sse.ts';
+export { shortHash, shortId, transition } from './schemas/transition.ts';
 export { changeHoldMs, ListCopy, rowKeys } from './list-changes.ts';
 export type {
   CredentialListBody,

@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { machineId } from './requests.ts';
 import { count, nullable, words } from './schema.ts';
-import { eventTypes } from '../events/event.ts';
+import { eventTypes } from './event.ts';
 
 const position = 'A revision, or the `id` of an event.';
 

@@ -12,7 +12,7 @@ import type {
   Unit,
   UnitState,
 } from '@muster/core';
-import type { GroupPatch } from '../schemas/update-schemas.ts';
+import type { GroupPatch } from './update-schemas.ts';
 import type { Transition } from './transition.ts';
 
 /** Clients must ignore types that they do not know, because later versions may have more. */
