@@ -25,17 +25,21 @@ test.each(configKeyNames)('docs/reference/configuration.md has the default of %s
 
 test('docs/reference/configuration.md says how variables are named', () => {
   expect(text).toMatch(
-    /`MUSTER_` and the key in upper case, as in `MUSTER_MACHINE_TTL` for\s+`machine.ttl`/,
+    /`MUSTER_` and the key in upper case, as in\s+`MUSTER_MACHINE_TTL` for\s+`machine.ttl`/,
   );
   const names = configKeyNames.map((key) => `MUSTER_${key.replaceAll('.', '_').toUpperCase()}`);
   expect(configKeyNames.map(environmentName)).toEqual(names);
 });
 
-test('the example file in docs/reference/configuration.md is valid', () => {
-  const [, example = ''] = /```yaml\n([\s\S]*?)```/.exec(text) ?? [];
+test.each([
+  ['reference/configuration.md', 4],
+  ['start/manual-setup.md', 9],
+])('the example file in docs/%s is valid', (name, count) => {
+  const page = readFileSync(join(__dirname, '../../../docs', name), 'utf8');
+  const [, example = ''] = /```yaml\n([\s\S]*?)```/.exec(page) ?? [];
   const { settings, problems } = readYaml('example', example);
   expect(problems).toEqual([]);
-  expect(settings.size).toBeGreaterThan(10);
+  expect(settings.size).toBe(count);
 });
 
 test('docs/reference/configuration.md says which keys need a restart', () => {
@@ -43,8 +47,8 @@ test('docs/reference/configuration.md says which keys need a restart', () => {
   expect(listed.split(/,\s+/)).toEqual([...restartKeys]);
 });
 
-describe('docs/guides/operations.md', () => {
-  const page = readFileSync(join(__dirname, '../../../docs/guides/operations.md'), 'utf8');
+describe('docs/reference/metrics.md', () => {
+  const page = readFileSync(join(__dirname, '../../../docs/reference/metrics.md'), 'utf8');
   const described = [...page.matchAll(/^\| `(\w+)` +\| (\w+) +\| ([^|]*?) +\|/gm)].map(
     ([, name, type, labels = '']) =>
       `${name} ${type} ${labels.replaceAll(/[` ]/g, '').split(',').toSorted().join()}`,
@@ -61,7 +65,7 @@ describe('docs/guides/operations.md', () => {
 
   test('alerts only on existing metrics', () => {
     const names = new Set(described.map((line) => line.split(' ')[0]));
-    const alerts = page.slice(page.indexOf('### What to alert on'));
+    const alerts = page.slice(page.indexOf('## What to alert on'));
     const used = [...alerts.matchAll(/\b((?:muster|process)_\w+)/g)].map(([, name]) => name);
     expect(used.filter((name) => !names.has(name))).toEqual([]);
     expect(used.length).toBeGreaterThan(10);

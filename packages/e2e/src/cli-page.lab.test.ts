@@ -3,7 +3,13 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster } from './cluster.ts';
-import { cliPages, normalise, quoteOutputs, readRecordings, writeRecordings } from './cli-page.ts';
+import {
+  normalise,
+  quoteOutputs,
+  quotingPages,
+  readRecordings,
+  writeRecordings,
+} from './cli-page.ts';
 import type { Recording } from './cli-page.ts';
 
 // The commands of cli-session.md run in order on the first machine of a cluster of three, in a
@@ -16,7 +22,6 @@ const repository = path.resolve(__dirname, '../../..');
 const sessionPath = path.join(__dirname, 'cli-session.md');
 const session = readFileSync(sessionPath, 'utf8');
 const recordings = readRecordings(session);
-const quotingPages = [...cliPages, 'start/getting-started.md', 'guides/operations.md'];
 const isRecording = process.env['RECORD'] === '1';
 /** Commands that only read. They are repeated until the cluster has reached the expected state. */
 const isReading =
@@ -30,7 +35,7 @@ beforeAll(async () => {
   await allowSsh(cluster);
   const units = path.join(repository, 'units');
   await cluster.lab.sh(1, 'mkdir -p /root/units');
-  // The program as docs/start/install.md installs it by hand, instead of the lab's wrapper script.
+  // The program as docs/start/manual-setup.md installs it by hand, instead of the lab's wrapper script.
   await cluster.lab.sh(1, 'ln -sf /opt/muster/musterctl.cjs /usr/local/bin/musterctl');
   for (const { name } of readdirSync(units, { withFileTypes: true }).filter((each) =>
     each.isFile(),

@@ -1,6 +1,12 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import { cliPages, normalise, quoteOutputs, readRecordings, writeRecordings } from './cli-page.ts';
+import {
+  normalise,
+  quoteOutputs,
+  quotingPages,
+  readRecordings,
+  writeRecordings,
+} from './cli-page.ts';
 
 const page = `# Top
 
@@ -68,15 +74,12 @@ test('a page quotes a command with the output that it shows', () => {
   expect(() => quoteOutputs(block('$ c'), session, newer)).toThrow('have this command: c');
 });
 
-test.each([...cliPages, 'start/getting-started.md'])(
-  'docs/%s shows what musterctl prints',
-  (name) => {
-    const page = readFileSync(path.join(__dirname, '../../../docs', name), 'utf8');
-    const session = readRecordings(readFileSync(path.join(__dirname, 'cli-session.md'), 'utf8'));
-    const outputs = session.map(({ output }) => output);
-    expect(writeRecordings(page, quoteOutputs(page, session, outputs))).toBe(page);
-  },
-);
+test.each(quotingPages)('docs/%s shows what musterctl prints', (name) => {
+  const page = readFileSync(path.join(__dirname, '../../../docs', name), 'utf8');
+  const session = readRecordings(readFileSync(path.join(__dirname, 'cli-session.md'), 'utf8'));
+  const outputs = session.map(({ output }) => output);
+  expect(writeRecordings(page, quoteOutputs(page, session, outputs))).toBe(page);
+});
 
 test.each([
   [

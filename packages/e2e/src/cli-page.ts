@@ -109,12 +109,14 @@ function inOrder(lines: readonly string[]): string[] {
   return [...ordered, ...run.sort()];
 }
 
-/** The reference of musterctl, in docs. */
-export const cliPages = [
-  'reference/cli.md',
+/** The pages below docs/ that quote commands from cli-session.md. */
+export const quotingPages = [
+  'start/getting-started.md',
   'guides/credentials.md',
+  'guides/maintenance.md',
+  'guides/troubleshooting.md',
+  'reference/cli.md',
   'reference/cli-units.md',
-  'reference/cli-projects.md',
-  'reference/cli-looking.md',
+  'reference/cli-inspect.md',
   'reference/cli-machines.md',
 ];

@@ -4,8 +4,9 @@ import path from 'node:path';
 import { normalise, readRecordings, writeRecordings } from './cli-page.ts';
 import { Cluster } from './cluster.ts';
 
-// The commands of docs/guides/git.md run in order on the first machine of a cluster of three, with the
-// files that the page shows. RECORD=1 writes their output to the page instead of comparing it.
+// The commands of docs/guides/git.md run in order on the first machine of a cluster of three,
+// with the files that the page shows. RECORD=1 writes their output to the page instead of comparing
+// it.
 
 jest.setTimeout(120_000);
 

@@ -13,8 +13,8 @@ const transientEnds: ReadonlySet<string> = new Set(['dependency', 'timeout', 'ca
  * `Restart=always`, unless systemd leaves them down on purpose.
  *
  * systemd does not say why a unit is inactive. This class therefore remembers which jobs have
- * ended, and which other units were active at the same time. docs/reference/unit-options.md lists the
- * exceptions.
+ * ended, and which other units were active at the same time. docs/reference/unit-options.md lists
+ * the exceptions.
  */
 export class Healing {
   readonly #log: Pick<Log, 'debug'>;

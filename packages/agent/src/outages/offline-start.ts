@@ -80,8 +80,8 @@ const checkEveryMs = 1_000;
  * silent for long enough, this class supplies the assignments that `AssignmentCache` has copied to
  * disk. They are valid until etcd answers.
  *
- * If the file cannot be read, nothing is started. docs/reference/guarantees.md ("Booting without etcd") has
- * the rules.
+ * If the file cannot be read, nothing is started. docs/reference/guarantees.md ("Booting without
+ * etcd") has the rules.
  */
 export class OfflineStart {
   readonly #options: OfflineStartOptions;

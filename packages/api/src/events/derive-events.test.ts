@@ -488,9 +488,9 @@ test('the id of an event does not depend on other events of the transaction', ()
   ]);
 });
 
-test('docs/reference/api.md has every type', () => {
-  const page = readFileSync(path.join(__dirname, '../../../../docs/reference/api.md'), 'utf8');
-  const [, section = ''] = /^## Events$(.*?)^## /ms.exec(page) ?? [];
+test('docs/reference/events.md has every type', () => {
+  const page = readFileSync(path.join(__dirname, '../../../../docs/reference/events.md'), 'utf8');
+  const [, section = ''] = /^## Types$(.*)/ms.exec(page) ?? [];
   const missing = eventTypes.filter((type) => !section.includes(`\`${type}\``));
   expect(missing).toEqual([]);
 });

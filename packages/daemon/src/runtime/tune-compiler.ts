@@ -9,7 +9,7 @@ const budget = 1_000_000;
 /**
  * Makes V8 optimise fewer functions. musterd is idle most of the time, and most code runs only in
  * short bursts. This reduces the CPU time of a launch right after the start by a third
- * ([measured](../../../docs/reference/performance.md)).
+ * (measured in docs/internals/benchmarks.md).
  * The option is set here, not on the command line: Node 22 and 24 do not know it and would not
  * start.
  */

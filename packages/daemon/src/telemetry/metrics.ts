@@ -26,8 +26,8 @@ interface MetricSources {
 }
 
 /**
- * All metrics of this process, and the observers that update them. docs/guides/operations.md describes
- * them.
+ * All metrics of this process, and the observers that update them. docs/reference/metrics.md
+ * describes them.
  */
 export interface Metrics {
   readonly page: MetricsPage;

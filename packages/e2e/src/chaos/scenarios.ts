@@ -75,7 +75,7 @@ async function outage(
   say('etcd is back, and all machines are present');
 }
 
-/** Replaces musterd on one machine after the other, as described in docs/guides/operations.md. */
+/** Replaces musterd on one machine after the other, as described in docs/guides/upgrade.md. */
 async function upgrade(
   cluster: Cluster,
   observer: Observer,

@@ -7,7 +7,7 @@ import { answeringState } from '../hosts/unit-status.ts';
  * Whether an assignment has to stay, marked as leaving, until the machine reports that the unit has
  * ended. This is always so for a unit with `OnPartition=stop`. For any other, even a destroyed one,
  * it is so if the machine has not answered the assignment: there is no state yet whose end the
- * leader could see. See docs/reference/guarantees.md.
+ * leader could see. See docs/internals/partition-proof.md.
  */
 export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
   const { model } = plan;
