@@ -17,14 +17,14 @@ const exitStatusHelp = {
   musterctl: `
 Exit status:
   0  done
-  1  it failed, or not all of it could be done
-  2  the command line makes no sense
+  1  the command failed, in whole or in part
+  2  the command line is not valid
   3  the cluster cannot be reached`,
   fleetctl: `
 Exit status:
   0  done
-  1  it failed, not all of it could be done, or the cluster cannot be reached
-  2  the command line makes no sense`,
+  1  the command failed, in whole or in part, or the cluster cannot be reached
+  2  the command line is not valid`,
 };
 
 /**
@@ -44,7 +44,7 @@ export async function createProgram(
     .addHelpCommand(
       new Command('help')
         .argument('[verb]')
-        .description('show help of a verb')
+        .description('show the help of a verb')
         .helpGroup(otherVerbs),
     )
     .exitOverride()
@@ -58,10 +58,10 @@ export async function createProgram(
     )
     .option('--cluster <name>', 'a cluster that you are logged in to, or the directory of a login')
     .option('--timeout <seconds>', 'give up after this time', parseSeconds)
-    .addOption(new Option('--ca-file <file>', 'for https: PEM').env('MUSTER_CA_FILE'))
-    .addOption(new Option('--cert-file <file>', 'for https: PEM').env('MUSTER_CERT_FILE'))
-    .addOption(new Option('--key-file <file>', 'for https: PEM').env('MUSTER_KEY_FILE'))
-    .option('--debug', 'tell of each request on standard error');
+    .addOption(new Option('--ca-file <file>', 'CA certificate (PEM)').env('MUSTER_CA_FILE'))
+    .addOption(new Option('--cert-file <file>', 'your certificate (PEM)').env('MUSTER_CERT_FILE'))
+    .addOption(new Option('--key-file <file>', 'your private key (PEM)').env('MUSTER_KEY_FILE'))
+    .option('--debug', 'print each request on standard error');
   addSshOptions(program);
   const only = namedVerb(program, argv);
   for (const [verb, load] of Object.entries(verbs)) {

@@ -9,10 +9,10 @@ import type { DataOptions } from '../output/print-data.ts';
 export function addCluster(program: Command, context: Context): void {
   const cluster = program
     .command('cluster')
-    .description('show or set what holds for the whole cluster');
+    .description('show or change the settings of the cluster');
   cluster
     .command('show', { isDefault: true })
-    .description('show what is set, and who set it')
+    .description('show the settings, and who set them')
     .addOption(dataOption())
     .action(async ({ output }: DataOptions, command: Command) => {
       const client = context.connect(command);
@@ -22,7 +22,7 @@ export function addCluster(program: Command, context: Context): void {
     });
   cluster
     .command('set')
-    .description('set it; units that have a place keep it')
+    .description('change a setting; running units stay where they are')
     .argument('<key=value>', 'placement=spread|pack or rebalance=manual|auto')
     .addOption(dataOption())
     .action(async (pair: string, { output }: DataOptions, command: Command) => {

@@ -8,8 +8,8 @@ type Shell = (typeof shells)[number];
 export function addCompletion(program: Command, context: Context): void {
   program
     .command('completion')
-    .description('print what makes a shell complete command lines of this program')
-    .addArgument(new Argument('<shell>', 'which one').choices(shells))
+    .description('print a completion script for a shell')
+    .addArgument(new Argument('<shell>', 'the shell').choices(shells))
     .action(async (shell: Shell) => {
       const { completionScripts } = await import('../completion/scripts.ts');
       context.terminal.print(completionScripts[shell]);

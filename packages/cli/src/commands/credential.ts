@@ -46,7 +46,7 @@ export function addCredential(program: Command, context: Context): void {
     .argument('[file]', 'the file with the value (default: standard input)')
     .option('--no-restart', 'units get the value at their next start')
     .option('--no-block', 'do not wait for the restarts')
-    .option('--allow-empty', 'store a value of 0 bytes, too')
+    .option('--allow-empty', 'accept an empty value')
     .addOption(dataOption())
     .action((name: string, file: string | undefined, _: unknown, command: Command) =>
       set(context, command, checkedName(name), file),

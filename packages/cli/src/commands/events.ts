@@ -27,17 +27,15 @@ interface Options {
 export function addEvents(program: Command, context: Context): void {
   program
     .command('events')
-    .description(
-      'show what happened: who asked for what, what was decided and why, what became of it',
-    )
-    .argument('[unit...]', 'only these: names, or patterns for them')
-    .option('-f, --follow', 'go on with what happens from now on, until Ctrl-C')
-    .option('-n, --lines <n>', 'how many of the last ones', parseCount)
-    .option('--after <id>', 'those after this revision, or after the event of this id', parseId)
-    .option('--machine <machine>', 'only of this machine; can be given again', collect)
-    .option('--type <type>', 'only of this type; can be given again', collectTypes)
+    .description('show what happened, who asked for it, and why')
+    .argument('[unit...]', 'only units with these names or patterns')
+    .option('-f, --follow', 'keep printing new events, until Ctrl-C')
+    .option('-n, --lines <n>', 'show only the last n events', parseCount)
+    .option('--after <id>', 'start after this event id or etcd revision', parseId)
+    .option('--machine <machine>', 'only events of this machine; can be repeated', collect)
+    .option('--type <type>', 'only events of this type; can be repeated', collectTypes)
     .addOption(
-      new Option('-o, --output <format>', 'json: an object on each line')
+      new Option('-o, --output <format>', 'output format; json prints one object per line')
         .choices(['text', 'json'])
         .default('text'),
     )

@@ -15,13 +15,13 @@ export function addNames(program: Command, context: Context): void {
     .command('names')
     .description('list the names under which programs find units')
     .addOption(
-      new Option('-o, --output <format>', 'how to show the list')
+      new Option('-o, --output <format>', 'output format')
         .choices(['table', 'wide', 'json', 'yaml', 'name', 'hosts'])
         .default('table'),
     )
     .addOption(new FieldsOption(columns(false).wide))
     .option('-l, --full', 'do not shorten machine ids')
-    .option('--no-legend', 'leave the header away')
+    .option('--no-legend', 'do not print the header')
     .action(async ({ output, ...options }: Options, command: Command) => {
       const client = context.connect(command);
       const { names, hosts } = await client.names().catch(explainOldVersion);

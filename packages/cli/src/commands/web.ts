@@ -10,8 +10,8 @@ export function addWeb(program: Command, context: Context): void {
   program
     .command('web')
     .description('show the cluster in a browser')
-    .option('--read-only', 'no buttons: the page can only look')
-    .option('--port <number>', 'on 127.0.0.1, for ssh -L (default: any free one)', parsePort)
+    .option('--read-only', 'show no buttons that change units')
+    .option('--port <number>', 'port on 127.0.0.1, for ssh -L (default: any free one)', parsePort)
     .addOption(
       new Option('--listen <unix:path>', 'for a reverse proxy: read-only, and without a link')
         .argParser(parseSocket)

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { OperationError } from '../args/errors.ts';
 
 /** The help text for the ways to name a machine. */
-export const machineWords = 'id (the beginning is enough), host name or address';
+export const machineWords = 'host name, address, or the beginning of the id';
 
 /** Adds the option --machine, which can be repeated. */
 export function withMachines(command: Command, description: string): Command {
@@ -58,7 +58,7 @@ export function chooseMachines(
 }
 
 /** The help text for absent machines: their host names and addresses are not known any more. */
-export const machineIdWords = 'machine id (the beginning is enough)';
+export const machineIdWords = 'machine id, or its beginning';
 
 /**
  * Finds machines by the beginning of their ids, like `chooseMachines`, but absent ones too.

@@ -30,14 +30,14 @@ export interface Destination {
 
 export function addSshOptions(program: Command): void {
   const options = [
-    new Option('--tunnel <host>', '[user@]host[:port], by way of which to reach API and machines')
+    new Option('--tunnel <host>', 'reach the API and the machines through this [user@]host[:port]')
       .argParser(parseDestination)
       .env('MUSTER_TUNNEL'),
     new Option('--ssh-username <name>', 'log in as this user').env('MUSTER_SSH_USERNAME'),
-    new Option('--ssh-timeout <seconds>', 'time for a host to answer')
+    new Option('--ssh-timeout <seconds>', 'how long a host may take to answer')
       .argParser(parseSeconds)
       .env('MUSTER_SSH_TIMEOUT'),
-    new Option('--known-hosts-file <file>', 'where the keys of hosts are kept').env(
+    new Option('--known-hosts-file <file>', 'the file with the keys of known hosts').env(
       'MUSTER_KNOWN_HOSTS_FILE',
     ),
     new Option('--strict-host-key-checking [value]', 'false: do not check keys of hosts')
@@ -46,7 +46,7 @@ export function addSshOptions(program: Command): void {
       .preset('true')
       .env('MUSTER_STRICT_HOST_KEY_CHECKING'),
   ];
-  for (const option of options) program.addOption(option.helpGroup('By way of ssh(1):'));
+  for (const option of options) program.addOption(option.helpGroup('Options for ssh(1):'));
 }
 
 /**

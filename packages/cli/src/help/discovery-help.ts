@@ -18,7 +18,7 @@ export const discoveryHelp = {
   'credential set': {
     group,
     details:
-      'A file or a pipe is stored byte for byte, up to 1 MiB. At a terminal it asks for one line, without showing it. Units are restarted one at a time, and no further when one fails. The same value again restarts nothing. Ctrl-C ends the waiting, not the restarts.',
+      'A file or a pipe is stored byte for byte, up to 1 MiB. At a terminal it asks for one line, without showing it. Units are restarted one at a time, and the restarts stop if one fails. An unchanged value restarts nothing. Ctrl-C ends only the waiting.',
     examples: [
       ['credential set db-password password.txt', 'stores a file for LoadCredential=db-password'],
       ['credential set --no-restart shop.env shop.env', 'leaves running units alone'],
@@ -26,7 +26,7 @@ export const discoveryHelp = {
   },
   'credential list': {
     group,
-    examples: [['credential list', 'shows who set each, and its units']],
+    examples: [['credential list', 'shows who set each credential, and which units use it']],
   },
   'credential remove': {
     group,

@@ -15,24 +15,24 @@ const source = 'fleetctl';
  * effect. The others are accepted so that old scripts still work.
  */
 export function addFleetctlOptions(program: Command): void {
-  const group = 'Accepted as fleetctl took them:';
+  const group = 'Options of fleetctl:';
   const add = (command: Command, flags: string, description: string): void => {
     command.addOption(new Option(flags, description).helpGroup(group));
   };
-  add(program, '--driver <name>', 'API; there is no way past it');
+  add(program, '--driver <name>', 'only API is supported');
   add(program, '--etcd-keyfile <file>', 'the same as --key-file');
   add(program, '--etcd-certfile <file>', 'the same as --cert-file');
   add(program, '--etcd-cafile <file>', 'the same as --ca-file');
   add(program, '--etcd-key-prefix <prefix>', 'no effect');
-  add(program, '--request-timeout <seconds>', 'no effect: it was for etcd; see --timeout');
-  add(program, '--experimental-api', 'no effect: the API is all there is');
+  add(program, '--request-timeout <seconds>', 'no effect: use --timeout');
+  add(program, '--experimental-api', 'no effect: the API is always used');
   const ofVerbs: Readonly<Record<string, readonly (readonly [flags: string, why: string])[]>> = {
     submit: [['--sign', 'no effect: units are not signed']],
     load: [['--sign', 'no effect: units are not signed']],
     start: [['--sign', 'no effect: units are not signed']],
-    status: [['--ssh-port <port>', 'no effect: there is no ssh to a machine']],
+    status: [['--ssh-port <port>', 'no effect: ssh is not used']],
     journal: [
-      ['--ssh-port <port>', 'no effect: there is no ssh to a machine'],
+      ['--ssh-port <port>', 'no effect: ssh is not used'],
       ['--sudo', 'no effect: musterd reads the journal'],
     ],
   };

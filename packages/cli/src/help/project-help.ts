@@ -5,7 +5,7 @@ export const projectHelp = {
   plan: {
     group,
     details:
-      'It says what is new and where it goes, what restarts and why, what goes, and what was changed by hand. Nothing is stored. Exit status 1 if an apply would be refused.',
+      'It lists new units with their machines, restarts with their reasons, removed units, and changes that were made by hand. Nothing is stored. The exit status is 1 if an apply would be refused.',
     examples: [
       ['plan units production', 'compares a directory and a layer over it with the cluster'],
       ['plan --exit-code --reset units', 'also ends with 4 if something was changed by hand'],
@@ -24,7 +24,7 @@ export const projectHelp = {
   sync: {
     group,
     details:
-      "It fetches with this machine's git, asks nothing and does not wait for the rollout. It does nothing if the unit files are those that it brought last, so that an undone commit stays undone. A timer of the cluster should start it.",
+      "It fetches with this machine's git, asks nothing and does not wait for the rollout. If the unit files are those of the last sync, it does nothing, so an undone commit stays undone. Start it from a timer in the cluster.",
     examples: [
       ['sync --prune --path units git@git.example:shop.git', 'makes the cluster follow a push'],
     ],
@@ -34,7 +34,7 @@ export const projectHelp = {
     examples: [
       ['rollout', 'lists the projects, and how far each one is'],
       ['rollout shop', 'shows the units that the last apply of a project changes'],
-      ['rollout undo shop', 'takes that apply back'],
+      ['rollout undo shop', 'undoes that apply'],
     ],
   },
   'rollout show': {

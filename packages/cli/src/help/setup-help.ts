@@ -5,17 +5,17 @@ export const setupHelp = {
   init: {
     group,
     details:
-      'It needs root. It starts etcd and musterd, and prints the commands by which other machines join. If it is interrupted, run it again.',
+      'It needs root. It starts etcd and musterd, and prints the commands with which other machines join. If it is interrupted, run it again.',
     examples: [
       ['init', 'makes a cluster of one machine, also from the data of musterd --dev'],
-      ['init --address 10.0.0.1', 'listens there instead of at the default route'],
+      ['init --address 10.0.0.1', 'listens on this address, not on that of the default route'],
     ],
   },
   join: {
     group,
     details:
       'It needs root. The token decides whether the machine becomes a server or a worker. If it is interrupted, run it again.',
-    examples: [['join --wait 10m 10.0.0.1 -', 'reads the token, and waits for the server to boot']],
+    examples: [['join --wait 10m 10.0.0.1 -', 'reads the token from stdin; waits for a server']],
   },
   leave: {
     group,

@@ -5,7 +5,7 @@ export const updateHelp = {
   reboot: {
     group,
     details:
-      'Machines go by zone and name, as many at once as `updates` has slots, by default one. A slot is free when its machine has been well for a while. The window does not count. Ctrl-C ends the waiting, and uncordon the reboot.',
+      'Machines are taken in the order of zone and name. The slots of "updates" say how many may be out at once, by default one. A slot is free again when its machine has stayed healthy for a while. The window of "updates" is ignored. Ctrl-C ends only the waiting; uncordon cancels the reboot.',
     examples: [
       ['reboot node-1 node-2', 'reboots two machines while their services stay up'],
       ['reboot node-1 --dry-run', 'shows what would move, and what would be down'],
@@ -19,14 +19,14 @@ export const updateHelp = {
   'updates set': {
     group,
     details:
-      'slots: how many machines may be out at once (1). zone: a key of metadata; machines that are out together have the same value. window: [DAYS] HH:MM/LENGTH [TIME-ZONE], by default daily and in UTC. settle: how long a machine has to be well after its reboot (60s). An empty zone or window removes it.',
+      'slots is how many machines may be out at once (default: 1). zone is a metadata key; machines that are out together have the same value. window is [DAYS] HH:MM/LENGTH [TIME-ZONE], by default daily and in UTC. settle is how long a machine has to stay healthy after its reboot (default: 60s). An empty value removes zone or window.',
     examples: [
       ['updates set slots=1', 'reboots one machine after the other, at any time'],
-      ["updates set 'window=Sat 02:00/4h Europe/Berlin'", 'does so on Saturday nights only'],
-      ['updates set workers slots=3 zone=az', 'is for machines with update-group=workers'],
+      ["updates set 'window=Sat 02:00/4h Europe/Berlin'", 'reboots only early on Saturdays'],
+      ['updates set workers slots=3 zone=az', 'sets this for machines with update-group=workers'],
     ],
   },
   'updates pause': { group, examples: [['updates pause', 'pauses the group default']] },
-  'updates resume': { group, examples: [['updates resume workers', 'lets that group go on']] },
-  'updates off': { group, examples: [['updates off', 'leaves reboots to `reboot` again']] },
+  'updates resume': { group, examples: [['updates resume workers', 'resumes this group']] },
+  'updates off': { group, examples: [['updates off', 'turns automatic reboots off']] },
 } as const;

@@ -12,12 +12,12 @@ export interface FilterOptions {
 
 /** Adds the option --state, which can be repeated. @param words - describes the possible states */
 export function withStates(command: Command, words: string): Command {
-  return command.option('--state <states>', `only those that are so: ${words}`, collect);
+  return command.option('--state <states>', `only those in these states: ${words}`, collect);
 }
 
 /** Adds the options --machine and --state to a list of units. */
 export function withUnitFilters(command: Command, words: string): Command {
-  return withStates(withMachines(command, 'only what is there; can be repeated'), words);
+  return withStates(withMachines(command, 'only units on this machine (repeatable)'), words);
 }
 
 /**

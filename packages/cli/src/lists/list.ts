@@ -42,13 +42,13 @@ export class FieldsOption extends Option {
 export function withListOptions(command: Command, fields: readonly string[]): Command {
   return command
     .addOption(
-      new Option('-o, --output <format>', 'how to show the list')
+      new Option('-o, --output <format>', 'output format')
         .choices(['table', 'wide', 'json', 'yaml', 'name'])
         .default('table'),
     )
     .addOption(new FieldsOption(fields))
     .option('-l, --full', 'do not shorten machine ids and hashes')
-    .option('--no-legend', 'leave the header away');
+    .option('--no-legend', 'do not print the header');
 }
 
 /**

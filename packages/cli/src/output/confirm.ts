@@ -8,7 +8,7 @@ export interface ConfirmOptions {
 }
 
 export function yesOption(): Option {
-  return new Option('-y, --yes', 'do not ask');
+  return new Option('-y, --yes', 'do not ask for confirmation');
 }
 
 /**

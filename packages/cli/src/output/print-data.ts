@@ -7,7 +7,7 @@ export interface DataOptions {
 
 /** The option -o of verbs that print text rather than a table. */
 export function dataOption(): Option {
-  return new Option('-o, --output <format>', 'as text or as data')
+  return new Option('-o, --output <format>', 'output format')
     .choices(['text', 'json', 'yaml'])
     .default('text');
 }

@@ -18,10 +18,10 @@ const attemptMs = 2000;
 /** Adds the options of all commands that wait. */
 export function withBlockOptions(command: Command): Command {
   return withReportOption(command)
-    .option('--no-block', 'do not wait until it is done')
+    .option('--no-block', 'do not wait for the result')
     .option(
       '--block-attempts <n>',
-      'wait for n times 2 seconds; 0: as long as it takes',
+      'wait at most n times 2 seconds; 0 means no limit',
       parseCount,
       0,
     );

@@ -16,7 +16,7 @@ export interface ReportOptions {
 /** Adds the option -o to verbs that change units. */
 export function withReportOption(command: Command): Command {
   return command.addOption(
-    new Option('-o, --output <format>', 'how to tell of each unit; json: an object a line')
+    new Option('-o, --output <format>', 'output format; json prints one object per line')
       .choices(['text', 'json', 'yaml', 'name'])
       .default('text'),
   );

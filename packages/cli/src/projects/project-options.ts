@@ -30,13 +30,13 @@ export interface ApplyOptions extends PlanOptions, ConfirmOptions {
 export function withDirectories(command: Command): Command {
   return command
     .argument('<directory...>', 'directories of unit files; later ones are layers over the first')
-    .option('--project <name>', 'whose units these are (default: from muster.yaml)', parseProject);
+    .option('--project <name>', 'the project (default: from muster.yaml)', parseProject);
 }
 
 export function withPlanOptions(command: Command): Command {
   return command
     .option('--prune', 'destroy units of the project that are no longer wanted')
-    .option('--most <n>', 'let --prune destroy so many (default: half of all, or 2)', parseCount)
+    .option('--most <n>', 'let --prune destroy n units (default: half of all, or 2)', parseCount)
     .option('--adopt', 'take over units that belong to no project, or to another one')
     .option('--reset', 'also undo what was changed by hand')
     .option('-l, --full', 'show each unit of the plan, and whole values')

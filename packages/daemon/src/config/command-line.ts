@@ -18,23 +18,23 @@ export type CommandLine =
 
 export const usage = `Usage: musterd [options]
 
-Runs the units that the cluster places on this machine, places them when this machine leads,
-and answers musterctl.
+Runs the units that are assigned to this machine, and serves the API for musterctl. While
+this machine is the leader, it also assigns units to machines.
 
   --config FILE    read this file instead of /etc/muster/musterd.yaml
                    (with --user: ~/.config/muster/musterd.yaml)
-  --dev            a cluster of one machine with an etcd of its own, nothing to configure
+  --dev            run a cluster of one machine with its own etcd; needs no configuration
   --user           use this user's systemd and directories instead of the system's
-  --state DIR      keep state there instead of /var/lib/muster
+  --state DIR      keep state in DIR instead of /var/lib/muster
                    (with --user: ~/.local/state/muster)
-  --accept-store   accept the store as it is now, though it is not the one this machine knew
+  --accept-store   accept an etcd that was wiped, restored or exchanged
   --check          check the configuration and exit
   --remove-names   take the names of units out of the hosts files and exit
   --version        print the version and exit
-  --help           print this and exit
+  --help           print this help and exit
 
-SIGHUP: the configuration is read anew, and what can be is taken over without a restart.
-Keys of the configuration file and their MUSTER_ variables: docs/reference/configuration.md.
+On SIGHUP, musterd reloads its configuration. Some keys take effect only after a restart.
+docs/reference/configuration.md lists the keys and their MUSTER_ variables.
 `;
 
 const options = {

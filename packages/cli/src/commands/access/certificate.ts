@@ -12,7 +12,7 @@ import type { DataOptions } from '../../output/print-data.ts';
 import { formatTable } from '../../output/table.ts';
 
 export function addCertificate(program: Command, { terminal, connect }: Context): void {
-  const certificate = program.command('certificate').description('show who has access, or end it');
+  const certificate = program.command('certificate').description('list or revoke certificates');
   certificate
     .command('list')
     .description('list the people, programs and machines that have certificates')
@@ -25,7 +25,7 @@ export function addCertificate(program: Command, { terminal, connect }: Context)
     });
   certificate
     .command('revoke')
-    .description('end the access of a person, program or machine')
+    .description('revoke the access of a person, program or machine')
     .argument('<name>', "a name, or a machine's host name or id (the beginning is enough)")
     .addOption(yesOption())
     .addOption(dataOption())

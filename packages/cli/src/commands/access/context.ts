@@ -28,7 +28,7 @@ export function addContext(program: Command, context: Context): void {
   program
     .command('context')
     .description('list the clusters that you are logged in to, or select one')
-    .argument('[cluster]', 'its name')
+    .argument('[cluster]', 'name of a cluster')
     .addOption(dataOption())
     .action(async (cluster: string | undefined, { output }: DataOptions) => {
       const { terminal, environment } = context;

@@ -7,11 +7,11 @@ export function addInit(program: Command, context: Context): void {
   program
     .command('init')
     .description('make this machine a cluster')
-    .option('--address <ip>', 'where other machines reach this one')
+    .option('--address <ip>', 'the address at which other machines reach this one')
     .option('--etcd <urls>', 'use an etcd that you operate')
-    .option('--etcd-ca <file>', 'the authority of that etcd: PEM')
-    .option('--etcd-cert <file>', "this machine's certificate for that etcd: PEM")
-    .option('--etcd-key <file>', 'the key of that certificate: PEM')
+    .option('--etcd-ca <file>', 'the CA certificate of that etcd (PEM)')
+    .option('--etcd-cert <file>', "this machine's certificate for that etcd (PEM)")
+    .option('--etcd-key <file>', 'the key of that certificate (PEM)')
     .action((options: Omit<InitRequest, 'verb'>, command: Command) =>
       runSetup(context, command, { ...options, verb: 'init' }),
     );

@@ -14,13 +14,13 @@ export function addJoin(program: Command, context: Context): void {
   program
     .command('join')
     .description('add this machine to a cluster')
-    .argument('<address>', 'a server of the cluster, or several with commas')
+    .argument('<address>', 'a server of the cluster, or several separated by commas')
     .argument('<token>', 'for a server or a worker; - reads it from standard input')
-    .option('--address <ip>', 'where other machines reach this one')
+    .option('--address <ip>', 'the address at which other machines reach this one')
     .option('--wait <time>', 'keep trying while no server answers, such as 10m', parseWait)
-    .option('--etcd-ca <file>', 'as for init (default: the path that the server has)')
-    .option('--etcd-cert <file>', 'the same for the certificate')
-    .option('--etcd-key <file>', 'the same for its key')
+    .option('--etcd-ca <file>', 'the CA of your own etcd (default: as on the server)')
+    .option('--etcd-cert <file>', 'its client certificate (default: as on the server)')
+    .option('--etcd-key <file>', 'its client key (default: as on the server)')
     .action(async (servers: string, token: string, options: Options, command: Command) => {
       const { wait = 0, ...rest } = options;
       await runSetup(context, command, {

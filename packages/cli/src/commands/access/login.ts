@@ -26,9 +26,9 @@ export function addLogin(program: Command, context: Context): void {
   program
     .command('login')
     .description('get a certificate for a cluster, to use it from this computer')
-    .argument('<address>', 'HOST[:PORT] of a server, or several with commas')
+    .argument('<address>', 'HOST[:PORT] of a server, or several separated by commas')
     .argument('<token>', 'from "token create"; - reads it from standard input')
-    .option('--name <name>', 'what to call the cluster here', parseName)
+    .option('--name <name>', 'the name of the cluster on this computer', parseName)
     .addOption(
       new Option('--directory <dir>', 'write the files there, for a program').conflicts('name'),
     )

@@ -20,20 +20,20 @@ interface CreateOptions extends DataOptions {
 
 export function addToken(program: Command, context: Context): void {
   const { terminal, connect } = context;
-  const token = program.command('token').description('let machines, people and programs in');
+  const token = program.command('token').description('manage tokens for join and login');
   token
     .command('create')
     .description('create a token for join or login')
-    .addArgument(new Argument('<role>', 'what its users may do').choices(accessRoles))
-    .argument('[name]', 'of the admin or reader')
-    .option('--valid <time>', 'how long it works, such as 30min or 7d (default: 24h)', parseValid)
+    .addArgument(new Argument('<role>', 'the role that the token gives').choices(accessRoles))
+    .argument('[name]', 'the name of the admin or reader')
+    .option('--valid <time>', 'its lifetime, such as 30min or 7d (default: 24h)', parseValid)
     .addOption(dataOption())
     .action((role: AccessRole, name: string | undefined, _: unknown, command: Command) =>
       create(context, command, { role, ...(name === undefined ? {} : { name }) }),
     );
   token
     .command('list')
-    .description('list the tokens that work')
+    .description('list the valid tokens')
     .addOption(dataOption())
     .action(async ({ output }: DataOptions, command: Command) => {
       const { tokens } = await connect(command).tokens().catch(explainOldVersion);
@@ -43,7 +43,7 @@ export function addToken(program: Command, context: Context): void {
     });
   token
     .command('revoke')
-    .description('end a token before its time')
+    .description('revoke a token')
     .argument('<token>', 'its id, or the whole token')
     .addOption(dataOption())
     .action(async (text: string, { output }: DataOptions, command: Command) => {

@@ -14,10 +14,10 @@ import type { DataOptions } from '../../output/print-data.ts';
 export function addBrake(program: Command, context: Context): void {
   const brake = program
     .command('brake')
-    .description('show or release what holds back units of absent machines');
+    .description('show or release the brake, which stops failover when many machines vanish');
   brake
     .command('show', { isDefault: true })
-    .description('show whether units of absent machines stay where they are, and which')
+    .description('show whether the brake is on, and which units it holds back')
     .addOption(dataOption())
     .action(async ({ output }: DataOptions, command: Command) => {
       const client = context.connect(command);
@@ -28,7 +28,7 @@ export function addBrake(program: Command, context: Context): void {
     });
   brake
     .command('release')
-    .description('accept that absent machines are lost: their units are placed elsewhere')
+    .description('declare absent machines lost, so that their units start elsewhere')
     .argument('[machine...]', `${machineIdWords} (default: all that are held back)`)
     .addOption(yesOption())
     .addOption(dataOption())

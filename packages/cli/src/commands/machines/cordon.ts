@@ -10,9 +10,9 @@ import type { DataOptions } from '../../output/print-data.ts';
 export function addCordon(program: Command, context: Context): void {
   program
     .command('cordon')
-    .description('give machines no new units; those that they have stay there')
+    .description('keep new units away from machines')
     .argument('<machine...>', machineWords)
-    .option('--reason <text>', 'why, for others who look at the cluster')
+    .option('--reason <text>', 'a reason for others to see')
     .addOption(dataOption())
     .action((names: string[], options: DataOptions & { reason?: string }, command: Command) => {
       const request = options.reason === undefined ? {} : { reason: options.reason };

@@ -26,8 +26,8 @@ export function addDrain(program: Command, context: Context): void {
     .description('move the units of a machine to others, and give it no new ones')
     .argument('<machine>', machineWords)
     .option('--dry-run', 'only show what would become of its units')
-    .option('--force', 'stop also running jobs, and units with MaxUnavailable=0')
-    .option('--no-block', 'do not wait until it is done')
+    .option('--force', 'also stop running jobs, and ignore MaxUnavailable=')
+    .option('--no-block', 'do not wait for the result')
     .addOption(dataOption())
     .action((name: string, options: Options, command: Command) =>
       drain(context, command, { name, options: { ...command.optsWithGlobals(), ...options } }),

@@ -24,7 +24,7 @@ interface Options extends ListOptions, FilterOptions {
 export function addListMachines(program: Command, context: Context): void {
   withStates(withListOptions(program.command('list-machines'), fields), states.join(' or '))
     .description('list the machines of the cluster')
-    .option('--metadata <key=value>', 'only machines that have it; can be repeated', collect)
+    .option('--metadata <key=value>', 'only machines with this metadata; can be repeated', collect)
     .action(async (options: Options, command: Command) => {
       const shown = chooseColumns(columnsFor(options), options, context.programName);
       const wanted = statesOf(options, states);

@@ -11,7 +11,7 @@ import { showLosses, linePrinter } from './brake.ts';
 import { foldNames } from '../../output/fold-names.ts';
 
 export function addMachine(program: Command, context: Context): void {
-  const machine = program.command('machine').description('do something about machines themselves');
+  const machine = program.command('machine').description('manage the records of machines');
   machine
     .command('forget')
     .description('remove the records, certificates and votes of machines that are absent for good')

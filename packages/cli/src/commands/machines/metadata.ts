@@ -7,11 +7,11 @@ import { machineLabel } from '../../output/machine-label.ts';
 export function addMetadata(program: Command, context: Context): void {
   const metadata = program
     .command('metadata')
-    .description('set or remove metadata of a machine; it outlives restarts of the machine');
+    .description('set or remove metadata of a machine; changes last through reboots');
   const machine = 'machine id (the beginning is enough), host name or address';
   metadata
     .command('set')
-    .description('set keys; what the machine itself says of them no longer counts')
+    .description("set keys; they override the machine's configuration")
     .argument('<machine>', machine)
     .argument('<key=value...>')
     .action((id: string, pairs: string[], _: object, command: Command) =>
@@ -19,7 +19,7 @@ export function addMetadata(program: Command, context: Context): void {
     );
   metadata
     .command('remove')
-    .description('remove keys, also those that the machine itself has')
+    .description("remove keys, including those from the machine's configuration")
     .argument('<machine>', machine)
     .argument('<key...>')
     .action((id: string, keys: string[], _: object, command: Command) =>

@@ -22,14 +22,14 @@ interface Options extends DataOptions {
 export function addRebalance(program: Command, context: Context): void {
   const rebalance = program
     .command('rebalance')
-    .description('move units to where they would be placed now');
+    .description('move running units to machines that suit them better');
   rebalance
     .command('run', { isDefault: true })
-    .description('show what is to be moved, and have it moved')
-    .option('--dry-run', 'only show it')
-    .option('--max <n>', 'make so many moves at most', parseCount)
-    .option('--at-once <n>', 'so many moves may be under way at once', parseCount, 1)
-    .option('--no-block', 'do not wait until it is over')
+    .description('show the moves, and make them')
+    .option('--dry-run', 'only show the moves')
+    .option('--max <n>', 'make at most n moves', parseCount)
+    .option('--at-once <n>', 'make up to n moves at the same time', parseCount, 1)
+    .option('--no-block', 'do not wait for the moves')
     .addOption(dataOption())
     .action((options: Options, command: Command) =>
       run(context, command, { ...command.optsWithGlobals(), ...options }),

@@ -31,8 +31,8 @@ export function addReboot(program: Command, { connect, terminal }: Context): voi
     .description('drain, reboot and check machines, one after the other')
     .argument('<machine...>', machineWords)
     .option('--dry-run', 'only show what would become of their units')
-    .option('--force', 'stop also running jobs, and ignore MaxUnavailable=')
-    .option('--no-block', 'do not wait until it is done')
+    .option('--force', 'also stop running jobs, and ignore MaxUnavailable=')
+    .option('--no-block', 'do not wait for the result')
     .addOption(dataOption())
     .action(async (names: string[], options: Options, command: Command) => {
       const client = connect(command);

@@ -25,11 +25,11 @@ export function addSsh(program: Command, context: Context): void {
     .command('ssh')
     .description('log in to a machine, or to the one that has a unit, with ssh(1)')
     .argument('[target]', 'a machine (the beginning of its id, host name, address) or a unit')
-    .argument('[command...]', 'what to run there; with --machine or --unit there is no target')
+    .argument('[command...]', 'the command to run there; with --machine or --unit, omit the target')
     .option('--machine <machine>', 'this machine')
     .option('--unit <unit>', 'the machine that has this unit')
     .option('-A, --forward-agent', 'forward the authentication agent')
-    .option('-t, --tty', 'give the command a terminal, as programs that ask need one')
+    .option('-t, --tty', 'give the command a terminal, for programs that ask questions')
     .option('--ssh-port <port>', 'port of sshd on the machine', parsePort)
     .action(
       async (target: string | undefined, words: string[], options: Options, command: Command) => {

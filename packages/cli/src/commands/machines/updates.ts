@@ -10,11 +10,11 @@ import { settingsLines, updateLines } from '../../updates/update-lines.ts';
 const switches = [
   [
     'pause',
-    'begin no more reboots; a machine that is down already is still checked',
+    'begin no more reboots; a machine that is already down is still checked',
     { isPaused: true },
   ],
-  ['resume', 'go on after a pause', { isPaused: false }],
-  ['off', 'forget the settings, and reboot no machine unasked', null],
+  ['resume', 'continue after a pause', { isPaused: false }],
+  ['off', 'turn automatic reboots off, and remove their settings', null],
 ] as const;
 
 export function addUpdates(program: Command, context: Context): void {
@@ -35,7 +35,7 @@ export function addUpdates(program: Command, context: Context): void {
     });
   updates
     .command('set')
-    .description('have machines rebooted when they need it')
+    .description('turn automatic reboots on, or change their settings')
     .usage('[options] [group] <key=value...>')
     .argument('<key=value...>', 'slots=, zone=, window= or settle=; a group may come before them')
     .addOption(dataOption())
@@ -46,7 +46,7 @@ export function addUpdates(program: Command, context: Context): void {
     updates
       .command(verb)
       .description(description)
-      .argument('[group]', 'the metadata update-group of its machines', 'default')
+      .argument('[group]', 'the machines with this value of the metadata update-group', 'default')
       .addOption(dataOption())
       .action((group: string, _: DataOptions, command: Command) =>
         change(context, command, { group, patch }),

@@ -24,7 +24,7 @@ export function addRollout(program: Command, context: Context): void {
   rollout
     .command('show', { isDefault: true })
     .description('show how far the projects are, or the units of one')
-    .argument('[project]', 'its name', parseProject)
+    .argument('[project]', 'name of a project', parseProject)
     .option('-l, --full', 'show each unit, also of a large rollout')
     .addOption(dataOption())
     .action(async (project: string | undefined, options: ShowOptions, command: Command) => {
@@ -36,7 +36,7 @@ export function addRollout(program: Command, context: Context): void {
   rollout
     .command('history')
     .description('list the revisions of a project')
-    .argument('<project>', 'its name', parseProject)
+    .argument('<project>', 'name of a project', parseProject)
     .addOption(dataOption())
     .action(async (project: string, { output }: DataOptions, command: Command) => {
       const client = context.connect(command);
@@ -47,7 +47,7 @@ export function addRollout(program: Command, context: Context): void {
     });
   withApplyOptions(rollout.command('undo'))
     .description('bring back the units of an earlier revision')
-    .argument('<project>', 'its name', parseProject)
+    .argument('<project>', 'name of a project', parseProject)
     .argument('[revision]', 'default: the last completed one before the present', parseRevision)
     .action((project: string, revision: number | undefined, _: unknown, command: Command) => {
       const options = command.optsWithGlobals<ApplyOptions>();

@@ -18,11 +18,11 @@ export function addSync(program: Command, context: Context): void {
     )
     .option(
       '--path <directory>',
-      'where its unit files are (default: the top); again for layers',
+      'the directory of the unit files (default: the top); repeat it for layers',
       collect,
     )
     .option('--signed', 'take only a commit that `git verify-commit` accepts')
-    .option('--project <name>', 'whose units these are (default: from muster.yaml)', parseProject);
+    .option('--project <name>', 'the project (default: from muster.yaml)', parseProject);
   withPlanOptions(sync).action(async (url: string, _: unknown, command: Command) => {
     if (url === '') throw new UsageError('the URL is empty: name a repository');
     // Other verbs start faster without the modules that run git.

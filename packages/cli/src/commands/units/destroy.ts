@@ -22,10 +22,10 @@ interface Options extends BlockOptions, ConfirmOptions {
 export function addDestroy(program: Command, context: Context): void {
   withBlockOptions(program.command('destroy'))
     .description('stop units and remove them from the cluster')
-    .argument('[unit...]', 'names of units, or patterns for them')
+    .argument('[unit...]', 'names or patterns of units')
     .option(
       '--project <name>',
-      'all units of this project and its history; asks first',
+      'destroy all units of this project and its history; asks first',
       parseProject,
     )
     .addOption(yesOption())

@@ -20,8 +20,8 @@ export function addExplain(program: Command, context: Context): void {
   program
     .command('explain')
     .description('say why units are where they are, or why no machine takes them')
-    .argument('<unit...>', 'names of units, or patterns for them')
-    .option('-l, --full', 'a line for each machine, with its whole id')
+    .argument('<unit...>', 'names or patterns of units')
+    .option('-l, --full', 'show a line for each machine, with its whole id')
     .addOption(dataOption())
     .action(async (args: string[], options: Options, command: Command) => {
       const client = context.connect(command);

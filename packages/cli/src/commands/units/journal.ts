@@ -25,14 +25,14 @@ export function addJournal(program: Command, context: Context): void {
     .argument('<unit>', 'name of a unit')
     .option(
       '-n, --lines <n>',
-      `how many of the last lines, or "all" (default: ${fewLines}; with --grep: all)`,
+      `show the last n lines, or "all" (default: ${fewLines}; with --grep: all)`,
       parseLines,
     )
-    .option('-f, --follow', 'go on with what is logged from now on, until Ctrl-C')
-    .option('--since <time>', 'nothing older, as journalctl(1) takes it')
-    .option('--until <time>', 'nothing newer, as journalctl(1) takes it')
-    .option('-g, --grep <pattern>', 'only messages that match, as journalctl(1) takes it')
-    .option('-o, --output <format>', 'as journalctl(1) takes it', parseFormat, 'short')
+    .option('-f, --follow', 'keep printing new lines, until Ctrl-C')
+    .option('--since <time>', 'only entries since this time, as in journalctl(1)')
+    .option('--until <time>', 'only entries until this time, as in journalctl(1)')
+    .option('-g, --grep <pattern>', 'only messages that match, as in journalctl(1)')
+    .option('-o, --output <format>', 'output format, as in journalctl(1)', parseFormat, 'short')
     .option(
       '--machine <machine>',
       `ask this machine, even if another one has the unit: ${machineWords}`,

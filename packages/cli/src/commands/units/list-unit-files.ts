@@ -20,8 +20,8 @@ export function addListUnitFiles(program: Command, context: Context): void {
     withListOptions(program.command('list-unit-files'), fields),
     'desired or current state',
   )
-    .description('list the units that the cluster has, and what is wanted of them')
-    .argument('[unit...]', 'only these: names, or patterns for them')
+    .description('list all stored units with their desired state')
+    .argument('[unit...]', 'only units with these names or patterns')
     .action(async (args: string[], options: ListOptions & FilterOptions, command: Command) => {
       const isFleetctl = context.programName === 'fleetctl';
       const defaultColumns = columnsFor(() => '', { ...options, isFleetctl });

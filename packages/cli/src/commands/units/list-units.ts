@@ -17,11 +17,11 @@ export function addListUnits(program: Command, context: Context): void {
     withListOptions(program.command('list-units'), [...new Set([...unitFields, ...groupFields])]),
     'load, active or sub state, or pending',
   )
-    .description('list what systemd says of units, and which wait for a machine')
-    .argument('[unit...]', 'only these: names, or patterns for them')
-    .option('-a, --all', 'also units that are to be loaded or launched and have no state yet')
-    .option('-g, --group', 'one line for all instances of a template: how many are active')
-    .option('-w, --watch', 'go on with what changes, until Ctrl-C')
+    .description('list running, failed and pending units')
+    .argument('[unit...]', 'only units with these names or patterns')
+    .option('-a, --all', 'include units that should be loaded or launched and have no state yet')
+    .option('-g, --group', 'count the instances of each template in one line')
+    .option('-w, --watch', 'keep showing changes, until Ctrl-C')
     .action((args: string[], options: Options, command: Command) => {
       const request = { args, options };
       if (options.group === true)

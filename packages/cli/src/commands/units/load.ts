@@ -8,7 +8,7 @@ export function addLoad(program: Command, context: Context): void {
   withBlockOptions(program.command('load'))
     .description('give units to machines without starting them')
     .argument('<unit...>', 'unit files, directories of them, or names of units')
-    .option('--replace', 'overwrite other content that the cluster has under the name')
+    .option('--replace', 'replace a different file of the same name in the cluster')
     .action((args: string[], options: LaunchOptions, command: Command) =>
       launchUnits(context, command, {
         verb: 'load',

@@ -29,7 +29,7 @@ export function addMove(program: Command, context: Context): void {
     .description('move a unit to another machine')
     .argument('<unit>', 'name of a unit')
     .argument('<machine>', machineWords)
-    .option('--no-block', 'do not wait until it is there')
+    .option('--no-block', 'do not wait for the move')
     .addOption(yesOption())
     .addOption(dataOption())
     .action((unit: string, machine: string, options: Options, command: Command) =>

@@ -14,9 +14,9 @@ interface RestartOptions extends BlockOptions {
 }
 
 export function addRestart(program: Command, context: Context): void {
-  withMachines(withBlockOptions(program.command('restart')), 'only there; can be repeated')
-    .description('stop and start units where they are')
-    .argument('<unit...>', 'names of units, or patterns for them')
+  withMachines(withBlockOptions(program.command('restart')), 'only this machine (repeatable)')
+    .description('restart units on their machines')
+    .argument('<unit...>', 'names or patterns of units')
     .option('--rolling', 'one after the other, as far as MaxUnavailable= allows')
     .action(async (args: string[], options: RestartOptions, command: Command) => {
       const { machine, rolling = false } = options;

@@ -27,11 +27,11 @@ interface Options extends LaunchOptions, ConfirmOptions {
 
 export function addScale(program: Command, context: Context): void {
   withBlockOptions(program.command('scale'))
-    .description('have so many instances of a template')
+    .description('set the number of instances of a template')
     .argument('<template>', 'its name, such as web@, or its file')
-    .argument('<count>', 'how many; they are numbered from 1', parseCount)
+    .argument('<count>', 'the number of instances', parseCount)
     .addOption(yesOption())
-    .option('--dry-run', 'only say what would be started and destroyed, and where it would go')
+    .option('--dry-run', 'only show which instances would be started where, and which destroyed')
     .action((template: string, count: number, options: Options, command: Command) =>
       scale(context, command, {
         template,

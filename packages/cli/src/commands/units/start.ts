@@ -13,9 +13,9 @@ export function addStart(program: Command, context: Context): void {
   withBlockOptions(program.command('start'))
     .description('run units in the cluster')
     .argument('<unit...>', 'unit files, directories of them, or names of units')
-    .option('--replace', 'overwrite other content that the cluster has under the name')
+    .option('--replace', 'replace a different file of the same name in the cluster')
     .option('--rolling', 'with --replace: restart running instances one after the other')
-    .option('--dry-run', 'only say where they would go')
+    .option('--dry-run', 'only show where the units would go')
     .action((args: string[], options: LaunchOptions & DryRun, command: Command) => {
       const plan = { args, desiredState: 'launched' } as const;
       if (options.dryRun === true) return planUnits(context, command, { ...plan, options });

@@ -31,8 +31,8 @@ interface StatusRequest {
 export function addStatus(program: Command, context: Context): void {
   program
     .command('status')
-    .description('show what systemd says of units, wherever they are; without one: the cluster')
-    .argument('[unit...]', 'names of units, or patterns for them')
+    .description('show the state of units, or of the cluster')
+    .argument('[unit...]', 'names or patterns of units')
     .option(
       '--machine <machine>',
       `ask this machine, even if another one has the unit: ${machineWords}`,

@@ -10,7 +10,7 @@ import type { ProgramName } from '../../args/program-name.ts';
 export function addStop(program: Command, context: Context): void {
   withBlockOptions(program.command('stop'))
     .description('stop units; they stay loaded on their machines')
-    .argument('<unit...>', 'names of units, or patterns for them')
+    .argument('<unit...>', 'names or patterns of units')
     .action(async (args: string[], options: BlockOptions, command: Command) => {
       await changeUnits(context, command, {
         verb: 'stop',

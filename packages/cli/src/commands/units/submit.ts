@@ -14,7 +14,7 @@ export function addSubmit(program: Command, context: Context): void {
   withReportOption(program.command('submit'))
     .description('store unit files in the cluster without starting them')
     .argument('<unit...>', 'unit files, or directories of them')
-    .option('--replace', 'overwrite other content that the cluster has under the name')
+    .option('--replace', 'replace a different file of the same name in the cluster')
     .option('--rolling', 'with --replace: restart running instances one after the other')
     .action(async (args: string[], options: Options, command: Command) => {
       const reporter = await openReporter(context, options);

@@ -7,7 +7,7 @@ import type { Context } from '../../connection/context.ts';
 export function addUnload(program: Command, context: Context): void {
   withBlockOptions(program.command('unload'))
     .description('stop units and take them off their machines')
-    .argument('<unit...>', 'names of units, or patterns for them')
+    .argument('<unit...>', 'names or patterns of units')
     .action(async (args: string[], options: BlockOptions, command: Command) => {
       await changeUnits(context, command, {
         verb: 'unload',
