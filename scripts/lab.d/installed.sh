@@ -24,6 +24,13 @@ installed_package() {
   )
 }
 
+verb_package() {
+  (($# == 0)) || die "package takes no argument, not '$1'"
+  [[ -e $REPO/dist/musterd.cjs ]] || die "$REPO/dist/musterd.cjs is missing: npm run build creates it"
+  installed_package "$REPO/dist" >&2
+  printf '%s\n' "$REPO/dist/muster.deb"
+}
+
 # Writes what an operator would: metadata, and a second socket, by which this system reaches the API.
 fill_installed() {
   local root=$1

@@ -252,11 +252,11 @@ describe('an apply of 300 units ends wholly old or wholly new', () => {
 
   /** Returns the machine that leads, and another one for the API. */
   async function roles(): Promise<{ leader: number; via: number }> {
-    const on = (await everywhere('echo on')).map(({ machine }) => machine);
-    for (const machine of on) await cluster.waitForMembers(on.length, machine);
-    const id = (await (await cluster.api()).cluster()).leader?.machine;
-    const leader = cluster.numbers.get(id ?? '') ?? 0;
-    return { leader, via: on.find((machine) => machine !== leader) ?? 0 };
+    const { machines } = await cluster.lab.status();
+    const off = machines.filter(({ state }) => state === 'off').map(({ machine }) => machine);
+    const leader = await cluster.settled(off);
+    const via = machines.find(({ machine }) => machine !== leader && !off.includes(machine));
+    return { leader, via: via?.machine ?? 0 };
   }
 
   /** Waits until the stored units and the processes are those of one commit. @returns its version */

@@ -149,7 +149,7 @@ describe('units keep running while musterd', () => {
         15_000,
       );
     }
-    await cluster.waitForMembers(3);
+    await cluster.settled();
     await pause(beyondTtlMs);
     await expectUntouched();
   });
@@ -161,7 +161,7 @@ describe('units keep running while musterd', () => {
     const away = (await (await cluster.api()).machines()).filter((m) => m.awaySince !== null);
     expect(away.map((m) => cluster.numbers.get(m.id))).toEqual([2]);
     await cluster.lab.sh(2, 'systemctl start musterd');
-    await cluster.waitForMembers(3);
+    await cluster.settled();
     await expectUntouched();
   });
 
@@ -170,7 +170,7 @@ describe('units keep running while musterd', () => {
     await pause(beyondTtlMs);
     await expectUntouched();
     await cluster.lab.etcd('start');
-    await cluster.waitForMembers(3);
+    await cluster.settled();
     await pause(beyondTtlMs);
     await expectUntouched();
   });
@@ -192,7 +192,7 @@ test('after a power cut a unit moves to another machine, and the machine later t
     { unit: 'mover.service', machine: now, mainPid: expect.any(Number) },
   ]);
   await cluster.lab.boot(placed.machine);
-  await cluster.waitForMembers(3, via);
+  await cluster.settled();
   const { id } = await cluster.lab.machine(placed.machine);
   await cluster.launch([sleeper('back.service', `MachineID=${id}`)], 'launched', via);
   await cluster.destroy(['mover.service', 'back.service'], via);

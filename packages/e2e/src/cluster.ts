@@ -2,7 +2,9 @@ import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { UnitRequest, UnitStateBody, WaitTarget } from '@muster/protocol';
 import { Lab, waitFor } from './lab.ts';
-import type { Probed, UpOptions } from './lab.ts';
+import type { LabStatus, MachineIdentity, Probed, UpOptions } from './lab.ts';
+import { probeSettled } from './settled.ts';
+import type { Member } from './settled.ts';
 
 /** A unit that systemd runs on a machine. */
 export interface Running {
@@ -18,22 +20,31 @@ export class Cluster {
   /** machine-id → number of the machine in the lab */
   readonly numbers: ReadonlyMap<string, number>;
 
-  readonly #sockets = new Map<number, string>();
+  readonly #identities: readonly MachineIdentity[];
+  /** Machines after this number are workers; 0: there are none. */
+  readonly #servers: number;
 
-  private constructor(lab: Lab, machines: number, numbers: ReadonlyMap<string, number>) {
+  private constructor(lab: Lab, { machines: identities, servers }: LabStatus) {
     this.lab = lab;
-    this.machines = machines;
-    this.numbers = numbers;
+    this.machines = identities.length;
+    this.numbers = new Map(identities.map(({ id, machine }) => [id, machine]));
+    this.#identities = identities;
+    this.#servers = servers;
   }
 
-  /** Boots the lab and waits until all machines are present. */
+  /** Boots the lab and waits until the cluster is settled. */
   static async up(machines: number, options: UpOptions = {}, lab = new Lab()): Promise<Cluster> {
     await lab.up(machines, options);
-    const status = await lab.status();
-    const numbers = new Map(status.machines.map((m) => [m.id, m.machine]));
-    const cluster = new Cluster(lab, machines, numbers);
-    await cluster.waitForMembers(machines);
+    const cluster = new Cluster(lab, await lab.status());
+    await cluster.settled();
     return cluster;
+  }
+
+  /** Returns the id, name and address of a machine. @throws if there is no such machine */
+  at(machine: number): MachineIdentity {
+    const found = this.#identities[machine - 1];
+    if (found === undefined) throw new Error(`lab ${this.lab.name} has no machine ${machine}`);
+    return found;
   }
 
   /**
@@ -41,28 +52,27 @@ export class Cluster {
    * @param user - user name that muster records with each change
    */
   async api(via = 1, user?: string): Promise<ApiClient> {
-    const socket = this.#sockets.get(via) ?? (await this.lab.socket(via));
-    this.#sockets.set(via, socket);
+    const endpoint = `unix:${this.at(via).socket}`;
     const named = user === undefined ? {} : { user };
-    return createApiClient({ endpoint: `unix:${socket}`, timeoutMs: 10_000, ...named });
+    return createApiClient({ endpoint, timeoutMs: 10_000, ...named });
   }
 
-  async waitForMembers(count: number, via = 1): Promise<void> {
-    const api = await this.api(via);
-    await waitFor(
-      `${count} machines and a leader`,
-      async () => {
-        const [machines, cluster] = [await api.machines(), await api.cluster()];
-        const present = machines.filter((machine) => machine.awaySince === null).length;
-        return present === count && cluster.leader !== null
-          ? { done: true, value: undefined }
-          : {
-              done: false,
-              saw: `${present} machines, leader ${cluster.leader?.machine ?? 'none'}`,
-            };
-      },
-      30_000,
-    );
+  /**
+   * Waits until a test can act: every musterd serves its API, gets answers from etcd, is registered
+   * and is as current as the others. One of them leads, and all know the leader and each other.
+   * A test calls this after it has restarted or reconnected etcd, a musterd or a machine.
+   * @param without - machines that have to be absent, or whose musterd has to be stopped
+   * @returns the number of the machine that leads
+   */
+  async settled(without: readonly number[] = []): Promise<number> {
+    const members: Member[] = [];
+    for (const identity of this.#identities) {
+      const { machine } = identity;
+      if (without.includes(machine)) continue;
+      const isWorker = this.#servers > 0 && machine > this.#servers;
+      members.push({ ...identity, api: isWorker ? null : await this.api(machine) });
+    }
+    return waitFor('the cluster to settle', () => probeSettled(members), 60_000);
   }
 
   /**
@@ -179,13 +189,15 @@ export class Cluster {
 
   /** Returns which of these units systemd runs, on all machines that are on. */
   async running(units: readonly string[]): Promise<readonly Running[]> {
+    const on = (await this.lab.status()).machines.filter(({ state }) => state === 'running');
+    const show = `for unit in ${units.map(quote).join(' ')}; do
+      pid=$(systemctl show -P MainPID -- "$unit") || exit; echo "\${pid:-0}"
+    done`;
     const found: Running[] = [];
-    for (const { machine, state } of (await this.lab.status()).machines) {
-      if (state !== 'running') continue;
-      for (const unit of units) {
-        const pid = await this.lab.sh(machine, `systemctl show -P MainPID -- ${quote(unit)}`);
-        if (pid !== '0' && pid !== '') found.push({ unit, machine, mainPid: Number(pid) });
-      }
+    for (const { machine } of on) {
+      const pids = (await this.lab.sh(machine, show)).split('\n').map(Number);
+      const copies = units.map((unit, i) => ({ unit, machine, mainPid: pids[i] ?? 0 }));
+      found.push(...copies.filter(({ mainPid }) => mainPid !== 0));
     }
     return found;
   }

@@ -60,7 +60,7 @@ test('musterd counts as started when its API answers, even without etcd', async 
   } finally {
     await cluster.lab.etcd('start');
   }
-  await cluster.waitForMembers(1);
+  await cluster.settled();
 });
 
 test('the status line shows the role and the units', async () => {
@@ -125,7 +125,7 @@ test('if the event loop hangs, systemd restarts musterd, and units keep their pr
   await becomes('musterd', /^active$/, () => show('ActiveState'));
   expect(await mainPid('musterd')).not.toBe(first);
   expect(await sh('journalctl -q -u musterd -o cat')).toContain('Watchdog timeout');
-  await cluster.waitForMembers(1);
+  await cluster.settled();
   await becomes('the units here', /1 unit;/, () => show('StatusText'));
   expect(await mainPid('watched.service')).toBe(unit);
   expect(await sh('systemctl is-active watched.service')).toBe('active');

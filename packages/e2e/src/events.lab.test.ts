@@ -112,7 +112,7 @@ test('musterd is stopped and started: there are events for both, and a client mi
   const unit = 'meanwhile.service';
   await cluster.launch([sleeper(unit)], 'launched', 2);
   await cluster.lab.sh(1, 'systemctl start musterd');
-  await cluster.waitForMembers(3);
+  await cluster.settled();
   const ofMachine = await follower.until({ machine }, /is back$/);
   expect(textsOf(ofMachine).filter((text) => text.startsWith('musterd'))).toEqual([
     expect.stringMatching(/^musterd on machine \w{8} \(.*\) was stopped, its units run on$/),
@@ -135,7 +135,7 @@ test('a power cut: there are events for the machine, for the move of its unit, a
   await cluster.lab.kill(placed.machine);
   await follower.until({ unit }, new RegExp(`is taken off ${lost.slice(0, 8)}`));
   await cluster.lab.boot(placed.machine);
-  await cluster.waitForMembers(3);
+  await cluster.settled();
   const story = await follower.until({ unit }, new RegExp(`is taken off ${lost.slice(0, 8)}`));
   const [was, now] = [lost.slice(0, 8), other.slice(0, 8)];
   expect(textsOf(story).slice(3)).toEqual([

@@ -77,7 +77,8 @@ export interface LabStatus {
   }[];
 }
 
-export interface MachineStatus {
+/** The facts about a machine that stay the same as long as its lab exists. */
+export interface MachineIdentity {
   /** The number of the machine, from 1. */
   readonly machine: number;
   /** The host name. */
@@ -87,6 +88,9 @@ export interface MachineStatus {
   readonly address: string;
   /** Path of musterd's API socket on this system. */
   readonly socket: string;
+}
+
+export interface MachineStatus extends MachineIdentity {
   readonly state: PowerState;
   /** The pid of the machine's init on this system; null: the machine is off. */
   readonly pid: number | null;
@@ -130,6 +134,11 @@ export class Lab {
     for (const directory of binds) args.push('--bind', directory);
     for (const [key, value] of Object.entries(env)) args.push('--env', `${key}=${value}`);
     await this.#lab(['up', String(machines), ...args]);
+  }
+
+  /** Builds the .deb of this checkout, unless it is up to date. @returns its path */
+  async package(): Promise<string> {
+    return (await this.#lab(['package'])).trim();
   }
 
   /** Removes everything of this lab, even after an interrupted `up`. */
@@ -229,14 +238,17 @@ export class Lab {
     return (await this.#lab(['socket', String(machine)])).trim();
   }
 
-  /** Runs musterctl of this checkout against machine `via`, with `env` added to the environment. */
+  /**
+   * Runs musterctl on this system against machine `via`.
+   * @param options - `env` is added to the environment; `dist` has another build of musterctl.cjs
+   */
   async musterctl(
     args: readonly string[],
     via = 1,
-    env: Readonly<Record<string, string>> = {},
+    { env = {}, dist = 'dist' }: Pick<UpOptions, 'env' | 'dist'> = {},
   ): Promise<Ran> {
     const endpoint = `unix:${await this.socket(via)}`;
-    const command = ['dist/musterctl.cjs', '--endpoint', endpoint, ...args];
+    const command = [`${dist}/musterctl.cjs`, '--endpoint', endpoint, ...args];
     return run(process.execPath, command, { env });
   }
 

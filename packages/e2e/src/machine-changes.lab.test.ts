@@ -69,7 +69,7 @@ test('a cordoned machine keeps its units and gets no others, even after a reboot
   expect(await machinesOf(others)).toEqual([1, 1, 2, 2]);
   await cluster.lab.sh(3, 'systemctl reboot');
   await waitForListed(3, null);
-  await cluster.waitForMembers(3);
+  await cluster.settled();
   await cluster.launch([sleeper('c.service'), sleeper('d.service')]);
   expect(await machinesOf([...others, 'c.service', 'd.service'])).toEqual([1, 1, 1, 2, 2, 2]);
   const waitForCopies = (unit: string, count: number): Promise<void> =>

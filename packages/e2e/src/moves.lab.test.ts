@@ -78,7 +78,7 @@ test('a unit keeps running where it is if it exits with status 0 on another mach
     60_000,
   );
   await cluster.lab.mend(1);
-  await cluster.waitForMembers(3, via);
+  await cluster.settled();
   await waitForStates('1: active');
   expect(await cluster.running([unit])).toEqual(before);
 

@@ -83,7 +83,7 @@ test('after a reboot without etcd, units start after the configured time, and ke
   expect(asked.stderr).toContain('2 units started as assigned before this boot');
   const before = await cluster.running(units);
   await cluster.lab.etcd('start');
-  await cluster.waitForMembers(3);
+  await cluster.settled();
   await pause(beyondTtlMs);
   await cluster.wait(units, { until: 'launched' });
   expect(await cluster.running(units)).toEqual(before);
@@ -107,7 +107,7 @@ test('if a unit was moved meanwhile, only the copy on the new machine is left', 
   await cluster.lab.mend(machine);
   await runsOn('mover.service', [now]);
   expect(await placeOf('mover.service')).toEqual(replacement);
-  await cluster.waitForMembers(3, via);
+  await cluster.settled();
   await cluster.destroy(['mover.service'], via);
 });
 
@@ -142,7 +142,7 @@ test('a musterd that hangs for longer than its lease, even as the leader, stops 
   );
   await pause(beyondTtlMs);
   await cluster.lab.sh(stalled, `kill -CONT ${pid}`);
-  await cluster.waitForMembers(3, via);
+  await cluster.settled();
   await cluster.wait([...pinned, ...loose], { until: 'launched', via });
   expect(await cluster.running(pinned)).toEqual(before);
   expect(await cluster.lab.sh(stalled, 'systemctl show -P MainPID musterd')).toBe(pid);

@@ -107,7 +107,7 @@ async function waitForRecovery(): Promise<void> {
       30_000,
     );
   }
-  await cluster.waitForMembers(machines.length);
+  await cluster.settled();
 }
 
 async function evidence(requests: readonly Request[]): Promise<Evidence> {

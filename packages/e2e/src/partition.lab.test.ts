@@ -93,7 +93,7 @@ async function untilOnlyOn(machine: number, on: number): Promise<void> {
     60_000,
   );
   expect((await placeOf('fenced.service')).machine).toBe(on);
-  await cluster.waitForMembers(3);
+  await cluster.settled();
 }
 
 test('a machine that is cut off stops the unit before another one starts it, and keeps other units', async () => {
@@ -140,9 +140,9 @@ test('an upgrade or a short failure of musterd does not affect the process', asy
   const before = await placeOf('fenced.service');
   const { machine } = before;
   await cluster.lab.sh(machine, 'systemctl restart musterd');
-  await cluster.waitForMembers(3);
+  await cluster.settled();
   await cluster.lab.sh(machine, 'systemctl kill -s KILL musterd');
-  await cluster.waitForMembers(3);
+  await cluster.settled();
   // The unit has to outlive the lease that the machine had before.
   const [{ at } = { at: 0 }] = (await signs(machine)).slice(-1);
   await waitFor(

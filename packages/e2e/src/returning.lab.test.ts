@@ -24,7 +24,7 @@ async function cut(machines: readonly number[]): Promise<void> {
 
 async function mend(machines: readonly number[]): Promise<void> {
   await Promise.all(machines.map((machine) => cluster.lab.mend(machine)));
-  await cluster.waitForMembers(all.length);
+  await cluster.settled();
 }
 
 /** Waits until the machines' systemd runs exactly these copies. */
@@ -254,7 +254,7 @@ test('a forgotten machine leaves no records, and counts as a new one after its b
   expect(keys).toEqual([]);
   for (const unit of units) await cluster.waitForActive(unit, others(5), 30_000, 1);
   await cluster.lab.boot(5);
-  await cluster.waitForMembers(5);
+  await cluster.settled();
   const running = await waitForOneEach(units);
   expect(running.filter(({ machine }) => machine === 5)).toEqual([]);
   await cluster.destroy(units);

@@ -163,7 +163,7 @@ describe.each(labSystems)('on %s', (system) => {
   test.each(reboots)(
     'after a %s the units that are still assigned to the machine are started once',
     async (how) => {
-      await cluster.waitForMembers(3);
+      await cluster.settled();
       const id = await pin(2);
       const before = (await (await cluster.api(1)).machines()).find((machine) => machine.id === id);
       const began = await uptime(2);
@@ -183,7 +183,7 @@ describe.each(labSystems)('on %s', (system) => {
       );
       expect(after.endsWith('+1')).toBe(how === 'soft-reboot');
       await cluster.waitForActive('pinned.service', [2], 30_000, 1);
-      await cluster.waitForMembers(3);
+      await cluster.settled();
       const starts = await untilStarts(2, began, 1);
       // systemd-nspawn mounts an empty directory there at each boot.
       expect({ how, starts }).toEqual({ how, starts: 1 });
@@ -192,7 +192,7 @@ describe.each(labSystems)('on %s', (system) => {
   );
 
   test('after a cancelled shutdown, musterd starts the units again that had been stopped', async () => {
-    await cluster.waitForMembers(3);
+    await cluster.settled();
     const { id } = await cluster.lab.machine(2);
     const slow = 'ExecStop=/bin/sleep 20\n[X-Fleet]';
     const { name, file } = service('slow.service', `MachineID=${id}`);
@@ -206,7 +206,7 @@ describe.each(labSystems)('on %s', (system) => {
       'systemctl cancel; while [ "$(systemctl is-active musterd)" != inactive ]; do sleep 0.1; done',
     );
     await cluster.lab.sh(2, 'systemctl start musterd');
-    await cluster.waitForMembers(3);
+    await cluster.settled();
     expect(await untilStarts(2, began, 1)).toBe(1);
   });
 });

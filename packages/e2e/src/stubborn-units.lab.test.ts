@@ -192,7 +192,7 @@ describe.each(labSystems)('on %s', (system) => {
       (await cluster.lab.try(1, `systemctl daemon-reload; systemctl stop ${unit}`)).status,
     ).not.toBe(0);
     await cluster.lab.sh(1, 'systemctl start musterd');
-    await cluster.waitForMembers(1);
+    await cluster.settled();
     expect(await cluster.lab.sh(1, `systemctl show -P MainPID ${unit}`)).toBe(pid);
 
     await musterctl('destroy', unit);

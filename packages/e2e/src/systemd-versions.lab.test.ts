@@ -68,7 +68,7 @@ describe.each(labSystems)('on machines of %s', (system) => {
         },
         30_000,
       );
-      await cluster.waitForMembers(2);
+      await cluster.settled();
     });
   }
 
@@ -153,7 +153,7 @@ describe.each(labSystems)('on machines of %s', (system) => {
       },
       45_000,
     );
-    await cluster.waitForMembers(2);
+    await cluster.settled();
     await cluster.destroy([unit]);
   });
 
@@ -165,7 +165,7 @@ describe.each(labSystems)('on machines of %s', (system) => {
     await cluster.lab.kill(machine);
     expect(await cluster.waitForActive(unit, [other], 15_000, other)).toBe(other);
     await cluster.lab.boot(machine);
-    await cluster.waitForMembers(2, other);
+    await cluster.settled();
     await cluster.destroy([unit], other);
   });
 });

@@ -98,7 +98,7 @@ test('a loaded unit that its socket has started keeps running, even after a rest
   await agentPasses(machine, 3);
   expect(await mainPid(machine, 'lazy.service')).toBe(pid);
   await cluster.lab.sh(machine, 'systemctl restart musterd');
-  await cluster.waitForMembers(2);
+  await cluster.settled();
   await agentPasses(machine, 2);
   expect(await mainPid(machine, 'lazy.service')).toBe(pid);
   const { stdout } = await cluster.lab.musterctl([
@@ -169,13 +169,13 @@ test('a musterd that hangs is restarted by the watchdog of systemd, and its unit
   await untilAnotherPid(2, 'musterd', musterd);
   const journal = await cluster.lab.sh(2, 'journalctl -u musterd -o cat --no-pager');
   expect(journal).toMatch(/musterd\.service: Watchdog timeout/);
-  await cluster.waitForMembers(2);
+  await cluster.settled();
   expect(await mainPid(2, 'calm.service')).toBe(calm);
   await cluster.lab.sh(
     2,
     `rm -r ${dropIn} && systemctl daemon-reload && systemctl restart musterd`,
   );
-  await cluster.waitForMembers(2);
+  await cluster.settled();
   await cluster.destroy(['calm.service']);
 });
 
@@ -240,6 +240,6 @@ describe('musterctl’s exit status', () => {
       },
       30_000,
     );
-    await cluster.waitForMembers(2);
+    await cluster.settled();
   });
 });

@@ -1,116 +1,326 @@
-// needs: commit:c0c6acb
-import { execFileSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+// needs: commit:c0c6acb commit:d7c09b0
+import { execFile } from 'node:child_process';
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { promisify } from 'node:util';
 import { Cluster, sleeper } from './cluster.ts';
-import { waitFor } from './lab.ts';
+import { Lab, waitFor } from './lab.ts';
+import type { Ran } from './lab.ts';
+import { SharedFile } from './shared-file.ts';
 
-// Runs the last release and this version in one cluster. All machines load musterd from the same
-// directory, so the version of each musterd depends on when it was started.
+// Runs released versions and this version in one cluster. Each test continues where the one before
+// has ended.
 
 jest.setTimeout(180_000);
 
-const release = 'c0c6acb';
+type Version = 'old' | 'new';
+
 const repository = path.resolve(__dirname, '../../..');
-const built = ['musterd.cjs', 'musterctl.cjs'];
-const machines = [1, 2, 3];
+const directory = mkdtempSync(path.join(tmpdir(), 'muster-upgrade-'));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-const units = [
-  sleeper('web@1.service', 'Conflicts=web@*.service'),
-  sleeper('web@2.service', 'Conflicts=web@*.service'),
-  sleeper('alone.service', 'OnPartition=stop'),
-  sleeper('everywhere.service', 'Global=true'),
-  // The new version writes a different file for this unit.
-  {
-    name: 'sticky.service',
-    file: '[Unit]\nRefuseManualStop=yes\n[Service]\nExecStart=/bin/sleep 9999\n',
-  },
-];
-const names = units.map(({ name }) => name);
-
-let directory: string;
-let cluster: Cluster;
-
-function install(version: 'old' | 'new'): void {
-  const from = version === 'new' ? path.join(repository, 'dist') : path.join(directory, 'old');
-  for (const file of built) copyFileSync(path.join(from, file), path.join(directory, 'used', file));
+async function buildRelease(...args: readonly string[]): Promise<void> {
+  await promisify(execFile)(path.join(repository, 'scripts/build-release'), args);
 }
 
-/** Restarts musterd on a machine in this version, and waits until all machines are present. */
-async function restartAs(version: 'old' | 'new', machine: number): Promise<void> {
-  install(version);
-  await cluster.lab.sh(machine, 'systemctl restart musterd');
-  await cluster.waitForMembers(machines.length, machine);
+/** Stops the musterd of the other candidates until this machine leads. */
+async function makeLeader(
+  cluster: Cluster,
+  machine: number,
+  candidates: readonly number[],
+): Promise<void> {
+  if ((await cluster.settled()) === machine) return;
+  const others = candidates.filter((each) => each !== machine);
+  await Promise.all(others.map((each) => cluster.lab.sh(each, 'systemctl stop musterd')));
+  await cluster.settled(others);
+  await Promise.all(others.map((each) => cluster.lab.sh(each, 'systemctl start musterd')));
+  expect(await cluster.settled()).toBe(machine);
 }
 
-async function leader(): Promise<number> {
-  const { leader: found } = await (await cluster.api()).cluster();
-  return cluster.numbers.get(found?.machine ?? '') ?? 0;
-}
+describe('with d7c09b0, in a cluster that init has made', () => {
+  const lab = new Lab();
+  const dists = { old: path.join(directory, 'd7c09b0'), new: path.join(repository, 'dist') };
+  const [servers, worker] = [[1, 2, 3], 4];
+  const machines = [...servers, worker];
+  /** In the mixed cluster, these servers have the version. The worker is new, and server 3 is old. */
+  const serverWith = { old: 1, new: 2 };
+  const instances = machines.map((i) => `web@${i}.service`);
+  const names = [...instances, 'db.service', 'alone.service', 'everywhere.service'];
 
-beforeAll(async () => {
-  directory = mkdtempSync(path.join(tmpdir(), 'muster-upgrade-'));
-  mkdirSync(path.join(directory, 'used'));
-  execFileSync(path.join(repository, 'scripts/build-release'), [
-    release,
-    path.join(directory, 'old'),
-  ]);
-  install('old');
-  cluster = await Cluster.up(machines.length, { dist: path.join(directory, 'used') });
-  await cluster.launch(units);
-});
+  let cluster: Cluster;
+  let log: SharedFile;
+  /** The version of the project, and the value of the credential, that the instances should have. */
+  const current = { version: 1, password: 1 };
 
-afterAll(async () => {
-  await cluster?.lab.down();
-  rmSync(directory, { recursive: true, force: true });
-});
-
-test('an upgrade of one machine after the other, and a downgrade, affect no process', async () => {
-  const before = await cluster.running(names);
-  expect(before).toHaveLength(names.length + machines.length - 1);
-  for (const machine of machines) {
-    await restartAs('new', machine);
-    expect(await cluster.running(names)).toEqual(before);
+  /** Writes the project, which has one instance for each machine. @returns its directory */
+  function writeProject(): string {
+    const files = {
+      'muster.yaml': `project: shop\nunits:\n  web@: ${instances.length}\n`,
+      'web@.service': `[Service]
+LoadCredential=password
+ExecStart=sh -c 'echo up %n v${current.version} $$(cat %d/password) >>${SharedFile.path}; exec sleep infinity'
+ExecStopPost=sh -c 'echo down %n >>${SharedFile.path}'
+[X-Fleet]
+Conflicts=web@*.service
+MinReadySec=1
+`,
+    };
+    const project = path.join(directory, 'shop');
+    mkdirSync(project, { recursive: true });
+    for (const [name, text] of Object.entries(files)) writeFileSync(path.join(project, name), text);
+    return project;
   }
-  await restartAs('old', 1);
-  expect(await cluster.running(names)).toEqual(before);
-  const { id } = await cluster.lab.machine(1);
-  await expect((await cluster.api(2)).cordon(id, {})).rejects.toThrow(
-    new RegExp(`the musterd of machine ${id} \\(.*\\) is too old and would ignore this`),
-  );
-  await restartAs('new', 1);
-  expect(await cluster.running(names)).toEqual(before);
-});
 
-test('the new version can stop, restart and destroy units that the old one has started', async () => {
-  const api = await cluster.api();
-  const { revision } = await api.writeUnits([{ name: 'web@1.service', restart: true }]);
-  await cluster.wait(['web@1.service'], { until: 'launched', afterRevision: revision });
-  await cluster.destroy(['sticky.service']);
-  expect(await cluster.running(['sticky.service'])).toEqual([]);
-});
-
-test('a machine that shuts down hands its units over even if the leader has the old version', async () => {
-  await restartAs('old', 1);
-  install('new');
-  while ((await leader()) !== 1) {
-    await restartAs('new', await leader());
+  function writePassword(): string {
+    const file = path.join(directory, 'password');
+    writeFileSync(file, `p${current.password}`);
+    return file;
   }
-  const [alone] = await cluster.running(['alone.service']);
-  if (alone === undefined) throw new Error('alone.service runs nowhere');
-  const victim = alone.machine === 1 ? 2 : alone.machine;
-  const lost = (await cluster.running(names)).filter(({ machine }) => machine === victim);
-  const moved = lost.map(({ unit }) => unit).filter((unit) => unit !== 'everywhere.service');
-  await cluster.lab.sh(victim, 'systemctl poweroff');
-  await waitFor(
-    `${moved.join(' and ')} to run elsewhere`,
-    async () => {
-      const found = (await cluster.running(moved)).filter(({ machine }) => machine !== victim);
-      return found.length === moved.length
-        ? { done: true, value: undefined }
-        : { done: false, saw: JSON.stringify(found) };
+
+  /** Runs a version of musterctl against a machine. @returns its output @throws if it fails */
+  async function musterctl(version: Version, via: number, args: string): Promise<string> {
+    const { status, stdout, stderr } = await tryMusterctl(version, via, args);
+    if (status === 0) return stdout;
+    throw new Error(`the ${version} musterctl ${args} ended with ${status}:\n${stdout}${stderr}`);
+  }
+
+  function tryMusterctl(version: Version, via: number, args: string): Promise<Ran> {
+    return lab.musterctl(args.split(' '), via, { dist: dists[version] });
+  }
+
+  const pidOf = (machine: number, unit: string): Promise<string> =>
+    lab.sh(machine, `systemctl show -P MainPID ${unit}`);
+
+  /** Installs a version's package, and expects that only musterd is restarted. */
+  async function install(version: Version, machine: number): Promise<void> {
+    const etcds = (): Promise<string[]> =>
+      Promise.all(servers.map((server) => pidOf(server, 'muster-etcd')));
+    const before = { units: await cluster.running(names), etcds: await etcds() };
+    expect(before.units).toHaveLength(names.length + machines.length - 1);
+    const musterd = await pidOf(machine, 'musterd');
+    await lab.sh(machine, `dpkg --install ${dists[version]}/muster.deb`);
+    await cluster.settled();
+    expect(await pidOf(machine, 'musterd')).not.toBe(musterd);
+    // The agent has looked at all its units when it has started and removed another one.
+    await cluster.launch([sleeper('probe.service', `MachineID=${cluster.at(machine).id}`)]);
+    await cluster.destroy(['probe.service']);
+    expect({ units: await cluster.running(names), etcds: await etcds() }).toEqual(before);
+    expect(await log.lines()).toEqual([]);
+  }
+
+  /** Expects that each instance was restarted once and alone, and has the current values. */
+  async function expectOneRestartEach(): Promise<void> {
+    const lines = await log.lines();
+    const order = lines.filter((line) => line.startsWith('down')).map((line) => line.slice(5));
+    const values = `v${current.version} p${current.password}`;
+    expect(lines).toEqual(order.flatMap((name) => [`down ${name}`, `up ${name} ${values}`]));
+    expect(order.toSorted()).toEqual(instances);
+  }
+
+  beforeAll(async () => {
+    await buildRelease('--deb', 'd7c09b0', dists.old);
+    await lab.package();
+    const options = { servers: servers.length, dist: dists.old, binds: Object.values(dists) };
+    cluster = await Cluster.up(machines.length, options, lab);
+    log = await SharedFile.create(lab);
+    await musterctl('old', 1, `credential set password ${writePassword()}`);
+    await musterctl('old', 1, `apply --yes ${writeProject()}`);
+    // The sticky unit would rather be on the worker, so only its home keeps it on a server.
+    await cluster.launch([
+      sleeper('db.service', 'Sticky=yes\nPreferMetadata=muster-role=worker\nMinReadySec=0'),
+      sleeper('alone.service', 'OnPartition=stop'),
+      sleeper('everywhere.service', 'Global=true'),
+    ]);
+  }, 600_000);
+  beforeEach(() => log.clear());
+  afterAll(() => lab.down());
+
+  test('the upgrade of a server and a worker restarts neither a unit nor etcd', async () => {
+    for (const machine of [serverWith.new, worker]) await install('new', machine);
+    const sums = await Promise.all(machines.map((m) => lab.sh(m, 'cksum </usr/bin/musterd')));
+    expect(sums).toEqual([sums[0], sums[1], sums[0], sums[1]]);
+    expect(sums[0]).not.toBe(sums[1]);
+  });
+
+  describe.each<Version>(['old', 'new'])('while the %s musterd leads', (leading) => {
+    beforeEach(() => makeLeader(cluster, serverWith[leading], servers));
+
+    describe.each<[Version, Version]>([
+      ['old', 'new'],
+      ['new', 'old'],
+    ])('and the %s musterctl asks the %s musterd', (client, asked) => {
+      const ctl = (args: string): Promise<string> => musterctl(client, serverWith[asked], args);
+
+      test('a rolling change restarts each instance once and alone', async () => {
+        current.version += 1;
+        await ctl(`apply --yes ${writeProject()}`);
+        await expectOneRestartEach();
+      });
+
+      test('a new credential does so too, and waits for no unit that lacks another one', async () => {
+        const file = '[Service]\nLoadCredential=password\nLoadCredential=unset\nExecStart=true\n';
+        const waiting = Object.values(serverWith).map((machine) => ({
+          name: `waits-on-${machine}.service`,
+          file: `${file}[X-Fleet]\nMachineID=${cluster.at(machine).id}\n`,
+          desiredState: 'launched' as const,
+        }));
+        await (await cluster.api(serverWith[asked])).writeUnits(waiting);
+        await waitFor(
+          'an old and a new agent to wait for the credential',
+          async () => {
+            const saw = await ctl('list-units waits-on-*');
+            const isSaid = saw.match(/unset is not set: /g)?.length === waiting.length;
+            return isSaid ? { done: true, value: undefined } : { done: false, saw };
+          },
+          30_000,
+        );
+        current.password += 1;
+        await ctl(`credential set password ${writePassword()}`);
+        await expectOneRestartEach();
+        await cluster.destroy(waiting.map(({ name }) => name));
+      });
+
+      test('the sticky unit gets a new home by a move, and comes back to it', async () => {
+        const home = serverWith[asked];
+        await ctl(`move --yes db ${cluster.at(home).name}`);
+        await ctl('unload db');
+        expect(await cluster.running(['db.service'])).toEqual([]);
+        await ctl('start db');
+        expect(await cluster.running(['db.service'])).toMatchObject([{ machine: home }]);
+        await cluster.settled();
+        for (const via of Object.values(serverWith)) {
+          expect(await (await cluster.api(via)).homes()).toMatchObject([
+            { unit: 'db.service', machine: cluster.at(home).id },
+          ]);
+        }
+      });
+
+      test('a failure is reported from an old and a new agent, and all can be listed', async () => {
+        for (const machine of Object.values(serverWith)) {
+          const file = path.join(directory, 'missing.service');
+          const place = `[X-Fleet]\nMachineID=${cluster.at(machine).id}\n`;
+          writeFileSync(file, `[Service]\nExecStart=/no/such/program\n${place}`);
+          const ran = await tryMusterctl(client, serverWith[asked], `start ${file}`);
+          expect(`${ran.status} ${ran.stdout}${ran.stderr}`).toMatch(/^1 .*203\/EXEC/);
+          const listed = await ctl('list-units --no-legend --fields=active,failure missing');
+          expect(listed).toMatch(/^failed\s+203\/EXEC$/m);
+          await ctl('destroy missing');
+        }
+        const listed = await ctl('list-units --no-legend --fields=active');
+        expect(listed.match(/^active$/gm)).toHaveLength(names.length + machines.length - 1);
+        expect(await ctl('status')).toContain(`Machines: ${machines.length}`);
+        expect(await ctl('explain db')).toContain(cluster.at(serverWith[asked]).id.slice(0, 8));
+        expect(await ctl('events db.service')).toContain('active (running)');
+      });
+    });
+  });
+
+  test('the upgrade of the other servers, and the downgrade of the worker, restart no unit', async () => {
+    for (const machine of [1, 3]) await install('new', machine);
+    await install('old', worker);
+  });
+
+  test('an old worker gets a new credential from new servers', async () => {
+    current.password += 1;
+    await musterctl('new', 1, `credential set password ${writePassword()}`);
+    await expectOneRestartEach();
+  });
+
+  test('a server goes back to the old version, which reads all that the new one has stored', async () => {
+    await install('old', 1);
+    expect(await (await cluster.api(1)).cluster()).toMatchObject({ corrupt: [] });
+  });
+});
+
+// All machines load musterd from the same directory, so the version of each musterd depends on when
+// it was started.
+describe('with c0c6acb, in a cluster that was set up by hand', () => {
+  const old = path.join(directory, 'c0c6acb');
+  const used = path.join(directory, 'used');
+  const built = ['musterd.cjs', 'musterctl.cjs'];
+  const machines = [1, 2, 3];
+
+  const units = [
+    sleeper('web@1.service', 'Conflicts=web@*.service'),
+    sleeper('web@2.service', 'Conflicts=web@*.service'),
+    sleeper('alone.service', 'OnPartition=stop'),
+    sleeper('everywhere.service', 'Global=true'),
+    // The new version writes a different file for this unit.
+    {
+      name: 'sticky.service',
+      file: '[Unit]\nRefuseManualStop=yes\n[Service]\nExecStart=/bin/sleep 9999\n',
     },
-    60_000,
-  );
+  ];
+  const names = units.map(({ name }) => name);
+
+  let cluster: Cluster;
+
+  function install(version: Version): void {
+    const from = version === 'new' ? path.join(repository, 'dist') : old;
+    for (const file of built) copyFileSync(path.join(from, file), path.join(used, file));
+  }
+
+  /** Restarts musterd on a machine in this version, and waits until the cluster is settled. */
+  async function restartAs(version: Version, machine: number): Promise<void> {
+    install(version);
+    await cluster.lab.sh(machine, 'systemctl restart musterd');
+    await cluster.settled();
+  }
+
+  beforeAll(async () => {
+    mkdirSync(used);
+    await buildRelease('c0c6acb', old);
+    install('old');
+    cluster = await Cluster.up(machines.length, { dist: used });
+    await cluster.launch(units);
+  });
+  afterAll(() => cluster?.lab.down());
+
+  test('an upgrade of one machine after the other, and a downgrade, affect no process', async () => {
+    const before = await cluster.running(names);
+    expect(before).toHaveLength(names.length + machines.length - 1);
+    for (const machine of machines) {
+      await restartAs('new', machine);
+      expect(await cluster.running(names)).toEqual(before);
+    }
+    await restartAs('old', 1);
+    expect(await cluster.running(names)).toEqual(before);
+    const { id } = await cluster.lab.machine(1);
+    await expect((await cluster.api(2)).cordon(id, {})).rejects.toThrow(
+      new RegExp(`the musterd of machine ${id} \\(.*\\) is too old and would ignore this`),
+    );
+    await restartAs('new', 1);
+    expect(await cluster.running(names)).toEqual(before);
+  });
+
+  test('the new version can stop, restart and destroy units that the old one has started', async () => {
+    const api = await cluster.api();
+    const { revision } = await api.writeUnits([{ name: 'web@1.service', restart: true }]);
+    await cluster.wait(['web@1.service'], { until: 'launched', afterRevision: revision });
+    await cluster.destroy(['sticky.service']);
+    expect(await cluster.running(['sticky.service'])).toEqual([]);
+  });
+
+  test('a machine that shuts down hands its units over even if the leader has the old version', async () => {
+    await restartAs('old', 1);
+    install('new');
+    await makeLeader(cluster, 1, machines);
+    const [alone] = await cluster.running(['alone.service']);
+    if (alone === undefined) throw new Error('alone.service runs nowhere');
+    const victim = alone.machine === 1 ? 2 : alone.machine;
+    const lost = (await cluster.running(names)).filter(({ machine }) => machine === victim);
+    const moved = lost.map(({ unit }) => unit).filter((unit) => unit !== 'everywhere.service');
+    await cluster.lab.sh(victim, 'systemctl poweroff');
+    await waitFor(
+      `${moved.join(' and ')} to run elsewhere`,
+      async () => {
+        const found = (await cluster.running(moved)).filter(({ machine }) => machine !== victim);
+        return found.length === moved.length
+          ? { done: true, value: undefined }
+          : { done: false, saw: JSON.stringify(found) };
+      },
+      60_000,
+    );
+  });
 });

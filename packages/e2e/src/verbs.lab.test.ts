@@ -214,7 +214,7 @@ test('list-units --watch shows changes, even after a restart of musterd', async 
   await watching.until(/^cannot reach musterd .*; trying again$/m);
   await cluster.lab.sh(1, 'systemctl start musterd');
   await watching.until(/^musterd answers again$/m);
-  await cluster.waitForMembers(2);
+  await cluster.settled();
   await musterctl('destroy seen.service');
   await watching.until(/^seen\.service +- +gone$/m);
   await watching.interrupt();

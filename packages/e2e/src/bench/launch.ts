@@ -61,15 +61,15 @@ export async function destroyAll(cluster: Cluster, count: number): Promise<void>
 
 /** Measures while every musterd is stopped. Afterwards the last machine that can lead does. */
 export async function withoutMusterd<T>(cluster: Cluster, measure: () => Promise<T>): Promise<T> {
-  const { lab, machines } = cluster;
+  const { lab } = cluster;
   const each = machinesOf(cluster);
   const leader = await lastCandidate(cluster);
   await Promise.all(each.map((m) => lab.sh(m, 'systemctl stop musterd')));
   const result = await measure();
   await lab.sh(leader, 'systemctl start musterd');
-  await cluster.waitForMembers(1, leader);
+  await cluster.settled(each.filter((machine) => machine !== leader));
   await Promise.all(each.map((m) => lab.sh(m, 'systemctl start musterd')));
-  await cluster.waitForMembers(machines);
+  await cluster.settled();
   return result;
 }
 

@@ -167,7 +167,9 @@ async function callMusterctl(
   const verb = wish.action in verbs ? verbs[wish.action as keyof typeof verbs] : 'start';
   const unit = 'unit' in wish ? wish.unit : '';
   const args = ['--timeout', String(answerWithinMs / 1000), verb, '--no-block', unit];
-  const { status, stdout, stderr } = await cluster.lab.musterctl(args, via, { SUDO_USER: id });
+  const { status, stdout, stderr } = await cluster.lab.musterctl(args, via, {
+    env: { SUDO_USER: id },
+  });
   return { outcome: 'unknown', answer: `${status}: ${stdout}${stderr}`.trim() };
 }
 

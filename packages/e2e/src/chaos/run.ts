@@ -59,7 +59,7 @@ export async function runChaos(options: RunOptions): Promise<Outcome> {
   const store = new StoreAccess(links.sockets, tls);
   const recorder = new StoreRecorder(store, 1);
   try {
-    await cluster.waitForMembers(machines);
+    await cluster.settled();
     recorder.start();
     observer.start();
     const run = await Run.prepare({ cluster, links, store, recorder }, observer, options);

@@ -71,7 +71,7 @@ async function outage(
     );
   }
   for (const { member } of etcd) await lab.etcd('start', member);
-  await cluster.waitForMembers(machines);
+  await cluster.settled();
   say('etcd is back, and all machines are present');
 }
 
@@ -84,7 +84,7 @@ async function upgrade(
   for (const machine of cluster.numbers.values()) {
     const replace = setup.shape === 'installed' ? installPackageAgain : runNextVersion;
     const what = await replace(cluster, machine);
-    await cluster.waitForMembers(machines, machine);
+    await cluster.settled();
     const changed = differences(before, runningNow(observer)).length;
     say(`machine ${machine} has ${what}, ${changed} processes changed`);
   }

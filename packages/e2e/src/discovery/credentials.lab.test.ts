@@ -81,7 +81,7 @@ describe.each(labSystems)('credentials and an instance that leads on %s', (syste
     await lab.mend(machine);
     const { address } = await lab.machine(next);
     await untilText(() => lab.sh(machine, 'getent hosts 1.orders.muster | cut -d" " -f1'), address);
-    await cluster.waitForMembers(3);
+    await cluster.settled();
     await cluster.destroy([name]);
     const epoch = expect.stringMatching(/^\d+$/);
     expect([...new Set(await lines())]).toEqual([epoch, epoch]);

@@ -55,9 +55,9 @@ export class NamedService {
       // musterd comes first, so that it runs for a moment without knowing any name.
       await everywhere('systemctl start musterd');
       await lab.etcd('start');
-      await this.#cluster.waitForMembers(this.machines.length);
+      await this.#cluster.settled();
       for (const machine of this.machines) await lab.sh(machine, 'systemctl restart musterd');
-      await this.#cluster.waitForMembers(this.machines.length);
+      await this.#cluster.settled();
     });
   }
 

@@ -190,7 +190,7 @@ export class ServerLoss {
     if (fault === 'cut cable') await lab.mend(victim);
     else if (fault === 'hang') await lab.resume(victim);
     else await lab.untilOff(victim).then(() => lab.boot(victim));
-    await cluster.waitForMembers(cluster.machines, via);
+    await cluster.settled();
     for (const unit of bystandersOf(victim))
       await cluster.waitForActive(unit, [victim], limitMs, via);
     if (victim > this.#servers) return;

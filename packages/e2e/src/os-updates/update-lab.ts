@@ -42,7 +42,7 @@ export class UpdateLab {
       await Cluster.up(machines, { ...options, binds: [modulesDirectory] }, lab),
     );
     await made.onAll((machine) => installFakeOs(lab, machine));
-    await made.cluster.waitForMembers(machines);
+    await made.cluster.settled();
     return made;
   }
 
@@ -77,7 +77,7 @@ WantedBy=multi-user.target`,
     });
     await Promise.all(installs);
     await lab.etcd('kill');
-    await this.cluster.waitForMembers(machines.length);
+    await this.cluster.settled();
   }
 
   async poll(ports: readonly number[]): Promise<ServicePoller> {
