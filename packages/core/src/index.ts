@@ -1,6 +1,7 @@
 export { backoffMs } from './runtime/backoff.ts';
 export {
   ConflictError,
+  CredentialNotSetError,
   DuplicateMachineError,
   HostUnitError,
   InvalidInputError,
@@ -73,7 +74,7 @@ export type {
 export type { Capacity, Loss, Machine, MachineSettings, Metadata } from './model/machine.ts';
 export type { DesiredState, MachineCounts, Origin, Revision, Unit } from './model/unit.ts';
 export { waitsForRestart } from './model/unit-state.ts';
-export type { UnitState } from './model/unit-state.ts';
+export type { ProblemDetails, UnitState } from './model/unit-state.ts';
 export type { AgentRegistry, AgentSnapshot, StateReport } from './interfaces/agent-registry.ts';
 export type {
   ByUnitAndMachine,

@@ -23,6 +23,7 @@ afterEach(() => cluster.stop());
 const installed = (): string | undefined => machine.credentials.installed.get('db');
 const pass = (ms: number): Promise<void> => cluster.clock.advance(ms);
 const problem = async (): Promise<unknown> => (await cluster.states('a.service'))[0]?.problem;
+const stateOf = async (unit: string): Promise<unknown> => (await cluster.states(unit))[0];
 
 async function launch(text = service()): Promise<void> {
   await cluster.setCredential('db', 'one');
@@ -59,6 +60,8 @@ test('a timer waits for the credential of its service', async () => {
   await cluster.write('a.timer', '[Timer]\nOnCalendar=daily\n');
   await pass(35_000);
   expect(await machine.up()).toEqual([]);
+  expect(await stateOf('a.service')).toHaveProperty('problemDetails.credential', 'db');
+  expect(await stateOf('a.timer')).not.toHaveProperty('problemDetails');
   await cluster.setCredential('db', 'one');
   expect([await machine.up(), installed()]).toEqual([['a.timer'], 'one']);
 });
@@ -78,6 +81,7 @@ test('a unit runs on with its credential if its new file names one that is not s
   await launch();
   await cluster.write('a.service', service('LoadCredential=new'));
   expect(await problem()).toMatch(/^new is not set.* It runs on as it was$/);
+  expect(await stateOf('a.service')).toHaveProperty('problemDetails.credential', 'new');
   expect([jobs, installed()]).toEqual([['start one'], 'one']);
   await cluster.write('a.service', service('LoadCredential=new'), 'loaded');
   expect(await machine.up()).toEqual([]);

@@ -306,15 +306,19 @@ function changedUnits({ cluster }: MovingCluster): string[] {
   return cluster.plan().changes.map(({ unit }) => unit);
 }
 
+const notSet = (credential: string) =>
+  ({ problemDetails: { code: 'credential-not-set', credential } }) as const;
+
 test.each([
-  ['other is not set: musterctl credential set other', ['b.service']],
-  ['key is not set: musterctl credential set key', []],
-  ['the disk is full', []],
-])('after a unit was not started because "%s", the turn goes to %j', (problem, next) => {
+  [notSet('other'), ['b.service']],
+  [notSet('key'), []],
+  [{}, []],
+])('after a unit was not started with %j, the turn goes to %j', (details, next) => {
   const world = start(unrelated, textOf('', 'LoadCredential=other'));
   set(world);
   world.lead();
-  world.cluster.state('a.service', world.copies('a.service').join(), 'inactive', { problem });
+  const state = { problem: 'any words', ...details };
+  world.cluster.state('a.service', world.copies('a.service').join(), 'inactive', state);
   expect(changedUnits(world)).toEqual(next);
 });
 

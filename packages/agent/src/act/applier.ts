@@ -1,4 +1,5 @@
 import {
+  CredentialNotSetError,
   HostUnitError,
   MusterError,
   SystemdUnavailableError,
@@ -339,7 +340,11 @@ export class Applier {
     // An outage is not a problem of the unit.
     if (!isOutage) {
       const text = error instanceof Error ? error.message : String(error);
-      this.#problems.set(task.unit, { text, revision: task.revision });
+      const details =
+        error instanceof CredentialNotSetError
+          ? { code: error.code, credential: error.credential }
+          : undefined;
+      this.#problems.set(task.unit, { text, details, revision: task.revision });
     }
     log.warn(
       { err: error, unit: task.unit, reason: task.reason, delayMs },

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { ReconcileLoop } from '@muster/core';
+import { CredentialNotSetError, ReconcileLoop } from '@muster/core';
 import type {
   AgentRegistry,
   Credential,
@@ -84,7 +84,7 @@ export class CredentialKeeper {
       if ((await this.#values.installed(name)) !== null || isOptional) continue;
       if (!isPath && (await this.#options.files.hostHas(name))) continue;
       if (isOffline) throw new Error(`this machine has no copy of the credential ${name}`);
-      throw new Error(`${name} is not set: musterctl credential set ${name}`);
+      throw new CredentialNotSetError(name);
     }
     return revision;
   }

@@ -1,4 +1,4 @@
-import { StoreUnavailableError } from '@muster/core';
+import { CredentialNotSetError, StoreUnavailableError } from '@muster/core';
 import { isUp } from './plan.ts';
 import type { UnitInput, UnitTask } from './plan.ts';
 import { readDependencies } from './unit-options.ts';
@@ -106,5 +106,8 @@ function onlyResume(task: UnitTask): UnitTask {
 
 function withOutcome(error: Error, { loaded, fileHash }: UnitInput): Error {
   if (error instanceof StoreUnavailableError || fileHash === null || !isUp(loaded)) return error;
-  return new Error(`${error.message}. It runs on as it was`);
+  const message = `${error.message}. It runs on as it was`;
+  return error instanceof CredentialNotSetError
+    ? new CredentialNotSetError(error.credential, message)
+    : new Error(message);
 }

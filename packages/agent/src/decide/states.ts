@@ -1,5 +1,5 @@
 import { waitsForRestart } from '@muster/core';
-import type { ProcessExit, StateReport, UnitRun } from '@muster/core';
+import type { ProblemDetails, ProcessExit, StateReport, UnitRun } from '@muster/core';
 import { isUp } from './plan.ts';
 import type { UnitInput } from './plan.ts';
 
@@ -7,6 +7,7 @@ import type { UnitInput } from './plan.ts';
 export interface Problem {
   /** One sentence. */
   readonly text: string;
+  readonly details?: ProblemDetails | undefined;
   /** Mod revision of that assignment. The problem does not count for a later one. */
   readonly revision: number;
   /** systemd could not stop the unit. */
@@ -42,6 +43,7 @@ export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
   const { previous, run, pulling } = evidence;
   const activeState = loaded?.activeState ?? 'inactive';
   const invocationId = run === null ? (previous?.invocationId ?? null) : run.invocationId;
+  const problemDetails = evidence.problem?.details;
   const exit = deriveExit(loaded, evidence);
   const flaps = evidence.flapping !== null && activeState !== 'failed';
   const isSame = previous?.activeState === activeState && previous.invocationId === invocationId;
@@ -57,6 +59,7 @@ export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
     invocationId,
     hash: checkpoint?.hash ?? assignment?.hash ?? '',
     answers: deriveAnswers(input, evidence),
+    ...(problemDetails === undefined ? {} : { problemDetails }),
     ...(exit === null ? {} : { exit }),
     ...(flaps ? { flapping: evidence.flapping } : {}),
     // Further attempts after a failure are not reported, because each would cost two writes.

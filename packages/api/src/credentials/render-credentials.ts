@@ -53,9 +53,9 @@ function afterTurn(copy: Assignment, state: UnitState | undefined, credential: s
   if (!doesAnswer(state, copy)) return { state: 'restarting', reason: problem };
   const { activeState, subState } = state;
   // A unit that needs several credentials waits until all are set, which is no fault of this one.
-  const unset = /^(\S+) is not set: /.exec(problem ?? '')?.[1];
-  if (unset !== undefined)
-    return { state: unset === credential ? 'restarting' : 'skipped', reason: problem };
+  const details = state.problemDetails;
+  if (details?.code === 'credential-not-set')
+    return { state: details.credential === credential ? 'restarting' : 'skipped', reason: problem };
   const failure = waitsForRestart(subState)
     ? `it ended (${failureStatus(state) ?? subState})`
     : failureOf(state);

@@ -168,6 +168,7 @@ function renderState(
     flapping,
     ...(state.pulling === undefined ? {} : { pulling: state.pulling }),
     problem,
+    ...(state.problemDetails === undefined ? {} : { problemDetails: state.problemDetails }),
     failure: failurePhrase(state, failures),
     since,
     hash,

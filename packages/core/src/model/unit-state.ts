@@ -33,6 +33,8 @@ export interface UnitState {
   readonly pulling?: string;
   /** One sentence: why muster refused or failed to carry out the assignment. null if it did not. */
   readonly problem: string | null;
+  /** Absent if there is no problem, or it has no code. */
+  readonly problemDetails?: ProblemDetails;
   /** When the agent first saw the present active state, in ms since the epoch. */
   readonly since: number;
   readonly bootId: string;
@@ -47,6 +49,15 @@ export interface UnitState {
    */
   readonly answers: Revision;
   readonly modRevision: Revision;
+}
+
+/**
+ * An agent's problem in the form that programs read. Only the problems that a program has to tell
+ * apart have a code. `credential-not-set`: the unit is not started until `credential` is set.
+ */
+export interface ProblemDetails {
+  readonly code: 'credential-not-set';
+  readonly credential: string;
 }
 
 /** Returns whether a service in this sub-state has ended and waits for systemd to start it again. */

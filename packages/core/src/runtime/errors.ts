@@ -53,6 +53,21 @@ export class ConflictError extends MusterError {
   readonly code = 'conflict';
 }
 
+/** A unit cannot start, because it needs a credential that the cluster does not have. */
+export class CredentialNotSetError extends MusterError {
+  readonly code = 'credential-not-set' as const;
+  readonly credential: string;
+
+  /** The message has to begin with `NAME is not set: `, which older leaders look for. */
+  constructor(
+    credential: string,
+    message = `${credential} is not set: musterctl credential set ${credential}`,
+  ) {
+    super(message);
+    this.credential = credential;
+  }
+}
+
 /** etcd did not answer in time. The caller must not treat this as an empty answer. */
 export class StoreUnavailableError extends MusterError {
   readonly code: string = 'store-unavailable';

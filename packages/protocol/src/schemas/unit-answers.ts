@@ -92,6 +92,15 @@ export const stateAnswer = Type.Object(
     problem: nullable(Type.String(), {
       description: 'Why muster could not carry out the assignment. null: it could.',
     }),
+    problemDetails: Type.Optional(
+      Type.Object(
+        {
+          code: words(['credential-not-set'], { description: 'Later versions may add codes.' }),
+          credential: Type.String({ description: 'The credential that the unit waits for.' }),
+        },
+        { description: '`problem` for programs. Absent if the problem has no code.' },
+      ),
+    ),
     failure: nullable(Type.String(), {
       description: 'Everything that is wrong, in one phrase for people. null: nothing is.',
     }),

@@ -227,6 +227,27 @@ test('how a service failed is kept; states from before that are read as well', (
   expect(parsed.type).toBe('parsed');
 });
 
+const notSet = 'db is not set: musterctl credential set db';
+const lacksDb = { code: 'credential-not-set', credential: 'db' };
+
+test.each([
+  ['with a code', { problem: 'any words', problemDetails: lacksDb }, lacksDb],
+  ['of an older agent', { problem: notSet }, lacksDb],
+  [
+    'of an older agent, about another unit',
+    { problem: `it needs a.service: ${notSet}` },
+    undefined,
+  ],
+  ['with a later code', { problem: notSet, problemDetails: { code: 'later' } }, undefined],
+])('a problem %s is read', (_, fields, details) => {
+  const value = JSON.stringify({
+    ...JSON.parse(codec.encodeState(report('x.service'))),
+    ...fields,
+  });
+  const parsed = codec.parseState(at, stored(value));
+  expect(parsed.type === 'parsed' && parsed.record.problemDetails).toEqual(details);
+});
+
 test('where a unit failed is kept, also while it is on no machine', () => {
   const failures = { attempts: 2, machines: ['m1', 'm2'], unitRevision: 5 };
   const value = codec.encodePlacement({ unit: 'x.service', machines: [], failures }, 'n');

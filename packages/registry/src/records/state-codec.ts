@@ -16,6 +16,7 @@ export function encodeState(s: StateReport): string {
     flapping: s.flapping,
     pulling: s.pulling,
     problem,
+    problemDetails: s.problemDetails,
     since,
     bootId,
     invocationId,
@@ -44,7 +45,8 @@ export function parseState(
     modRevision: stored.modRevision,
     ...readExit(f.optionalObject('exit')),
     ...readFlapping(f.optionalCount('flapping')),
-    ...readPulling(f.optionalText('pulling')),
+    ...f.optionalTexts('pulling'),
+    ...readProblemDetails(f),
   }));
 }
 
@@ -57,6 +59,16 @@ function readFlapping(flapping: number | undefined): Pick<UnitState, 'flapping'>
   return flapping === undefined ? {} : { flapping };
 }
 
-function readPulling(pulling: string | undefined): Pick<UnitState, 'pulling'> {
-  return pulling === undefined ? {} : { pulling };
+/**
+ * Older agents report only the sentence, so this is the one place where muster parses one. A code
+ * that only a newer version knows is left out.
+ */
+function readProblemDetails(f: Fields): Pick<UnitState, 'problemDetails'> {
+  const problem = f.textOrNull('problem');
+  if (problem === null) return {};
+  const code = 'credential-not-set';
+  const details = f.optionalObject('problemDetails');
+  if (details !== undefined && details.text('code') !== code) return {};
+  const credential = details?.text('credential') ?? /^(\S+) is not set: /.exec(problem)?.[1];
+  return credential === undefined ? {} : { problemDetails: { code, credential } };
 }

@@ -255,10 +255,10 @@ class Decision {
 
 /** Whether the agent does not start the copy until a credential is set. It has tried no value. */
 function lacksCredential(model: Model, copy: Assignment): boolean {
-  const problem = answeringState(model, copy.unit, copy.machine)?.problem ?? '';
-  return credentialsOf(model, copy).some(
-    (name) => !model.snapshot.credentials.has(name) && problem.startsWith(`${name} is not set: `),
-  );
+  const details = answeringState(model, copy.unit, copy.machine)?.problemDetails;
+  if (details?.code !== 'credential-not-set') return false;
+  const name = details.credential;
+  return credentialsOf(model, copy).includes(name) && !model.snapshot.credentials.has(name);
 }
 
 /**
