@@ -1,9 +1,10 @@
 import { ConflictError, NotFoundError } from '@muster/core';
-import type { Clock, Holder, UnitRegistry } from '@muster/core';
+import type { Holder } from '@muster/core';
 import type { HolderBody, NewTokenBody, TokenBody } from '@muster/protocol';
 import { createToken, renderToken, tokenId } from '@muster/trust';
 import type { TimedOrigin } from '@muster/trust';
 import { noteForAudit } from '../http/audit.ts';
+import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
@@ -20,22 +21,18 @@ import { JoinLimits } from './join-limits.ts';
 import type { accessOperations } from './operations.ts';
 import { revokeCertificates } from './revoke.ts';
 
-interface AccessContext {
-  readonly access?: ClusterAccess;
-  readonly units: UnitRegistry;
-  readonly self: { readonly machineId: string; readonly hostname: string };
-  readonly clock: Clock;
-}
-
 type Action = (exchange: Exchange, access: ClusterAccess, origin: TimedOrigin) => Promise<unknown>;
 
-export function accessHandlers(context: AccessContext): HandlersOf<typeof accessOperations> {
+export function accessHandlers(
+  context: ApiContext,
+  own?: ClusterAccess,
+): HandlersOf<typeof accessOperations> {
   const { units, self, clock } = context;
   const limits = new JoinLimits(clock);
   const answer = (status: number, action: Action) => async (exchange: Exchange) => {
     const at = clock.now();
     const origin = { ...originOf(exchange.req, self.hostname, at), at };
-    sendJson(exchange.res, status, await action(exchange, accessOfServer(context), origin));
+    sendJson(exchange.res, status, await action(exchange, accessOfServer(own), origin));
   };
   return {
     '/v1/join': {
@@ -73,7 +70,7 @@ export function accessHandlers(context: AccessContext): HandlersOf<typeof access
   };
 }
 
-function accessOfServer({ access }: AccessContext): ClusterAccess {
+function accessOfServer(access?: ClusterAccess): ClusterAccess {
   if (access?.role === 'server') return access;
   if (access !== undefined) throw new HttpError(403, 'forbidden', onWorker);
   const message =

@@ -3,7 +3,6 @@ import type { Operations } from '../v1/openapi.ts';
 
 const errors = ['no-authority', 'conflict', 'store-full'] as const;
 
-/** The routes about tokens and certificates. `handlers.ts` answers them. */
 export const accessOperations = {
   '/v1/join': {
     POST: {

@@ -1,7 +1,7 @@
-import type { Clock, Origin, UnitRegistry } from '@muster/core';
 import type { PolicyBody, PolicyPatch } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 import { renderPolicy } from '../render/policy.ts';
+import type { Writer } from '../http/context.ts';
 
 /** How often to try again when another client has changed the policy in the meantime. */
 const maxAttempts = 5;
@@ -11,19 +11,7 @@ const maxAttempts = 5;
  * @throws {HttpError} 409 when other clients keep changing it; nothing was written then
  */
 export async function writePolicy(
-  {
-    units,
-    clock,
-    origin,
-    signal,
-  }: {
-    readonly units: UnitRegistry;
-    readonly clock: Clock;
-    /** Who sent the request. */
-    readonly origin: Origin;
-    /** Aborts when the client disconnects. */
-    readonly signal: AbortSignal;
-  },
+  { units, clock, origin, signal }: Writer,
   patch: PolicyPatch,
 ): Promise<PolicyBody> {
   const view = await units.cluster();

@@ -1,25 +1,8 @@
-import type {
-  Clock,
-  ClusterSnapshot,
-  Explainer,
-  Origin,
-  Rebalance,
-  Revision,
-  UnitRegistry,
-} from '@muster/core';
+import type { ClusterSnapshot, Rebalance, Revision } from '@muster/core';
 import type { RebalanceBegunBody, RebalanceRequest, RebalanceStoppedBody } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 import { renderRebalance } from '../render/policy.ts';
-
-export interface RebalanceWriter {
-  readonly units: UnitRegistry;
-  readonly explainer: Explainer;
-  readonly clock: Clock;
-  /** Who sent the request. */
-  readonly origin: Origin;
-  /** Aborts when the client disconnects. */
-  readonly signal: AbortSignal;
-}
+import type { PlanningWriter } from '../http/context.ts';
 
 /** How often to try again when another client has changed the record in the meantime. */
 const maxAttempts = 5;
@@ -29,7 +12,7 @@ const maxAttempts = 5;
  * @throws {HttpError} 409 when a rebalance is under way, or something prevents moves now
  */
 export async function beginRebalance(
-  writer: RebalanceWriter,
+  writer: PlanningWriter,
   { limit = null, atOnce = 1 }: RebalanceRequest,
 ): Promise<RebalanceBegunBody> {
   const { explainer, origin } = writer;
@@ -51,7 +34,7 @@ export async function beginRebalance(
 }
 
 /** Asks the leader to begin no more moves. Deletes the record of a rebalance that has failed. */
-export function stopRebalance(writer: RebalanceWriter): Promise<RebalanceStoppedBody> {
+export function stopRebalance(writer: PlanningWriter): Promise<RebalanceStoppedBody> {
   return withRetries(writer, async ({ rebalance, revision }, write) => {
     if (rebalance === null) return { revision, result: 'none' };
     if (rebalance.end?.type === 'stopped') return { revision, result: 'ending' };
@@ -72,7 +55,7 @@ type Write = (record: Omit<Rebalance, 'modRevision'> | null) => Promise<Revision
  *   with a newer snapshot.
  */
 async function withRetries<T>(
-  { units, clock, signal }: Pick<RebalanceWriter, 'units' | 'clock' | 'signal'>,
+  { units, clock, signal }: PlanningWriter,
   act: (snapshot: ClusterSnapshot, write: Write) => Promise<T | null>,
 ): Promise<T> {
   const view = await units.cluster();

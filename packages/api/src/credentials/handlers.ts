@@ -1,10 +1,11 @@
 import { InvalidInputError, maxCredentialBytes } from '@muster/core';
-import type { Clock, ClusterSnapshot, Explainer, UnitRegistry } from '@muster/core';
+import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { credentialName, credentialRequest } from '@muster/protocol/schemas/discovery-schemas';
+import { writerOf } from '../http/context.ts';
+import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { originOf } from '../http/origin.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { answersFrom } from '../lists/answer-list.ts';
@@ -14,24 +15,17 @@ import type { credentialOperations } from './operations.ts';
 import { renderCredentials, renderRestarts } from './render-credentials.ts';
 import { notSet, removeCredential, setCredential } from './write-credential.ts';
 
-interface Context {
-  readonly units: UnitRegistry;
-  readonly explainer: Explainer;
-  readonly self: { readonly hostname: string };
-  readonly clock: Clock;
-}
-
 const catchUpMs = 5000;
 
-export function credentialHandlers(context: Context): HandlersOf<typeof credentialOperations> {
-  const { units, explainer, self, clock } = context;
+export function credentialHandlers(context: ApiContext): HandlersOf<typeof credentialOperations> {
+  const { units, explainer } = context;
   const { list } = answersFrom(context);
   return {
     '/v1/credentials': { GET: list(renderCredentials) },
     '/v1/credentials/{credential}': {
       GET: (exchange) => getValue(exchange, units),
       PUT: async (exchange) => {
-        const origin = originOf(exchange.req, self.hostname, clock.now());
+        const { origin } = writerOf(exchange, context);
         const write = { ...(await readValue(exchange)), name: nameIn(exchange), origin };
         sendJson(exchange.res, 200, await setCredential(units, write));
       },

@@ -1,13 +1,12 @@
 import { maxMoves, movesUnderWay, NotFoundError, parseUnitName } from '@muster/core';
-import type { ClusterSnapshot, Explainer } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core';
 import type { MoveBegunBody, MoveRequest } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
-import type { MaintenanceWriter } from './write-maintenance.ts';
+import type { PlanningWriter } from '../http/context.ts';
 import { isAbsent } from '../render/absent-machines.ts';
 import { isSticky } from '../units/sticky-files.ts';
 
-type Writer = MaintenanceWriter & { readonly explainer: Explainer };
 type Wish = MoveRequest & { readonly name: string };
 
 /** How often to try again when the leader has changed the record in the meantime. */
@@ -19,7 +18,7 @@ const maxAttempts = 10;
  * @throws {HttpError} 409 when it cannot be moved there now; nothing was written then
  */
 export async function moveUnit(
-  writer: Writer,
+  writer: PlanningWriter,
   name: string,
   machine: string,
   consent: Pick<MoveRequest, 'leaveData'> = {},
@@ -38,7 +37,7 @@ export async function moveUnit(
 
 /** Returns null if somebody else was faster, as `writeHome` does. */
 async function writeMove(
-  { units: registry, explainer, origin: { by } }: Writer,
+  { units: registry, explainer, origin: { by } }: PlanningWriter,
   snapshot: ClusterSnapshot,
   wish: Wish,
 ): Promise<MoveBegunBody | null> {
@@ -70,7 +69,7 @@ async function writeMove(
 
 /** No copy has to be moved. The leader places the unit at its home, now or when it is started. */
 async function writeHome(
-  { units: registry, origin }: Writer,
+  { units: registry, origin }: PlanningWriter,
   snapshot: ClusterSnapshot,
   wish: Wish,
 ): Promise<MoveBegunBody | null> {

@@ -3,7 +3,7 @@ import type { ClusterSnapshot, Maintenance } from '@muster/core';
 import type { CordonBody, CordonRequest } from '@muster/protocol';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { writeMaintenance } from './write-maintenance.ts';
-import type { MaintenanceWriter } from './write-maintenance.ts';
+import type { Writer } from '../http/context.ts';
 
 /**
  * Makes a machine take no new units, or take them again. A second cordon replaces the first one.
@@ -12,7 +12,7 @@ import type { MaintenanceWriter } from './write-maintenance.ts';
  *   changing it; nothing was written then
  */
 export async function writeCordon(
-  writer: MaintenanceWriter,
+  writer: Writer,
   machine: string,
   request: CordonRequest | null,
 ): Promise<CordonBody> {

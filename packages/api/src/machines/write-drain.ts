@@ -3,7 +3,7 @@ import type { DrainBegunBody, DrainRequest } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { writeMaintenance } from './write-maintenance.ts';
-import type { MaintenanceWriter } from './write-maintenance.ts';
+import type { Writer } from '../http/context.ts';
 
 /**
  * Has a machine drained by the leader. If it is drained already, units that have stayed are tried
@@ -11,7 +11,7 @@ import type { MaintenanceWriter } from './write-maintenance.ts';
  * @throws {HttpError} 409 as `writeMaintenance` and `assertHeeded` do
  */
 export async function writeDrain(
-  writer: MaintenanceWriter,
+  writer: Writer,
   machine: string,
   { force = false }: DrainRequest,
 ): Promise<DrainBegunBody> {

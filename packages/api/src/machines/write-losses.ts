@@ -1,24 +1,9 @@
-import type {
-  Clock,
-  ClusterSnapshot,
-  ClusterView,
-  Origin,
-  Revision,
-  UnitRegistry,
-} from '@muster/core';
+import type { ClusterSnapshot, ClusterView, Revision } from '@muster/core';
 import type { ForgottenBody, LossesAcceptedBody } from '@muster/protocol';
 import { isAbsent, unitsAssignedTo } from '../render/absent-machines.ts';
 import { HttpError } from '../http/http-error.ts';
 import { homesOn } from './homes.ts';
-
-export interface LossWriter {
-  readonly units: UnitRegistry;
-  readonly clock: Clock;
-  /** Who sent the request. */
-  readonly origin: Origin;
-  /** Aborts when the client disconnects. */
-  readonly signal: AbortSignal;
-}
+import type { Writer } from '../http/context.ts';
 
 /** How often to try again when another client has changed the record in the meantime. */
 const maxAttempts = 5;
@@ -31,7 +16,7 @@ const catchUpMs = 5_000;
  * of a machine that is present is `present`, and nothing is written for it.
  */
 export async function acceptLosses(
-  writer: LossWriter,
+  writer: Writer,
   machines: readonly string[],
 ): Promise<LossesAcceptedBody> {
   const results: LossesAcceptedBody['machines'][number][] = [];
@@ -52,7 +37,7 @@ export async function acceptLosses(
  * @throws {HttpError} 409 when the machine is present, or returns before it is forgotten
  */
 export async function forgetMachine(
-  writer: LossWriter,
+  writer: Writer,
   machine: string,
   { dropsHomes = false } = {},
 ): Promise<ForgottenBody> {
@@ -72,7 +57,7 @@ export async function forgetMachine(
 
 /** Lets sticky units begin elsewhere. If musterd dies before, they wait for another request. */
 async function removeHomes(
-  { units, clock, signal }: LossWriter,
+  { units, clock, signal }: Writer,
   view: ClusterView,
   machine: string,
 ): Promise<void> {
@@ -98,7 +83,7 @@ interface AcceptedLoss {
 }
 
 async function acceptLoss(
-  { units, clock, origin, signal }: LossWriter,
+  { units, clock, origin, signal }: Writer,
   machine: string,
   isForgotten: boolean,
 ): Promise<AcceptedLoss> {
@@ -138,7 +123,7 @@ function isKnown(snapshot: ClusterSnapshot, machine: string): boolean {
 async function untilLossIsRemoved(
   view: ClusterView,
   machine: string,
-  { clock, signal }: Pick<LossWriter, 'clock' | 'signal'>,
+  { clock, signal }: Pick<Writer, 'clock' | 'signal'>,
 ): Promise<void> {
   const over = new AbortController();
   const stop = (): void => over.abort();

@@ -1,14 +1,6 @@
-import type { Clock, ClusterSnapshot, Maintenance, Origin, UnitRegistry } from '@muster/core';
+import type { ClusterSnapshot, Maintenance } from '@muster/core';
 import { HttpError } from '../http/http-error.ts';
-
-export interface MaintenanceWriter {
-  readonly units: UnitRegistry;
-  readonly clock: Clock;
-  /** The sender of the request. */
-  readonly origin: Origin;
-  /** Aborts when the client disconnects. */
-  readonly signal: AbortSignal;
-}
+import type { Writer } from '../http/context.ts';
 
 type Content = Omit<Maintenance, 'machine' | 'modRevision'>;
 
@@ -22,7 +14,7 @@ const maxAttempts = 5;
  * @throws {HttpError} 409 when others keep changing the record; nothing was written then
  */
 export async function writeMaintenance(
-  { units, clock, signal }: MaintenanceWriter,
+  { units, clock, signal }: Writer,
   machine: string,
   change: (stored: Maintenance | undefined, snapshot: ClusterSnapshot) => Content | null,
 ): Promise<{ readonly snapshot: ClusterSnapshot; readonly revision: number }> {

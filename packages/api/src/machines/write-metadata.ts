@@ -1,16 +1,8 @@
 import { InvalidInputError } from '@muster/core';
-import type { Clock, ClusterSnapshot, Origin, Revision, UnitRegistry } from '@muster/core';
+import type { ClusterSnapshot, Revision } from '@muster/core';
 import { patchMetadata } from '@muster/protocol/schemas/metadata';
 import { HttpError } from '../http/http-error.ts';
-
-export interface MetadataWriter {
-  readonly units: UnitRegistry;
-  readonly clock: Clock;
-  /** Who sent the request. */
-  readonly origin: Origin;
-  /** Aborts when the client disconnects. */
-  readonly signal: AbortSignal;
-}
+import type { Writer } from '../http/context.ts';
 
 export interface WrittenMetadata {
   /** All metadata that operators have set. null hides a key of the machine's own configuration. */
@@ -50,7 +42,7 @@ export function metadataAfter(
  * @throws {HttpError} 409 when other clients keep changing it; nothing was written then
  */
 export async function writeMetadata(
-  { units, clock, origin, signal }: MetadataWriter,
+  { units, clock, origin, signal }: Writer,
   id: string,
   patch: ReadonlyMap<string, string | null>,
 ): Promise<WrittenMetadata> {

@@ -1,23 +1,22 @@
 import { projectName, projectRequest } from '@muster/protocol/schemas/project-schemas';
+import { writerOf } from '../http/context.ts';
+import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { originOf } from '../http/origin.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
-import type { ExplainOptions } from '../units/explain-units.ts';
 import { answersFrom } from '../lists/answer-list.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { applyProject, planProject } from './apply-project.ts';
 import type { projectOperations } from './operations.ts';
 import { renderProjects, renderRevisions, renderRollout } from './render-projects.ts';
 
-export function projectHandlers(context: ExplainOptions): HandlersOf<typeof projectOperations> {
-  const { units, explainer, self, clock } = context;
+export function projectHandlers(context: ApiContext): HandlersOf<typeof projectOperations> {
+  const { explainer } = context;
   const { list } = answersFrom(context);
   const read = async (exchange: Exchange): Promise<Parameters<typeof applyProject>> => {
     const request = checkBody(projectRequest, await readJson(exchange));
-    const origin = originOf(exchange.req, self.hostname, clock.now());
-    return [{ units, explainer, origin }, nameIn(exchange), request];
+    return [writerOf(exchange, context), nameIn(exchange), request];
   };
   return {
     '/v1/projects': { GET: list((snapshot) => renderProjects(snapshot, explainer)) },

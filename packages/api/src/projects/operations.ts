@@ -12,7 +12,6 @@ const planErrors = [
   'unit-file-syntax',
 ] as const;
 
-/** The routes about projects. `handlers.ts` answers them. */
 export const projectOperations = {
   '/v1/projects': {
     GET: {

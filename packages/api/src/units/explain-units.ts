@@ -1,6 +1,7 @@
 import { closestWithin, NotFoundError } from '@muster/core';
-import type { Clock, ClusterSnapshot, Explainer, Explanation, UnitRegistry } from '@muster/core';
+import type { ClusterSnapshot, Explanation } from '@muster/core';
 import type { ExplanationBody, UnitsPlannedBody } from '@muster/protocol';
+import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { silenceOf, snapshotFor } from '../lists/list-snapshot.ts';
@@ -9,17 +10,10 @@ import { readPlanRequest, readUnitName } from '../v1/read-request.ts';
 import { readJson } from '../http/request-body.ts';
 import { dryRunUnits } from './write-units.ts';
 
-export interface ExplainOptions {
-  readonly units: UnitRegistry;
-  readonly explainer: Explainer;
-  readonly self: { readonly hostname: string };
-  readonly clock: Clock;
-}
-
 /** Every musterd can answer this from its own snapshot, even if there is no leader. */
 export async function getExplanation(
   exchange: Exchange,
-  { units, explainer, clock }: ExplainOptions,
+  { units, explainer, clock }: ApiContext,
 ): Promise<void> {
   const name = readUnitName(exchange.params['name'] ?? '');
   const snapshot = await snapshotFor(exchange, { units, clock });
@@ -32,7 +26,7 @@ export async function getExplanation(
 /** Answers what a write would do, without writing. */
 export async function postPlan(
   exchange: Exchange,
-  { units: registry, explainer, self, clock }: ExplainOptions,
+  { units: registry, explainer, self, clock }: ApiContext,
 ): Promise<void> {
   const { req, res } = exchange;
   const { units: requests, destroy } = readPlanRequest(await readJson(exchange));

@@ -1,14 +1,13 @@
-import type { ClusterSnapshot, EtcdMembers } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core';
 import type { GroupPatch } from '@muster/protocol';
 import { groupName, groupPatch } from '@muster/protocol/schemas/update-schemas';
+import { writerOf } from '../http/context.ts';
+import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { originOf } from '../http/origin.ts';
 import { readJson } from '../http/request-body.ts';
 import { toJson } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
-import type { MaintenanceWriter } from '../machines/write-maintenance.ts';
-import type { ExplainOptions } from '../units/explain-units.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { silenceOf, snapshotFor } from '../lists/list-snapshot.ts';
 import { readDrainRequest, readMachineId } from '../v1/read-request.ts';
@@ -18,23 +17,19 @@ import { renderUpdates } from './render-updates.ts';
 import { writeUpdateGroup } from './write-group.ts';
 import { writeReboot } from './write-reboot.ts';
 
-export function updateHandlers(
-  context: ExplainOptions & { readonly members?: EtcdMembers },
-): HandlersOf<typeof updateOperations> {
-  const { units, explainer, self, clock } = context;
-  const writerOf = ({ req, signal }: Exchange): MaintenanceWriter => {
-    return { units, clock, signal, origin: originOf(req, self.hostname, clock.now()) };
-  };
+export function updateHandlers(context: ApiContext): HandlersOf<typeof updateOperations> {
+  const { units, explainer, clock } = context;
+  const writer = (exchange: Exchange) => writerOf(exchange, context);
   const changeGroup = async (exchange: Exchange, patch: GroupPatch | null): Promise<void> => {
     const name = checkBody(groupName, exchange.params['group'], 'the name of a group');
-    sendJson(exchange.res, 200, await writeUpdateGroup(writerOf(exchange), name, patch));
+    sendJson(exchange.res, 200, await writeUpdateGroup(writer(exchange), name, patch));
   };
   return {
     '/v1/machines/{id}/reboot': {
       PUT: async (exchange) => {
         const machine = readMachineId(exchange.params['id'] ?? '');
         const request = readDrainRequest(await readJson(exchange));
-        sendJson(exchange.res, 202, await writeReboot(writerOf(exchange), machine, request));
+        sendJson(exchange.res, 202, await writeReboot(writer(exchange), machine, request));
       },
     },
     '/v1/updates': {

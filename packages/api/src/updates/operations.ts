@@ -3,7 +3,6 @@ import { drainRequest } from '@muster/protocol/schemas/requests';
 import type { Operations } from '../v1/openapi.ts';
 import * as updates from '@muster/protocol/schemas/update-schemas';
 
-/** The routes about reboots. `handlers.ts` answers them. */
 export const updateOperations = {
   '/v1/machines/{id}/reboot': {
     PUT: {

@@ -4,7 +4,7 @@ import type { GroupPatch } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { GroupWrittenBody } from '@muster/protocol/schemas/update-schemas';
 import { HttpError } from '../http/http-error.ts';
-import type { MaintenanceWriter } from '../machines/write-maintenance.ts';
+import type { Writer } from '../http/context.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { renderGroup } from './render-updates.ts';
 
@@ -12,7 +12,7 @@ const maxAttempts = 5;
 
 /** @param patch - null turns the updates of the group off */
 export async function writeUpdateGroup(
-  { units, clock, signal, origin }: MaintenanceWriter,
+  { units, clock, signal, origin }: Writer,
   name: string,
   patch: GroupPatch | null,
 ): Promise<GroupWrittenBody> {

@@ -3,7 +3,7 @@ import type { MachineTask, RebootTask } from '@muster/core';
 import type { DrainRequest, RebootBegunBody } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 import { writeMaintenance } from '../machines/write-maintenance.ts';
-import type { MaintenanceWriter } from '../machines/write-maintenance.ts';
+import type { Writer } from '../http/context.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
 
 /**
@@ -11,7 +11,7 @@ import { assertHeeded } from '../http/assert-heeded.ts';
  * @throws {HttpError} 409 when the machine cannot be rebooted, or as `writeMaintenance` does
  */
 export async function writeReboot(
-  writer: MaintenanceWriter,
+  writer: Writer,
   id: string,
   { force = false }: DrainRequest,
 ): Promise<RebootBegunBody> {

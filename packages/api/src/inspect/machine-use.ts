@@ -1,25 +1,19 @@
-import type { Clock, UnitUse } from '@muster/core';
+import type { UnitUse } from '@muster/core';
 import type { MachineUseBody } from '@muster/protocol';
 import { sendJson, sendStream } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { findApi } from '../http/find-api.ts';
-import type { InspectOptions } from './inspect.ts';
+import type { ApiContext } from '../http/context.ts';
 import { readMachineId } from '../v1/read-request.ts';
-
-export interface UseOptions extends InspectOptions {
-  readonly clock: Clock;
-  /** Names of units that are assigned to this machine. */
-  readonly ownUnits: () => readonly string[];
-}
 
 /** CPU usage is the difference between two measurements that are this far apart. */
 const sampleMs = 500;
 
 /** Answers for this machine, or forwards the request to the machine in its path. */
-export async function getMachineUse(exchange: Exchange, options: UseOptions): Promise<void> {
+export async function getMachineUse(exchange: Exchange, options: ApiContext): Promise<void> {
   const machine = readMachineId(exchange.params['id'] ?? '');
-  if (machine === options.machineId) return getOwnUse(exchange, options);
-  const apiUrl = await findApi(machine, options.registry);
+  if (machine === options.self.machineId) return getOwnUse(exchange, options);
+  const apiUrl = await findApi(machine, options.units);
   const answer = await options.forward(apiUrl, '/v1/local/use', exchange.signal, machine);
   const { status, contentType } = answer;
   await sendStream(exchange, answer.body, { status, contentType, follow: false });
@@ -27,7 +21,7 @@ export async function getMachineUse(exchange: Exchange, options: UseOptions): Pr
 
 export async function getOwnUse(
   { res, signal }: Exchange,
-  { inspector, clock, machineId, ownUnits }: UseOptions,
+  { inspector, clock, self, ownUnits = () => [] }: ApiContext,
 ): Promise<void> {
   // The kernel also counts the units in a slice as usage of the slice.
   const units = ownUnits().filter((name) => !name.endsWith('.slice'));
@@ -36,7 +30,7 @@ export async function getOwnUse(
   await clock.sleep(sampleMs, signal);
   const after = await inspector.use(units);
   const ms = clock.monotonic() - from;
-  const body: MachineUseBody = { machine: machineId, ...totalUse(before, after, ms) };
+  const body: MachineUseBody = { machine: self.machineId, ...totalUse(before, after, ms) };
   sendJson(res, 200, body);
 }
 

@@ -2,17 +2,13 @@ import { NotFoundError } from '@muster/core';
 import type { Inspector, UnitRegistry } from '@muster/core';
 import { sendStream } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
-import type { Forwarder } from '../http/forwarder.ts';
+import type { ApiContext } from '../http/context.ts';
 import { findApi } from '../http/find-api.ts';
 import { HttpError } from '../http/http-error.ts';
 import { readJournalQuery, readMachineId, readUnitName } from '../v1/read-request.ts';
 import type { StreamLimit } from '../http/stream-limit.ts';
 
-export interface InspectOptions {
-  readonly registry: UnitRegistry;
-  readonly inspector: Inspector;
-  readonly machineId: string;
-  readonly forward: Forwarder;
+interface InspectOptions extends ApiContext {
   /** Limits how many journals are open, because each of them needs a process. */
   readonly journals: StreamLimit;
 }
@@ -29,9 +25,9 @@ export async function inspectUnit(
   const query = readJournalQuery(exchange.query);
   const requested = exchange.query.get('machine');
   const machine =
-    requested === null ? await findMachine(name, options.registry) : readMachineId(requested);
-  if (machine === options.machineId) return inspectHere(what, exchange, options);
-  const apiUrl = await findApi(machine, options.registry);
+    requested === null ? await findMachine(name, options.units) : readMachineId(requested);
+  if (machine === options.self.machineId) return inspectHere(what, exchange, options);
+  const apiUrl = await findApi(machine, options.units);
   const search = new URLSearchParams(exchange.query);
   search.delete('machine');
   const path = `/v1/local/units/${encodeURIComponent(name)}/${what}?${search.toString()}`;

@@ -1,0 +1,29 @@
+import type { VersionBody } from '@muster/protocol';
+import type { ApiContext } from '../http/context.ts';
+import { sendJson } from '../http/exchange.ts';
+import type { HandlersOf } from '../http/router.ts';
+import { buildOpenApi } from '../v1/openapi.ts';
+import type { Operations } from '../v1/openapi.ts';
+import type { aboutOperations } from './operations.ts';
+
+export function aboutHandlers(
+  { self, standing }: ApiContext,
+  all: Operations,
+): HandlersOf<typeof aboutOperations> {
+  const { version, machineId: machine, hostname } = self;
+  return {
+    '/v1/version': {
+      GET: async ({ res, caller: { role } }) => {
+        const body: VersionBody = {
+          version,
+          machine,
+          hostname,
+          ...(role === null ? {} : { role }),
+          ...(standing === undefined ? {} : { standing: standing() }),
+        };
+        sendJson(res, 200, body);
+      },
+    },
+    '/v1/openapi.json': { GET: async ({ res }) => sendJson(res, 200, buildOpenApi(all, version)) },
+  };
+}

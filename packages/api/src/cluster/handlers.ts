@@ -1,0 +1,48 @@
+import type { RebalancePlanBody, RebalanceStandingBody } from '@muster/protocol';
+import { writerOf } from '../http/context.ts';
+import type { ApiContext } from '../http/context.ts';
+import { sendJson } from '../http/exchange.ts';
+import { readJson } from '../http/request-body.ts';
+import type { HandlersOf } from '../http/router.ts';
+import { answersFrom } from '../lists/answer-list.ts';
+import { renderRebalance } from '../render/policy.ts';
+import { renderCluster } from '../render/render.ts';
+import { renderRolling } from '../render/rolling-changes.ts';
+import { readPolicyRequest, readRebalanceRequest } from '../v1/read-request.ts';
+import type { clusterOperations } from './operations.ts';
+import { writePolicy } from './write-policy.ts';
+import { beginRebalance, stopRebalance } from './write-rebalance.ts';
+
+export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterOperations> {
+  const { explainer, clock } = context;
+  const { list } = answersFrom(context);
+  return {
+    '/v1/cluster': {
+      GET: list((s) => ({
+        ...renderCluster(s),
+        ...renderRolling(s, explainer, clock.monotonic()),
+      })),
+      PATCH: async (exchange) => {
+        const patch = readPolicyRequest(await readJson(exchange));
+        sendJson(exchange.res, 200, await writePolicy(writerOf(exchange, context), patch));
+      },
+    },
+    '/v1/rebalance': {
+      GET: list((s): RebalanceStandingBody => {
+        return { revision: s.revision, rebalance: renderRebalance(s) };
+      }),
+      POST: async (exchange) => {
+        const request = readRebalanceRequest(await readJson(exchange));
+        const body = await beginRebalance(writerOf(exchange, context), request);
+        sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
+      },
+      DELETE: async (exchange) => {
+        const body = await stopRebalance(writerOf(exchange, context));
+        sendJson(exchange.res, body.result === 'ending' ? 202 : 200, body);
+      },
+    },
+    '/v1/rebalance/plan': {
+      GET: list((s): RebalancePlanBody => ({ revision: s.revision, ...explainer.rebalance(s) })),
+    },
+  };
+}

@@ -1,0 +1,48 @@
+import * as cluster from '@muster/protocol/schemas/cluster-answers';
+import { listQuery } from '@muster/protocol/schemas/queries';
+import * as requests from '@muster/protocol/schemas/requests';
+import type { Operations } from '../v1/openapi.ts';
+
+export const clusterOperations = {
+  '/v1/cluster': {
+    GET: {
+      roles: ['reader'],
+      summary: 'Leader, counts, settings and problems.',
+      query: listQuery,
+      answers: { 200: cluster.clusterAnswer },
+    },
+    PATCH: {
+      summary: 'Changes the settings that are named.',
+      body: requests.policyPatch,
+      answers: { 200: cluster.policyAnswer },
+      errors: ['conflict', 'store-full'],
+    },
+  },
+  '/v1/rebalance': {
+    GET: {
+      roles: ['reader'],
+      summary: 'The rebalance that is under way, or has failed.',
+      query: listQuery,
+      answers: { 200: cluster.rebalanceStatusAnswer },
+    },
+    POST: {
+      summary: 'Starts a rebalance (202).',
+      body: requests.rebalanceRequest,
+      answers: { 200: cluster.rebalanceBegunAnswer, 202: cluster.rebalanceBegunAnswer },
+      errors: ['conflict', 'not-now', 'store-full'],
+    },
+    DELETE: {
+      summary: 'Begins no more moves (202), or removes a failed rebalance.',
+      answers: { 200: cluster.rebalanceStoppedAnswer, 202: cluster.rebalanceStoppedAnswer },
+      errors: ['conflict', 'store-full'],
+    },
+  },
+  '/v1/rebalance/plan': {
+    GET: {
+      roles: ['reader'],
+      summary: 'The moves that a rebalance would make now.',
+      query: listQuery,
+      answers: { 200: cluster.rebalancePlanAnswer },
+    },
+  },
+} as const satisfies Operations;

@@ -1,0 +1,16 @@
+import { eventAnswer, eventsHeaders, eventsQuery } from '@muster/protocol/schemas/event-schemas';
+import type { Operations } from '../v1/openapi.ts';
+
+export const eventOperations = {
+  '/v1/events': {
+    GET: {
+      roles: ['reader'],
+      summary: 'What happened and what happens, as server-sent events.',
+      query: eventsQuery,
+      headers: eventsHeaders,
+      answers: { 200: eventAnswer },
+      contentType: 'text/event-stream; charset=utf-8',
+      errors: ['compacted', 'too-many-streams'],
+    },
+  },
+} as const satisfies Operations;

@@ -1,0 +1,52 @@
+import type {
+  Clock,
+  EtcdMembers,
+  Explainer,
+  Inspector,
+  Origin,
+  UnitLinter,
+  UnitRegistry,
+} from '@muster/core';
+import type { Exchange } from './exchange.ts';
+import type { Forwarder } from './forwarder.ts';
+import { originOf } from './origin.ts';
+
+/** The parts of musterd that the handlers of all features use. */
+export interface ApiContext {
+  readonly units: UnitRegistry;
+  readonly inspector: Inspector;
+  readonly explainer: Explainer;
+  /** Tells why a machine with a member of etcd is not rebooted; absent: that is not known. */
+  readonly members?: EtcdMembers;
+  /** Adds systemd's warnings about unit files; absent: there are only those of muster. */
+  readonly linter?: UnitLinter;
+  readonly self: {
+    readonly machineId: string;
+    readonly hostname: string;
+    readonly version: string;
+  };
+  readonly clock: Clock;
+  readonly forward: Forwarder;
+  /** Returns the status of this musterd in one line. */
+  readonly standing?: () => string;
+  /** Returns the names of the units that are assigned to this machine; absent: there are none. */
+  readonly ownUnits?: () => readonly string[];
+}
+
+/** The parts that a function needs to change the cluster for one request. */
+export interface Writer {
+  readonly units: UnitRegistry;
+  readonly clock: Clock;
+  /** The sender of the request. */
+  readonly origin: Origin;
+  /** Aborts when the client disconnects. */
+  readonly signal: AbortSignal;
+}
+
+/** A writer that asks the scheduler's rules before it writes. */
+export type PlanningWriter = Writer & { readonly explainer: Explainer };
+
+export function writerOf({ req, signal }: Exchange, context: ApiContext): PlanningWriter {
+  const { units, explainer, self, clock } = context;
+  return { units, explainer, clock, signal, origin: originOf(req, self.hostname, clock.now()) };
+}

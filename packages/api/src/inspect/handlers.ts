@@ -1,0 +1,25 @@
+import type { ApiContext } from '../http/context.ts';
+import type { HandlersOf } from '../http/router.ts';
+import { StreamLimit } from '../http/stream-limit.ts';
+import { inspectHere, inspectUnit } from './inspect-unit.ts';
+import { getMachineUse, getOwnUse } from './machine-use.ts';
+import type { inspectOperations } from './operations.ts';
+
+const maxJournals = 100;
+
+/** These routes ask the systemd of a machine, and not the store. */
+export function inspectHandlers(context: ApiContext): HandlersOf<typeof inspectOperations> {
+  const options = { ...context, journals: new StreamLimit(maxJournals, 'journals') };
+  return {
+    '/v1/machines/{id}/use': { GET: (exchange) => getMachineUse(exchange, context) },
+    '/v1/units/{name}/status': { GET: (exchange) => inspectUnit('status', exchange, options) },
+    '/v1/units/{name}/journal': { GET: (exchange) => inspectUnit('journal', exchange, options) },
+    '/v1/local/units/{name}/status': {
+      GET: (exchange) => inspectHere('status', exchange, options),
+    },
+    '/v1/local/units/{name}/journal': {
+      GET: (exchange) => inspectHere('journal', exchange, options),
+    },
+    '/v1/local/use': { GET: (exchange) => getOwnUse(exchange, context) },
+  };
+}

@@ -1,0 +1,68 @@
+import * as Type from '@sinclair/typebox';
+import { machineUseAnswer } from '@muster/protocol/schemas/machine-answers';
+import { inspectQuery, journalQuery } from '@muster/protocol/schemas/queries';
+import type { Operations } from '../v1/openapi.ts';
+
+const remote = ['machine-absent', 'machine-unreachable', 'systemd-unavailable'] as const;
+const inspection = {
+  answers: { 200: Type.String() },
+  contentType: 'text/plain; charset=utf-8',
+  errors: ['systemd-unavailable', 'systemd-refused'],
+} as const;
+const remoteInspection = {
+  ...inspection,
+  errors: [...inspection.errors, ...remote, 'not-found', 'not-placed', 'several-machines'],
+} as const;
+
+export const inspectOperations = {
+  '/v1/machines/{id}/use': {
+    GET: {
+      roles: ['reader'],
+      summary: 'What the units of a machine use now.',
+      answers: { 200: machineUseAnswer },
+      errors: remote,
+    },
+  },
+  '/v1/units/{name}/status': {
+    GET: {
+      ...remoteInspection,
+      summary: 'What `systemctl status` prints on the machine of the unit.',
+      query: inspectQuery,
+    },
+  },
+  '/v1/units/{name}/journal': {
+    GET: {
+      ...remoteInspection,
+      summary: 'The journal of the unit on its machine, oldest entry first.',
+      query: Type.Object({ ...inspectQuery.properties, ...journalQuery.properties }),
+      errors: [...remoteInspection.errors, 'too-many-streams'],
+    },
+  },
+  '/v1/local/units/{name}/status': {
+    GET: {
+      roles: ['server'],
+      ...inspection,
+      summary: 'Status of a unit on this machine. For other daemons.',
+      isLocal: true,
+    },
+  },
+  '/v1/local/units/{name}/journal': {
+    GET: {
+      roles: ['server'],
+      ...inspection,
+      summary: 'Journal of a unit on this machine. For other daemons.',
+      query: journalQuery,
+      isLocal: true,
+      errors: [...inspection.errors, 'too-many-streams'],
+    },
+  },
+  '/v1/local/use': {
+    GET: {
+      roles: ['server'],
+      summary: 'What the units of this machine use now. For other daemons.',
+      answers: { 200: machineUseAnswer },
+      isLocal: true,
+      errors: ['systemd-unavailable'],
+    },
+  },
+} as const satisfies Operations;

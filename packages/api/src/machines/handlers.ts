@@ -1,0 +1,109 @@
+import { rowKeys } from '@muster/protocol';
+import type { BrakeStatusBody, MachinesBody, MetadataBody } from '@muster/protocol';
+import type { ClusterAccess } from '../access/cluster-access.ts';
+import { revokeCertificates } from '../access/revoke.ts';
+import { writerOf } from '../http/context.ts';
+import type { ApiContext } from '../http/context.ts';
+import { sendJson } from '../http/exchange.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { readJson } from '../http/request-body.ts';
+import type { HandlersOf } from '../http/router.ts';
+import { answersFrom, longList } from '../lists/answer-list.ts';
+import { renderAbsent, renderBrake } from '../render/absent-machines.ts';
+import { ResourceCache } from '../render/allocated-resources.ts';
+import { renderDrain, renderMoves } from '../render/drain.ts';
+import { renderMachines } from '../render/render.ts';
+import * as read from '../v1/read-request.ts';
+import { renderHomes } from './homes.ts';
+import { moveUnit } from './move-unit.ts';
+import type { machineOperations } from './operations.ts';
+import { writeCordon } from './write-cordon.ts';
+import { writeDrain } from './write-drain.ts';
+import { acceptLosses, forgetMachine } from './write-losses.ts';
+import { writeMetadata } from './write-metadata.ts';
+
+export function machineHandlers(
+  context: ApiContext,
+  access?: ClusterAccess,
+): HandlersOf<typeof machineOperations> {
+  const { list } = answersFrom(context);
+  const needs = new ResourceCache();
+  const writer = (exchange: Exchange) => writerOf(exchange, context);
+  return {
+    '/v1/machines': {
+      GET: longList(context, 'machines', rowKeys.machines, (s): MachinesBody => {
+        const { revision } = s;
+        return { revision, machines: renderMachines(s, needs), absent: renderAbsent(s) };
+      }),
+    },
+    '/v1/machines/{id}': { DELETE: (exchange) => deleteMachine(exchange, context, access) },
+    '/v1/machines/{id}/metadata': {
+      PATCH: async (exchange) => {
+        const machine = idIn(exchange);
+        const patch = read.readMetadataPatch(await readJson(exchange));
+        const { metadata, isPresent } = await writeMetadata(writer(exchange), machine, patch);
+        sendJson(exchange.res, 200, { machine, metadata, isPresent } satisfies MetadataBody);
+      },
+    },
+    '/v1/machines/{id}/cordon': {
+      PUT: async (exchange) => {
+        const request = read.readCordonRequest(await readJson(exchange));
+        sendJson(exchange.res, 200, await writeCordon(writer(exchange), idIn(exchange), request));
+      },
+      DELETE: async (exchange) =>
+        sendJson(exchange.res, 200, await writeCordon(writer(exchange), idIn(exchange), null)),
+    },
+    '/v1/machines/{id}/drain': {
+      GET: list((s, exchange) => {
+        const asked = { machine: idIn(exchange), ...read.readDrainQuery(exchange.query) };
+        return renderDrain(s, context.explainer, asked);
+      }),
+      PUT: async (exchange) => {
+        const machine = idIn(exchange);
+        const request = read.readDrainRequest(await readJson(exchange));
+        sendJson(exchange.res, 202, await writeDrain(writer(exchange), machine, request));
+      },
+    },
+    '/v1/units/{name}/move': {
+      POST: async (exchange) => {
+        const name = read.readUnitName(exchange.params['name'] ?? '');
+        const { machine, ...consent } = read.readMoveRequest(await readJson(exchange));
+        const body = await moveUnit(writer(exchange), name, machine, consent);
+        sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
+      },
+    },
+    '/v1/moves': { GET: list(renderMoves) },
+    '/v1/homes': { GET: list(renderHomes) },
+    '/v1/brake': {
+      GET: list((s): BrakeStatusBody => {
+        return { revision: s.revision, ...renderBrake(s), absent: renderAbsent(s) };
+      }),
+    },
+    '/v1/brake/release': {
+      POST: async (exchange) => {
+        const machines = read.readMachinesRequest(await readJson(exchange));
+        sendJson(exchange.res, 200, await acceptLosses(writer(exchange), machines));
+      },
+    },
+  };
+}
+
+function idIn({ params }: Exchange): string {
+  return read.readMachineId(params['id'] ?? '');
+}
+
+async function deleteMachine(
+  exchange: Exchange,
+  context: ApiContext,
+  access?: ClusterAccess,
+): Promise<void> {
+  const machine = idIn(exchange);
+  const writer = writerOf(exchange, context);
+  let body = await forgetMachine(writer, machine, { dropsHomes: true });
+  if (access !== undefined && machine !== context.self.machineId) {
+    const { origin } = writer;
+    const holder = await revokeCertificates(access, machine, { origin, why: 'forgotten' });
+    if (holder !== null && body.result === 'unknown') body = { ...body, result: 'forgotten' };
+  }
+  sendJson(exchange.res, body.result === 'pending' ? 202 : 200, body);
+}

@@ -1,0 +1,100 @@
+import * as Type from '@sinclair/typebox';
+import { homesAnswer } from '@muster/protocol/schemas/discovery-schemas';
+import * as machines from '@muster/protocol/schemas/machine-answers';
+import * as moves from '@muster/protocol/schemas/move-answers';
+import { drainQuery, listQuery, longListQuery } from '@muster/protocol/schemas/queries';
+import * as requests from '@muster/protocol/schemas/requests';
+import type { Operations } from '../v1/openapi.ts';
+
+export const machineOperations = {
+  '/v1/machines': {
+    GET: {
+      roles: ['reader'],
+      summary: 'Present machines, and absent ones that have units.',
+      query: longListQuery,
+      answers: { 200: machines.machinesAnswer },
+    },
+  },
+  '/v1/machines/{id}': {
+    DELETE: {
+      summary: 'Removes everything that is stored about an absent machine.',
+      answers: { 200: machines.forgottenAnswer, 202: machines.forgottenAnswer },
+      errors: ['conflict', 'machine-present', 'store-full'],
+    },
+  },
+  '/v1/machines/{id}/metadata': {
+    PATCH: {
+      summary: 'Sets metadata of a machine, also of an absent one.',
+      body: requests.metadataPatch,
+      answers: { 200: machines.metadataAnswer },
+      errors: ['conflict', 'store-full'],
+    },
+  },
+  '/v1/machines/{id}/cordon': {
+    PUT: {
+      summary: 'The machine gets no new units. Those that it has stay there.',
+      body: requests.cordonRequest,
+      answers: { 200: machines.cordonAnswer },
+      errors: ['conflict', 'older-version', 'store-full'],
+    },
+    DELETE: {
+      summary: 'The machine gets new units again, and is not drained any more.',
+      answers: { 200: machines.cordonAnswer },
+      errors: ['conflict'],
+    },
+  },
+  '/v1/machines/{id}/drain': {
+    GET: {
+      roles: ['reader'],
+      summary: 'How far the drain of the machine is, or what it would do.',
+      query: Type.Object({ ...listQuery.properties, ...drainQuery.properties }),
+      answers: { 200: moves.drainAnswer },
+    },
+    PUT: {
+      summary: 'Moves its units to other machines (202). `DELETE …/cordon` ends this.',
+      body: requests.drainRequest,
+      answers: { 202: moves.drainBegunAnswer },
+      errors: ['conflict', 'not-now', 'older-version', 'store-full'],
+    },
+  },
+  '/v1/units/{name}/move': {
+    POST: {
+      summary: 'Moves the unit to a machine (202), with those that have to be with it.',
+      body: requests.moveRequest,
+      answers: { 200: moves.moveBegunAnswer, 202: moves.moveBegunAnswer },
+      errors: ['conflict', 'leaves-data', 'not-found', 'not-now', 'older-version', 'store-full'],
+    },
+  },
+  '/v1/homes': {
+    GET: {
+      roles: ['reader'],
+      summary: 'The machines with the data of sticky units, also of destroyed ones.',
+      query: listQuery,
+      answers: { 200: homesAnswer },
+    },
+  },
+  '/v1/brake': {
+    GET: {
+      roles: ['reader'],
+      summary: 'Whether units of absent machines stay where they are.',
+      query: listQuery,
+      answers: { 200: machines.brakeStatusAnswer },
+    },
+  },
+  '/v1/brake/release': {
+    POST: {
+      summary: 'Accepts that absent machines are lost, so that their units are placed elsewhere.',
+      body: requests.machinesRequest,
+      answers: { 200: machines.lossesAnswer },
+      errors: ['conflict', 'store-full'],
+    },
+  },
+  '/v1/moves': {
+    GET: {
+      roles: ['reader'],
+      summary: 'Moves that drains and users have asked for.',
+      query: listQuery,
+      answers: { 200: moves.movesAnswer },
+    },
+  },
+} as const satisfies Operations;

@@ -1,0 +1,125 @@
+import { NotFoundError, parseUnitFile, UnitFileSyntaxError } from '@muster/core';
+import type { UnitFile } from '@muster/core';
+import { rowKeys } from '@muster/protocol';
+import type { StatesBody, UnitRequest, UnitResultBody, UnitsBody } from '@muster/protocol';
+import { noteUnits } from '../http/audit.ts';
+import { writerOf } from '../http/context.ts';
+import type { ApiContext } from '../http/context.ts';
+import { sendJson } from '../http/exchange.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { HttpError } from '../http/http-error.ts';
+import { readJson } from '../http/request-body.ts';
+import type { HandlersOf } from '../http/router.ts';
+import { longList } from '../lists/answer-list.ts';
+import { GlobalUnits } from '../render/global-units.ts';
+import { renderDetail, renderStates, renderUnits } from '../render/render.ts';
+import {
+  readDestroyRequest,
+  readUnitName,
+  readUnitRequest,
+  readUnitsRequest,
+} from '../v1/read-request.ts';
+import { getExplanation, postPlan } from './explain-units.ts';
+import { writeWithWarnings } from './lint-units.ts';
+import type { unitOperations } from './operations.ts';
+import { postWait } from './wait-handler.ts';
+import { destroyUnits, writeUnits } from './write-units.ts';
+
+export function unitHandlers(context: ApiContext): HandlersOf<typeof unitOperations> {
+  const globals = new GlobalUnits();
+  return {
+    '/v1/units': {
+      GET: longList(context, 'units', rowKeys.units, (s): UnitsBody => {
+        return { revision: s.revision, units: renderUnits(s, globals) };
+      }),
+      POST: (exchange) => postUnits(exchange, context),
+    },
+    '/v1/units/destroy': { POST: (exchange) => postDestroy(exchange, context) },
+    '/v1/units/{name}': {
+      GET: (exchange) => getUnit(exchange, context, globals),
+      PUT: (exchange) => putUnit(exchange, context),
+      DELETE: (exchange) => deleteUnit(exchange, context),
+    },
+    '/v1/units/{name}/explanation': { GET: (exchange) => getExplanation(exchange, context) },
+    '/v1/states': {
+      GET: longList(context, 'states', rowKeys.states, (s): StatesBody => {
+        const pending = context.explainer.pending(s);
+        return { revision: s.revision, states: renderStates(s), pending };
+      }),
+    },
+    '/v1/plan': { POST: (exchange) => postPlan(exchange, context) },
+    '/v1/wait': { POST: (exchange) => postWait(exchange, { ...context, globals }) },
+  };
+}
+
+async function getUnit(
+  { res, params }: Exchange,
+  { units }: ApiContext,
+  globals: GlobalUnits,
+): Promise<void> {
+  const name = readUnitName(params['name'] ?? '');
+  const detail = await units.detail(name);
+  if (detail === null) throw new NotFoundError(`unit "${name}" does not exist`);
+  const isGlobal = globals.constraintsOf(detail.unit, detail.file) !== null;
+  sendJson(res, 200, renderDetail(detail, parseStored(detail.file), isGlobal));
+}
+
+function parseStored(text: string | null): UnitFile | null {
+  if (text === null) return null;
+  try {
+    return parseUnitFile(text);
+  } catch (error) {
+    // The response still contains the text, only without its options.
+    if (error instanceof UnitFileSyntaxError) return null;
+    throw error;
+  }
+}
+
+async function putUnit(exchange: Exchange, context: ApiContext): Promise<void> {
+  const { res, params } = exchange;
+  const request = readUnitRequest(await readJson(exchange), readUnitName(params['name'] ?? ''));
+  const [result] = await writeRequests([request], exchange, context);
+  if (result === undefined || result.result === 'conflict') throw busy(request.name);
+  sendJson(res, result.result === 'created' ? 201 : 200, result);
+}
+
+async function postUnits(exchange: Exchange, context: ApiContext): Promise<void> {
+  const requests = readUnitsRequest(await readJson(exchange));
+  const results = await writeRequests(requests, exchange, context);
+  sendJson(exchange.res, 200, { revision: highest(results), units: results });
+}
+
+function writeRequests(
+  requests: readonly UnitRequest[],
+  exchange: Exchange,
+  context: ApiContext,
+): Promise<readonly UnitResultBody[]> {
+  const names = requests.map(({ name }) => name);
+  noteUnits(exchange.req, names);
+  const write = () => writeUnits(context, requests, writerOf(exchange, context).origin);
+  return writeWithWarnings(context, requests, write);
+}
+
+async function postDestroy(exchange: Exchange, context: ApiContext): Promise<void> {
+  const names = readDestroyRequest(await readJson(exchange));
+  noteUnits(exchange.req, names);
+  const results = await destroyUnits(context.units, names, writerOf(exchange, context).origin);
+  sendJson(exchange.res, 200, { revision: highest(results), units: results });
+}
+
+async function deleteUnit(exchange: Exchange, context: ApiContext): Promise<void> {
+  const { res, params } = exchange;
+  const name = readUnitName(params['name'] ?? '');
+  const [result] = await destroyUnits(context.units, [name], writerOf(exchange, context).origin);
+  if (result?.result === 'absent') throw new NotFoundError(`unit "${name}" does not exist`);
+  if (result === undefined || result.result === 'conflict') throw busy(name);
+  sendJson(res, 200, result);
+}
+
+function busy(name: string): HttpError {
+  return new HttpError(409, 'conflict', `unit "${name}" is being changed by others, try again`);
+}
+
+function highest(results: readonly { readonly revision: number }[]): number {
+  return results.reduce((max, { revision }) => Math.max(max, revision), 0);
+}

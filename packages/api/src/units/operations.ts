@@ -1,0 +1,97 @@
+import { listQuery, longListQuery } from '@muster/protocol/schemas/queries';
+import * as requests from '@muster/protocol/schemas/requests';
+import * as units from '@muster/protocol/schemas/unit-answers';
+import { waitLine } from '@muster/protocol/schemas/wait-line';
+import type { Operations } from '../v1/openapi.ts';
+
+const unitErrors = [
+  'conflict',
+  'content-missing',
+  'not-found',
+  'not-launched',
+  'not-on-machine',
+  'older-version',
+  'other-content',
+  'store-full',
+  'template',
+  'unit-file',
+  'unit-file-syntax',
+] as const;
+
+export const unitOperations = {
+  '/v1/units': {
+    GET: {
+      roles: ['reader'],
+      summary: 'All units.',
+      query: longListQuery,
+      answers: { 200: units.unitsAnswer },
+    },
+    POST: {
+      summary: 'Creates or changes units: all of them, or none if one is refused.',
+      body: requests.unitsRequest,
+      answers: { 200: units.unitsWrittenAnswer },
+      errors: unitErrors,
+    },
+  },
+  '/v1/units/destroy': {
+    POST: {
+      summary: 'Destroys units. Names without a unit are no error.',
+      body: requests.destroyRequest,
+      answers: { 200: units.unitsDestroyedAnswer },
+    },
+  },
+  '/v1/units/{name}': {
+    GET: {
+      summary: 'One unit with its file, assignments and states.',
+      answers: { 200: units.unitDetailAnswer },
+      errors: ['not-found'],
+    },
+    PUT: {
+      summary: 'Creates (201) or changes a unit.',
+      body: requests.namedUnitRequest,
+      answers: { 200: units.unitResult, 201: units.unitResult },
+      errors: unitErrors,
+    },
+    DELETE: {
+      summary: 'Destroys a unit.',
+      answers: { 200: units.destroyResult },
+      errors: ['conflict', 'not-found'],
+    },
+  },
+  '/v1/units/{name}/explanation': {
+    GET: {
+      roles: ['reader'],
+      summary: 'Why the unit is on its machines, or why it is on none.',
+      query: listQuery,
+      answers: { 200: units.explanationAnswer },
+      errors: ['not-found'],
+    },
+  },
+  '/v1/states': {
+    GET: {
+      roles: ['reader'],
+      summary: 'What systemd says of all units, and which units wait for a machine.',
+      query: longListQuery,
+      answers: { 200: units.statesAnswer },
+    },
+  },
+  '/v1/plan': {
+    POST: {
+      isReadOnly: true,
+      summary: 'What `POST /v1/units` would do. Nothing is written.',
+      body: requests.planRequest,
+      answers: { 200: units.unitsPlannedAnswer },
+      errors: unitErrors,
+    },
+  },
+  '/v1/wait': {
+    POST: {
+      roles: ['reader'],
+      isReadOnly: true,
+      summary: 'Waits until units have reached a state. Answers with lines of JSON.',
+      body: requests.waitRequest,
+      answers: { 200: waitLine },
+      contentType: 'application/x-ndjson',
+    },
+  },
+} as const satisfies Operations;
