@@ -172,7 +172,7 @@ export { parseRequirements, unknownFleetOptions } from './options/requirements.t
 export type { ParsedRequirements, Requirements } from './options/requirements.ts';
 export { rescheduleDelayMs } from './options/reschedule.ts';
 export type { Reschedule } from './options/reschedule.ts';
-export { endsWhenDone } from './options/service-type.ts';
+export { endsWhenDone, mayEnd } from './options/service-type.ts';
 export { reservedNameProblem } from './unit-file/reserved-names.ts';
 export { changedOptions, needsRestart, runtimeHash } from './unit-file/compare.ts';
 export type { ChangedOption } from './unit-file/compare.ts';
@@ -238,7 +238,12 @@ export { goesEarly, rolloutScope } from './projects/rollout-scope.ts';
 export { removalProgress, unitProgress } from './projects/unit-progress.ts';
 export { stronglyConnectedComponents } from './runtime/strongly-connected.ts';
 export { heldUnits } from './projects/rollout-order.ts';
-export { forgetTraits, traitsOf } from './projects/unit-traits.ts';
+export { factsOf, forgetFacts, storedFacts } from './unit-facts/unit-facts.ts';
+export { activityOf, isActive, isDown } from './status/activity.ts';
+export type { SystemdState } from './status/activity.ts';
+export { conditionOf, conditions, isWrong, outcomeOf, refusalOf } from './status/condition.ts';
+export type { Condition, Outcome } from './status/condition.ts';
+export { failureOf, failurePhrase, failureStatus, flapsPhrase } from './status/failure-phrases.ts';
 export {
   anyOtherVersion,
   defaultUpdateGroup,

@@ -1,48 +1,5 @@
-import {
-  mayNameCredentials,
-  namedCredentials,
-  parseRequirements,
-  parseUnitFile,
-  UnitFileSyntaxError,
-} from '@muster/core';
-import type { Assignment, ClusterSnapshot, NamedCredential } from '@muster/core';
-
-interface Use {
-  readonly credentials: readonly NamedCredential[];
-  readonly minReadyMs: number;
-}
-
-const noUse: Use = { credentials: [], minReadyMs: 0 };
-const maxCached = 50_000;
-
-/** By view, as all its snapshots share the map of units. The keys within are hash and unit. */
-const caches = new WeakMap<ClusterSnapshot['units'], Map<string, Use>>();
-
-/** Reads which credentials a stored file names for a unit. */
-export function useOf(
-  { units, files }: ClusterSnapshot,
-  { unit, hash }: Pick<Assignment, 'unit' | 'hash'>,
-): Use {
-  const text = files.get(hash);
-  if (text === undefined || !mayNameCredentials(text)) return noUse;
-  const cache = caches.get(units) ?? new Map<string, Use>();
-  caches.set(units, cache);
-  if (cache.size >= maxCached) cache.clear();
-  const use = cache.get(`${hash} ${unit}`) ?? readUse(unit, text);
-  cache.set(`${hash} ${unit}`, use);
-  return use;
-}
-
-function readUse(unit: string, text: string): Use {
-  try {
-    const file = parseUnitFile(text);
-    const { minReadyMs } = parseRequirements(file, unit).requirements.availability;
-    return { credentials: namedCredentials(file, unit), minReadyMs };
-  } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return noUse;
-    throw error;
-  }
-}
+import { factsOf, storedFacts } from '@muster/core';
+import type { Assignment, ClusterSnapshot } from '@muster/core';
 
 /** Returns the assignments whose file names the credential, on one machine or on all. */
 export function copiesThatName(
@@ -54,7 +11,11 @@ export function copiesThatName(
     .flatMap((copies) =>
       machine === undefined ? [...copies.values()] : (copies.get(machine) ?? []),
     )
-    .filter((copy) => useOf(snapshot, copy).credentials.some(({ name }) => name === credential));
+    .filter((copy) =>
+      storedFacts(snapshot, copy.unit, copy.hash).credentials.some(
+        ({ name }) => name === credential,
+      ),
+    );
 }
 
 /** Credential → units that name it in their stored file, or in one that a machine still has. */
@@ -63,7 +24,7 @@ export function unitsByCredential(
 ): ReadonlyMap<string, ReadonlySet<string>> {
   const users = new Map<string, Set<string>>();
   const add = (file: Pick<Assignment, 'unit' | 'hash'>): void => {
-    for (const { name } of useOf(snapshot, file).credentials) {
+    for (const { name } of storedFacts(snapshot, file.unit, file.hash).credentials) {
       users.set(name, (users.get(name) ?? new Set<string>()).add(file.unit));
     }
   };
@@ -78,8 +39,7 @@ export function unsetWarnings(
   unit: string,
   text: string,
 ): string[] {
-  if (!mayNameCredentials(text)) return [];
-  return readUse(unit, text)
+  return factsOf(unit, text)
     .credentials.filter(({ name, isOptional }) => !isOptional && !credentials.has(name))
     .map(({ name }) => `${name} is not set: musterctl credential set ${name}`);
 }

@@ -1,9 +1,8 @@
-import { waitsForRestart } from '@muster/core';
+import { failureOf, failureStatus, storedFacts, waitsForRestart } from '@muster/core';
 import type { Assignment, ClusterSnapshot, Credential, Explainer, UnitState } from '@muster/core';
 import type { CredentialListBody, RestartsBody } from '@muster/protocol';
 import { doesAnswer } from '../render/current-state.ts';
-import { failureOf, failureStatus } from '../render/unit-failure.ts';
-import { copiesThatName, unitsByCredential, useOf } from './credential-uses.ts';
+import { copiesThatName, unitsByCredential } from './credential-uses.ts';
 
 type Progress = Pick<RestartsBody['copies'][number], 'state' | 'reason'>;
 
@@ -42,7 +41,7 @@ export function renderRestarts(
     return { state: turn?.isStuck === true ? 'stuck' : 'waiting', reason: turn?.reason ?? null };
   };
   const copies = holders.map((copy) => {
-    const { minReadyMs } = useOf(snapshot, copy);
+    const { minReadyMs } = storedFacts(snapshot, copy.unit, copy.hash).requirements.availability;
     return { unit: copy.unit, machine: copy.machine, ...progressOf(copy), minReadyMs };
   });
   return { revision: snapshot.revision, copies };

@@ -1,7 +1,7 @@
+import { failureStatus, flapsPhrase } from '@muster/core';
 import type { Assignment, AuditEntry, RecordChange, Unit, UnitState } from '@muster/core';
 import { shortHash, shortId, transition } from '@muster/protocol';
 import type { AssignmentFacts, EventContent, StateFacts, UnitFacts } from '@muster/protocol';
-import { failureStatus, flapsPhrase } from '../render/unit-failure.ts';
 
 type Change<T extends RecordChange['type']> = Extract<RecordChange, { readonly type: T }>;
 

@@ -7,7 +7,6 @@ import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { originOf } from '../http/origin.ts';
 import { parseJson, readBody } from '../http/request-body.ts';
-import { GlobalUnits } from '../render/global-units.ts';
 import { metadataAfter, writeMetadata } from '../machines/write-metadata.ts';
 import type { LiveStateOptions } from '../units/live-states.ts';
 import { nowhere, readPlacements } from '../units/unit-placements.ts';
@@ -77,7 +76,6 @@ export class FleetApi {
   readonly #listings: ListingCache;
   readonly #lowered: LoweredUnits;
   #tokenLimit: number;
-  readonly #globals = new GlobalUnits();
   /** The highest revision that a response has shown. */
   #latestRevision: Revision = 0;
 
@@ -122,7 +120,7 @@ export class FleetApi {
         return this.#list(exchange, {
           field: 'units',
           what: 'units',
-          rows: (snapshot) => unitRows(snapshot, this.#globals),
+          rows: (snapshot) => unitRows(snapshot),
         });
       case 'unit':
         return this.#unit(exchange, target.name);
@@ -195,7 +193,7 @@ export class FleetApi {
   async #getUnit({ res }: Exchange, name: string): Promise<void> {
     const detail = await this.#detail(name);
     if (detail === null) throw noSuchUnit();
-    const row = unitRowOf(detail, this.#globals);
+    const row = unitRowOf(detail);
     const { currentState: _, ...unit } = renderUnit(row);
     const currentState = row.isGlobal ? null : this.#shownState(detail, row);
     sendJson(res, 200, currentState === null ? unit : { currentState, ...unit });

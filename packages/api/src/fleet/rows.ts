@@ -1,4 +1,4 @@
-import { parseUnitFile, UnitFileSyntaxError } from '@muster/core';
+import { factsOf, parseUnitFile, UnitFileSyntaxError } from '@muster/core';
 import type {
   ClusterSnapshot,
   DesiredState,
@@ -11,7 +11,6 @@ import type {
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { doesAnswer, holders } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
-import type { GlobalUnits } from '../render/global-units.ts';
 import { fleetCurrentState } from './current-state.ts';
 import type { FleetMachine, FleetOption, FleetUnit, FleetUnitState } from './entities.ts';
 import type { RowKey } from './page-token.ts';
@@ -53,13 +52,13 @@ export interface StateFilter {
 const none: ReadonlyMap<string, never> = new Map<string, never>();
 
 /** All units, sorted by name. */
-export function unitRows(snapshot: ClusterSnapshot, globals: GlobalUnits): UnitRow[] {
+export function unitRows(snapshot: ClusterSnapshot): UnitRow[] {
   const rows: UnitRow[] = [];
   for (const unit of snapshot.units.values()) {
     const assignments = snapshot.assignments.get(unit.name) ?? none;
     const states = snapshot.states.get(unit.name) ?? none;
     const file = snapshot.files.get(unit.hash) ?? null;
-    rows.push(unitRow({ unit, assignments, states }, file, globals));
+    rows.push(unitRow({ unit, assignments, states }, file));
   }
   return inOrder(rows);
 }
@@ -89,8 +88,8 @@ export function machineRows(snapshot: ClusterSnapshot): MachineRow[] {
   return inOrder(rows);
 }
 
-export function unitRowOf(detail: UnitDetail, globals: GlobalUnits): UnitRow {
-  return unitRow(recordsOf(detail), detail.file, globals);
+export function unitRowOf(detail: UnitDetail): UnitRow {
+  return unitRow(recordsOf(detail), detail.file);
 }
 
 /**
@@ -181,9 +180,9 @@ export function recordsOf({ unit, assignments, states }: UnitDetail): UnitRecord
 }
 
 /** In fleet's API a global unit has no machine and is always `inactive`. */
-function unitRow(records: UnitRecords, file: string | null, globals: GlobalUnits): UnitRow {
+function unitRow(records: UnitRecords, file: string | null): UnitRow {
   const { unit } = records;
-  const isGlobal = globals.constraintsOf(unit, file) !== null;
+  const isGlobal = factsOf(unit.name, file).isGlobal;
   const machines = isGlobal ? [] : holders(records).map(({ machine }) => machine);
   return {
     type: 'unit',

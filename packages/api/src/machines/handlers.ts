@@ -10,7 +10,6 @@ import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { answersFrom, longList } from '../lists/answer-list.ts';
 import { renderAbsent, renderBrake } from '../render/absent-machines.ts';
-import { ResourceCache } from '../render/allocated-resources.ts';
 import { renderDrain, renderMoves } from '../render/drain.ts';
 import { renderMachines } from '../render/render.ts';
 import * as read from '../v1/read-request.ts';
@@ -27,13 +26,12 @@ export function machineHandlers(
   access?: ClusterAccess,
 ): HandlersOf<typeof machineOperations> {
   const { list } = answersFrom(context);
-  const needs = new ResourceCache();
   const writer = (exchange: Exchange) => writerOf(exchange, context);
   return {
     '/v1/machines': {
       GET: longList(context, 'machines', rowKeys.machines, (s): MachinesBody => {
         const { revision } = s;
-        return { revision, machines: renderMachines(s, needs), absent: renderAbsent(s) };
+        return { revision, machines: renderMachines(s), absent: renderAbsent(s) };
       }),
     },
     '/v1/machines/{id}': { DELETE: (exchange) => deleteMachine(exchange, context, access) },

@@ -1,11 +1,10 @@
-import { maxMoves, movesUnderWay, NotFoundError, parseUnitName } from '@muster/core';
+import { factsOf, maxMoves, movesUnderWay, NotFoundError, parseUnitName } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { MoveBegunBody, MoveRequest } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import type { PlanningWriter } from '../http/context.ts';
 import { isAbsent } from '../render/absent-machines.ts';
-import { isSticky } from '../units/sticky-files.ts';
 
 type Wish = MoveRequest & { readonly name: string };
 
@@ -98,7 +97,7 @@ async function writeHome(
 /** A destroyed unit has only its home left. */
 function keepsData({ units, files, homes }: ClusterSnapshot, name: string): boolean {
   const unit = units.get(name);
-  return unit === undefined ? homes.has(name) : isSticky(name, files.get(unit.hash));
+  return unit === undefined ? homes.has(name) : factsOf(name, files.get(unit.hash)).isSticky;
 }
 
 function isStickyAndUnplaced(snapshot: ClusterSnapshot, name: string): boolean {

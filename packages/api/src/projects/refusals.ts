@@ -1,8 +1,8 @@
-import { firstFewSentences, ownerPhrase, templateOf } from '@muster/core';
+import { factsOf, firstFewSentences, ownerPhrase, templateOf } from '@muster/core';
 import { olderVersionProblem } from '../http/assert-heeded.ts';
 import type { Draft } from './draft.ts';
 import { isClaimed } from './next-revision.ts';
-import { isSticky, stickyProblem } from '../units/sticky-files.ts';
+import { stickyProblem } from '../units/sticky-files.ts';
 
 /** So many units may always be pruned, even if they are most of a small project. */
 const fewUnits = 2;
@@ -20,7 +20,8 @@ export function refusalsOf(draft: Draft): readonly string[] {
 
 function ignoredSticky({ snapshot, due, wanted }: Draft): string | null {
   const unit = due.find(
-    ({ name, current, hash }) => current?.hash !== hash && isSticky(name, wanted.files.get(hash)),
+    ({ name, current, hash }) =>
+      current?.hash !== hash && factsOf(name, wanted.files.get(hash)).isSticky,
   );
   return unit === undefined ? null : stickyProblem(snapshot, unit.name);
 }

@@ -1,4 +1,12 @@
-import { exitText, olderMachines, takesNoUnits } from '@muster/core';
+import {
+  activityOf,
+  conditionOf,
+  exitText,
+  factsOf,
+  failurePhrase,
+  olderMachines,
+  takesNoUnits,
+} from '@muster/core';
 import type {
   Assignment,
   ClusterSnapshot,
@@ -26,19 +34,17 @@ import { renderRebalance } from './policy.ts';
 import { deriveCurrentState, doesAnswer } from './current-state.ts';
 import type { UnitRecords } from './current-state.ts';
 import { allocatedByMachine } from './allocated-resources.ts';
-import type { ResourceCache } from './allocated-resources.ts';
-import type { GlobalUnits } from './global-units.ts';
-import { failurePhrase, renderFailures } from './unit-failure.ts';
+import { renderFailures } from './unit-failure.ts';
 
 const none: ReadonlyMap<string, never> = new Map<string, never>();
 
-export function renderUnits(snapshot: ClusterSnapshot, globals: GlobalUnits): UnitBody[] {
+export function renderUnits(snapshot: ClusterSnapshot): UnitBody[] {
   const bodies: UnitBody[] = [];
   for (const unit of snapshot.units.values()) {
     const assignments = snapshot.assignments.get(unit.name) ?? none;
     const states = snapshot.states.get(unit.name) ?? none;
     const text = snapshot.files.get(unit.hash) ?? null;
-    const isGlobal = globals.constraintsOf(unit, text) !== null;
+    const isGlobal = factsOf(unit.name, text).isGlobal;
     const failures = failuresIn(snapshot, unit);
     const body = renderUnit({ unit, assignments, states }, { isGlobal, text, failures });
     const home = snapshot.homes.get(unit.name)?.machine;
@@ -120,7 +126,7 @@ export function renderDetail(
     states: [...states.values()]
       .sort((a, b) => compare(a.machine, b.machine))
       .map((state) => {
-        return renderState(state, assignments.get(state.machine), { unit, failures });
+        return renderState(state, assignments.get(state.machine), { unit, failures, text });
       }),
   };
 }
@@ -139,16 +145,29 @@ export function renderStates(snapshot: ClusterSnapshot): UnitStateBody[] {
     const failures = stored === null ? null : failuresIn(snapshot, stored);
     for (const state of states.values()) {
       const assignment = assignments.get(state.machine);
-      bodies.push(renderState(state, assignment, { unit: stored, failures }));
+      bodies.push(
+        renderState(state, assignment, {
+          unit: stored,
+          failures,
+          text: snapshot.files.get(state.hash),
+        }),
+      );
     }
   }
   return bodies.sort((a, b) => compare(a.unit, b.unit) || compare(a.machine, b.machine));
 }
 
+interface StateContext {
+  readonly unit: Unit | null;
+  readonly failures: FailuresBody | null;
+  /** The text of the unit file. */
+  readonly text: string | null | undefined;
+}
+
 function renderState(
   state: UnitState,
   assignment: Assignment | undefined,
-  { unit, failures }: { readonly unit: Unit | null; readonly failures: FailuresBody | null },
+  { unit, failures, text }: StateContext,
 ): UnitStateBody {
   const { machine, loadState, activeState, subState, result, exit } = state;
   const { flapping = null, problem, since, hash } = state;
@@ -160,6 +179,11 @@ function renderState(
   return {
     unit: state.unit,
     machine,
+    condition: conditionOf(
+      state,
+      isCurrent ? assignment.desiredState : null,
+      factsOf(state.unit, text),
+    ),
     loadState,
     activeState,
     subState,
@@ -176,8 +200,8 @@ function renderState(
   };
 }
 
-export function renderMachines(snapshot: ClusterSnapshot, needs: ResourceCache): MachineBody[] {
-  const promised = allocatedByMachine(snapshot, needs);
+export function renderMachines(snapshot: ClusterSnapshot): MachineBody[] {
+  const promised = allocatedByMachine(snapshot);
   const unitCounts = new Map<string, number>();
   for (const assignments of snapshot.assignments.values()) {
     for (const { machine, role } of assignments.values()) {
@@ -223,9 +247,10 @@ export function renderCluster(snapshot: ClusterSnapshot): ClusterBody {
   const flaps = new Set<string>();
   let states = 0;
   for (const [unit, byMachine] of snapshot.states) {
-    for (const { machine, activeState, flapping, problem } of byMachine.values()) {
+    for (const state of byMachine.values()) {
+      const { machine, flapping, problem } = state;
       states += 1;
-      if (activeState === 'failed') failed.add(unit);
+      if (activityOf(state) === 'failed') failed.add(unit);
       if (flapping !== undefined) flaps.add(unit);
       if (problem !== null) problems.push({ unit, machine, problem });
     }

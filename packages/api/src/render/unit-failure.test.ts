@@ -1,7 +1,8 @@
+import { failurePhrase } from '@muster/core';
 import type { Unit, UnitState } from '@muster/core';
 import type { FailuresBody } from '@muster/protocol';
 import { state as up } from '../testing/active-unit.ts';
-import { failurePhrase, renderFailures } from './unit-failure.ts';
+import { renderFailures } from './unit-failure.ts';
 
 const failed: Partial<UnitState> = { activeState: 'failed', subState: 'failed' };
 const twice: FailuresBody = { attempts: 2, limit: 2, isExhausted: true, machines: ['m1', 'm2'] };

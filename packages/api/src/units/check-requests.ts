@@ -1,5 +1,6 @@
 import {
   checkUnitFile,
+  factsOf,
   hashUnitFile,
   parseUnitFile,
   parseUnitName,
@@ -11,7 +12,6 @@ import type { UnitFile } from '@muster/core';
 import type { UnitRequest } from '@muster/protocol';
 import type { UnitContent, CheckedRequest } from './decide-unit-write.ts';
 import type { UnitProblem } from '../http/http-error.ts';
-import { readGlobalConstraints } from '../render/global-units.ts';
 
 interface Parsed {
   readonly content: UnitContent;
@@ -140,7 +140,7 @@ function checkContent(name: string, parsed: Parsed | UnitFileSyntaxError): Check
       line: null,
     })),
     warnings,
-    isGlobal: readGlobalConstraints(name, content.text, file) !== null,
+    isGlobal: factsOf(name, content.text).isGlobal,
   };
 }
 

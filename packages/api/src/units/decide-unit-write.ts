@@ -2,12 +2,12 @@ import {
   countOnMachines,
   countRestart,
   endsWhenDone,
+  factsOf,
   parseUnitFile,
   UnitFileSyntaxError,
 } from '@muster/core';
 import type { DesiredState, Origin, Unit, UnitCounts, UnitWrite } from '@muster/core';
 import type { UnitProblem } from '../http/http-error.ts';
-import { readGlobalConstraints } from '../render/global-units.ts';
 import type { UnitPlacements } from './unit-placements.ts';
 
 /** A unit file that was parsed successfully. */
@@ -91,7 +91,7 @@ export function decideUnitWrite(request: CheckedRequest, context: UnitContext): 
   const content = chooseContent(request, context);
   if ('type' in content) return content;
   const isOnMachines = request.isTemplate && wanted.desiredState === 'loaded';
-  if (isOnMachines && readGlobalConstraints(request.name, content.text) === null) {
+  if (isOnMachines && !factsOf(request.name, content.text).isGlobal) {
     if (request.desiredState === null) return refuseLoadedTemplate(request);
     const message = `cannot activate template "${request.name}": only one with Global=true in [X-Fleet] can be loaded, for instances that systemd starts`;
     return refuse(request, 400, 'template', message);

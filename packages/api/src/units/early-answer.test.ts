@@ -1,7 +1,6 @@
 import { VirtualClock } from '@muster/core/testing';
 import type { WaitRequest } from '@muster/protocol';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
-import { GlobalUnits } from '../render/global-units.ts';
 import { earlyAnswer } from './early-answer.ts';
 
 const name = 'web.service';
@@ -35,7 +34,7 @@ async function wait(
     return cluster.units.detail(unit);
   };
   const answer = earlyAnswer(
-    { units: { ...cluster.units, detail }, globals: new GlobalUnits(), clock },
+    { units: { ...cluster.units, detail }, clock },
     {
       units: [name],
       until: 'launched',

@@ -1,12 +1,10 @@
-import { MusterError } from '@muster/core';
+import { factsOf, MusterError } from '@muster/core';
 import type { Clock, UnitRegistry } from '@muster/core';
 import type { WaitLine, WaitRequest } from '@muster/protocol';
-import type { GlobalUnits } from '../render/global-units.ts';
 import { waitOutcome } from './wait-outcome.ts';
 
 interface Sources {
   readonly units: Pick<UnitRegistry, 'detail' | 'machine'>;
-  readonly globals: GlobalUnits;
   readonly clock: Pick<Clock, 'sleep'>;
 }
 
@@ -56,13 +54,13 @@ async function poll(
 }
 
 async function doneLine(
-  { units, globals }: Sources,
+  { units }: Sources,
   request: Required<WaitRequest>,
   name: string,
 ): Promise<WaitLine | 'pending' | 'give-up'> {
   const detail = await units.detail(name);
   if (detail === null || detail.revision < request.afterRevision) return 'give-up';
-  if (globals.constraintsOf(detail.unit, detail.file) !== null) return 'give-up';
+  if (factsOf(detail.unit.name, detail.file).isGlobal) return 'give-up';
   const subject = {
     unit: detail.unit,
     assignments: new Map(detail.assignments.map((each) => [each.machine, each])),

@@ -1,4 +1,4 @@
-import { NotFoundError, parseUnitFile, UnitFileSyntaxError } from '@muster/core';
+import { factsOf, NotFoundError, parseUnitFile, UnitFileSyntaxError } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 import { rowKeys } from '@muster/protocol';
 import type { StatesBody, UnitRequest, UnitResultBody, UnitsBody } from '@muster/protocol';
@@ -11,7 +11,6 @@ import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { longList } from '../lists/answer-list.ts';
-import { GlobalUnits } from '../render/global-units.ts';
 import { renderDetail, renderStates, renderUnits } from '../render/render.ts';
 import {
   readDestroyRequest,
@@ -26,17 +25,16 @@ import { postWait } from './wait-handler.ts';
 import { destroyUnits, writeUnits } from './write-units.ts';
 
 export function unitHandlers(context: ApiContext): HandlersOf<typeof unitOperations> {
-  const globals = new GlobalUnits();
   return {
     '/v1/units': {
       GET: longList(context, 'units', rowKeys.units, (s): UnitsBody => {
-        return { revision: s.revision, units: renderUnits(s, globals) };
+        return { revision: s.revision, units: renderUnits(s) };
       }),
       POST: (exchange) => postUnits(exchange, context),
     },
     '/v1/units/destroy': { POST: (exchange) => postDestroy(exchange, context) },
     '/v1/units/{name}': {
-      GET: (exchange) => getUnit(exchange, context, globals),
+      GET: (exchange) => getUnit(exchange, context),
       PUT: (exchange) => putUnit(exchange, context),
       DELETE: (exchange) => deleteUnit(exchange, context),
     },
@@ -48,19 +46,15 @@ export function unitHandlers(context: ApiContext): HandlersOf<typeof unitOperati
       }),
     },
     '/v1/plan': { POST: (exchange) => postPlan(exchange, context) },
-    '/v1/wait': { POST: (exchange) => postWait(exchange, { ...context, globals }) },
+    '/v1/wait': { POST: (exchange) => postWait(exchange, context) },
   };
 }
 
-async function getUnit(
-  { res, params }: Exchange,
-  { units }: ApiContext,
-  globals: GlobalUnits,
-): Promise<void> {
+async function getUnit({ res, params }: Exchange, { units }: ApiContext): Promise<void> {
   const name = readUnitName(params['name'] ?? '');
   const detail = await units.detail(name);
   if (detail === null) throw new NotFoundError(`unit "${name}" does not exist`);
-  const isGlobal = globals.constraintsOf(detail.unit, detail.file) !== null;
+  const isGlobal = factsOf(detail.unit.name, detail.file).isGlobal;
   sendJson(res, 200, renderDetail(detail, parseStored(detail.file), isGlobal));
 }
 

@@ -1,20 +1,7 @@
-import { parseRequirements, parseUnitFile, UnitFileSyntaxError } from '@muster/core';
+import { factsOf } from '@muster/core';
 import type { ClusterSnapshot, UnitRegistry, UnitWrite } from '@muster/core';
 import { olderVersionProblem } from '../http/assert-heeded.ts';
 import { HttpError } from '../http/http-error.ts';
-
-/** @param text - the normalised text of the unit's file */
-export function isSticky(name: string, text = ''): boolean {
-  try {
-    return (
-      text.includes('\nSticky=') &&
-      parseRequirements(parseUnitFile(text), name).requirements.isSticky
-    );
-  } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return false;
-    throw error;
-  }
-}
 
 /** Names a musterd that, as the leader, would start the unit away from its data. */
 export function stickyProblem(snapshot: ClusterSnapshot, name: string): string | null {
@@ -27,7 +14,7 @@ export async function assertStickyHeeded(
   registry: UnitRegistry,
   writes: readonly UnitWrite[],
 ): Promise<void> {
-  const sticky = writes.find(({ name, set }) => isSticky(name, set?.file));
+  const sticky = writes.find(({ name, set }) => factsOf(name, set?.file).isSticky);
   if (sticky === undefined) return;
   const problem = stickyProblem((await registry.cluster()).snapshot(), sticky.name);
   if (problem !== null) throw new HttpError(409, 'older-version', problem);

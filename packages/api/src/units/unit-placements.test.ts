@@ -1,5 +1,5 @@
+import { failureOf } from '@muster/core';
 import type { Assignment, Unit, UnitState } from '@muster/core';
-import { failureOf } from '../render/unit-failure.ts';
 import { state as up } from '../testing/active-unit.ts';
 import type { LiveState } from './live-states.ts';
 import { placementsOf } from './unit-placements.ts';

@@ -1,8 +1,7 @@
-import { hasCountersOf, waitsForRestart, waitsForTurn } from '@muster/core';
+import { failureOf, hasCountersOf, waitsForRestart, waitsForTurn } from '@muster/core';
 import type { Unit, UnitRegistry, UnitState } from '@muster/core';
 import { doesAnswer, holders } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
-import { failureOf } from '../render/unit-failure.ts';
 import { maxLiveReads, readLiveStates } from './live-states.ts';
 import type { Copy, LiveState, LiveStateOptions } from './live-states.ts';
 

@@ -7,7 +7,7 @@ import { earlyAnswer } from './early-answer.ts';
 import { waitForUnits } from './wait.ts';
 import type { WaitOptions } from './wait.ts';
 
-interface WaitContext extends Pick<WaitOptions, 'globals' | 'explainer' | 'clock'> {
+interface WaitContext extends Pick<WaitOptions, 'explainer' | 'clock'> {
   readonly units: UnitRegistry;
 }
 
@@ -15,7 +15,7 @@ const headers = { 'Content-Type': 'application/x-ndjson' };
 
 export async function postWait(exchange: Exchange, context: WaitContext): Promise<void> {
   const { res, signal } = exchange;
-  const { units, globals, explainer, clock } = context;
+  const { units, explainer, clock } = context;
   const request = readWaitRequest(await readJson(exchange));
   const opening = units.cluster();
   const early = await earlyAnswer(context, request, opening);
@@ -33,7 +33,7 @@ export async function postWait(exchange: Exchange, context: WaitContext): Promis
     const isIdle = lines[0]?.type === 'waiting' && res.writableNeedDrain;
     if (!signal.aborted && !isIdle) res.write(asText(lines));
   };
-  await waitForUnits({ view, globals, explainer, clock, request, send, signal });
+  await waitForUnits({ view, explainer, clock, request, send, signal });
   res.end();
 }
 

@@ -1,9 +1,8 @@
-import { hasCountersOf, waitsForTurn } from '@muster/core';
+import { failureOf, hasCountersOf, refusalOf, waitsForTurn } from '@muster/core';
 import type { Assignment, Machine, UnitState } from '@muster/core';
 import type { WaitRequest } from '@muster/protocol';
 import { doesAnswer, holders } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
-import { failureOf, refusalOf } from '../render/unit-failure.ts';
 
 export type WaitOutcome =
   | {

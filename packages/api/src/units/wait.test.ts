@@ -10,7 +10,6 @@ import { VirtualClock } from '@muster/core/testing';
 import type { WaitLine, WaitTarget } from '@muster/protocol';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import { assignment, state, unit } from '../testing/active-unit.ts';
-import { GlobalUnits } from '../render/global-units.ts';
 import { waitForUnits } from './wait.ts';
 
 const machine: Machine = {
@@ -167,7 +166,6 @@ test.each<[ChangedPart, WaitTarget, (before: Cluster) => void, (then: Cluster) =
   const lines: WaitLine[] = [];
   const waiting = waitForUnits({
     view: view.view(),
-    globals: new GlobalUnits(),
     explainer: createExplainer(),
     clock,
     request: { units: ['a.service'], until, machines: only, afterRevision: 0, timeoutMs: 60_000 },
@@ -201,7 +199,6 @@ test.each([
   const lines: WaitLine[] = [];
   const waiting = waitForUnits({
     view: new View(cluster, 'a.service').view(),
-    globals: new GlobalUnits(),
     explainer: { ...createExplainer(), pending },
     clock,
     request: {

@@ -1,15 +1,13 @@
-import { MusterError, ReconcileLoop } from '@muster/core';
+import { factsOf, MusterError, ReconcileLoop } from '@muster/core';
 import type { ChangedRecords, Clock, ClusterSnapshot, ClusterView, Explainer } from '@muster/core';
 import type { WaitLine, WaitRequest } from '@muster/protocol';
-import { hasMatchingMachine } from '../render/global-units.ts';
-import type { GlobalUnits } from '../render/global-units.ts';
+import { hasMatchingMachine } from './global-machines.ts';
 import { RollingFailures } from './rolling-failures.ts';
 import { waitOutcome } from './wait-outcome.ts';
 import type { WaitSubject } from './wait-outcome.ts';
 
 export interface WaitOptions {
   readonly view: ClusterView;
-  readonly globals: GlobalUnits;
   readonly explainer: Explainer;
   readonly clock: Clock;
   readonly request: Required<WaitRequest>;
@@ -215,14 +213,13 @@ class Wait {
 
   #subject(name: string, snapshot: ClusterSnapshot): WaitSubject {
     const unit = snapshot.units.get(name) ?? null;
-    const text = unit === null ? null : (snapshot.files.get(unit.hash) ?? null);
-    const constraints = unit === null ? null : this.#options.globals.constraintsOf(unit, text);
+    const facts = factsOf(name, unit && snapshot.files.get(unit.hash));
     return {
       unit,
       assignments: snapshot.assignments.get(name) ?? none,
       states: snapshot.states.get(name) ?? none,
-      isGlobal: constraints !== null,
-      hasMatchingMachine: constraints === null || hasMatchingMachine(constraints, snapshot),
+      isGlobal: facts.isGlobal,
+      hasMatchingMachine: !facts.isGlobal || hasMatchingMachine(facts.requirements, snapshot),
       machines: snapshot.machines,
     };
   }

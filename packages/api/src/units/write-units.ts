@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { StoreFullError } from '@muster/core';
+import { factsOf, StoreFullError } from '@muster/core';
 import type { Origin, Unit, UnitRegistry, UnitWrite } from '@muster/core';
 import type { DestroyResultBody, UnitRequest, UnitResultBody } from '@muster/protocol';
 import { assertHeeded } from '../http/assert-heeded.ts';
@@ -20,7 +20,6 @@ import type { UnitPlacements } from './unit-placements.ts';
 import { checkRequests, UnitFileReader } from './check-requests.ts';
 import { checkInCluster, withWarnings } from './check-in-cluster.ts';
 import type { Warnings } from './check-in-cluster.ts';
-import { isSticky } from './sticky-files.ts';
 
 /** How often to try again when another client has changed a unit in the meantime. */
 const maxAttempts = 5;
@@ -195,7 +194,7 @@ export async function destroyUnits(
               result: 'destroyed',
               revision: result.revision,
               ...renderOwner(stored.get(name)?.unit ?? {}),
-              ...(isSticky(name, stored.get(name)?.file ?? '') ? { isSticky: true } : {}),
+              ...(factsOf(name, stored.get(name)?.file).isSticky ? { isSticky: true } : {}),
             }
           : { name, result: 'conflict', revision: 0 },
       );

@@ -61,6 +61,7 @@ export function emptyRow(unit: string, machine: string | null): UnitRow {
   return {
     unit,
     machine,
+    condition: null,
     loadState: null,
     activeState: null,
     subState: null,

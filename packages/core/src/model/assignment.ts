@@ -41,6 +41,11 @@ export interface Assignment {
    * this field.
    */
   readonly isLeaving?: true;
+  /**
+   * The unit was up before the change that this assignment brings: on this machine or, unless it is
+   * global, on another one. The change then fails if an unmet condition skips the unit.
+   */
+  readonly wasUp?: true;
   /** One phrase for people: why the unit is on this machine. */
   readonly reason: string;
   /** When the leader wrote this record, in ms since the epoch. Absent if it was not recorded. */

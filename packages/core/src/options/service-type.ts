@@ -22,3 +22,9 @@ export function endsWhenDone(file: UnitFile): boolean {
   const isService = file.options.some(({ section }) => section === 'Service');
   return isService && isOneshot(file) && !remainsAfterExit(file);
 }
+
+/** As `endsWhenDone`, but also for a timer that becomes inactive when it has elapsed for the last time. */
+export function mayEnd(file: UnitFile): boolean {
+  const remains = lastOption(file, 'Timer', 'RemainAfterElapse') ?? '';
+  return endsWhenDone(file) || /^(?:0|no|n|false|f|off)$/i.test(remains);
+}

@@ -3,7 +3,7 @@ import type { Project, ProjectRevision } from '../model/project.ts';
 import { lastCompleted } from './rollout-scope.ts';
 import type { RolloutScope } from './rollout-scope.ts';
 import { unitProgress } from './unit-progress.ts';
-import { traitsOf } from './unit-traits.ts';
+import { storedFacts } from '../unit-facts/unit-facts.ts';
 
 /**
  * A rollout passes over a unit that was stopped by hand, or that no agent has. This finds those that
@@ -25,7 +25,7 @@ export function owedRuns(
     if (since <= lastDone || since > project.written || desiredState !== 'launched') continue;
     const why = whyPassedOver(snapshot, name);
     if (why === null) continue;
-    const { isOneshot, before } = traitsOf(snapshot, { name, hash });
+    const { isOneshot, before } = storedFacts(snapshot, name, hash);
     predecessors ??= namedInAfter(snapshot, revision);
     if (
       isOneshot &&
@@ -48,7 +48,5 @@ function whyPassedOver(snapshot: ClusterSnapshot, name: string): string | null {
 }
 
 function namedInAfter(snapshot: ClusterSnapshot, { units }: ProjectRevision): ReadonlySet<string> {
-  return new Set(
-    [...units].flatMap(([name, { hash }]) => traitsOf(snapshot, { name, hash }).after),
-  );
+  return new Set([...units].flatMap(([name, { hash }]) => storedFacts(snapshot, name, hash).after));
 }

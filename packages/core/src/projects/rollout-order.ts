@@ -5,8 +5,9 @@ import { stronglyConnectedComponents } from '../runtime/strongly-connected.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 import type { DueUnit, DueUnits } from './due-units.ts';
 import { lastCompleted } from './rollout-scope.ts';
-import { traitsOf } from './unit-traits.ts';
-import type { UnitTraits } from './unit-traits.ts';
+import { storedFacts } from '../unit-facts/unit-facts.ts';
+import type { UnitFacts } from '../unit-facts/unit-facts.ts';
+import { isPeer, readPeer } from '../options/machine-of.ts';
 
 export interface Rollout extends DueUnits {
   readonly project: Project;
@@ -27,20 +28,20 @@ export function heldUnits(
   const ordered = rollout.due.filter((unit) => hasToBeOrdered(snapshot, rollout, unit));
   const changing = new Map(ordered.map((unit) => [unit.name, unit]));
   if (changing.size === 0) return new Map();
-  const traits = traitsByName(snapshot, rollout);
-  const earlier = earlierUnits(traits, changing);
+  const facts = factsByName(snapshot, rollout);
+  const earlier = earlierUnits(facts, changing);
   const held = new Map<string, string>();
   /** Unit → those that are written together with it. */
   const companions = new Map<string, string[]>();
   for (const [name, unit] of changing) {
     for (const other of earlier.get(name) ?? []) {
-      const [own, first] = [traits.get(name), traits.get(other)];
+      const [own, first] = [facts.get(name), facts.get(other)];
       if (own === undefined || first === undefined) continue;
       // A migration with `MachineOf=web` has no machine until a new `web` has one.
       const needsPlace =
-        first.follows(name) && (unit.current?.desiredState ?? 'inactive') === 'inactive';
+        follows(first, name) && (unit.current?.desiredState ?? 'inactive') === 'inactive';
       // A sidekick is restarted together with its server.
-      const isTied = !first.isOneshot && (own.follows(other) || first.follows(name));
+      const isTied = !first.isOneshot && (follows(own, other) || follows(first, name));
       const isOpen =
         changing.has(other) || rollout.blocked.has(other) || rollout.unproven.has(other);
       if (changing.has(other) && (needsPlace || isTied)) {
@@ -59,6 +60,11 @@ export function heldUnits(
   return held;
 }
 
+/** Whether `MachineOf=` names the unit. */
+function follows({ requirements }: UnitFacts, unit: string): boolean {
+  return requirements.machineOf.some((peer) => isPeer(readPeer(peer), unit));
+}
+
 /** The way back to what has worked is never held up. */
 function hasToBeOrdered(
   { projectRevisions }: ClusterSnapshot,
@@ -72,29 +78,28 @@ function hasToBeOrdered(
 }
 
 /** Of all units that have changed since the last completed revision. */
-function traitsByName(
+function factsByName(
   snapshot: ClusterSnapshot,
   { project, revision, due, unproven }: Rollout,
-): Map<string, UnitTraits> {
+): Map<string, UnitFacts> {
   const lastDone = lastCompleted(project, revision);
   const listed = [...revision.units]
     .filter(([, { since }]) => since > lastDone)
     .map(([name, { hash }]) => ({ name, hash }));
   const written = [...unproven].flatMap((name) => snapshot.units.get(name) ?? []);
   const all: Pick<Unit, 'name' | 'hash'>[] = [...listed, ...written, ...due];
-  return new Map(all.map((unit) => [unit.name, traitsOf(snapshot, unit)]));
+  return new Map(all.map((unit) => [unit.name, storedFacts(snapshot, unit.name, unit.hash)]));
 }
 
 /** For each changing unit, those that come before it. */
 function earlierUnits(
-  traits: ReadonlyMap<string, UnitTraits>,
+  facts: ReadonlyMap<string, UnitFacts>,
   changing: ReadonlyMap<string, DueUnit>,
 ): ReadonlyMap<string, ReadonlySet<string>> {
   const earlier = new Map(
-    [...changing.keys()].map((name) => [name, new Set(traits.get(name)?.after)]),
+    [...changing.keys()].map((name) => [name, new Set(facts.get(name)?.after)]),
   );
-  for (const [name, { before }] of traits)
-    for (const later of before) earlier.get(later)?.add(name);
+  for (const [name, { before }] of facts) for (const later of before) earlier.get(later)?.add(name);
   for (const [name, others] of earlier) others.delete(name);
   for (const cycle of stronglyConnectedComponents(
     earlier.keys(),

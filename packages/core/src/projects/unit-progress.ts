@@ -6,7 +6,7 @@ import { waitsForTurn } from '../model/rolling.ts';
 import type { Unit } from '../model/unit.ts';
 import { waitsForRestart } from '../model/unit-state.ts';
 import type { UnitState } from '../model/unit-state.ts';
-import { traitsOf } from './unit-traits.ts';
+import { storedFacts } from '../unit-facts/unit-facts.ts';
 
 /** How far the machines have carried out the record of a unit. */
 export interface UnitProgress {
@@ -35,7 +35,8 @@ export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgres
     if (failed !== undefined) return failed;
     const absent = stored.map(({ machine }) => machine).sort();
     if (absent.length > 0) return progress('skipped', absent, 'its machine is absent or away');
-    if (traitsOf(snapshot, unit).isGlobal) return progress('skipped', [], 'no machine has it');
+    if (storedFacts(snapshot, unit.name, unit.hash).isGlobal)
+      return progress('skipped', [], 'no machine has it');
     return progress('unplaced', []);
   }
   const each = copies.map((copy) => copyProgress(snapshot, unit, copy));
@@ -97,7 +98,7 @@ function runProgress(snapshot: ClusterSnapshot, unit: Unit, state: UnitState): U
   const hasEnded = activeState === 'inactive' && result !== null;
   if (hasEnded && harmlessResults.has(result)) return progress('done', here);
   if (hasEnded && result === 'success') {
-    if (traitsOf(snapshot, unit).mayEnd) return progress('done', here);
+    if (storedFacts(snapshot, unit.name, unit.hash).endsWhenDone) return progress('done', here);
     return progress('failed', here, 'it has ended, which only Type=oneshot should');
   }
   if (waitsForRestart(subState) && exit?.status === execFailed) {

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { desiredStates, exitCodes, roles, verdicts } from '@muster/core';
+import { conditions, desiredStates, exitCodes, roles, verdicts } from '@muster/core';
 import { changeFields, machine, origin, reason, revision, silentSince } from './common-answers.ts';
 import { count, nullable, words } from './schema.ts';
 
@@ -69,6 +69,12 @@ export const stateAnswer = Type.Object(
   {
     unit,
     machine,
+    condition: Type.Optional(
+      words(conditions, {
+        description:
+          'How the copy fares, compared with what is asked of it. `failed`, `flapping`, `ended` (it should stay up, but has ended without an error) and `unknown` (it ended while musterd was not running) need attention. `skipped`: a condition of its unit file is not met. `idle`: it is only loaded. Older versions do not send it, and later ones may add values.',
+      }),
+    ),
     loadState: Type.String({ description: '`LoadState` of org.freedesktop.systemd1(5).' }),
     activeState: Type.String({ description: '`ActiveState` of org.freedesktop.systemd1(5).' }),
     subState: Type.String({ description: '`SubState` of org.freedesktop.systemd1(5).' }),

@@ -1,4 +1,4 @@
-import { forgetTraits, isRolledOut } from '@muster/core';
+import { forgetFacts, isRolledOut } from '@muster/core';
 import type {
   Clock,
   ClusterSnapshot,
@@ -78,7 +78,7 @@ export class Rollouts {
       if (project === undefined || isRolledOut(project)) {
         this.#upSince.delete(name);
         this.#resting.delete(name);
-        forgetTraits(snapshot);
+        forgetFacts();
         return Infinity;
       }
       const now = clock.monotonic();

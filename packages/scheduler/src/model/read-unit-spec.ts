@@ -1,13 +1,13 @@
-import type { ClusterSnapshot, Unit, UnitFile } from '@muster/core';
+import type { ClusterSnapshot, Unit } from '@muster/core';
 import {
   compileGlob,
-  endsWhenDone,
   lastOption,
-  parseRequirements,
-  parseUnitFile,
+  mayEnd,
   mayNameCredentials,
   namedCredentials,
   networkNames,
+  parseRequirements,
+  parseUnitFile,
   parseUnitName,
   reachablePorts,
 } from '@muster/core';
@@ -84,7 +84,7 @@ function parseContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content 
         requirements.resources === null
           ? null
           : `${machineKey} ${JSON.stringify(requirements.resources)}`,
-      endsWhenDone: endsWhenDone(file) || isTransientTimer(file),
+      endsWhenDone: mayEnd(file),
       ...(lastOption(file, 'Service', 'Type') === 'oneshot' ? { isOneshot: true } : {}),
       ...(ports.length === 0 ? {} : { ports }),
       ...(named.length === 0 ? {} : { credentials: named.map(({ name }) => name) }),
@@ -92,10 +92,4 @@ function parseContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content 
   } catch (error) {
     return `its unit file ${unit.hash} does not parse: ${error instanceof Error ? error.message : String(error)}`;
   }
-}
-
-/** Whether the unit is a timer that becomes inactive after it has elapsed for the last time. */
-function isTransientTimer(file: UnitFile): boolean {
-  const remains = lastOption(file, 'Timer', 'RemainAfterElapse') ?? '';
-  return /^(?:0|no|n|false|f|off)$/i.test(remains);
 }

@@ -4,7 +4,7 @@ import {
   heldUnits,
   removalProgress,
   rolloutScope,
-  traitsOf,
+  storedFacts,
   unitProgress,
   wantedRevision,
   owedRuns,
@@ -115,7 +115,10 @@ function readinessOf(
     const run = `${unit.name} ${unit.hash} ${state} ${runs.join()}`;
     const since = before.get(run) ?? now;
     upSince.set(run, since);
-    const waitMs = state === 'done' ? traitsOf(snapshot, unit).minReadyMs : placementMs;
+    const waitMs =
+      state === 'done'
+        ? storedFacts(snapshot, unit.name, unit.hash).requirements.availability.minReadyMs
+        : placementMs;
     if (since + waitMs <= now) continue;
     unproven.add(unit.name);
     wakeAt = Math.min(wakeAt, since + waitMs);

@@ -1,6 +1,6 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { parseRequirements, parseUnitFile, parseUnitName, UnitFileSyntaxError } from '@muster/core';
+import { factsOf, parseUnitName } from '@muster/core';
 import type { FailuresBody, ProjectsBody, UnitBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { clusterLines } from '../../output/cluster-lines.ts';
@@ -188,15 +188,8 @@ async function clusterNotes(client: ApiClient, name: string, machine: string): P
 
 /** Names the options by which the unit reserves resources. systemctl(1) shows only what it uses. */
 function reservationNotes(text: string | null, name: string): string[] {
-  if (text === null) return [];
-  try {
-    const { resources } = parseRequirements(parseUnitFile(text), name).requirements;
-    const options = (resources?.needs ?? []).map(({ option }) => option);
-    return options.length === 0 ? [] : [`its machine keeps for it: ${options.join(', ')}`];
-  } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return [];
-    throw error;
-  }
+  const options = factsOf(name, text).needs.map(({ option }) => option);
+  return options.length === 0 ? [] : [`its machine keeps for it: ${options.join(', ')}`];
 }
 
 function failureNote({ attempts, limit, isExhausted, machines }: FailuresBody): string {

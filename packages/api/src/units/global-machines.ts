@@ -1,0 +1,21 @@
+import { metadataMismatch } from '@muster/core';
+import type { ClusterSnapshot, Requirements } from '@muster/core';
+import { mergedMetadata } from '@muster/protocol/schemas/metadata';
+
+/**
+ * Whether a global unit has a machine that it can run on now: one that is present and not away. A
+ * machine is away after an orderly stop of its musterd.
+ */
+export function hasMatchingMachine(constraints: Requirements, snapshot: ClusterSnapshot): boolean {
+  for (const machine of snapshot.machines.values()) {
+    if (machine.awaySince !== null) continue;
+    if (constraints.needsQuadlet && machine.podman === undefined) continue;
+    const { machineId } = constraints;
+    if (machineId !== null && machineId !== machine.id && machineId !== machine.id.slice(0, 8)) {
+      continue;
+    }
+    const metadata = mergedMetadata(machine, snapshot.settings.get(machine.id));
+    if (metadataMismatch(constraints, metadata) === null) return true;
+  }
+  return false;
+}

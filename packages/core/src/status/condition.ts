@@ -1,0 +1,130 @@
+import type { Assignment } from '../model/assignment.ts';
+import { execFailed } from '../model/exit-status.ts';
+import type { UnitState } from '../model/unit-state.ts';
+import { activityOf } from './activity.ts';
+import type { SystemdState } from './activity.ts';
+
+/**
+ * How a copy fares, compared with what is asked of it:
+ * - `failed`: muster or systemd refuses it, it has ended with an error, or its program cannot be
+ *   run. After a refusal, an older version may still run.
+ * - `flapping`: it was restarted at least 5 times in 10 minutes.
+ * - `ended`: it should stay up, but has ended without an error.
+ * - `unknown`: it has ended while musterd was not running, so its result is not known.
+ * - `restarting`: it has ended, and systemd will start it again.
+ * - `starting`: it starts, or it is a oneshot at work.
+ * - `changing`: it stops, or its machine has not started it yet.
+ * - `up`: it is active.
+ * - `finished`: it has done its work, like a oneshot.
+ * - `skipped`: systemd did not run it, because a condition of its unit file is not met.
+ * - `idle`: it is only loaded, and does not run.
+ */
+export const conditions = [
+  'failed',
+  'flapping',
+  'ended',
+  'unknown',
+  'restarting',
+  'starting',
+  'changing',
+  'up',
+  'finished',
+  'skipped',
+  'idle',
+] as const;
+
+export type Condition = (typeof conditions)[number];
+
+/** The fields that states in etcd, in the API and in events have in common. */
+export interface ReportedState
+  extends SystemdState, Pick<UnitState, 'loadState' | 'result' | 'problem'> {
+  readonly exit?: UnitState['exit'] | null;
+  readonly flapping?: number | null;
+}
+
+interface Ending {
+  /** Whether the unit is finished when it has ended successfully. */
+  readonly endsWhenDone: boolean;
+}
+
+const skipResults: readonly string[] = ['skipped', 'condition', 'exec-condition'];
+
+/**
+ * @param desiredState - of the assignment that the state answers; null: it answers none
+ * @param facts - read only if the unit has ended successfully
+ */
+export function conditionOf(
+  state: ReportedState,
+  desiredState: Assignment['desiredState'] | null,
+  facts?: Ending,
+): Condition {
+  const activity = activityOf(state);
+  if (activity === 'failed' || refusalOf(state) !== null) return 'failed';
+  if (state.flapping != null) return 'flapping';
+  switch (activity) {
+    case 'running':
+    case 'exited':
+      return 'up';
+    case 'starting':
+      return 'starting';
+    case 'restarting':
+      // With a long `RestartSec=` such a unit neither flaps nor reaches its start limit.
+      return state.exit?.status === execFailed ? 'failed' : 'restarting';
+    case 'stopping':
+      return 'changing';
+    case 'stopped':
+      if (desiredState === 'loaded') return 'idle';
+      if (desiredState === null || state.result === null) return 'changing';
+      if (state.result === 'success') return facts?.endsWhenDone === true ? 'finished' : 'ended';
+      if (state.result === 'unknown') return 'unknown';
+      return skipResults.includes(state.result) ? 'skipped' : 'failed';
+  }
+}
+
+/** Whether a copy in this condition needs the attention of a person. */
+export function isWrong(condition: Condition): boolean {
+  return outcomes[condition] === 'failed';
+}
+
+/** Returns why muster or systemd refuses the unit on this machine; null: neither does. */
+export function refusalOf({ problem, loadState }: ReportedState): string | null {
+  if (problem !== null) return problem;
+  const isBad = loadState === 'error' || loadState === 'bad-setting' || loadState === 'masked';
+  return isBad ? `systemd says of its file: ${loadState}` : null;
+}
+
+/** `open`: the copy is on its way, and may still be done or fail. */
+export type Outcome = 'done' | 'open' | 'failed';
+
+const outcomes: Readonly<Record<Condition, Outcome>> = {
+  failed: 'failed',
+  flapping: 'failed',
+  ended: 'failed',
+  unknown: 'failed',
+  restarting: 'open',
+  starting: 'open',
+  changing: 'open',
+  up: 'done',
+  finished: 'done',
+  skipped: 'done',
+  idle: 'done',
+};
+
+/**
+ * Judges a change of a copy. Rollouts, rolling changes, moves and reboots all go by this.
+ * @param state - has to answer the assignment
+ */
+export function outcomeOf(
+  state: ReportedState,
+  { desiredState, wasUp }: Pick<Assignment, 'desiredState' | 'wasUp'>,
+  facts?: Ending,
+): Outcome {
+  if (desiredState === 'loaded') {
+    // Its timer or its socket may run the unit. How those runs end says nothing about the change.
+    if (refusalOf(state) !== null) return 'failed';
+    return activityOf(state) === 'stopping' ? 'open' : 'done';
+  }
+  const condition = conditionOf(state, desiredState, facts);
+  // A mistake in a condition would otherwise take down one instance after the other.
+  return condition === 'skipped' && wasUp === true ? 'failed' : outcomes[condition];
+}

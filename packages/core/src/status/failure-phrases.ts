@@ -1,0 +1,49 @@
+import { exitText, failureText } from '../model/exit-status.ts';
+import type { UnitState } from '../model/unit-state.ts';
+import { isActive } from './activity.ts';
+import { refusalOf } from './condition.ts';
+
+/** How often `Reschedule=` has tried another machine, and whether it has given up. */
+interface Attempts {
+  readonly attempts: number;
+  readonly isExhausted: boolean;
+}
+
+/** Returns how the unit failed, such as `203/EXEC` or `start-limit-hit, 1/FAILURE`, or null. */
+export function failureStatus(state: UnitState): string | null {
+  const { unit, activeState, subState, result, exit } = state;
+  if (activeState === 'failed') return failureText(unit, result ?? subState, exit ?? null);
+  if (result !== null && result !== 'success') return failureText(unit, result, exit ?? null);
+  return exit === undefined ? null : exitText(exit);
+}
+
+/**
+ * Returns why a launched unit is down because of a failure. null: the unit is up or starting, it
+ * has ended successfully, or its result is not known yet.
+ */
+export function failureOf(state: UnitState): string | null {
+  const refusal = refusalOf(state);
+  if (refusal !== null) return refusal;
+  const end = failureStatus(state);
+  if (state.activeState === 'failed') return `it failed (${end})`;
+  return state.activeState === 'inactive' && end !== null ? `it is inactive (${end})` : null;
+}
+
+/**
+ * Describes everything that is wrong with the unit on this machine, in one phrase; null: nothing
+ * is.
+ * @param failures - the unit's failures on all machines
+ */
+export function failurePhrase(state: UnitState, failures: Attempts | null): string | null {
+  const why = refusalOf(state) ?? failureStatus(state);
+  const given =
+    why !== null && !isActive(state) && failures?.isExhausted === true
+      ? `given up after ${failures.attempts} further attempts`
+      : null;
+  const phrases = [why, given, flapsPhrase(state)].filter((each) => each !== null);
+  return phrases.length === 0 ? null : phrases.join('; ');
+}
+
+export function flapsPhrase({ flapping }: UnitState): string | null {
+  return flapping === undefined ? null : `flapping, ${flapping} restarts in 10 min`;
+}
