@@ -54,7 +54,7 @@ machines_listed() {
 # Applies the examples, and waits until they run. --adopt takes over those that were started by hand.
 apply_units() {
   local -a layers=(units)
-  if ((MACHINES == 1)); then layers+=(units-single-machine); fi
+  if ((MACHINES == 1)); then layers+=(units/single-machine); fi
   say "applying ${layers[*]}"
   ctl apply --yes --adopt --timeout 90 "${layers[@]}" ||
     die "the cluster runs, but the examples could not be applied; see ${SAME_LAB}scripts/musterctl status"

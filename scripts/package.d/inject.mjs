@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
-import { createCodeCache } from '../code-cache.mjs';
+import { createCodeCache } from '../build/code-cache.mjs';
 
 const [executable, arch, dist, postject] = process.argv.slice(2);
 const { inject } = createRequire(import.meta.url)(postject);

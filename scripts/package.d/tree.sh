@@ -25,11 +25,11 @@ make_tree() {
 # Writes standard input to the file $1, and creates its directory.
 put() { mkdir -p "${1%/*}" && cat >"$1"; }
 
-# The units in packages/daemon are for an installation by hand. A package has the groups, and its
+# The units in packaging/ are for an installation by hand. A package has the groups, and its
 # executable takes options for Node.js only from the environment.
 add_units() {
   local unit
-  for unit in packages/daemon/*.{service,socket}; do
+  for unit in packaging/*.{service,socket}; do
     sed -E -e 's/^#(SocketGroup=)/\1/' \
       -e 's|^ExecStart=/usr/bin/node (.*) /usr/local/lib/muster/musterd\.cjs|Environment="NODE_OPTIONS=\1"\nExecStart=/usr/bin/musterd|' \
       "$unit" | put "$1/${unit##*/}"

@@ -32,9 +32,13 @@ process.on('exit', () => require('node:fs').writeSync(3, JSON.stringify(seen)));
 
 beforeAll(() => {
   const cwd = path.join(__dirname, '../../..');
-  execFileSync(process.execPath, ['scripts/bundle.mjs', '--out', dist, '--version', '1.2.3'], {
-    cwd,
-  });
+  execFileSync(
+    process.execPath,
+    ['scripts/build/bundle.mjs', '--out', dist, '--version', '1.2.3'],
+    {
+      cwd,
+    },
+  );
   writeFileSync(probe, probeText);
 }, 60_000);
 beforeEach(() => {

@@ -268,7 +268,7 @@ test('each line of the merged text leads back to its file', async () => {
 });
 
 test('the layer for a single machine has one instance of each example template', async () => {
-  const layers = ['units', 'units-single-machine'];
+  const layers = ['units', 'units/single-machine'];
   const { units } = await readDirectories(
     layers.map((each) => path.join(__dirname, '../../../..', each)),
   );

@@ -1,7 +1,7 @@
 import { brotliDecompressSync, gzipSync } from 'node:zlib';
 import { OperationError } from '../args/errors.ts';
 
-/** Set by the build: the result of `buildPage` in scripts/build-page.mjs. */
+/** Set by the build: the result of `buildPage` in scripts/build/build-page.mjs. */
 declare const MUSTER_PAGE: string | undefined;
 
 export interface PageFile {

@@ -136,7 +136,7 @@ function hostsFileIn(directory: string): string {
 
 /** Returns the options of Node in musterd.service. */
 function serviceFlags(): string[] {
-  const file = readFileSync(join(repository, 'packages/daemon/musterd.service'), 'utf8');
+  const file = readFileSync(join(repository, 'packaging/musterd.service'), 'utf8');
   const command = /^ExecStart=\S+(.*)$/m.exec(file)?.[1] ?? '';
   return command.split(' ').filter((word) => word.startsWith('--'));
 }

@@ -110,7 +110,7 @@ function killer(command: string): string {
 
 function installation(): string {
   const units = ['musterd.service', 'muster-etcd.service'].map((name) => {
-    const text = readFileSync(resolve(__dirname, '../../../daemon', name), 'utf8');
+    const text = readFileSync(resolve(__dirname, '../../../../packaging', name), 'utf8');
     return `cat >/etc/systemd/system/${name} <<'END'\n${text}END`;
   });
   return `set -e

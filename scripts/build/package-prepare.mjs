@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, realpathSync, unlinkSync } from 'node:fs';
 import path from 'node:path';
 
-const root = path.resolve(import.meta.dirname, '..');
+const root = path.resolve(import.meta.dirname, '../..');
 const { env } = process;
 const isGlobal = env.npm_config_global === 'true' || env.npm_config_location === 'global';
 // For a git URL, npm starts a second npm in a temporary clone, and marks it with this variable.
@@ -35,6 +35,6 @@ if (isGlobal || isTemporaryClone || ['pack', 'publish'].includes(env.npm_command
     const here = ['--global=false', '--location=project', '--dry-run=false', '--package-lock'];
     node(env.npm_execpath, 'install', '--no-save', '--ignore-scripts', '--include=dev', ...here);
   }
-  node('scripts/bundle.mjs');
+  node('scripts/build/bundle.mjs');
   if (isTemporaryClone) replaceLinkToClone();
 }

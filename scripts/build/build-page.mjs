@@ -1,10 +1,10 @@
-// Builds the page of `musterctl web`, for scripts/bundle.mjs.
+// Builds the page of `musterctl web`, for scripts/build/bundle.mjs.
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { brotliCompressSync } from 'node:zlib';
 import { build } from 'esbuild';
 
-const source = path.resolve(import.meta.dirname, '../packages/web/src');
+const source = path.resolve(import.meta.dirname, '../../packages/web/src');
 const types = {
   '.html': 'text/html',
   '.js': 'text/javascript',

@@ -124,7 +124,7 @@ const lateBuiltins = {
 const onlyUsedOfIndex = {
   name: 'only-used-of-index',
   setup(bundle) {
-    const packages = path.resolve(import.meta.dirname, '../packages');
+    const packages = path.resolve(import.meta.dirname, '../../packages');
     const filter = /^@muster\/(core|protocol|trust|client)$/;
     bundle.onResolve({ filter }, ({ path: name, importer }) => ({
       path: `${name} for ${path.relative(packages, importer)}`,
