@@ -61,7 +61,7 @@ export class StoreAccessRegistry implements AccessRegistry {
   }
 
   holders(): Promise<readonly Holder[]> {
-    return this.#all(this.#options.keys.holders, parseHolder);
+    return this.#all(this.#options.keys.range('holder'), parseHolder);
   }
 
   async writeHolder(holder: Holder): Promise<boolean> {

@@ -72,7 +72,7 @@ export class StoreAgentRegistry implements AgentRegistry {
       ...options,
       ranges: [
         oneKey(keys.cluster),
-        keys.assignmentsOf(machineId),
+        keys.range('assignment', machineId),
         oneKey(keys.settings(machineId)),
         oneKey(keys.maintenance(machineId)),
       ],

@@ -1,7 +1,7 @@
 import { MusterError } from '../runtime/errors.ts';
 import type { Holder } from '../model/access.ts';
 import type { Assignment } from '../model/assignment.ts';
-import type { Brake, Policy } from '../model/cluster.ts';
+import type { Brake, Leader, Policy } from '../model/cluster.ts';
 import type { Credential } from '../model/credential.ts';
 import type { Home } from '../model/home.ts';
 import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
@@ -10,7 +10,6 @@ import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Origin, Revision, Unit } from '../model/unit.ts';
 import type { UpdateGroup } from '../model/update.ts';
 import type { UnitState } from '../model/unit-state.ts';
-import type { Leader } from '../model/cluster.ts';
 import type { Rebalance } from '../model/move.ts';
 
 /**
@@ -32,43 +31,37 @@ export type AuditEntry =
       readonly fence?: Revision;
     };
 
-interface Between<T> {
+/** `Part` names the parts of the record's key that readers need. */
+type Change<Type, T, Part extends string = never> = Readonly<Record<Part, string>> & {
+  readonly type: Type;
   /** null: the transaction created the record. */
   readonly before: T | null;
   /** null: the transaction removed the record. */
   readonly after: T | null;
-}
+};
 
 /**
  * What one transaction did to one record. `index` is the position of the key in the transaction.
  * With the revision it identifies the change, so that every reader derives the same ids for events.
  */
 export type RecordChange = { readonly index: number } & (
-  | ({ readonly type: 'unit'; readonly unit: string } & Between<Unit>)
-  | ({
-      readonly type: 'assignment';
-      readonly unit: string;
-      readonly machine: string;
-    } & Between<Assignment>)
-  | ({
-      readonly type: 'state';
-      readonly unit: string;
-      readonly machine: string;
-    } & Between<UnitState>)
-  | ({ readonly type: 'machine'; readonly machine: string } & Between<Machine>)
-  | ({ readonly type: 'settings'; readonly machine: string } & Between<MachineSettings>)
-  | ({ readonly type: 'credential'; readonly name: string } & Between<Credential>)
-  | ({ readonly type: 'home'; readonly unit: string } & Between<Home>)
-  | ({ readonly type: 'holder' } & Between<Holder>)
-  | ({ readonly type: 'leader' } & Between<Leader>)
-  | ({ readonly type: 'brake' } & Between<Brake>)
-  | ({ readonly type: 'policy' } & Between<Policy>)
-  | ({ readonly type: 'rebalance' } & Between<Rebalance>)
-  | ({ readonly type: 'loss'; readonly machine: string } & Between<Loss>)
-  | ({ readonly type: 'maintenance'; readonly machine: string } & Between<Maintenance>)
-  | ({ readonly type: 'project'; readonly project: string } & Between<Project>)
-  | ({ readonly type: 'revision' } & Between<ProjectRevision>)
-  | ({ readonly type: 'updates'; readonly group: string } & Between<UpdateGroup>)
+  | Change<'unit', Unit, 'unit'>
+  | Change<'assignment', Assignment, 'unit' | 'machine'>
+  | Change<'state', UnitState, 'unit' | 'machine'>
+  | Change<'machine', Machine, 'machine'>
+  | Change<'settings', MachineSettings, 'machine'>
+  | Change<'credential', Credential, 'name'>
+  | Change<'home', Home, 'unit'>
+  | Change<'holder', Holder>
+  | Change<'leader', Leader>
+  | Change<'brake', Brake>
+  | Change<'policy', Policy>
+  | Change<'rebalance', Rebalance>
+  | Change<'loss', Loss, 'machine'>
+  | Change<'maintenance', Maintenance, 'machine'>
+  | Change<'project', Project, 'project'>
+  | Change<'revision', ProjectRevision>
+  | Change<'updates', UpdateGroup, 'group'>
   | { readonly type: 'audit'; readonly entries: readonly AuditEntry[] }
   /** The transaction wrote a record that cannot be parsed. */
   | { readonly type: 'corrupt'; readonly key: string; readonly problem: string }

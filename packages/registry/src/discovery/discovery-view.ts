@@ -45,7 +45,7 @@ export class DiscoveryView {
             if (this.#takeCheck()) listener(revision);
           }),
       },
-      ranges: [oneKey(keys.cluster), keys.addresses, keys.credentials],
+      ranges: [oneKey(keys.cluster), keys.range('address'), keys.range('credential')],
       clusterKey: keys.cluster,
       apply: (changes) => changes.forEach((change) => this.#apply(change)),
     });

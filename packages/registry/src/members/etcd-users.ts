@@ -37,7 +37,7 @@ export class EtcdUsers {
     const departure = departureKey(this.#prefix, machine);
     const own = [keys.machine(machine), keys.told(machine), keys.loss(machine), departure];
     await this.#change((auth) => auth.roleAdd({ name }), /already exists/);
-    for (const range of [keys.all, keys.statesOf(machine), ...own.map(oneKey)]) {
+    for (const range of [keys.all, keys.range('state', machine), ...own.map(oneKey)]) {
       const permType = range === keys.all ? 'Read' : 'Readwrite';
       const perm = { permType, range_end: Buffer.alloc(0), ...bounds(range) } as const;
       await this.#change((auth) => auth.roleGrantPermission({ name, perm }));

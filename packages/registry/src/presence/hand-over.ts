@@ -31,7 +31,7 @@ export async function handOver({
   machine: { id, hostname },
   lease,
 }: HandOverOptions): Promise<void> {
-  const { gets } = await store.txn({ success: [get(keys.machines)] });
+  const { gets } = await store.txn({ success: [get(keys.range('machine'))] });
   const hasOthers = gets[0]?.keys.some((stored) => {
     const path = keys.path(stored.key);
     if (path.type !== 'machine' || path.machine === id) return false;

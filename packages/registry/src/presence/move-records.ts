@@ -26,9 +26,9 @@ export async function moveRecordsToLease(options: MoveRecordsOptions): Promise<v
   const key = keys.machine(machine);
   const moved = await store.txn({
     compare: [{ target: 'lease', key, equals: from }],
-    success: [{ type: 'put', key, value, lease: to }, get(keys.statesOf(machine))],
+    success: [{ type: 'put', key, value, lease: to }, get(keys.range('state', machine))],
     // If the answer to an earlier attempt was lost, the record is already on the new lease.
-    failure: [get({ key, end: null }), get(keys.statesOf(machine))],
+    failure: [get({ key, end: null }), get(keys.range('state', machine))],
   });
   const isThere = moved.succeeded || moved.gets[0]?.keys[0]?.lease === to;
   if (!isThere) {
@@ -42,7 +42,7 @@ export async function moveRecordsToLease(options: MoveRecordsOptions): Promise<v
 /** Moves those states of a machine that are still on the old lease. @throws {StoreUnavailableError} */
 export async function moveStatesToLease(options: StateMove): Promise<void> {
   const { store, keys, machine } = options;
-  const { gets } = await store.txn({ success: [get(keys.statesOf(machine))] });
+  const { gets } = await store.txn({ success: [get(keys.range('state', machine))] });
   await moveAllStates(options, gets[0]?.keys ?? []);
 }
 

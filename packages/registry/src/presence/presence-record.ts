@@ -109,7 +109,10 @@ export class OwnRecord {
         { target: 'mod', key, equals: present.stored.modRevision },
       ],
       // The watch of the assignments may lag behind.
-      success: [{ type: 'put', key, value, lease: own.lease }, get(keys.assignmentsOf(machineId))],
+      success: [
+        { type: 'put', key, value, lease: own.lease },
+        get(keys.range('assignment', machineId)),
+      ],
     });
     const hasNewUnit = gets[0]?.keys.some(({ createRevision }) => createRevision > permission);
     if (!succeeded || hasNewUnit === true || session() !== own) return false;

@@ -43,7 +43,7 @@ export class StateWriter {
   async units(): Promise<readonly string[]> {
     const { keys, machineId } = this.#options;
     const lease = this.#session();
-    const [page] = await this.#startSequence(lease, [get(keys.statesOf(machineId))]);
+    const [page] = await this.#startSequence(lease, [get(keys.range('state', machineId))]);
     return (page?.keys ?? []).flatMap(({ key }) => {
       const path = keys.path(key);
       return path.type === 'state' ? [path.unit] : [];

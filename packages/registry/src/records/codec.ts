@@ -270,6 +270,11 @@ export function parsePresence(id: string, stored: StoredKey): Parsed<PresenceRec
   });
 }
 
+export function parseMachine(id: string, stored: StoredKey): Parsed<Machine> {
+  const parsed = parsePresence(id, stored);
+  return parsed.type === 'malformed' ? parsed : { type: 'parsed', record: parsed.record.machine };
+}
+
 function readSystem(f: Fields | undefined): Pick<Machine, 'system'> {
   if (f === undefined) return {};
   const since = f.optionalCount('since');

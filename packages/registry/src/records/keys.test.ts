@@ -1,6 +1,6 @@
 import { InvalidInputError } from '@muster/core';
 import { keysOf } from './keys.ts';
-import { isInRange, keysUnder } from '../store/store.ts';
+import { isInRange } from '../store/store.ts';
 
 const keys = keysOf('/muster');
 
@@ -10,7 +10,7 @@ test.each([
   ['the audit record', keys.audit, '/muster/audit', { type: 'audit' }],
   ['the brake', keys.brake, '/muster/brake', { type: 'brake' }],
   ['a rebalance', keys.rebalance, '/muster/rebalance', { type: 'rebalance' }],
-  ['the last cordon', keys.lastCordon, '/muster/last-cordon', { type: 'last-cordon' }],
+  ['the last cordon', keys.lastCordon, '/muster/last-cordon', { type: 'lastCordon' }],
   [
     'maintenance',
     keys.maintenance('m1'),
@@ -50,6 +50,25 @@ test.each([
     '/muster/state/m1/x.service',
     { type: 'state', machine: 'm1', unit: 'x.service' },
   ],
+  ['the policy', keys.policy, '/muster/policy', { type: 'policy' }],
+  ['moves', keys.moves, '/muster/moves', { type: 'moves' }],
+  ['a home', keys.home('x'), '/muster/home/x', { type: 'home', unit: 'x' }],
+  ['a group', keys.updates('g'), '/muster/updates/g', { type: 'updates', group: 'g' }],
+  ['a project', keys.project('p'), '/muster/project/p', { type: 'project', project: 'p' }],
+  [
+    'a revision',
+    keys.revision('p', 12),
+    '/muster/revision/p/12',
+    { type: 'revision', project: 'p', number: 12 },
+  ],
+  [
+    'an address',
+    keys.address('x', 'm1'),
+    '/muster/address/x/m1',
+    { type: 'address', unit: 'x', machine: 'm1' },
+  ],
+  ['a certificate', keys.holder('n'), '/muster/certificate/n', { type: 'holder', name: 'n' }],
+  ['a credential', keys.credential('n'), '/muster/credential/n', { type: 'credential', name: 'n' }],
   ['what was told last', keys.told('m1'), '/muster/told/m1', { type: 'told', machine: 'm1' }],
 ])('%s: name and path', (_, key, name, path) => {
   expect(key).toBe(name);
@@ -64,6 +83,8 @@ test.each([
   ['/muster/unit/a/b', 'a name with a slash'],
   ['/muster/assignment/m1', 'no unit'],
   ['/muster/assignment/m1/x/y', 'too deep'],
+  ['/muster/unit', 'only the kind'],
+  ['/muster/revision/p/01', 'not a number of a revision'],
   ['/muster/cluster/x', 'below a single key'],
 ])('%s is unknown: %s', (key) => {
   expect(keys.path(key)).toEqual({ type: 'unknown' });
@@ -77,7 +98,7 @@ test.each(['', 'muster', '/muster/', '/', '/a//b', '/a b'])(
 );
 
 test('a range holds what begins with its prefix and nothing else', () => {
-  const range = keysUnder('/muster/assignment/m1/');
+  const range = keys.range('assignment', 'm1');
   expect(isInRange(range, '/muster/assignment/m1/x.service')).toBe(true);
   expect(isInRange(range, '/muster/assignment/m10/x.service')).toBe(false);
   expect(isInRange(range, '/muster/assignment/m1')).toBe(false);

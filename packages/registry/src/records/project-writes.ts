@@ -27,14 +27,14 @@ export function switchChange(
       `the list of the ${revision.units.size} units of project ${project.name} is larger than the ${etcdLimits.maxBytes} bytes that etcd writes at once: split the project`,
     );
   }
-  const key = keys.projectRevision(project.name, revision.number);
+  const key = keys.revision(project.name, revision.number);
   return {
     // After a lost answer, the nonce is found in the revision: the leader soon rewrites the project.
     expect: new Map([unchanged(keys, project), [key, 0]]),
     ops: [
       put(key, value),
       put(keys.project(project.name), encodeProject(project, nonce)),
-      ...expired.map((number) => remove(keys.projectRevision(project.name, number))),
+      ...expired.map((number) => remove(keys.revision(project.name, number))),
     ],
     nonce,
   };
@@ -56,7 +56,7 @@ export function rolloutChanges(keys: Keys, step: RolloutStep): ConditionalWrite[
     case 'progress':
       return [projectChange(keys, project)];
     case 'end': {
-      const revisions = step.revisions.map((number) => keys.projectRevision(project.name, number));
+      const revisions = step.revisions.map((number) => keys.revision(project.name, number));
       return [{ expect, ops: [key, ...revisions].map(remove), nonce: null }];
     }
   }

@@ -1,52 +1,27 @@
-import type {
-  Address,
-  Assignment,
-  Brake,
-  ClusterSnapshot,
-  CorruptRecord,
-  Credential,
-  Home,
-  Leader,
-  Loss,
-  Machine,
-  MachineSettings,
-  Maintenance,
-  Placement,
-  Policy,
-  Project,
-  ProjectRevision,
-  Rebalance,
-  RequestedMoves,
-  Revision,
-  Unit,
-  UnitState,
-  UpdateGroup,
-} from '@muster/core';
-import {
-  parseAssignment,
-  parseBrake,
-  parseLoss,
-  parsePlacement,
-  parsePolicy,
-  parsePresence,
-  parseSettings,
-  parseUnit,
-} from '../records/codec.ts';
-import { parseAddress, parseCredential, parseHome } from '../records/discovery-codec.ts';
-import { parseState } from '../records/state-codec.ts';
-import { parseLeader } from '../records/leader-codec.ts';
-import { parseMaintenance } from '../records/maintenance-codec.ts';
-import { parseMoves, parseRebalance } from '../records/move-codec.ts';
-import { parseProject, parseRevision } from '../records/project-codec.ts';
-import { parseUpdateGroup } from '../records/update-codec.ts';
-import type { Parsed } from '../records/fields.ts';
+import type { ClusterSnapshot, CorruptRecord, Revision } from '@muster/core';
 import type { KeyPath, Keys } from '../records/keys.ts';
-import type { Change } from './diff.ts';
+import type { KeyParts, Kind, RecordOf } from '../records/kind.ts';
+import { kinds } from '../records/kinds.ts';
+import type { KindName, Kinds } from '../records/kinds.ts';
 import type { StoredKey } from '../store/store.ts';
+import type { Change } from './diff.ts';
 
 const maxHostnames = 10_000;
 
-type Nested<T, Key = string> = Map<string, Map<Key, T>>;
+/** The records of one kind: a single one, or a map for each part of the key. */
+type Held<Names, T> = Names extends [string, infer Second extends string]
+  ? Map<string, Map<KeyParts<Second>[Second], T>>
+  : Names extends [string]
+    ? Map<string, T>
+    : T | null;
+
+/** The fields of the snapshot that follow from the table of kinds. */
+type Records = {
+  [K in KindName as Kinds[K] extends { field: infer Field extends string } ? Field : never]: Held<
+    Kinds[K]['names'],
+    RecordOf<Kinds[K]>
+  >;
+};
 
 /**
  * Holds the decoded records of the cluster. Snapshots share its maps, so they change with the next
@@ -54,30 +29,11 @@ type Nested<T, Key = string> = Map<string, Map<Key, T>>;
  */
 export class ClusterModel {
   readonly #keys: Keys;
-  readonly #units = new Map<string, Unit>();
-  readonly #files = new Map<string, string>();
+  readonly #records = noRecords();
   readonly #fileRevisions = new Map<string, Revision>();
-  readonly #machines = new Map<string, Machine>();
   readonly #hostnames = new Map<string, string>();
-  readonly #settings = new Map<string, MachineSettings>();
-  readonly #placements = new Map<string, Placement>();
-  readonly #assignments: Nested<Assignment> = new Map();
-  readonly #states: Nested<UnitState> = new Map();
-  readonly #addresses: Nested<Address> = new Map();
-  readonly #homes = new Map<string, Home>();
-  readonly #credentials = new Map<string, Credential>();
   readonly #problems = new Map<string, string>();
-  readonly #losses = new Map<string, Loss>();
-  readonly #maintenance = new Map<string, Maintenance>();
-  readonly #updateGroups = new Map<string, UpdateGroup>();
-  readonly #projects = new Map<string, Project>();
-  readonly #projectRevisions: Nested<ProjectRevision, number> = new Map();
   #lastCordon: Revision = 0;
-  #leader: Leader | null = null;
-  #brake: Brake | null = null;
-  #policy: Policy | null = null;
-  #rebalance: Rebalance | null = null;
-  #moves: RequestedMoves | null = null;
   #corrupt: readonly CorruptRecord[] = [];
 
   constructor(keys: Keys) {
@@ -88,35 +44,16 @@ export class ClusterModel {
     return {
       revision,
       clusterId,
-      units: this.#units,
-      files: this.#files,
       fileRevisions: this.#fileRevisions,
-      machines: this.#machines,
       hostnames: this.#hostnames,
-      settings: this.#settings,
-      placements: this.#placements,
-      assignments: this.#assignments,
-      states: this.#states,
-      addresses: this.#addresses,
-      homes: this.#homes,
-      credentials: this.#credentials,
-      leader: this.#leader,
-      brake: this.#brake,
-      policy: this.#policy,
-      rebalance: this.#rebalance,
-      moves: this.#moves,
-      losses: this.#losses,
-      maintenance: this.#maintenance,
       lastCordon: this.#lastCordon,
-      updateGroups: this.#updateGroups,
-      projects: this.#projects,
-      projectRevisions: this.#projectRevisions,
       corrupt: this.#corrupt,
+      ...this.#records,
     };
   }
 
   hasUnit(name: string): boolean {
-    return this.#units.has(name);
+    return this.#records.units.has(name);
   }
 
   /** @returns the records that have become corrupt */
@@ -140,150 +77,54 @@ export class ClusterModel {
     return corrupt;
   }
 
+  /** @returns the problem of the record; null: it is valid or was removed */
   #put(path: KeyPath, stored: StoredKey | null): string | null {
-    switch (path.type) {
-      case 'unit':
-        return put(this.#units, path.unit, stored && parseUnit(path.unit, stored));
-      case 'placement':
-        return put(this.#placements, path.unit, stored && parsePlacement(path.unit, stored));
-      case 'machine':
-        if (stored === null) this.#keepHostname(path.machine);
-        return put(this.#machines, path.machine, stored && parseMachine(path.machine, stored));
-      case 'settings':
-        return put(this.#settings, path.machine, stored && parseSettings(path.machine, stored));
-      case 'assignment':
-        return putNested(
-          this.#assignments,
-          [path.unit, path.machine],
-          stored && parseAssignment(path, stored),
-        );
-      case 'state':
-        return putNested(
-          this.#states,
-          [path.unit, path.machine],
-          stored && parseState(path, stored),
-        );
-      case 'address':
-        return putNested(
-          this.#addresses,
-          [path.unit, path.machine],
-          stored && parseAddress(path, stored),
-        );
-      case 'home':
-        return put(this.#homes, path.unit, stored && parseHome(path.unit, stored));
-      case 'credential':
-        return put(this.#credentials, path.name, stored && parseCredential(path.name, stored));
-      case 'file':
-        this.#putFile(path.hash, stored);
-        return null;
-      case 'loss':
-        return put(this.#losses, path.machine, stored && parseLoss(path.machine, stored));
-      case 'maintenance':
-        return put(
-          this.#maintenance,
-          path.machine,
-          stored && parseMaintenance(path.machine, stored),
-        );
-      case 'updates':
-        return put(this.#updateGroups, path.group, stored && parseUpdateGroup(path.group, stored));
-      case 'project':
-        return put(this.#projects, path.project, stored && parseProject(path.project, stored));
-      case 'revision':
-        return putNested(
-          this.#projectRevisions,
-          [path.project, path.number],
-          stored && parseRevision(path, stored),
-        );
-      case 'last-cordon':
-        this.#lastCordon = stored?.modRevision ?? 0;
-        return null;
-      case 'leader':
-        return this.#putLeader(stored);
-      case 'brake':
-        return this.#putBrake(stored);
-      case 'policy':
-        return this.#putPolicy(stored);
-      case 'rebalance':
-        return this.#putRebalance(stored);
-      case 'moves':
-        return this.#putMoves(stored);
-      case 'cluster':
-      case 'audit':
-      case 'told':
-      case 'holder':
-      case 'unknown':
-        return null;
-    }
+    if (path.type === 'unknown') return null;
+    if (path.type === 'lastCordon') this.#lastCordon = stored?.modRevision ?? 0;
+    if (path.type === 'machine' && stored === null) this.#keepHostname(path.machine);
+    if (path.type === 'file') put(this.#fileRevisions, path.hash, stored?.modRevision ?? null);
+    const kind: Kind = kinds[path.type];
+    if (kind.field === undefined) return null;
+    const parsed = stored && kind.parse(path, stored);
+    const record = parsed?.type === 'parsed' ? parsed.record : null;
+    putRecord(this.#records, kind.field, kind, path, record);
+    return parsed?.type === 'malformed' ? parsed.problem : null;
   }
 
   #keepHostname(id: string): void {
-    const machine = this.#machines.get(id);
+    const machine = this.#records.machines.get(id);
     if (machine !== undefined) this.#hostnames.set(id, machine.hostname);
     const [oldest = ''] = this.#hostnames.keys();
     if (this.#hostnames.size > maxHostnames) this.#hostnames.delete(oldest);
   }
-
-  #putFile(hash: string, stored: StoredKey | null): void {
-    if (stored === null) {
-      this.#files.delete(hash);
-      this.#fileRevisions.delete(hash);
-    } else {
-      this.#files.set(hash, stored.value);
-      this.#fileRevisions.set(hash, stored.modRevision);
-    }
-  }
-
-  #putLeader(stored: StoredKey | null): string | null {
-    const parsed = stored && parseLeader(stored);
-    this.#leader = parsed?.type === 'parsed' ? parsed.record : null;
-    return parsed?.type === 'malformed' ? parsed.problem : null;
-  }
-
-  #putBrake(stored: StoredKey | null): string | null {
-    const parsed = stored && parseBrake(stored);
-    this.#brake = parsed?.type === 'parsed' ? parsed.record : null;
-    return parsed?.type === 'malformed' ? parsed.problem : null;
-  }
-
-  #putPolicy(stored: StoredKey | null): string | null {
-    const parsed = stored && parsePolicy(stored);
-    this.#policy = parsed?.type === 'parsed' ? parsed.record : null;
-    return parsed?.type === 'malformed' ? parsed.problem : null;
-  }
-
-  #putRebalance(stored: StoredKey | null): string | null {
-    const parsed = stored && parseRebalance(stored);
-    this.#rebalance = parsed?.type === 'parsed' ? parsed.record : null;
-    return parsed?.type === 'malformed' ? parsed.problem : null;
-  }
-
-  #putMoves(stored: StoredKey | null): string | null {
-    const parsed = stored && parseMoves(stored);
-    this.#moves = parsed?.type === 'parsed' ? parsed.record : null;
-    return parsed?.type === 'malformed' ? parsed.problem : null;
-  }
 }
 
-function parseMachine(id: string, stored: StoredKey): Parsed<Machine> {
-  const parsed = parsePresence(id, stored);
-  return parsed.type === 'malformed' ? parsed : { type: 'parsed', record: parsed.record.machine };
+function noRecords(): Records {
+  const fields = Object.values<Kind>(kinds).flatMap(({ field, outer }) =>
+    field === undefined ? [] : [[field, outer === undefined ? null : new Map()]],
+  );
+  return Object.fromEntries(fields) as Records;
 }
 
-/** @returns the problem of the record; null: it is valid or was removed */
-function put<T, Key>(map: Map<Key, T>, name: Key, parsed: Parsed<T> | null): string | null {
-  if (parsed?.type === 'parsed') map.set(name, parsed.record);
-  else map.delete(name);
-  return parsed?.type === 'malformed' ? parsed.problem : null;
+/** @param record - null removes it. No inner map is left empty. */
+function putRecord(
+  records: Record<string, unknown>,
+  field: string,
+  { outer, inner }: Kind,
+  parts: KeyParts,
+  record: unknown,
+): void {
+  if (outer === undefined) return void (records[field] = record);
+  const map = records[field] as Map<unknown, unknown>;
+  const name = parts[outer];
+  if (inner === undefined) return put(map, name, record);
+  const nested = (map.get(name) ?? new Map()) as Map<unknown, unknown>;
+  put(nested, parts[inner], record);
+  put(map, name, nested.size === 0 ? null : nested);
 }
 
-function putNested<T, Key>(
-  maps: Nested<T, Key>,
-  [name, key]: readonly [string, Key],
-  parsed: Parsed<T> | null,
-): string | null {
-  const inner = maps.get(name) ?? new Map<Key, T>();
-  const problem = put(inner, key, parsed);
-  if (inner.size === 0) maps.delete(name);
-  else maps.set(name, inner);
-  return problem;
+/** @param value - null removes the entry */
+function put<Key, T>(map: Map<Key, T>, key: Key, value: T | null): void {
+  if (value === null) map.delete(key);
+  else map.set(key, value);
 }

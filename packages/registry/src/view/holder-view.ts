@@ -28,7 +28,7 @@ export class StoreHolderView implements HolderView {
     this.#options = options;
     this.#informer = new Informer({
       ...options,
-      ranges: [oneKey(keys.cluster), keys.holders],
+      ranges: [oneKey(keys.cluster), keys.range('holder')],
       clusterKey: keys.cluster,
       apply: (changes) => changes.forEach((change) => this.#apply(change)),
     });

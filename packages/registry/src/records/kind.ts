@@ -1,0 +1,67 @@
+import type { ChangedRecords, ClusterSnapshot } from '@muster/core';
+import type { StoredKey } from '../store/store.ts';
+import type { Parsed } from './fields.ts';
+
+/** The parts of a key after its first one, by name. The part `number` is a whole number from 1. */
+export type KeyParts<Name extends string = string> = {
+  readonly [Each in Name]: Each extends 'number'
+    ? number
+    : string extends Each
+      ? string | number
+      : string;
+};
+
+/** Says where the records of a kind appear. Without any of these, only their own code reads them. */
+interface Uses {
+  /** The field of `ClusterSnapshot` that holds them. */
+  readonly field?: keyof ClusterSnapshot;
+  /** The field of `ChangedRecords` that names the changed ones. */
+  readonly changed?: Exclude<keyof ChangedRecords, 'isAll'>;
+  /** The history reports their changes. `RecordChange` needs a line for the kind. */
+  readonly hasEvents?: true;
+}
+
+/** An entry of the table in kinds.ts. */
+export interface Kind<
+  Names extends readonly string[] = readonly string[],
+  T = unknown,
+> extends Uses {
+  /** The first part of the key, after the prefix. */
+  readonly head: string;
+  /** The names of the parts that follow. */
+  readonly names: Names;
+  /** In memory the records are in a map by the part `outer`, and within that by `inner`. */
+  readonly outer?: string;
+  readonly inner?: string;
+  parse(parts: KeyParts<Names[number]>, stored: StoredKey): Parsed<T>;
+}
+
+/** Describes a record that exists once, with the key `head`. */
+export function single<T, const U extends Uses>(
+  head: string,
+  parse: (stored: StoredKey) => Parsed<T>,
+  uses: U,
+): NoInfer<Kind<[], T> & U> {
+  return { head, names: [], parse: (_, stored) => parse(stored), ...uses };
+}
+
+/** Describes records with the key `head/<name>`. */
+export function named<Name extends string, T, const U extends Uses>(
+  [head, name]: readonly [string, Name],
+  parse: (name: KeyParts<Name>[Name], stored: StoredKey) => Parsed<T>,
+  uses: U,
+): NoInfer<Kind<[Name], T> & U> {
+  return { head, names: [name], outer: name, parse: (at, s) => parse(at[name], s), ...uses };
+}
+
+/** Describes records with the key `head/<first>/<second>`. In memory, a unit always comes first. */
+export function paired<First extends string, Second extends string, T, const U extends Uses>(
+  [head, first, second]: readonly [string, First, Second],
+  parse: (parts: KeyParts<NoInfer<First | Second>>, stored: StoredKey) => Parsed<T>,
+  uses: U,
+): NoInfer<Kind<[First, Second], T> & U> {
+  const [outer, inner] = second === 'unit' ? [second, first] : [first, second];
+  return { head, names: [first, second], outer, inner, parse, ...uses };
+}
+
+export type RecordOf<K extends Kind> = K extends Kind<K['names'], infer T> ? T : never;
