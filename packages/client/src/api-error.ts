@@ -19,3 +19,11 @@ export class ApiError extends Error {
     this.oldest = body.error.oldest ?? null;
   }
 }
+
+/** Returns a function for `catch` that turns an error with this code into null. */
+export function nullFor(code: string): (error: unknown) => null {
+  return (error) => {
+    if (error instanceof ApiError && error.code === code) return null;
+    throw error;
+  };
+}

@@ -6,7 +6,7 @@ import type {
   NamesBody,
   RestartsBody,
 } from '@muster/protocol';
-import { ApiError } from './api-error.ts';
+import { nullFor } from './api-error.ts';
 
 /** The part of `ApiClient` about names, credentials and the data of units. */
 export interface DiscoveryClient {
@@ -52,12 +52,5 @@ export function discoveryClient(json: Json): DiscoveryClient {
       const body = await asked.catch(nullFor('not-found'));
       return body && { revision: body.revision, value: Buffer.from(body.value, 'base64') };
     },
-  };
-}
-
-function nullFor(code: string): (error: unknown) => null {
-  return (error) => {
-    if (error instanceof ApiError && error.code === code) return null;
-    throw error;
   };
 }

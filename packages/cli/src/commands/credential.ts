@@ -13,13 +13,11 @@ import { printable } from '../output/plain-text.ts';
 import { dataOption, printData } from '../output/print-data.ts';
 import type { DataOptions } from '../output/print-data.ts';
 import { waitForRestarts } from '../progress/wait-for-restarts.ts';
+import type { WaitOptions } from '../progress/follow.ts';
 
-interface SetOptions extends DataOptions {
+interface SetOptions extends DataOptions, WaitOptions {
   readonly restart: boolean;
-  readonly block: boolean;
   readonly allowEmpty?: boolean;
-  /** The global option --timeout, in seconds. */
-  readonly timeout?: number;
 }
 
 const fields = ['name', 'bytes', 'set', 'by', 'units'];
@@ -100,15 +98,15 @@ async function set(
   const written = await client.setCredential(name, value, { restart }).catch(explainOldVersion);
   if (output !== 'text') await printData(terminal, output, written);
   const print = (line: string): void => (output === 'text' ? terminal.print(line) : undefined);
-  const read = () => client.credentialRestarts(name, written.revision);
-  const { copies } = await read();
+  const ask = () => client.credentialRestarts(name, written.revision);
+  const { copies } = await ask();
   if (written.result === 'unchanged') {
     print(`${name} has this value already.`);
     if (!copies.some(({ state }) => state === 'waiting' || state === 'stuck')) return;
   } else
     print(`${name} is stored. ${effect(new Set(copies.map(({ unit }) => unit)).size, restart)}`);
   if (!restart || !block || copies.length === 0) return;
-  await waitForRestarts({ read, print, terminal, limitMs: (timeout ?? Infinity) * 1000 });
+  await waitForRestarts({ revision: written.revision, ask, print, terminal, timeout });
 }
 
 function effect(units: number, restart: boolean): string {

@@ -2,14 +2,11 @@ import type { Command } from 'commander';
 import { withReportOption } from './report-option.ts';
 import type { ReportOptions } from './report-option.ts';
 import { parseCount } from '../args/number-values.ts';
+import type { WaitOptions } from './follow.ts';
 
-export interface BlockOptions extends ReportOptions {
-  /** false: the program does not wait. */
-  readonly block: boolean;
+export interface BlockOptions extends ReportOptions, WaitOptions {
   /** 0: no limit. */
   readonly blockAttempts: number;
-  /** The global option --timeout, in seconds. */
-  readonly timeout?: number;
 }
 
 /** The length of one attempt of fleetctl's --block-attempts. */
@@ -28,7 +25,10 @@ export function withBlockOptions(command: Command): Command {
 }
 
 /** Returns how long to wait in total; null means without limit. */
-export function waitLimitMs({ blockAttempts, timeout }: BlockOptions): number | null {
+export function waitLimitMs({
+  blockAttempts = 0,
+  timeout,
+}: WaitOptions & { readonly blockAttempts?: number }): number | null {
   const limits = [
     ...(blockAttempts > 0 ? [blockAttempts * attemptMs] : []),
     ...(timeout === undefined ? [] : [timeout * 1000]),

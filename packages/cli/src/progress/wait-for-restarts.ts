@@ -1,24 +1,19 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { RestartsBody } from '@muster/protocol';
-import { InterruptedError, OperationError } from '../args/errors.ts';
-import { isUnavailable } from '../connection/is-unavailable.ts';
+import { OperationError } from '../args/errors.ts';
 import { printable } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { RestartProgress } from './restart-progress.ts';
-import { untilInterrupted } from './until-interrupted.ts';
+import { followToEnd, messageIntervalMs } from './follow.ts';
 
 interface Waiting {
-  readonly read: () => Promise<RestartsBody>;
+  /** The revision of etcd at which the value was stored. */
+  readonly revision: number;
+  readonly ask: () => Promise<RestartsBody>;
   readonly print: (line: string) => void;
   readonly terminal: Terminal;
-  readonly limitMs: number;
+  /** The user's limit, in seconds. */
+  readonly timeout: number | undefined;
 }
-
-const pauseMs = 300;
-/** Without a terminal, a message about waiting appears after this time without another line. */
-const messageIntervalMs = 10_000;
-/** musterd may be restarted meanwhile. */
-const outageMs = 30_000;
 
 /**
  * Follows the restarts for a new credential, which the leader makes.
@@ -26,50 +21,29 @@ const outageMs = 30_000;
  * @throws {InterruptedError}
  */
 export async function waitForRestarts(waiting: Waiting): Promise<void> {
-  try {
-    if (await untilInterrupted((signal) => follow(waiting, signal))) {
-      throw new InterruptedError('interrupted; the value is stored, and the restarts go on');
-    }
-  } finally {
-    waiting.terminal.progress(null);
-  }
-}
-
-async function follow(
-  { read, print, terminal, limitMs }: Waiting,
-  signal: AbortSignal,
-): Promise<void> {
+  const { print, terminal, timeout } = waiting;
   const progress = new RestartProgress();
-  const begun = performance.now();
-  let [answeredAt, saidAt] = [begun, begun];
-  for (;;) {
-    const askedAt = performance.now();
-    const body = await read().catch((error: unknown) => {
-      if (isUnavailable(error) && askedAt - answeredAt < outageMs) return null;
-      throw error;
-    });
-    const now = performance.now();
-    let text = `waiting for ${body === null ? 'musterd' : 'etcd'}`;
-    if (body !== null) answeredAt = now;
-    if (body !== null && body.silentSince === undefined) {
-      const { lines, waitsFor, failure } = progress.next(body.copies, now);
+  let status = 'waiting for musterd';
+  let saidAt = performance.now();
+  const say = (waitsFor: string): void => {
+    status = printable(`waiting for ${waitsFor}`);
+    terminal.progress(status);
+    if (terminal.isLive || performance.now() - saidAt < messageIntervalMs) return;
+    terminal.printError(status);
+    saidAt = performance.now();
+  };
+  await followToEnd({
+    ...waiting,
+    isOver: ({ copies }) => {
+      const { lines, waitsFor, failure } = progress.next(copies, performance.now());
       for (const line of lines) print(printable(line));
-      if (lines.length > 0) saidAt = now;
+      if (lines.length > 0) saidAt = performance.now();
       if (failure !== null) throw new OperationError(printable(failure));
-      if (waitsFor === null) return;
-      text = printable(`waiting for ${waitsFor}`);
-    }
-    if (now - begun >= limitMs) {
-      throw new OperationError(
-        `the restarts are not done after ${limitMs / 1000} s, and go on (${text})`,
-      );
-    }
-    terminal.progress(text);
-    if (!terminal.isLive && now - saidAt >= messageIntervalMs) {
-      terminal.printError(text);
-      saidAt = now;
-    }
-    // In a large cluster an answer takes long, and musterd has other work.
-    await sleep(Math.min(5000, Math.max(pauseMs, 4 * (now - askedAt))), undefined, { signal });
-  }
+      if (waitsFor !== null) say(waitsFor);
+      return waitsFor === null;
+    },
+    onOutage: ({ of }) => say(of),
+    timedOut: () => `the restarts are not done after ${timeout} s, and go on (${status})`,
+    goesOn: 'the value is stored, and the restarts go on',
+  });
 }

@@ -24,8 +24,6 @@ interface Apply extends Context, ProjectChange, Planned {
   readonly options: ApplyOptions;
 }
 
-const outageMs = 60_000;
-
 /** Shows the plan, asks, stores the revision and waits: for an apply, an undo or a destroy. */
 export async function applyProject(
   context: Context,
@@ -114,9 +112,8 @@ async function follow(
   const { client, terminal, project, plan, machineOf, options } = apply;
   const isText = options.output === 'text';
   const isDestroying = apply.request.destroy === true;
-  const limitMs = options.timeout === undefined ? null : options.timeout * 1000;
   const progress = isText ? new RolloutProgress(terminal, plan, machineOf) : null;
-  const wait = { project, number, revision, isDestroying, limitMs, outageMs, progress };
+  const wait = { project, number, revision, isDestroying, timeout: options.timeout, progress };
   const end = await waitForRollout(client, wait).finally(() => progress?.close());
   await printResult(apply, end.result, end.rollout);
   if (end.result === 'interrupted') throw new InterruptedError('interrupted; the rollout goes on');

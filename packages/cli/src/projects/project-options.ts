@@ -8,6 +8,7 @@ import { yesOption } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { dataOption } from '../output/print-data.ts';
 import type { DataOptions } from '../output/print-data.ts';
+import type { WaitOptions } from '../progress/follow.ts';
 
 export interface PlanOptions extends DataOptions {
   readonly project?: string;
@@ -18,13 +19,9 @@ export interface PlanOptions extends DataOptions {
   readonly full?: boolean;
 }
 
-export interface ApplyOptions extends PlanOptions, ConfirmOptions {
+export interface ApplyOptions extends PlanOptions, ConfirmOptions, WaitOptions {
   /** The id of the plan that the user has agreed to. */
   readonly plan?: string;
-  /** false: the program does not wait. */
-  readonly block: boolean;
-  /** The global option --timeout, in seconds. */
-  readonly timeout?: number;
 }
 
 export function withDirectories(command: Command): Command {

@@ -3,14 +3,12 @@ import type { RolloutBody } from '@muster/protocol';
 import { withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
+import { messageIntervalMs } from '../progress/follow.ts';
 import type { LocatedChange, LocatedPlan } from './located-plan.ts';
 import { kindOf } from './plan-sections.ts';
 import { machinesText } from './rollout-lines.ts';
 
 type UnitProgress = RolloutBody['units'][number];
-
-/** Without a terminal, a message about waiting appears after this time without other lines. */
-const messageIntervalMs = 10_000;
 
 /** Prints a line for each unit that is done or has failed, and says what a rollout waits for. */
 export class RolloutProgress {

@@ -28,7 +28,7 @@ async function resultAfter(answers: Answer[], more: Partial<RolloutWait> = {}): 
     if (answer instanceof Error) throw answer;
     return { ...rolling, ...answer };
   };
-  const wait = { ...rolling, isDestroying: false, limitMs: null, outageMs: 60_000, progress: null };
+  const wait = { ...rolling, isDestroying: false, timeout: undefined, progress: null };
   return (await waitForRollout({ rollout: next, rolloutAfter: next }, { ...wait, ...more })).result;
 }
 
@@ -46,12 +46,12 @@ test.each<[string, Answer[], string]>([
 });
 
 test('a destroy is done only when the project is gone', async () => {
-  expect(await resultAfter([{ state: 'done' }], { isDestroying: true, limitMs: 1 })).toBe(
+  expect(await resultAfter([{ state: 'done' }], { isDestroying: true, timeout: 0.001 })).toBe(
     'timed-out',
   );
   expect(await resultAfter([gone], { isDestroying: true })).toBe('done');
 });
 
 test('a long outage ends the waiting', async () => {
-  await expect(resultAfter([down], { outageMs: 1 })).rejects.toThrow('the revision is stored');
+  await expect(resultAfter([down], { patienceMs: 1 })).rejects.toThrow('the revision is stored');
 });

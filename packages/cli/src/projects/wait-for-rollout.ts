@@ -1,9 +1,8 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { ApiError, UnreachableError } from '@muster/client';
+import { nullFor, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { RolloutBody } from '@muster/protocol';
 import { isUnavailable } from '../connection/is-unavailable.ts';
-import { untilInterrupted } from '../progress/until-interrupted.ts';
+import { follow } from '../progress/follow.ts';
 import type { RolloutProgress } from './rollout-progress.ts';
 
 export interface RolloutWait {
@@ -14,10 +13,10 @@ export interface RolloutWait {
   readonly revision: number;
   /** The rollout is done when the project is gone. */
   readonly isDestroying: boolean;
-  /** null: no limit. */
-  readonly limitMs: number | null;
-  /** For how long musterd or etcd may be unavailable. */
-  readonly outageMs: number;
+  /** The user's limit, in seconds. */
+  readonly timeout: number | undefined;
+  /** For how long musterd or etcd may be unavailable; absent: the default of `follow`. */
+  readonly patienceMs?: number;
   readonly progress: Pick<RolloutProgress, 'show' | 'setStatus'> | null;
 }
 
@@ -37,29 +36,41 @@ type Client = Pick<ApiClient, 'rollout' | 'rolloutAfter'>;
  * @throws {UnreachableError} after a long outage
  */
 export async function waitForRollout(client: Client, wait: RolloutWait): Promise<RolloutEnd> {
-  let end: RolloutEnd = { result: 'timed-out', rollout: null };
+  const { project, revision, progress } = wait;
+  let units = 0;
   let stuckSince: number | null = null;
-  const stop = new AbortController();
-  const timer = wait.limitMs === null ? undefined : setTimeout(() => stop.abort(), wait.limitMs);
-  const isInterrupted = await untilInterrupted(async (interrupt) => {
-    interrupt.addEventListener('abort', () => stop.abort());
-    try {
-      for await (const rollout of answers(client, wait, stop.signal)) {
-        if (rollout?.number === wait.number) wait.progress?.show(rollout);
-        const result = resultOf(rollout, wait);
-        stuckSince = result === 'stuck' ? (stuckSince ?? performance.now()) : null;
-        const isOver =
-          result !== null && (stuckSince === null || performance.now() - stuckSince >= stuckMs);
-        end = { result: isOver ? result : 'timed-out', rollout };
-        if (isOver) return;
-      }
-    } catch (error) {
-      if (!stop.signal.aborted) throw error;
-    } finally {
-      clearTimeout(timer);
-    }
+  const ask = async (known: number, signal: AbortSignal) => {
+    const isAtOnce = known < revision || stuckSince !== null;
+    const rollout = await (
+      isAtOnce
+        ? client.rollout(project, Math.max(known, revision))
+        : client.rolloutAfter(project, known, signal)
+    ).catch(nullFor('not-found'));
+    // A deployment that hangs is worse than one that fails, so a silent etcd uses up the patience.
+    if (rollout?.silentSince !== undefined) throw new UnreachableError('etcd does not answer');
+    return { revision: rollout?.revision ?? revision, rollout };
+  };
+  const { result, last } = await follow({
+    ...wait,
+    ask,
+    isOver: ({ rollout }) => {
+      units = rollout?.units.length ?? 0;
+      if (rollout?.number === wait.number) progress?.show(rollout);
+      const now = resultOf(rollout, wait);
+      stuckSince = now === 'stuck' ? (stuckSince ?? performance.now()) : null;
+      return now !== null && (stuckSince === null || performance.now() - stuckSince >= stuckMs);
+    },
+    // musterd computes each answer for all units, so a large rollout is asked for less often.
+    pauseMs: (tookMs) => Math.min(3000, Math.max(250, units / 2)) - tookMs,
+    onOutage: ({ message }) => progress?.setStatus(`${message}; trying again`),
+  }).catch((error: unknown) => {
+    if (!isUnavailable(error)) throw error;
+    throw new UnreachableError(
+      `${error.message}; the revision is stored, and its rollout needs no further command`,
+    );
   });
-  return isInterrupted ? { ...end, result: 'interrupted' } : end;
+  const rollout = last?.rollout ?? null;
+  return { result: result === 'over' ? (resultOf(rollout, wait) ?? 'done') : result, rollout };
 }
 
 /** Returns null while the rollout is under way. */
@@ -72,48 +83,4 @@ function resultOf(
   if (rollout.number > number) return rollout.completed.includes(number) ? 'done' : 'superseded';
   if (rollout.state === 'stuck') return 'stuck';
   return rollout.state === 'done' && !isDestroying ? 'done' : null;
-}
-
-/** Yields the current answers of musterd, and null when the project is gone. */
-async function* answers(
-  client: Client,
-  { project, revision, outageMs, progress }: RolloutWait,
-  signal: AbortSignal,
-): AsyncGenerator<RolloutBody | null> {
-  let last: RolloutBody | null = null;
-  let failingSince: number | null = null;
-  for (;;) {
-    const begin = performance.now();
-    try {
-      const answer: RolloutBody = await (last === null ||
-      last.state === 'stuck' ||
-      failingSince !== null
-        ? client.rollout(project, last?.revision ?? revision)
-        : client.rolloutAfter(project, last.revision, signal));
-      if (answer.silentSince !== undefined) throw new UnreachableError('etcd does not answer');
-      failingSince = null;
-      if (answer.revision >= revision) {
-        last = answer;
-        yield answer;
-      }
-    } catch (error) {
-      signal.throwIfAborted();
-      if (error instanceof ApiError && error.code === 'not-found') return yield null;
-      if (!isUnavailable(error)) throw error;
-      failingSince ??= performance.now();
-      if (performance.now() - failingSince >= outageMs) {
-        throw new UnreachableError(
-          `${error.message}; the revision is stored, and its rollout needs no further command`,
-        );
-      }
-      progress?.setStatus(`${error.message}; trying again`);
-    }
-    const restMs = intervalMs(last?.units.length ?? 0) - (performance.now() - begin);
-    await sleep(Math.max(0, restMs), undefined, { signal });
-  }
-}
-
-/** musterd computes each answer for all units, so a large rollout is asked for less often. */
-function intervalMs(units: number): number {
-  return Math.min(3000, Math.max(250, units / 2));
 }

@@ -4,11 +4,12 @@ import type { Readable, Writable } from 'node:stream';
 import { clock } from './cli-cluster.ts';
 import type { CliCluster } from './cli-cluster.ts';
 
-/** Runs musterctl as a process that ends only with Ctrl-C, and collects its output. */
+/** Runs musterctl as a process, and collects its output while it runs. */
 export class Following {
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;
   readonly #isOnTerminal: boolean;
-  readonly #ended: Promise<number | null>;
+  /** Resolves with the exit status. */
+  readonly ended: Promise<number | null>;
   out = '';
   err = '';
 
@@ -24,7 +25,7 @@ export class Following {
     this.#child = spawn(command[0] ?? '', command.slice(1), { env, stdio: 'pipe' });
     this.#child.stdout.on('data', (piece: Buffer) => (this.out += piece.toString()));
     this.#child.stderr.on('data', (piece: Buffer) => (this.err += piece.toString()));
-    this.#ended = new Promise((resolve) => {
+    this.ended = new Promise((resolve) => {
       this.#child.once('close', resolve);
     });
   }
@@ -43,6 +44,6 @@ export class Following {
   interrupt(): Promise<number | null> {
     if (this.#isOnTerminal) this.#child.stdin.write('\x03');
     else this.#child.kill('SIGINT');
-    return this.#ended;
+    return this.ended;
   }
 }

@@ -1,13 +1,18 @@
 import type { ApiClient } from '@muster/client';
-import type { RebalanceBegunBody, RebalanceBody } from '@muster/protocol';
-import { InterruptedError, OperationError } from '../args/errors.ts';
+import type { RebalanceBody } from '@muster/protocol';
+import { OperationError } from '../args/errors.ts';
 import { movingLine } from '../output/rebalance-lines.ts';
-import { untilInterrupted } from '../progress/until-interrupted.ts';
+import type { Terminal } from '../output/terminal.ts';
+import { followToEnd } from '../progress/follow.ts';
+
+type End = RebalanceBody['end'];
 
 interface Waiting {
-  readonly begun: RebalanceBegunBody;
-  /** null: no limit. */
-  readonly limitMs: number | null;
+  /** The revision of etcd at which the rebalance began. */
+  readonly revision: number;
+  readonly terminal: Terminal;
+  /** The user's limit, in seconds. */
+  readonly timeout: number | undefined;
   readonly machineOf: (id: string) => string;
   readonly printLine: (line: string) => void;
 }
@@ -18,48 +23,44 @@ interface Waiting {
  * @throws {InterruptedError}
  */
 export async function waitForRebalance(client: ApiClient, waiting: Waiting): Promise<void> {
-  const { limitMs } = waiting;
-  const limit = limitMs === null ? null : AbortSignal.timeout(limitMs);
-  let end: RebalanceBody['end'] = null;
-  const isInterrupted = await untilInterrupted(async (interrupt) => {
-    const signal = limit === null ? interrupt : AbortSignal.any([interrupt, limit]);
-    try {
-      end = await follow(client, waiting, signal);
-    } catch (error) {
-      if (limit?.aborted !== true) throw error;
-      throw new OperationError(`it is not over after ${(limitMs ?? 0) / 1000} s, and goes on`);
-    }
-  });
-  if (isInterrupted) throw new InterruptedError('interrupted; what was asked for goes on');
-  throwUnlessDone(end);
-}
-
-/** @returns the reason why the rebalance ended early, or null if it is complete */
-async function follow(
-  client: ApiClient,
-  { begun, machineOf, printLine }: Waiting,
-  signal: AbortSignal,
-): Promise<RebalanceBody['end']> {
+  const { machineOf, printLine, timeout } = waiting;
   const printed = new Set<string>();
-  let end: RebalanceBody['end'] = null;
-  for (let lastRevision = begun.revision; ;) {
-    const { revision, rebalance } = await client.rebalanceAfter(lastRevision, signal);
-    // This musterd has not seen the new rebalance in etcd yet.
-    if (revision < begun.revision) continue;
-    lastRevision = revision;
-    if (rebalance === null) return end;
-    ({ end } = rebalance);
-    for (const move of rebalance.moves) {
-      const line = movingLine(move, machineOf);
-      if (!printed.has(line)) printLine(line);
-      printed.add(line);
-    }
-    if (end?.type === 'failed' && rebalance.moves.length === 0) return end;
-  }
+  const seen: { revision: number; end: End } = { revision: waiting.revision, end: null };
+  await followToEnd({
+    ...waiting,
+    ask: async (known, signal) => {
+      const answer = await client.rebalanceAfter(known, signal);
+      const hasEndedUnseen = known === 0 && answer.rebalance === null;
+      if (hasEndedUnseen) seen.end ??= await endInEvents(client, seen.revision, signal);
+      return answer;
+    },
+    pauseMs: () => 0,
+    isOver: ({ revision, rebalance }) => {
+      if (rebalance === null) return true;
+      Object.assign(seen, { revision, end: rebalance.end });
+      for (const move of rebalance.moves) {
+        const line = movingLine(move, machineOf);
+        if (!printed.has(line)) printLine(line);
+        printed.add(line);
+      }
+      return rebalance.end?.type === 'failed' && rebalance.moves.length === 0;
+    },
+    timedOut: () => `it is not over after ${timeout} s, and goes on`,
+    goesOn: 'what was asked for goes on',
+  });
+  if (seen.end === null) return;
+  const what = seen.end.type === 'failed' ? 'nothing more is moved' : 'it was stopped';
+  throw new OperationError(`${what}: ${seen.end.reason}`);
 }
 
-function throwUnlessDone(end: RebalanceBody['end']): void {
-  if (end === null) return;
-  const what = end.type === 'failed' ? 'nothing more is moved' : 'it was stopped';
-  throw new OperationError(`${what}: ${end.reason}`);
+/** The record of a rebalance may have gone during an outage. Then only the events tell its end. */
+async function endInEvents(client: ApiClient, after: number, signal: AbortSignal): Promise<End> {
+  const types = ['rebalance-stopped', 'rebalance-failed', 'rebalance-over'];
+  for await (const line of client.events({ after: String(after), types, follow: false }, signal)) {
+    if (line.type !== 'event') continue;
+    const { type, reason } = line.event;
+    if (reason === null) return null;
+    return { type: type === 'rebalance-failed' ? 'failed' : 'stopped', reason };
+  }
+  return null;
 }

@@ -1,27 +1,22 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { ApiClient } from '@muster/client';
 import type { RebootBegunBody, UpdatesBody } from '@muster/protocol';
-import { InterruptedError, OperationError } from '../args/errors.ts';
-import { isUnavailable } from '../connection/is-unavailable.ts';
+import { OperationError } from '../args/errors.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { untilInterrupted } from '../progress/until-interrupted.ts';
+import { followToEnd, messageIntervalMs } from '../progress/follow.ts';
 import { hostnamesOf, whyText } from './update-lines.ts';
 import type { MachineUpdate } from './update-lines.ts';
 
 interface Waiting {
   readonly begun: readonly RebootBegunBody[];
-  /** null: no limit. */
-  readonly limitMs: number | null;
+  /** The user's limit, in seconds. */
+  readonly timeout: number | undefined;
   readonly terminal: Terminal;
   /** Nothing is printed. */
   readonly isQuiet: boolean;
 }
 
-const pauseMs = 500;
 /** The musterd that is asked, or the only etcd, may be on a machine that reboots. */
-const maxOutageMs = 15 * 60_000;
-/** A new reason for the same state is printed at most once in this time. */
-const messageIntervalMs = 10_000;
+const patienceMs = 15 * 60_000;
 
 /**
  * Waits until machines have been rebooted and checked, and prints their steps.
@@ -32,32 +27,24 @@ export async function waitForReboots(
   client: ApiClient,
   waiting: Waiting,
 ): Promise<readonly MachineUpdate[]> {
-  const { begun, limitMs, terminal } = waiting;
-  const endsAt = performance.now() + (limitMs ?? Infinity);
+  const { begun, timeout, terminal } = waiting;
   const revision = Math.max(...begun.map((each) => each.revision));
   const progress = new Progress(waiting);
-  let silentSince: number | null = null;
-  const isInterrupted = await untilInterrupted(async (signal) => {
-    for (;;) {
-      try {
-        progress.show(await client.updates(revision));
-        silentSince = null;
-      } catch (error) {
-        if (!isUnavailable(error)) throw error;
-        if (silentSince === null) terminal.printError(`warning: ${error.message}; waiting on`);
-        silentSince ??= performance.now();
-        if (performance.now() - silentSince > maxOutageMs) throw error;
-      }
-      if (progress.done.size === begun.length) return;
-      if (performance.now() >= endsAt) {
-        throw new OperationError(
-          `it is not done after ${(limitMs ?? 0) / 1000} s, and goes on: see \`musterctl updates\``,
-        );
-      }
-      await sleep(pauseMs, undefined, { signal });
-    }
+  await followToEnd({
+    revision,
+    timeout,
+    terminal,
+    patienceMs,
+    ask: () => client.updates(revision),
+    // An answer is slow while a member of etcd is down, which says nothing about the load.
+    pauseMs: () => 500,
+    isOver: (updates) => {
+      progress.show(updates);
+      return progress.done.size === begun.length;
+    },
+    timedOut: () => `it is not done after ${timeout} s, and goes on: see \`musterctl updates\``,
+    goesOn: 'the reboot goes on',
   });
-  if (isInterrupted) throw new InterruptedError('interrupted; the reboot goes on');
   return [...progress.done.values()];
 }
 
@@ -97,6 +84,7 @@ class Progress {
     }
   }
 
+  /** A new reason for the same state is printed only now and then. */
   #print({ machine, state }: Pick<MachineUpdate, 'machine' | 'state'>, line: string): void {
     const [last, at] = [this.#shown.get(machine), performance.now()];
     if (last?.state === state && (last.line === line || at - last.at < messageIntervalMs)) return;

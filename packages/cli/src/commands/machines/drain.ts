@@ -10,14 +10,11 @@ import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { drainPlanLines } from '../../output/drain-lines.ts';
 import { waitForDrain } from '../../units/wait-for-drain.ts';
+import type { WaitOptions } from '../../progress/follow.ts';
 
-interface Options extends DataOptions {
+interface Options extends DataOptions, WaitOptions {
   readonly dryRun?: boolean;
   readonly force?: boolean;
-  /** false: the program does not wait. */
-  readonly block: boolean;
-  /** The global option --timeout, in seconds. */
-  readonly timeout?: number;
 }
 
 export function addDrain(program: Command, context: Context): void {
@@ -44,7 +41,6 @@ async function drain(
   const machine = await findMachine(client, name);
   const hostnames = new Map((await client.machines()).map(({ id, hostname }) => [id, hostname]));
   const nameOf = (id: string): string => hostnames.get(id) ?? id;
-  const shown = { machine, nameOf };
   if (dryRun) {
     const plan = await client.drainStatus(machine, { isForced: force }).catch(explainOldVersion);
     if (output !== 'text') return printData(terminal, output, plan);
@@ -57,14 +53,8 @@ async function drain(
     if (output !== 'text') return printData(terminal, output, begun);
     return terminal.print(`${nameOf(machine)} is being drained.`);
   }
-  const limitMs = timeout === undefined ? null : timeout * 1000;
-  const ended = await waitForDrain(client, {
-    ...shown,
-    begun,
-    limitMs,
-    terminal,
-    isQuiet: output !== 'text',
-  });
+  const waiting = { ...begun, machine, timeout, nameOf, terminal, isQuiet: output !== 'text' };
+  const ended = await waitForDrain(client, waiting);
   if (output !== 'text') await printData(terminal, output, ended);
   else for (const line of resultLines(ended, nameOf)) terminal.print(line);
   throwIfHeld(ended, nameOf);

@@ -8,15 +8,12 @@ import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { moveLines } from '../../output/rebalance-lines.ts';
 import { waitForRebalance } from '../../units/wait-for-rebalance.ts';
+import type { WaitOptions } from '../../progress/follow.ts';
 
-interface Options extends DataOptions {
+interface Options extends DataOptions, WaitOptions {
   readonly dryRun?: boolean;
-  /** false: the program does not wait. */
-  readonly block: boolean;
   readonly max?: number;
   readonly atOnce: number;
-  /** The global option --timeout, in seconds. */
-  readonly timeout?: number;
 }
 
 export function addRebalance(program: Command, context: Context): void {
@@ -53,7 +50,7 @@ const stopped = {
 
 async function run(context: Context, command: Command, options: Options): Promise<void> {
   const { terminal } = context;
-  const { output, max = null, atOnce } = options;
+  const { output, max = null, atOnce, timeout } = options;
   if (max === 0 || atOnce === 0) throw new UsageError('--max and --at-once must be 1 or more');
   const client = context.connect(command);
   const plan = await client.rebalancePlan();
@@ -78,9 +75,8 @@ async function run(context: Context, command: Command, options: Options): Promis
   if (options.dryRun === true) return printResult('planned');
   const begun = await client.beginRebalance({ limit: max, atOnce });
   if (!options.block || begun.result === 'nothing') return printResult(begun.result);
-  const limitMs = options.timeout === undefined ? null : options.timeout * 1000;
   try {
-    await waitForRebalance(client, { begun, limitMs, machineOf, printLine });
+    await waitForRebalance(client, { ...begun, timeout, terminal, machineOf, printLine });
   } catch (error) {
     await printResult('ended');
     throw error;

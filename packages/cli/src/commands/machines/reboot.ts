@@ -10,14 +10,11 @@ import type { DataOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { hostnamesOf } from '../../updates/update-lines.ts';
 import { waitForReboots } from '../../updates/wait-for-reboots.ts';
+import type { WaitOptions } from '../../progress/follow.ts';
 
-interface Options extends DataOptions {
+interface Options extends DataOptions, WaitOptions {
   readonly dryRun?: boolean;
   readonly force?: boolean;
-  /** false: the program does not wait. */
-  readonly block: boolean;
-  /** The global option --timeout, in seconds. */
-  readonly timeout?: number;
 }
 
 interface Request extends Options {
@@ -50,9 +47,8 @@ async function reboot(client: ApiClient, terminal: Terminal, request: Request): 
     begun.push(await client.reboot(machine, force ? { force } : {}));
     if (output === 'text') terminal.print(`${nameOf(machine)} is to be rebooted.`);
   }
-  const limitMs = timeout === undefined ? null : timeout * 1000;
   const result = block
-    ? await waitForReboots(client, { begun, limitMs, terminal, isQuiet: output !== 'text' })
+    ? await waitForReboots(client, { begun, timeout, terminal, isQuiet: output !== 'text' })
     : begun;
   if (output !== 'text') await printData(terminal, output, result);
 }

@@ -1,27 +1,24 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { Command } from 'commander';
-import { InterruptedError, OperationError } from '../../args/errors.ts';
+import { OperationError } from '../../args/errors.ts';
 import { explainOldVersion } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';
 import { findMachine, machineWords } from '../../connection/find-machine.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
-import { untilInterrupted } from '../../progress/until-interrupted.ts';
+import { followToEnd } from '../../progress/follow.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import { printable } from '../../output/plain-text.ts';
+import { waitLimitMs } from '../../progress/block-options.ts';
 import { openReporter } from '../../progress/report-option.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
+import type { WaitOptions } from '../../progress/follow.ts';
 
-interface Options extends DataOptions, ConfirmOptions {
-  /** false: the program does not wait. */
-  readonly block: boolean;
-  /** The global option --timeout, in seconds. */
-  readonly timeout?: number;
-}
+type Options = DataOptions & ConfirmOptions & WaitOptions;
 
 export function addMove(program: Command, context: Context): void {
   program
@@ -65,7 +62,6 @@ async function move(
     else await printData(terminal, request.output, { ...begun, machine });
   };
   if (result === 'there') return print(`${name} is on ${nameOf(machine)} already.`);
-  const limitMs = request.timeout === undefined ? null : request.timeout * 1000;
   if (result === 'noted') {
     await print(`${name} belongs on ${nameOf(machine)} from now on.`);
     const unit = request.block ? await client.unit(name) : null;
@@ -73,6 +69,7 @@ async function move(
     // Standard output has the answer as data then.
     const lines = request.output === 'text' ? terminal : { ...terminal, print: () => {} };
     const reporter = await openReporter({ ...context, terminal: lines }, { output: 'text' });
+    const limitMs = waitLimitMs(request);
     const plan = { units, until: unit.desiredState, afterRevision: revision, limitMs };
     await waitForUnits(client, { terminal, reporter }, plan);
     return;
@@ -81,10 +78,20 @@ async function move(
   const along = others.length === 0 ? '' : `, with ${others.join(', ')}`;
   if (!request.block) return print(`${name} goes to ${nameOf(machine)}${along}.`);
   let failure: string | undefined;
-  const isInterrupted = await untilInterrupted(async (signal) => {
-    failure = await untilOver(client, name, { revision, limitMs, signal });
+  await followToEnd({
+    revision,
+    timeout: request.timeout,
+    terminal,
+    ask: (known, signal) => client.movesAfter(known, signal),
+    pauseMs: () => 0,
+    isOver: ({ moves }) => {
+      const own = moves.find((each) => each.units.includes(name));
+      failure ??= own?.failure;
+      return own === undefined;
+    },
+    timedOut: () => `it is not there after ${request.timeout} s, and goes on`,
+    goesOn: 'the move goes on',
   });
-  if (isInterrupted) throw new InterruptedError('interrupted; the move goes on');
   const holder = await holderOf(client, name);
   if (holder?.machine === machine && holder.isUp) {
     return print(`${name} is on ${nameOf(machine)}${along}.`);
@@ -92,36 +99,6 @@ async function move(
   const why =
     holder === null ? 'it is on no machine' : ((holder.isUp ? failure : null) ?? holder.reason);
   throw new OperationError(withMachineLabels(`${name} has not moved: ${why}`, nameOf));
-}
-
-/**
- * Resolves when the unit has no move any more, with the failure of the move if one was seen.
- * @throws {OperationError} after the limit
- */
-async function untilOver(
-  client: ApiClient,
-  name: string,
-  {
-    revision: begun,
-    limitMs,
-    signal,
-  }: { readonly revision: number; readonly limitMs: number | null; readonly signal: AbortSignal },
-): Promise<string | undefined> {
-  let failure: string | undefined;
-  const limit = limitMs === null ? null : AbortSignal.timeout(limitMs);
-  const either = limit === null ? signal : AbortSignal.any([signal, limit]);
-  try {
-    for (let last = begun - 1; ;) {
-      const { revision, moves } = await client.movesAfter(last, either);
-      const own = moves.find(({ units }) => units.includes(name));
-      if (revision >= begun && own === undefined) return failure;
-      if (revision >= begun) failure ??= own?.failure;
-      last = revision;
-    }
-  } catch (error) {
-    if (limit?.aborted !== true) throw error;
-    throw new OperationError(`it is not there after ${(limitMs ?? 0) / 1000} s, and goes on`);
-  }
 }
 
 /** Returns the machine that has the unit, and why; null: none has it. */
