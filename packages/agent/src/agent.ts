@@ -3,7 +3,6 @@ import type {
   AgentRegistry,
   AgentSnapshot,
   Clock,
-  Containers,
   JobEnd,
   Log,
   CheckpointStore,
@@ -15,7 +14,6 @@ import { FileComparison } from './act/file-comparison.ts';
 import { FirstStarts } from './act/first-starts.ts';
 import type { Known } from './act/first-starts.ts';
 import { JobEnds } from './act/job-ends.ts';
-import type { CredentialKeeper } from './credentials/credential-keeper.ts';
 import { Healing } from './decide/healing.ts';
 import { SelfFencing, clearFencedMarks } from './outages/self-fencing.ts';
 import { isUp, planUnit } from './decide/plan.ts';
@@ -28,18 +26,17 @@ import type { AssignmentReader, OfflineStart } from './outages/offline-start.ts'
 import type { AgentObserver } from './act/observer.ts';
 import { byName, isSame, UnitInputs } from './act/pass-inputs.ts';
 import type { PassInputs } from './act/pass-inputs.ts';
-import { Preparations } from './act/preparations.ts';
+import { Preparations } from './prepare/preparations.ts';
+import type { Provider } from './prepare/provider.ts';
+import { providersOf } from './prepare/providers.ts';
+import type { ProviderOptions } from './prepare/providers.ts';
 import { ReadAhead } from './act/read-ahead.ts';
 import { recheckStarts } from './act/recheck-starts.ts';
 import { TaskPlanner } from './act/task-planner.ts';
 
-export interface AgentOptions {
+export interface AgentOptions extends ProviderOptions {
   readonly registry: AgentRegistry;
   readonly systemd: Systemd;
-  /** Absent: the agent must not get units of Quadlet files. */
-  readonly containers?: Containers | undefined;
-  /** Absent: credentials are left to systemd. The agent runs it. */
-  readonly credentials?: CredentialKeeper | undefined;
   /** Returns whether a name leads clients to this machine's copy of a unit, because it is up. */
   readonly isListed?: (unit: string) => boolean;
   readonly checkpoints: CheckpointStore;
@@ -82,6 +79,7 @@ export class Agent {
   readonly #options: AgentOptions;
   readonly #loop: ReconcileLoop;
   readonly #applier: Applier;
+  readonly #providers: readonly Provider[];
   readonly #preparations: Preparations;
   readonly #publisher: Publisher;
   readonly #fence: SelfFencing;
@@ -128,8 +126,9 @@ export class Agent {
     });
     this.#applier = new Applier(options);
     this.#jobs = new JobEnds(options, this.#applier);
-    this.#firstStarts = new FirstStarts(options);
-    this.#preparations = new Preparations(options, () => {
+    this.#providers = providersOf(options);
+    this.#firstStarts = new FirstStarts(options, this.#providers);
+    this.#preparations = new Preparations(this.#providers, () => {
       this.#settled = null;
       this.#loop.kick();
     });
@@ -142,13 +141,15 @@ export class Agent {
 
   /** Runs until the signal aborts and the current pass has ended. Units run on. */
   async run(signal: AbortSignal): Promise<void> {
-    const { registry, systemd, offlineStart, credentials } = this.#options;
+    const { registry, systemd, offlineStart } = this.#options;
     const unsubscribe = [
       registry.onChange(() => this.#loop.kick()),
       offlineStart?.onChange(() => this.#loop.kick()),
-      credentials?.onChange(() => {
-        if (this.#preparations.forgetCredentialFailures()) this.#applier.retryNow();
-      }),
+      ...this.#providers.map((provider) =>
+        provider.keeper?.onChange(() => {
+          if (this.#preparations.forgetFailures(provider)) this.#applier.retryNow();
+        }),
+      ),
       systemd.onChange(() => {
         this.#hasSystemdChanged = true;
         this.#loop.kick();
@@ -158,7 +159,7 @@ export class Agent {
         this.#loop.kick();
       }),
     ];
-    const parts = [this.#loop, this.#fence, offlineStart, credentials];
+    const parts = [this.#loop, this.#fence, offlineStart, ...this.#providers.map((p) => p.keeper)];
     await Promise.all(parts.flatMap((part) => part?.run(signal) ?? []));
     for (const undo of unsubscribe) undo?.();
   }
@@ -260,7 +261,8 @@ export class Agent {
       latest === snapshot ? inputs : this.#inputs.read(latest, loaded, checkpoints, this.#files),
       systemd,
     );
-    if (source.reader === registry) this.#options.credentials?.setUnits(present);
+    if (source.reader === registry)
+      for (const { keeper } of this.#providers) keeper?.setUnits(present);
     const mustStayUp = this.#healing.rule(present);
     const tasks = this.#planner.tasks(present, { ...facts, bootId, mustStayUp }, source.plan);
     const sorted = await this.#preparations.sort(tasks, present, texts);

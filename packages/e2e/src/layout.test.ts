@@ -11,7 +11,7 @@ const order: Readonly<Record<string, string>> = {
   core: 'runtime text model unit-file quadlet interfaces options unit-facts status names projects updates',
   registry: 'store etcd memory records view history presence leader members discovery',
   systemd: 'dbus files lease-guard fake manager podman host analyze',
-  agent: 'decide credentials act report outages',
+  agent: 'decide credentials prepare act report outages',
   scheduler:
     'collections hosts constraints model selection placement moves turns liveness rollouts reboots addresses planner explain leader',
   protocol: 'schemas',

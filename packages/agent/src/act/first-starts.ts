@@ -1,9 +1,9 @@
-import { mayBeQuadlet, mayNameCredentials } from '@muster/core';
 import type { AgentRegistry, AgentSnapshot, Assignment, JobEnd, Systemd } from '@muster/core';
 import { addedAssignments } from '../decide/added-assignments.ts';
 import { planUnit } from '../decide/plan.ts';
 import type { UnitInput, UnitTask } from '../decide/plan.ts';
 import { readContent } from '../decide/unit-options.ts';
+import type { Provider } from '../prepare/provider.ts';
 import type { AgentState } from './applier.ts';
 import { byName } from './pass-inputs.ts';
 
@@ -25,13 +25,15 @@ const maxUnits = 10;
  */
 export class FirstStarts {
   readonly #options: FirstStartsOptions;
+  readonly #providers: readonly Provider[];
   /** The assignments of the last pass, if it had no tasks. Else null. */
   #idleAt: AgentSnapshot | null = null;
   /** The units that the last pass has started on this path. */
   #started: readonly Assignment[] = [];
 
-  constructor(options: FirstStartsOptions) {
+  constructor(options: FirstStartsOptions, providers: readonly Provider[]) {
     this.#options = options;
+    this.#providers = providers;
   }
 
   /** Call this after a complete pass in which no unit had a task or waited for something. */
@@ -67,7 +69,7 @@ export class FirstStarts {
       const task = planUnit(input, facts);
       const text = texts?.get(task?.write ?? '');
       if (task === null || text === undefined) return [];
-      return needsCompletePass(text) ? [] : [{ text, ...task }];
+      return needsCompletePass(text, this.#providers) ? [] : [{ text, ...task }];
     });
     if (tasks.length < added.length) return [];
     this.#started = added;
@@ -109,8 +111,8 @@ function isUnknown({ checkpoint, fileHash, loaded }: UnitInput): boolean {
   return checkpoint === null && fileHash === null && loaded === null;
 }
 
-function needsCompletePass(text: string): boolean {
-  if (mayBeQuadlet(text) || mayNameCredentials(text)) return true;
+function needsCompletePass(text: string, providers: readonly Provider[]): boolean {
+  if (providers.some((provider) => provider.mayBeNeeded(text))) return true;
   // `Healing` has to see such a unit in one list with those that it is bound to.
   const { restartsAlways, boundTo } = readContent(text);
   return restartsAlways && boundTo.length > 0;

@@ -1,0 +1,29 @@
+import { mayNameCredentials } from '@muster/core';
+import type { CredentialKeeper } from '../credentials/credential-keeper.ts';
+import { credentialNeeds } from '../credentials/credential-use.ts';
+import { madeAtStart } from '../credentials/made-at-start.ts';
+import type { Provider } from './provider.ts';
+
+/** Installs the present values of the credentials that a unit names. */
+export function credentialProvider(keeper: CredentialKeeper): Provider {
+  return {
+    keeper,
+    expires: true,
+    mayBeNeeded: mayNameCredentials,
+    need: ({ unit, job, checkpoint, isHealing }, { text, isRunning }) => {
+      // A launched unit that runs on, or is healed, has had its credentials and waits for none.
+      const runsOn = isRunning && job !== 'restart';
+      if (isHealing || (runsOn && checkpoint?.desiredState === 'launched')) return null;
+      const named = credentialNeeds(unit, text);
+      if (named.length === 0) return null;
+      return async (attempt) => {
+        // A running unit is not ended in the hope that its next start creates a missing file.
+        const made = isRunning ? null : madeAtStart(unit, text);
+        const needs = named.map((one) =>
+          made?.has(one.name) ? { ...one, isOptional: true } : one,
+        );
+        attempt.providedRevision = await keeper.provide(needs, checkpoint?.credentialRevision ?? 0);
+      };
+    },
+  };
+}

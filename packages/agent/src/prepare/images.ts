@@ -1,0 +1,18 @@
+import { mayBeQuadlet, parseUnitFile, quadletTypeIn } from '@muster/core';
+import type { Containers } from '@muster/core';
+import type { Provider } from './provider.ts';
+
+/** Generates the service of a Quadlet file, and gets its images. */
+export function imageProvider(containers: Containers): Provider {
+  return {
+    mayBeNeeded: mayBeQuadlet,
+    need: ({ unit, write }, { text }) => {
+      if (!unit.endsWith('.service') || quadletTypeIn(parseUnitFile(text)) === null) return null;
+      return async (attempt) => {
+        const source = { unit, hash: attempt.hash, text: attempt.text };
+        if (write !== null) attempt.text = attempt.generated ??= await containers.generate(source);
+        await containers.provideImages(source, attempt.progress, attempt.signal);
+      };
+    },
+  };
+}

@@ -1,0 +1,188 @@
+import { getsNoFile } from '@muster/core';
+import type { AgentRegistry, Revision } from '@muster/core';
+import { isUp } from '../decide/plan.ts';
+import { holdBack } from '../decide/hold-back.ts';
+import type { Obstacle, SortedTasks } from '../decide/hold-back.ts';
+import type { UnitInput, UnitTask } from '../decide/plan.ts';
+import type { Attempt, Provide, Provider } from './provider.ts';
+import { hashToPrepare, TaskTexts } from './task-texts.ts';
+
+interface Need {
+  readonly provider: Provider;
+  readonly provide: Provide;
+}
+
+interface Preparation extends Attempt {
+  readonly needs: readonly Need[];
+  /** The `revision` of the task, if a result expires. Else null. */
+  readonly validFor: Revision | null;
+  /** The task writes the unit file, so the providers prepare `text`. */
+  readonly writes: boolean;
+  readonly canceled: AbortController;
+  /** `reported`: the applier knows of the failure. When it allows, the next attempt begins. */
+  state: 'running' | 'ready' | 'failed' | 'reported';
+  pulling: string | null;
+  /** Why this attempt has failed or, while it runs, the one before it. */
+  error: Error | null;
+}
+
+/**
+ * Has the providers make units ready in the background. The tasks of these units wait for that, so
+ * that nothing is stopped for something that cannot be had. Nothing is stored: after a crash the
+ * same tasks are planned and prepared again.
+ */
+export class Preparations {
+  readonly #providers: readonly Provider[];
+  readonly #onChange: () => void;
+  readonly #texts = new TaskTexts();
+  readonly #all = new Map<string, Preparation>();
+
+  constructor(providers: readonly Provider[], onChange: () => void) {
+    this.#providers = providers;
+    this.#onChange = onChange;
+  }
+
+  /** Returns whether no unit is being prepared, or has failed in that. */
+  isIdle(): boolean {
+    return this.#all.size === 0;
+  }
+
+  /** Returns unit → the image that it waits for. */
+  pulling(): ReadonlyMap<string, string> {
+    return new Map(
+      [...this.#all].flatMap(([unit, { pulling }]) => (pulling === null ? [] : [[unit, pulling]])),
+    );
+  }
+
+  /** Lets failed units that need this provider be prepared anew. Returns whether there were any. */
+  forgetFailures(provider: Provider): boolean {
+    const failed = [...this.#all].filter(
+      ([, { needs, state }]) =>
+        (state === 'failed' || state === 'reported') &&
+        needs.some((need) => need.provider === provider),
+    );
+    for (const [unit] of failed) this.#all.delete(unit);
+    if (failed.length > 0) this.#onChange();
+    return failed.length > 0;
+  }
+
+  /** Begins what the tasks need, and returns those that can be carried out, with their texts. */
+  async sort(
+    tasks: readonly UnitTask[],
+    allInputs: readonly UnitInput[],
+    reader: Pick<AgentRegistry, 'unitFiles'>,
+  ): Promise<SortedTasks> {
+    const outage = await this.#texts.read(tasks, reader);
+    if (tasks.length + this.#all.size === 0) return { ready: [], waiting: [], failed: [] };
+    const inputs = new Map(allInputs.map((input) => [input.unit, input]));
+    this.#forgetNeedless(tasks, inputs);
+    const obstacles = new Map<string, Obstacle>();
+    const texts = this.#texts.known;
+    const completed = tasks.map((task) => {
+      const { unit, write } = task;
+      const hash = hashToPrepare(task) ?? '';
+      const text = texts.get(hash);
+      if (text === undefined) {
+        const hasCredentials = hash !== '' && task.checkpoint?.credentialRevision !== undefined;
+        if ((write !== null || task.job === 'restart' || hasCredentials) && outage !== null)
+          obstacles.set(unit, { error: outage, isNew: true });
+        return task;
+      }
+      const isRunning = isUp(inputs.get(unit)?.loaded ?? null);
+      const needs = this.#providers.flatMap((provider) => {
+        const provide = provider.mayBeNeeded(text) && provider.need(task, { text, isRunning });
+        return provide ? { provider, provide } : [];
+      });
+      if (needs.length === 0) return { text, ...task };
+      const preparation = this.#attemptFor(task, { hash, text }, needs);
+      const { state, error } = preparation;
+      const assignment = inputs.get(unit)?.assignment ?? null;
+      if (state === 'ready' && assignment !== null && getsNoFile(assignment))
+        return { ...task, write: null, reload: false };
+      if (state === 'ready') return withProvided(task, preparation, isRunning);
+      obstacles.set(unit, { error, isNew: state === 'failed' });
+      if (state === 'failed') preparation.state = 'reported';
+      return task;
+    });
+    // A unit has no task during the delay after a failure, but other units may need it.
+    for (const [unit, { state, error }] of this.#all) {
+      if (state === 'reported' && !obstacles.has(unit))
+        obstacles.set(unit, { error, isNew: false });
+    }
+    return holdBack(completed, obstacles, inputs, texts);
+  }
+
+  /** A pull goes on while its unit has no task for a time, as when the lease is lost. */
+  #forgetNeedless(tasks: readonly UnitTask[], inputs: ReadonlyMap<string, UnitInput>): void {
+    const byUnit = new Map(tasks.map((task) => [task.unit, task]));
+    for (const [unit, { hash, state, canceled, pulling }] of this.#all) {
+      const assignment = inputs.get(unit)?.assignment;
+      const task = byUnit.get(unit);
+      const isNeeded =
+        task === undefined
+          ? state !== 'ready' && assignment?.hash === hash && assignment.role !== 'released'
+          : hashToPrepare(task) === hash;
+      if (isNeeded) continue;
+      canceled.abort();
+      this.#all.delete(unit);
+      if (pulling !== null) this.#onChange();
+    }
+  }
+
+  #attemptFor(
+    { unit, write, revision }: UnitTask,
+    file: Pick<Attempt, 'hash' | 'text'>,
+    needs: readonly Need[],
+  ): Preparation {
+    const known = this.#all.get(unit);
+    const validFor = needs.some(({ provider }) => provider.expires) ? revision : null;
+    const isCurrent = known?.validFor === validFor;
+    if (known?.state === 'running' || (known?.state === 'failed' && isCurrent)) return known;
+    if (known?.state === 'ready' && isCurrent && (known.writes || write === null)) return known;
+    const update = (changes: Partial<Preparation>): void => {
+      Object.assign(attempt, changes);
+      this.#onChange();
+    };
+    const canceled = new AbortController();
+    const attempt: Preparation = {
+      signal: canceled.signal,
+      progress: (pulling) => update({ pulling }),
+      generated: known?.generated ?? null,
+      providedRevision: 0,
+      needs,
+      validFor,
+      writes: write !== null,
+      canceled,
+      state: 'running',
+      pulling: null,
+      error: known?.error ?? null,
+      ...file,
+    };
+    provideAll(attempt).then(
+      () => update({ state: 'ready', pulling: null, error: null }),
+      (cause: unknown) => {
+        const error = cause instanceof Error ? cause : new Error(String(cause));
+        update({ state: 'failed', pulling: null, error });
+      },
+    );
+    this.#all.set(unit, attempt);
+    return attempt;
+  }
+}
+
+async function provideAll(attempt: Preparation): Promise<void> {
+  // A pull may take so long that there are newer credentials after it.
+  const again = attempt.needs.slice(0, -1).filter(({ provider }) => provider.expires);
+  for (const { provide } of [...attempt.needs, ...again])
+    if (!attempt.signal.aborted) await provide(attempt);
+}
+
+function withProvided(
+  task: UnitTask,
+  { text, providedRevision }: Attempt,
+  isRunning: boolean,
+): UnitTask {
+  const starts = task.job === 'restart' || (task.job === 'start' && !isRunning);
+  if (!starts || task.checkpoint === null || providedRevision === 0) return { ...task, text };
+  return { ...task, text, checkpoint: { ...task.checkpoint, providedRevision } };
+}
