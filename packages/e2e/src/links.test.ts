@@ -46,7 +46,7 @@ test('every page that code, scripts or unit files name exists', () => {
   expect(named.filter(({ page }) => !manual.includes(page))).toEqual([]);
 });
 
-test.each(['docs/internals/architecture.md', 'CONTRIBUTING.md'])(
+test.each(['docs/internals/architecture.md', 'docs/internals/benchmarks.md', 'CONTRIBUTING.md'])(
   'every path in %s exists',
   (page) => {
     const paths = pathsIn(page);

@@ -45,8 +45,8 @@ const unitsPerMachine = 20;
 export const usage = `npm run bench:scale -- [--only CASE,…] [--machines N] [--units N] [--quick]
                     [--processes N] [--start-ms N] [--ttl SECONDS] [--profile DIRECTORY]
 
-Simulated machines over a real registry, a real etcd and a real musterd that leads. Default: 1000
-machines and 20 units for each, after a tenth and a hundredth of both. Cases:
+Measures simulated machines with a real etcd and a real musterd that leads. By default there are
+1000 machines with 20 units each, after runs with a hundredth and a tenth of both. Cases:
   ${caseNames.join('\n  ')}`;
 
 /** @throws {Error} one sentence for the user */
