@@ -4,15 +4,7 @@
 
 # Prints the mount points of all cgroup hierarchies, one a line.
 cgroup_hierarchies() {
-  local line
-  local -a pre post
-  while read -r line; do
-    read -ra pre <<<"${line%% - *}"
-    read -ra post <<<"${line##* - }"
-    [[ ${post[0]} == cgroup || ${post[0]} == cgroup2 ]] || continue
-    [[ ${pre[4]} == /sys/fs/cgroup || ${pre[4]} == /sys/fs/cgroup/* ]] || continue
-    printf '%s\n' "${pre[4]}"
-  done < <(mount_lines)
+  sed -nE 's|^([^ ]+ ){4}(/sys/fs/cgroup(/[^ ]+)?) .* - cgroup2? .*|\2|p' /proc/self/mountinfo
 }
 
 # cgroup_make PATH: creates the lab's cgroup PATH in all hierarchies. '' is the top one.

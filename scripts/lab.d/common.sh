@@ -9,7 +9,6 @@ lab_names() {
   DATA=/var/tmp/muster-lab/$NAME # on disk, so that etcd's fsync costs what it costs
   CGROUP=muster-lab-$NAME        # below every mounted hierarchy
   LOCK=/run/muster-lab.$NAME.lock
-  lab_inside "$NAME"
 }
 
 lab_name_is_good() {

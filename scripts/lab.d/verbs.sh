@@ -12,6 +12,7 @@ verb_up() {
   local etcd_count=1 musterd=1 dist=$REPO/dist count='' i k t0 things=()
   local installed=0 servers=''
   MUSTERD_ENV=() BINDS=() SYSTEM='' SERVERS=0
+  lab_inside "$NAME"
   while (($#)); do
     case $1 in
       --installed) installed=1 ;;

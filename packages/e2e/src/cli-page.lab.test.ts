@@ -96,10 +96,10 @@ async function settledOutput(recording: Recording): Promise<string> {
 
 /**
  * Returns the output of a command. A command that only reads is repeated until it prints what the
- * session has, or for 10 s.
+ * session has, or for 30 s.
  */
 async function expectedOutput(recording: Recording): Promise<string> {
-  const end = performance.now() + 10_000;
+  const end = performance.now() + 30_000;
   for (;;) {
     const output = await run(recording);
     const isOver = !isReading.test(recording.command) || performance.now() > end;

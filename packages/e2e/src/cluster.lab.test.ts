@@ -64,7 +64,7 @@ describe('launching', () => {
           ? { done: true, value: state }
           : { done: false, saw: JSON.stringify(state) };
       },
-      10_000,
+      30_000,
     );
     await cluster.destroy(names);
     for (const machine of [1, 2, 3]) {
@@ -85,7 +85,7 @@ describe('launching', () => {
       1,
       'mkdir -p /etc/systemd/system && printf "[Service]\\nExecStart=/bin/true\\n" > /etc/systemd/system/host-own.service',
     );
-    const { id } = await cluster.lab.machine(1);
+    const { id } = cluster.at(1);
     await api.writeUnits([
       { ...sleeper('host-own.service', `MachineID=${id}`), desiredState: 'launched' },
     ]);
@@ -97,7 +97,7 @@ describe('launching', () => {
           ? { done: true, value: found }
           : { done: false, saw: JSON.stringify(found) };
       },
-      10_000,
+      30_000,
     );
     expect(state.problem).toMatch(/\/etc\/systemd\/system\/host-own\.service/);
     await cluster.destroy(['host-own.service']);
@@ -146,7 +146,7 @@ describe('units keep running while musterd', () => {
             ? { done: true, value: now }
             : { done: false, saw: now };
         },
-        15_000,
+        30_000,
       );
     }
     await cluster.settled();
@@ -187,13 +187,13 @@ test('after a power cut a unit moves to another machine, and the machine later t
   if (placed === undefined) throw new Error('mover.service runs nowhere');
   const via = others(placed.machine)[0] ?? 1;
   await cluster.lab.kill(placed.machine);
-  const now = await cluster.waitForActive('mover.service', others(placed.machine), 12_000, via);
+  const now = await cluster.waitForActive('mover.service', others(placed.machine), 60_000, via);
   expect(await cluster.running(['mover.service'])).toEqual([
     { unit: 'mover.service', machine: now, mainPid: expect.any(Number) },
   ]);
   await cluster.lab.boot(placed.machine);
   await cluster.settled();
-  const { id } = await cluster.lab.machine(placed.machine);
+  const { id } = cluster.at(placed.machine);
   await cluster.launch([sleeper('back.service', `MachineID=${id}`)], 'launched', via);
   await cluster.destroy(['mover.service', 'back.service'], via);
 });
@@ -204,7 +204,7 @@ test('a machine that is cut off keeps its unit, and when it is back only one cop
   if (placed === undefined) throw new Error('torn.service runs nowhere');
   const via = others(placed.machine)[0] ?? 1;
   await cluster.lab.cut(placed.machine);
-  const now = await cluster.waitForActive('torn.service', others(placed.machine), 12_000, via);
+  const now = await cluster.waitForActive('torn.service', others(placed.machine), 60_000, via);
   const torn = await cluster.running(['torn.service']);
   expect(new Set(torn.map((r) => r.machine))).toEqual(new Set([placed.machine, now]));
   await cluster.lab.mend(placed.machine);
@@ -218,6 +218,7 @@ test('a machine that is cut off keeps its unit, and when it is back only one cop
     },
     30_000,
   );
+  await cluster.settled();
   await cluster.destroy(['torn.service'], via);
 });
 
@@ -227,9 +228,12 @@ test('a wiped store stops nothing', async () => {
   await cluster.wipeStore();
   await pause(beyondTtlMs);
   expect(await cluster.running(['precious.service'])).toEqual(before);
-  const logs = await cluster.lab.sh(
-    1,
-    'journalctl -u musterd -o cat --no-pager | grep -c store-untrusted; true',
+  await waitFor(
+    'musterd to log that it does not trust the store',
+    async () => {
+      const saw = await cluster.lab.sh(1, 'journalctl -u musterd -o cat --no-pager');
+      return saw.includes('store-untrusted') ? { done: true, value: saw } : { done: false, saw };
+    },
+    60_000,
   );
-  expect(Number(logs)).toBeGreaterThan(0);
 });

@@ -114,11 +114,11 @@ test('if the event loop hangs, systemd restarts musterd, and units keep their pr
   await cluster.launch([sleeper('watched.service')]);
   const unit = await mainPid('watched.service');
   await sh(
-    "printf '[Service]\\nWatchdogSec=2s\\n' >/etc/systemd/system/musterd.service.d/watchdog.conf; systemctl daemon-reload; systemctl restart musterd",
+    "printf '[Service]\\nWatchdogSec=4s\\n' >/etc/systemd/system/musterd.service.d/watchdog.conf; systemctl daemon-reload; systemctl restart musterd",
   );
   const first = await mainPid('musterd');
   // This is longer than the watchdog's limit, so musterd has to send keep-alive messages.
-  await sh('sleep 5');
+  await sh('sleep 6');
   expect([await mainPid('musterd'), await show('NRestarts')]).toEqual([first, '0']);
   await sh(`kill -STOP ${first}`);
   await becomes('the number of restarts', /^1$/, () => show('NRestarts'));

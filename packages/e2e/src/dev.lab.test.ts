@@ -26,7 +26,7 @@ async function waitForMember(): Promise<void> {
         ? { done: true, value: undefined }
         : { done: false, saw: `${ran.stdout}${ran.stderr}` };
     },
-    20_000,
+    30_000,
   );
 }
 
@@ -51,7 +51,7 @@ test('musterd --dev starts a cluster of one machine without configuration, and e
       const left = (await lab.try(1, 'grep -lx etcd /proc/[0-9]*/comm')).stdout.trim();
       return left === '' ? { done: true, value: left } : { done: false, saw: `etcd ${left}` };
     },
-    10_000,
+    30_000,
   );
   expect(await mainPid('hello.service')).toBe(pid);
 

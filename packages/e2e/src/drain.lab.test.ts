@@ -15,12 +15,12 @@ beforeAll(async () => {
 afterAll(() => cluster?.lab.down());
 
 async function drain(machine: number): Promise<Ran> {
-  const { name } = await cluster.lab.machine(machine);
+  const { name } = cluster.at(machine);
   return cluster.lab.musterctl(['drain', name]);
 }
 
 async function uncordon(machine: number): Promise<void> {
-  await cluster.lab.musterctl(['uncordon', (await cluster.lab.machine(machine)).name]);
+  await cluster.lab.musterctl(['uncordon', cluster.at(machine).name]);
 }
 
 test('five machines are drained in turn, and no service misses a poll', async () => {
@@ -88,7 +88,7 @@ MaxUnavailable=2
 PreferMetadata=full=yes
 `;
   const group = Array.from({ length: 8 }, (_, i) => `job@${i}.service`);
-  const { name } = await cluster.lab.machine(2);
+  const { name } = cluster.at(2);
   await cluster.lab.musterctl(['metadata', 'set', name, 'full=yes']);
   await cluster.launch(group.map((unit) => ({ name: unit, file })));
   expect((await cluster.running(group)).map(({ machine }) => machine)).toEqual(group.map(() => 2));

@@ -68,12 +68,12 @@ afterAll(async () => {
   await cluster?.lab.down();
 });
 
-const idOf = async (machine: number): Promise<string> => (await cluster.lab.machine(machine)).id;
+const idOf = (machine: number): string => cluster.at(machine).id;
 const textsOf = (events: readonly EventBody[]): string[] => events.map(({ text }) => text);
 
 test('a unit is started, fails and is destroyed: the events name user, machine, reason and time', async () => {
   const began = Date.now();
-  const id = await idOf(2);
+  const id = idOf(2);
   const place = id.slice(0, 8);
   const unit = 'short.service';
   await cluster.launch([sleeper(unit, `MachineID=${id}`)]);
@@ -107,7 +107,7 @@ test('a unit is started, fails and is destroyed: the events name user, machine, 
 });
 
 test('musterd is stopped and started: there are events for both, and a client misses none', async () => {
-  const machine = await idOf(1);
+  const machine = idOf(1);
   await cluster.lab.sh(1, 'systemctl stop musterd');
   const unit = 'meanwhile.service';
   await cluster.launch([sleeper(unit)], 'launched', 2);
@@ -125,13 +125,13 @@ test('musterd is stopped and started: there are events for both, and a client mi
 
 test('a power cut: there are events for the machine, for the move of its unit, and for its return', async () => {
   const api = await cluster.api();
-  for (const machine of [2, 3]) await api.patchMetadata(await idOf(machine), { rack: 'r' });
+  for (const machine of [2, 3]) await api.patchMetadata(idOf(machine), { rack: 'r' });
   const unit = 'mover.service';
   await cluster.launch([sleeper(unit, 'MachineMetadata=rack=r')]);
   const [placed] = await cluster.running([unit]);
   if (placed === undefined) throw new Error(`${unit} runs nowhere`);
-  const lost = await idOf(placed.machine);
-  const other = await idOf(placed.machine === 2 ? 3 : 2);
+  const lost = idOf(placed.machine);
+  const other = idOf(placed.machine === 2 ? 3 : 2);
   await cluster.lab.kill(placed.machine);
   await follower.until({ unit }, new RegExp(`is taken off ${lost.slice(0, 8)}`));
   await cluster.lab.boot(placed.machine);

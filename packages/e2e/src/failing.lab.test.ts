@@ -1,15 +1,16 @@
-import { Cluster, sleeper } from './cluster.ts';
+import { sleeper } from './cluster.ts';
+import type { Cluster } from './cluster.ts';
 import { waitFor } from './lab.ts';
+import { useSharedCluster } from './shared-cluster.ts';
 
 jest.setTimeout(180_000);
 
 let cluster: Cluster;
-beforeAll(async () => {
-  cluster = await Cluster.up(2);
+useSharedCluster((shared) => {
+  cluster = shared;
 });
-afterAll(() => cluster?.lab.down());
 
-const idOf = async (machine: number): Promise<string> => (await cluster.lab.machine(machine)).id;
+const idOf = (machine: number): string => cluster.at(machine).id;
 
 async function submit(name: string, file: string): Promise<void> {
   await (await cluster.api()).writeUnits([{ name, file, desiredState: 'launched' }]);
@@ -36,7 +37,7 @@ async function listed(unit: string, failure: string | RegExp, timeoutMs = 30_000
 test('a unit moves to the only machine with its program, and shows the reason', async () => {
   await cluster.lab.sh(2, 'cp /bin/sleep /run/the-program');
   // This makes the first machine the less loaded one.
-  const here = `MachineID=${await idOf(2)}`;
+  const here = `MachineID=${idOf(2)}`;
   await cluster.launch([sleeper('x.service', here), sleeper('y.service', here)]);
   await submit(
     'picky.service',
@@ -46,7 +47,7 @@ test('a unit moves to the only machine with its program, and shows the reason', 
   expect(await cluster.waitForActive('picky.service', [2], 30_000, 1)).toBe(2);
   expect(await cluster.running(['picky.service'])).toMatchObject([{ machine: 2 }]);
   const unit = await (await cluster.api()).unit('picky.service');
-  const first = await idOf(1);
+  const first = idOf(1);
   expect(unit).toMatchObject({
     failures: { attempts: 1, limit: 5, isExhausted: false, machines: [first] },
     assignments: [{ reason: `it failed on ${first}: 203/EXEC; attempt 1 of 5` }],

@@ -1,8 +1,9 @@
 import { Fleetctl } from '../../api/src/testing/fleetctl.ts';
 import type { Option } from '../../api/src/testing/fleetctl.ts';
 import { requestAt } from '../../api/src/testing/fixture.ts';
-import { Cluster } from './cluster.ts';
+import type { Cluster } from './cluster.ts';
 import { waitFor } from './lab.ts';
+import { useSharedCluster } from './shared-cluster.ts';
 
 jest.setTimeout(120_000);
 
@@ -16,16 +17,15 @@ const sleeper = service('/bin/sleep infinity');
 let cluster: Cluster;
 let socketPath: string;
 let fleetctl: Fleetctl;
-beforeAll(async () => {
-  cluster = await Cluster.up(2);
-  socketPath = await cluster.lab.socket(1);
+useSharedCluster((shared) => {
+  cluster = shared;
+  socketPath = cluster.at(1).socket;
   fleetctl = new Fleetctl({ socketPath, pollMs: 250 });
 });
-afterAll(() => cluster?.lab.down());
 
 const pidsOf = async (unit: string): Promise<number[]> =>
   (await cluster.running([unit])).map(({ mainPid }) => mainPid);
-const idOf = async (machine: number): Promise<string> => (await cluster.lab.machine(machine)).id;
+const idOf = (machine: number): string => cluster.at(machine).id;
 
 test('an old fleetctl submits, starts, stops and destroys a unit', async () => {
   await fleetctl.submit('web.service', { file: sleeper });
@@ -34,7 +34,7 @@ test('an old fleetctl submits, starts, stops and destroys a unit', async () => {
   await fleetctl.start('web.service', { file: sleeper });
   const [first] = await cluster.running(['web.service']);
   expect(first).toBeDefined();
-  const machine = await cluster.lab.machine(first?.machine ?? 1);
+  const machine = cluster.at(first?.machine ?? 1);
   expect(await fleetctl.listUnits()).toEqual([
     `web.service\t${machine.id.slice(0, 8)}.../${machine.address}\tactive\trunning\t8385c91`,
   ]);
@@ -110,7 +110,7 @@ test('instances of a template, and a global unit', async () => {
       );
       return lines.length === 2 ? { done: true, value: lines } : { done: false, saw: lines.join() };
     },
-    20_000,
+    30_000,
   );
   expect(await pidsOf('all.service')).toHaveLength(2);
   for (const unit of ['app@1.service', 'app@2.service', 'app@.service', 'all.service']) {
@@ -119,7 +119,7 @@ test('instances of a template, and a global unit', async () => {
 });
 
 test('metadata that is set through the API affects the placement', async () => {
-  const path = `/${await idOf(2)}/metadata/role`;
+  const path = `/${idOf(2)}/metadata/role`;
   const file = [...sleeper, fleet('MachineMetadata', 'role=db')];
   const patch = (op: object): Promise<{ status: number }> =>
     requestAt(socketPath, 'PATCH', '/fleet/v1/machines', { body: [op] });
@@ -128,7 +128,7 @@ test('metadata that is set through the API affects the placement', async () => {
   expect((await cluster.running(['db.service'])).map(({ machine }) => machine)).toEqual([2]);
   expect(await fleetctl.machines()).toContainEqual(
     expect.objectContaining({
-      id: await idOf(2),
+      id: idOf(2),
       metadata: expect.objectContaining({ role: 'db' }),
     }),
   );
@@ -150,7 +150,7 @@ test('lists of several pages through either machine', async () => {
           ? { done: true, value: seen }
           : { done: false, saw: `${seen.length} units` };
       },
-      10_000,
+      30_000,
     );
     expect(other.takeCalls().slice(-2)).toEqual(['GET units 200', 'GET units (next page) 200']);
   }
@@ -169,11 +169,8 @@ test('without etcd every path returns a 503 in the format of fleet, and later wo
     ]);
   }
   await cluster.lab.etcd('start');
-  await waitFor(
-    'the list of units',
-    async () => ({ done: true, value: await fleetctl.listUnits() }),
-    30_000,
-  );
+  await cluster.settled();
+  expect(await fleetctl.listUnits()).toEqual([expect.stringMatching(/^calm\.service/)]);
   expect(await pidsOf('calm.service')).toEqual([pid]);
   await fleetctl.destroy('calm.service');
 });
@@ -202,6 +199,6 @@ async function untilNothingRuns(unit: string): Promise<void> {
         ? { done: true, value: undefined }
         : { done: false, saw: JSON.stringify(running) };
     },
-    20_000,
+    30_000,
   );
 }

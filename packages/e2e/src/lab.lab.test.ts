@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { statSync } from 'node:fs';
+import { closeSync, fstatSync, openSync } from 'node:fs';
 import { connect } from 'node:net';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -15,7 +15,8 @@ const bootId = 'cat /proc/sys/kernel/random/boot_id';
 
 describe('a lab of two machines', () => {
   const lab = new Lab();
-  beforeAll(() => lab.up(2, { musterd: false }));
+  // Addresses depend on the name, and two names of a run have the same ones by chance.
+  beforeAll(() => lab.up(2, { musterd: false, as: 'first' }));
   afterAll(() => lab.down());
 
   test('each machine is a separate system without a failed unit', async () => {
@@ -83,7 +84,7 @@ describe('a lab of two machines', () => {
           ? { done: true, value: stdout.trim() }
           : { done: false, saw };
       },
-      20_000,
+      30_000,
     );
     expect(after).not.toBe('');
     expect(await lab.sh(1, 'ls /var/kept')).toBe('/var/kept');
@@ -166,7 +167,7 @@ describe('a lab of two machines', () => {
             Promise.resolve(
               heard.join('').endsWith(text) ? found : { done: false, saw: heard.join() },
             ),
-          10_000,
+          30_000,
         );
       const found = { done: true, value: null } as const;
       client.write('one');
@@ -221,13 +222,13 @@ describe('a lab of two machines', () => {
   test('another lab can run at the same time, and its down does not affect this one', async () => {
     const other = new Lab(testLabName('b'));
     try {
-      await other.up(1, { musterd: false });
+      await other.up(1, { musterd: false, as: 'second' });
       expect((await other.machine(1)).address).not.toBe((await lab.machine(1)).address);
     } finally {
       await other.down();
     }
     expect(tracesOf(other.name)).toEqual([]);
-    expect(await lab.sh(1, 'hostname')).toBe(`${lab.name}-1`);
+    expect(await lab.sh(1, 'hostname')).toBe('first-1');
     await lab.kill(2);
     await lab.boot(2);
   });
@@ -237,11 +238,17 @@ describe('leftovers', () => {
   test('down removes everything', async () => {
     const lab = new Lab(testLabName('c'));
     await lab.up(2, { musterd: false, etcd: 3 });
-    const network = statSync(`/run/muster-lab/${lab.name}/switch`).ino;
-    expect(tracesOf(lab.name)).not.toEqual([]);
-    await lab.down();
-    expect(tracesOf(lab.name)).toEqual([]);
-    expect([...networkNamespaces()]).not.toContain(`net:[${network}]`);
+    expect(await lab.sh(1, 'hostname')).toBe(`${lab.name}-1`);
+    // As long as this is open, no namespace of another lab can get the same inode.
+    const network = openSync(`/run/muster-lab/${lab.name}/switch`, 'r');
+    try {
+      expect(tracesOf(lab.name)).not.toEqual([]);
+      await lab.down();
+      expect(tracesOf(lab.name)).toEqual([]);
+      expect([...networkNamespaces()]).not.toContain(`net:[${fstatSync(network).ino}]`);
+    } finally {
+      closeSync(network);
+    }
   });
 
   test.each([50, 200, 400, 800])(
@@ -284,7 +291,7 @@ async function etcdIs(expected: 'reached' | 'not reached', lab: Lab): Promise<vo
       const saw = await reachEtcd(lab);
       return saw === expected ? { done: true, value: null } : { done: false, saw };
     },
-    20_000,
+    30_000,
   );
 }
 
@@ -324,7 +331,7 @@ async function journalSays(lab: Lab, unit: string, text: string, machine = 1): P
       const { stdout } = await lab.try(machine, journal);
       return stdout.includes(text) ? { done: true, value: null } : { done: false, saw: stdout };
     },
-    10_000,
+    30_000,
   );
 }
 

@@ -102,7 +102,7 @@ export type Probed<T> =
   { readonly done: true; readonly value: T } | { readonly done: false; readonly saw: string };
 
 const repository = resolve(__dirname, '../../..');
-const probeEveryMs = 50;
+const probePauseMs = { least: 50, most: 500 };
 
 /**
  * Returns a name for a lab that no other run uses. `suffix` distinguishes the labs of one run, in
@@ -115,6 +115,8 @@ export function testLabName(suffix = `p${process.pid.toString(36)}`): string {
 /** Runs `scripts/lab`. If it fails, the methods throw an error with the command and its output. */
 export class Lab {
   readonly name: string;
+
+  readonly #sockets = new Map<number, string>();
 
   constructor(name = testLabName()) {
     this.name = name;
@@ -235,7 +237,9 @@ export class Lab {
 
   /** Returns the path of the machine's API socket on this system. */
   async socket(machine: number): Promise<string> {
-    return (await this.#lab(['socket', String(machine)])).trim();
+    const path = this.#sockets.get(machine) ?? (await this.#lab(['socket', `${machine}`])).trim();
+    this.#sockets.set(machine, path);
+    return path;
   }
 
   /**
@@ -280,6 +284,7 @@ export async function waitFor<T>(
 ): Promise<T> {
   const end = performance.now() + timeoutMs;
   for (;;) {
+    const began = performance.now();
     const probed = await probe().catch((error: unknown): Probed<T> => ({
       done: false,
       saw: String(error),
@@ -290,8 +295,20 @@ export async function waitFor<T>(
         `waited ${timeoutMs} ms for ${description}; the last thing seen: ${probed.saw}`,
       );
     }
-    await pause(probeEveryMs);
+    // A probe that starts processes must leave the CPU to the machines for which it waits.
+    const tookMs = performance.now() - began;
+    await pause(Math.min(Math.max(2 * tookMs, probePauseMs.least), probePauseMs.most));
   }
+}
+
+/** Waits until `read` returns a text, or one that matches. */
+export function untilText(read: () => Promise<string>, wanted: string | RegExp): Promise<string> {
+  const probe = async () => {
+    const saw = await read();
+    const done = typeof wanted === 'string' ? saw === wanted : wanted.test(saw);
+    return done ? { done, value: saw } : { done, saw };
+  };
+  return waitFor(String(wanted), probe, 60_000);
 }
 
 function wayArgs(way: CableWay | undefined): string[] {

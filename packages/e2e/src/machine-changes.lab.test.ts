@@ -1,5 +1,5 @@
 import { Cluster, sleeper } from './cluster.ts';
-import { waitFor } from './lab.ts';
+import { untilText, waitFor } from './lab.ts';
 
 jest.setTimeout(180_000);
 
@@ -13,7 +13,7 @@ afterAll(() => cluster?.lab.down());
 
 /** Waits until machine 1 lists a machine with these fields; null: until it does not list it. */
 async function waitForListed(machine: number, expected: object | null): Promise<void> {
-  const { id } = await cluster.lab.machine(machine);
+  const { id } = cluster.at(machine);
   const api = await cluster.api();
   await waitFor(
     `machine ${machine} to be listed as ${JSON.stringify(expected)}`,
@@ -31,12 +31,13 @@ async function waitForListed(machine: number, expected: object | null): Promise<
 
 test('the presence record is updated when the network starts late, and when the host name changes', async () => {
   const { lab } = cluster;
-  const { address } = await lab.machine(3);
+  const { address } = cluster.at(3);
   await lab.sh(3, `cp ${file} /root/before`);
   await lab.sh(3, `sed -i 's/address: [0-9.]*, //; s/tcp:[0-9.]*:/tcp:0.0.0.0:/' ${file}`);
   await lab.sh(3, 'systemctl restart musterd');
+  await cluster.settled();
   await waitForListed(3, { address: null });
-  const { id } = await lab.machine(3);
+  const { id } = cluster.at(3);
   await cluster.launch([sleeper('late.service', `MachineID=${id}`)]);
   const refused = await lab.musterctl(['status', 'late']);
   expect(refused.stderr).toContain('has not found an address of its own (no default route');
@@ -49,11 +50,12 @@ test('the presence record is updated when the network starts late, and when the 
   await waitForListed(3, { hostname: 'renamed' });
   await cluster.destroy(['late.service']);
   await lab.sh(3, `ip route del default; cp /root/before ${file}; systemctl restart musterd`);
+  await cluster.settled();
   await waitForListed(3, { address });
 });
 
 test('a cordoned machine keeps its units and gets no others, even after a reboot', async () => {
-  const { id } = await cluster.lab.machine(3);
+  const { id } = cluster.at(3);
   const api = await cluster.api();
   await cluster.launch([sleeper('pinned.service', `MachineID=${id}`)]);
   await api.cordon(id, { reason: 'new disk' });
@@ -118,7 +120,7 @@ test('units leave a machine before its agent is disabled, and never run twice', 
   expect((await cluster.running(['all.service'])).map(({ machine }) => machine)).toEqual([1, 3]);
   // After another start there is nothing left to remove, and the machine still does not join.
   await lab.sh(2, 'systemctl restart musterd');
-  const journal = await lab.sh(2, 'journalctl --no-pager -o cat -u musterd -n 20');
-  expect(journal).toContain('musterd runs');
+  const journal = 'journalctl -o cat _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID musterd)';
+  await untilText(() => lab.sh(2, journal), /musterd runs/);
   await waitForListed(2, null);
 });

@@ -28,7 +28,7 @@ async function musterctl(args: readonly string[]): Promise<string> {
 }
 
 async function setBest(machine: number, value: string): Promise<void> {
-  await musterctl(['metadata', 'set', (await cluster.lab.machine(machine)).id, `best=${value}`]);
+  await musterctl(['metadata', 'set', cluster.at(machine).id, `best=${value}`]);
 }
 
 /** Waits until the unit's states are these, for example `1: active, 2: inactive success`. */

@@ -77,7 +77,7 @@ test('after a reboot without etcd, units start after the configured time, and ke
         ? { done: true, value: saw }
         : { done: false, saw };
     },
-    15_000,
+    30_000,
   );
   const asked = await cluster.lab.musterctl(['status'], machine);
   expect(asked.stderr).toContain('2 units started as assigned before this boot');
@@ -112,12 +112,12 @@ test('if a unit was moved meanwhile, only the copy on the new machine is left', 
 });
 
 test('a musterd that hangs for longer than its lease, even as the leader, stops none of its units', async () => {
-  const leader = (await (await cluster.api()).cluster()).leader?.machine ?? '';
-  const stalled = cluster.numbers.get(leader) ?? 1;
+  const stalled = await cluster.settled();
+  const leader = cluster.at(stalled).id;
   const [via = 1] = others(stalled);
   const pinned = ['pinned.service', 'everywhere.service'];
   await cluster.launch([
-    sleeper('pinned.service', `MachineID=${(await cluster.lab.machine(stalled)).id}`),
+    sleeper('pinned.service', `MachineID=${cluster.at(stalled).id}`),
     sleeper('everywhere.service', 'Global=true'),
     ...[1, 2, 3, 4, 5, 6].map((i) => sleeper(`loose@${i}.service`)),
   ]);

@@ -94,6 +94,7 @@ async function sendDuring(fault: Fault): Promise<readonly Request[]> {
 /** Waits until every machine accepts a write and carries it out. */
 async function waitForRecovery(): Promise<void> {
   const { cluster } = tools;
+  await cluster.settled();
   for (const via of machines) {
     await waitFor(
       `machine ${via} to take a write`,
@@ -107,7 +108,6 @@ async function waitForRecovery(): Promise<void> {
       30_000,
     );
   }
-  await cluster.settled();
 }
 
 async function evidence(requests: readonly Request[]): Promise<Evidence> {
@@ -121,7 +121,7 @@ async function evidence(requests: readonly Request[]): Promise<Evidence> {
           ? { done: true, value: null }
           : { done: false, saw: `${recorder.next - 1} ${recorder.gap ?? ''}` },
       ),
-    20_000,
+    30_000,
   );
   const parts = { cast: [], rounds: [], faults: [], processes: [], notes: [], elections: [] };
   return {

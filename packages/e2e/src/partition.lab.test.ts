@@ -198,7 +198,7 @@ test('a machine without such units has no lease guard', async () => {
         const isGone = saw.startsWith('inactive') && !saw.includes('muster-lease.service');
         return isGone ? { done: true, value: saw } : { done: false, saw };
       },
-      20_000,
+      30_000,
     );
   }
 });

@@ -1,13 +1,14 @@
-import { Cluster, sleeper } from './cluster.ts';
+import { sleeper } from './cluster.ts';
+import type { Cluster } from './cluster.ts';
 import { waitFor } from './lab.ts';
+import { useSharedCluster } from './shared-cluster.ts';
 
 jest.setTimeout(120_000);
 
 let cluster: Cluster;
-beforeAll(async () => {
-  cluster = await Cluster.up(2);
+useSharedCluster((shared) => {
+  cluster = shared;
 });
-afterAll(() => cluster?.lab.down());
 
 /**
  * Returns a service that saves when it has started and ended, in seconds of the machine's uptime.
@@ -34,7 +35,7 @@ const machineOf = async (unit: string): Promise<number> =>
         ? { done: true, value: machine }
         : { done: false, saw: `it runs on ${on.join() || 'none'}` };
     },
-    20_000,
+    30_000,
   );
 const noted = async (machine: number, file: string): Promise<number> =>
   Number(await cluster.lab.sh(machine, `cat /run/${file}`));

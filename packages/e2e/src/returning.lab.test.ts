@@ -15,7 +15,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.lab.down());
 
-const idOf = async (machine: number): Promise<string> => (await cluster.lab.machine(machine)).id;
+const idOf = (machine: number): string => cluster.at(machine).id;
 const others = (machine: number): number[] => all.filter((each) => each !== machine);
 
 async function cut(machines: readonly number[]): Promise<void> {
@@ -92,13 +92,13 @@ test('when a machine returns, its old copy runs until the new one is active, and
   const unit = 'slow.service';
   const gate = "ExecStartPre=/bin/sh -c 'while test -e /run/hold; do sleep 0.1; done'";
   const file = `[Service]\n${gate}\nExecStart=/bin/sleep infinity\n[X-Fleet]\nMachineMetadata=slow=yes\n`;
-  await cluster.lab.musterctl(['metadata', 'set', await idOf(2), 'slow=yes']);
+  await cluster.lab.musterctl(['metadata', 'set', idOf(2), 'slow=yes']);
   await cluster.launch([{ name: unit, file }]);
   const before = await cluster.running([unit]);
   expect(before).toMatchObject([{ machine: 2 }]);
   // On machine 3, the start takes until the test removes this file.
   await cluster.lab.sh(3, 'touch /run/hold');
-  await cluster.lab.musterctl(['metadata', 'set', await idOf(3), 'slow=yes']);
+  await cluster.lab.musterctl(['metadata', 'set', idOf(3), 'slow=yes']);
   await cut([2]);
   await waitFor(
     `${unit} to be activating on 3`,
@@ -138,7 +138,7 @@ test('a short fault affects no process, and a longer one affects no global or pi
   await cluster.launch([
     sleeper(everywhere, 'Global=true'),
     sleeper(steady),
-    sleeper(pinned, `MachineID=${await idOf(2)}`),
+    sleeper(pinned, `MachineID=${idOf(2)}`),
   ]);
   const units = [steady, everywhere, pinned];
   const before = await cluster.running(units);
@@ -194,7 +194,7 @@ describe('three of five machines are cut off at once', () => {
     const status = await waitForStatus(/The brake is on/);
     expect(status).toContain('3 of 5 machines are absent');
     for (const machine of gone) {
-      expect(status).toContain(`${await idOf(machine)}: 1 unit, held back`);
+      expect(status).toContain(`${idOf(machine)}: 1 unit, held back`);
     }
     await pause(beyondTtlMs);
     expect(await startedElsewhere()).toEqual([]);
@@ -238,7 +238,7 @@ describe('three of five machines are cut off at once', () => {
 test('a forgotten machine leaves no records, and counts as a new one after its boot', async () => {
   const units = ['one.service', 'two.service', 'three.service', 'four.service', 'five.service'];
   await cluster.launch(units.map((name) => sleeper(name)));
-  const id = await idOf(5);
+  const id = idOf(5);
   await cluster.lab.kill(5);
   await waitForStatus(/Machines: 4/);
   const { stdout, stderr, status } = await cluster.lab.musterctl([

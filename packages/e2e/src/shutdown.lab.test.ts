@@ -54,7 +54,7 @@ interface Sign {
 let cluster: Cluster;
 
 async function signs(machine: number): Promise<readonly Sign[]> {
-  const { socket } = await cluster.lab.machine(machine);
+  const { socket } = cluster.at(machine);
   const text = await readFile(join(dirname(socket), 'journal'), 'utf8').catch(() => '');
   return text
     .split('\n')
@@ -125,13 +125,14 @@ describe.each(labSystems)('on %s', (system) => {
     const first = up.find(({ unit }) => unit === single.name);
     expect(first?.at).toBeGreaterThan(lastSign);
     await cluster.lab.boot(machine);
+    await cluster.settled();
   });
 
   /**
    * Starts units that can run only on this machine, and waits until they have logged their start.
    */
   async function pin(machine: number): Promise<string> {
-    const { id } = await cluster.lab.machine(machine);
+    const { id } = cluster.at(machine);
     const fleet = `MachineID=${id}`;
     await cluster.launch([service('late.service', fleet)], 'loaded');
     const files = Object.entries(late).map(([name, file]) => {
@@ -163,7 +164,6 @@ describe.each(labSystems)('on %s', (system) => {
   test.each(reboots)(
     'after a %s the units that are still assigned to the machine are started once',
     async (how) => {
-      await cluster.settled();
       const id = await pin(2);
       const before = (await (await cluster.api(1)).machines()).find((machine) => machine.id === id);
       const began = await uptime(2);
@@ -192,9 +192,8 @@ describe.each(labSystems)('on %s', (system) => {
   );
 
   test('after a cancelled shutdown, musterd starts the units again that had been stopped', async () => {
-    await cluster.settled();
-    const { id } = await cluster.lab.machine(2);
-    const slow = 'ExecStop=/bin/sleep 20\n[X-Fleet]';
+    const { id } = cluster.at(2);
+    const slow = "ExecStop=/bin/sh -c 'until test -e /run/go-on; do sleep 0.1; done'\n[X-Fleet]";
     const { name, file } = service('slow.service', `MachineID=${id}`);
     await cluster.launch([{ name, file: file.replace('[X-Fleet]', slow) }]);
     await pin(2);
@@ -203,7 +202,7 @@ describe.each(labSystems)('on %s', (system) => {
     await cluster.lab.sh(2, 'while systemctl --quiet is-active pinned.service; do sleep 0.1; done');
     await cluster.lab.sh(
       2,
-      'systemctl cancel; while [ "$(systemctl is-active musterd)" != inactive ]; do sleep 0.1; done',
+      'systemctl cancel; touch /run/go-on; while [ "$(systemctl is-active musterd)" != inactive ]; do sleep 0.1; done',
     );
     await cluster.lab.sh(2, 'systemctl start musterd');
     await cluster.settled();

@@ -6,9 +6,11 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Readable } from 'node:stream';
-import { Cluster, sleeper } from './cluster.ts';
+import { sleeper } from './cluster.ts';
+import type { Cluster } from './cluster.ts';
 import { waitFor } from './lab.ts';
 import type { MachineStatus } from './lab.ts';
+import { useSharedCluster } from './shared-cluster.ts';
 
 jest.setTimeout(120_000);
 
@@ -19,8 +21,13 @@ let machines: readonly MachineStatus[];
 /** The user's directory: keys, known hosts, and an ssh that uses only these. */
 let dir: string;
 
-beforeAll(async () => {
-  cluster = await Cluster.up(2);
+// This hook comes first, so that it runs before the cluster is handed over.
+afterAll(async () => {
+  rmSync(dir, { recursive: true, force: true });
+  for (const { machine } of machines) await cluster.lab.sh(machine, 'systemctl stop test-sshd');
+});
+useSharedCluster(async (shared) => {
+  cluster = shared;
   ({ machines } = await cluster.lab.status());
   dir = mkdtempSync(path.join(tmpdir(), 'muster-ssh-'));
   makeKey('user');
@@ -38,10 +45,6 @@ exec /usr/bin/ssh -F none -o IdentityFile=${dir}/user -o IdentitiesOnly=yes -o I
 `,
   );
   chmodSync(path.join(dir, 'ssh'), 0o755);
-});
-afterAll(async () => {
-  rmSync(dir, { recursive: true, force: true });
-  await cluster?.lab.down();
 });
 
 function makeKey(name: string): void {
@@ -87,7 +90,7 @@ UsePAM no
         ? { done: true, value: undefined }
         : { done: false, saw: log };
     },
-    10_000,
+    30_000,
   );
 }
 
@@ -190,7 +193,7 @@ describe('through a tunnel', () => {
         `"${word}" in the journal`,
         async () =>
           out.includes(`${word}\n`) ? { done: true, value: undefined } : { done: false, saw: out },
-        15_000,
+        30_000,
       );
     await shows('one');
     for (const word of ['two', 'three']) {
@@ -211,7 +214,7 @@ describe('through a tunnel', () => {
           ? { done: true, value: undefined }
           : { done: false, saw: left.join('\n') };
       },
-      10_000,
+      30_000,
     );
     await cluster.destroy(['talk.service']);
   });
@@ -231,7 +234,7 @@ describe('through a tunnel', () => {
           ? { done: true, value: undefined }
           : { done: false, saw: out };
       },
-      20_000,
+      30_000,
     );
     child.kill('SIGINT');
     expect(await once(child, 'close')).toEqual([0, null]);

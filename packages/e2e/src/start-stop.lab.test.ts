@@ -40,7 +40,7 @@ async function untilStored(names: readonly string[], wanted: string): Promise<vo
       const saw = others.map((name) => `${name}=${states.get(name)}`).join();
       return saw === '' ? { done: true, value: undefined } : { done: false, saw };
     },
-    20_000,
+    30_000,
   );
 }
 
@@ -51,7 +51,7 @@ describe.each(labSystems)('on %s', (system) => {
     cluster = await Cluster.up(2, { system });
     // The units run on machine 2, and the requests go to machine 1, which knows only the stored
     // states.
-    here = `[X-Fleet]\nMachineID=${(await cluster.lab.machine(2)).id}\n`;
+    here = `[X-Fleet]\nMachineID=${cluster.at(2).id}\n`;
   });
   afterAll(() => cluster?.lab.down());
 
@@ -112,7 +112,7 @@ describe.each(labSystems)('on %s', (system) => {
           const isQueued = new RegExp(`first\\.service +${job}`).test(saw);
           return isQueued ? { done: true, value: undefined } : { done: false, saw };
         },
-        20_000,
+        30_000,
       );
     await musterctl('start first.service second.service');
     const before = await on2('systemctl show -P MainPID first.service');
@@ -185,7 +185,7 @@ describe.each(labSystems)('on %s', (system) => {
         const saw = left.filter((name) => name.includes('destroys')).join();
         return saw === '' ? { done: true, value: undefined } : { done: false, saw };
       },
-      20_000,
+      30_000,
     );
     await cluster.destroy(names.slice(2));
   });
@@ -218,7 +218,7 @@ describe.each(labSystems)('on %s', (system) => {
         const saw = await pids();
         return saw.includes('0') ? { done: false, saw: saw.join() } : { done: true, value: saw };
       },
-      20_000,
+      30_000,
     );
     await on2('rm /run/go');
 

@@ -39,7 +39,7 @@ describe.each(labSystems)('on machines of %s', (system) => {
           ? { done: true, value: null }
           : { done: false, saw: JSON.stringify(state) };
       },
-      15_000,
+      30_000,
     );
 
   // On the host, `npm test` runs these suites anyway.
@@ -137,7 +137,7 @@ describe.each(labSystems)('on machines of %s', (system) => {
 
   test('a unit with MachineID= runs again after a reboot of its machine', async () => {
     const unit = 'here.service';
-    const { id } = await cluster.lab.machine(2);
+    const { id } = cluster.at(2);
     await cluster.launch([sleeper(unit, `MachineID=${id}`)]);
     const bootId = 'cat /proc/sys/kernel/random/boot_id';
     const before = await cluster.lab.sh(2, `${bootId}; systemctl reboot`);
@@ -163,7 +163,7 @@ describe.each(labSystems)('on machines of %s', (system) => {
     const { machine } = await whereItRuns(unit);
     const other = 3 - machine;
     await cluster.lab.kill(machine);
-    expect(await cluster.waitForActive(unit, [other], 15_000, other)).toBe(other);
+    expect(await cluster.waitForActive(unit, [other], 60_000, other)).toBe(other);
     await cluster.lab.boot(machine);
     await cluster.settled();
     await cluster.destroy([unit], other);

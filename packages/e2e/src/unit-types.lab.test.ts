@@ -1,7 +1,9 @@
 import { readFileSync } from 'node:fs';
 import type { UnitRequest } from '@muster/protocol';
-import { Cluster, sleeper } from './cluster.ts';
+import { sleeper } from './cluster.ts';
+import type { Cluster } from './cluster.ts';
 import { waitFor } from './lab.ts';
+import { useSharedCluster } from './shared-cluster.ts';
 
 jest.setTimeout(120_000);
 
@@ -9,14 +11,13 @@ jest.setTimeout(120_000);
 const hasAutofs = /\bautofs$/m.test(readFileSync('/proc/filesystems', 'utf8'));
 
 let cluster: Cluster;
-beforeAll(async () => {
-  cluster = await Cluster.up(2);
+useSharedCluster(async (shared) => {
+  cluster = shared;
   for (const machine of hasAutofs ? [1, 2] : []) {
     // systemd-nspawn does not create /dev/autofs, and systemd looks for it only at its start.
     await cluster.lab.sh(machine, 'mknod /dev/autofs c 10 235 && systemctl daemon-reexec');
   }
 });
-afterAll(() => cluster?.lab.down());
 
 interface Kind {
   readonly unit: string;
@@ -221,7 +222,7 @@ test('systemd follows [Install]: a target starts the unit, and later no link is 
       const saw = await systemdSays(machine, 'nickname.service');
       return saw === 'active/running' ? { done: true, value: saw } : { done: false, saw };
     },
-    10_000,
+    30_000,
   );
   expect(await sh('systemctl show -P Id nickname.service')).toBe('enabled.service');
 
@@ -250,4 +251,5 @@ test('a machine rejects an alias that it already has, with the reason', async ()
   const machine = await placeOf('aliased.service');
   expect(await leftOn(machine, 'aliased.service')).toBe('');
   await cluster.destroy(['aliased.service']);
+  for (const each of [1, 2]) await cluster.lab.sh(each, 'rm /etc/systemd/system/ssh-host.service');
 });

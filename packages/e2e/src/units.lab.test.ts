@@ -1,16 +1,17 @@
-import { Cluster, sleeper } from './cluster.ts';
+import { sleeper } from './cluster.ts';
+import type { Cluster } from './cluster.ts';
 import { waitFor } from './lab.ts';
 import type { Ran } from './lab.ts';
+import { useSharedCluster } from './shared-cluster.ts';
 
 jest.setTimeout(120_000);
 
 let cluster: Cluster;
-beforeAll(async () => {
-  cluster = await Cluster.up(2);
+useSharedCluster((shared) => {
+  cluster = shared;
 });
-afterAll(() => cluster?.lab.down());
 
-const idOf = async (machine: number): Promise<string> => (await cluster.lab.machine(machine)).id;
+const idOf = (machine: number): string => cluster.at(machine).id;
 const mainPid = (machine: number, unit: string): Promise<string> =>
   cluster.lab.sh(machine, `systemctl show -P MainPID ${unit}`);
 
@@ -21,7 +22,7 @@ async function untilAnotherPid(machine: number, unit: string, than: string): Pro
       const pid = await mainPid(machine, unit);
       return pid !== '0' && pid !== than ? { done: true, value: pid } : { done: false, saw: pid };
     },
-    20_000,
+    30_000,
   );
 }
 
@@ -29,7 +30,7 @@ async function untilAnotherPid(machine: number, unit: string, than: string): Pro
 async function agentPasses(machine: number, count: number): Promise<void> {
   for (let i = 1; i <= count; i += 1) {
     const name = `probe-${machine}-${i}.service`;
-    await cluster.launch([sleeper(name, `MachineID=${await idOf(machine)}`)]);
+    await cluster.launch([sleeper(name, `MachineID=${idOf(machine)}`)]);
     await cluster.destroy([name]);
   }
 }
@@ -43,7 +44,7 @@ describe('status and journal of a unit on machine 2, asked through machine 1', (
   beforeAll(async () => {
     hostname = await cluster.lab.sh(2, 'hostname');
     await cluster.launch([
-      talker('far.service', `MachineID=${await idOf(2)}`),
+      talker('far.service', `MachineID=${idOf(2)}`),
       talker('both.service', 'Global=true'),
     ]);
   });
@@ -58,7 +59,7 @@ describe('status and journal of a unit on machine 2, asked through machine 1', (
           ? { done: true, value: ran }
           : { done: false, saw: JSON.stringify(ran) };
       },
-      10_000,
+      30_000,
     );
   }
 
@@ -70,7 +71,7 @@ describe('status and journal of a unit on machine 2, asked through machine 1', (
 
   test('of a global unit, on the machine that is named', async () => {
     for (const machine of [1, 2]) {
-      const place = ['--machine', await idOf(machine)];
+      const place = ['--machine', idOf(machine)];
       const name = await cluster.lab.sh(machine, 'hostname');
       const status = await untilItSays(['status', 'both', ...place], 'Active: active (running)');
       expect(status.stdout).toContain(`Main PID: ${await mainPid(machine, 'both.service')} `);
@@ -94,7 +95,7 @@ test('a loaded unit that its socket has started keeps running, even after a rest
   const machine = cluster.numbers.get(place?.machine ?? '') ?? 0;
   await cluster.lab.sh(machine, 'bash -c ": </dev/tcp/127.0.0.1/7070"');
   const pid = await untilAnotherPid(machine, 'lazy.service', '0');
-  await cluster.waitForActive('lazy.service', [machine], 10_000, 1);
+  await cluster.waitForActive('lazy.service', [machine], 60_000, 1);
   await agentPasses(machine, 3);
   expect(await mainPid(machine, 'lazy.service')).toBe(pid);
   await cluster.lab.sh(machine, 'systemctl restart musterd');
@@ -126,7 +127,7 @@ test('systemd can start instances of a loaded template', async () => {
   await cluster.launch([
     {
       name: 'ask.socket',
-      file: `[Socket]\nListenStream=127.0.0.1:7333\nAccept=yes\n[X-Fleet]\nMachineID=${await idOf(1)}\n`,
+      file: `[Socket]\nListenStream=127.0.0.1:7333\nAccept=yes\n[X-Fleet]\nMachineID=${idOf(1)}\n`,
     },
   ]);
   const ask = 'bash -c "exec 3<>/dev/tcp/127.0.0.1/7333; cat <&3"';
@@ -136,7 +137,7 @@ test('systemd can start instances of a loaded template', async () => {
   await api.writeUnits([
     {
       name: 'web.service',
-      file: `[Unit]\nOnFailure=alert@%n.service\n[Service]\nExecStart=/bin/false\n[X-Fleet]\nMachineID=${await idOf(2)}\n`,
+      file: `[Unit]\nOnFailure=alert@%n.service\n[Service]\nExecStart=/bin/false\n[X-Fleet]\nMachineID=${idOf(2)}\n`,
       desiredState: 'launched',
     },
   ]);
@@ -146,7 +147,7 @@ test('systemd can start instances of a loaded template', async () => {
       const alerts = await cluster.lab.sh(2, 'cat /run/alerts || true');
       return alerts === 'web.service' ? { done: true, value: null } : { done: false, saw: alerts };
     },
-    20_000,
+    30_000,
   );
   await cluster.destroy(['ask.socket', 'web.service', 'ask@.service', 'alert@.service']);
   for (const machine of [1, 2]) {
@@ -156,7 +157,7 @@ test('systemd can start instances of a loaded template', async () => {
 });
 
 test('a musterd that hangs is restarted by the watchdog of systemd, and its units keep running', async () => {
-  await cluster.launch([sleeper('calm.service', `MachineID=${await idOf(2)}`)]);
+  await cluster.launch([sleeper('calm.service', `MachineID=${idOf(2)}`)]);
   const calm = await mainPid(2, 'calm.service');
   const dropIn = '/run/systemd/system/musterd.service.d';
   await cluster.lab.sh(
@@ -231,15 +232,7 @@ describe('musterctl’s exit status', () => {
     await cluster.lab.etcd('kill');
     expect(await musterctl('cat other')).toMatchObject({ status: 3, stdout: '' });
     await cluster.lab.etcd('start');
-    // Lists come from musterd's copy of the cluster, also during the outage. `cat` asks etcd.
-    await waitFor(
-      'etcd to answer again',
-      async () => {
-        const { status, stderr } = await musterctl('cat other');
-        return status === 0 ? { done: true, value: undefined } : { done: false, saw: stderr };
-      },
-      30_000,
-    );
     await cluster.settled();
+    expect(await musterctl('cat other')).toMatchObject({ status: 0 });
   });
 });

@@ -286,7 +286,7 @@ describe('with c0c6acb, in a cluster that was set up by hand', () => {
     }
     await restartAs('old', 1);
     expect(await cluster.running(names)).toEqual(before);
-    const { id } = await cluster.lab.machine(1);
+    const { id } = cluster.at(1);
     await expect((await cluster.api(2)).cordon(id, {})).rejects.toThrow(
       new RegExp(`the musterd of machine ${id} \\(.*\\) is too old and would ignore this`),
     );

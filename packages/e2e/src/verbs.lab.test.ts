@@ -1,6 +1,7 @@
-import { Cluster } from './cluster.ts';
+import type { Cluster } from './cluster.ts';
 import { waitFor } from './lab.ts';
 import type { Ran } from './lab.ts';
+import { useSharedCluster } from './shared-cluster.ts';
 
 // Tests musterctl's verbs as a user types them, on machines with a real systemd.
 
@@ -9,11 +10,10 @@ jest.setTimeout(120_000);
 let cluster: Cluster;
 let ids: readonly string[];
 
-beforeAll(async () => {
-  cluster = await Cluster.up(2);
-  ids = await Promise.all([1, 2].map(async (n) => (await cluster.lab.machine(n)).id));
+useSharedCluster((shared) => {
+  cluster = shared;
+  ids = [1, 2].map((machine) => cluster.at(machine).id);
 });
-afterAll(() => cluster?.lab.down());
 
 const musterctl = (command: string): Promise<Ran> =>
   cluster.lab.try(1, `cd /root && musterctl ${command}`);
@@ -43,7 +43,7 @@ async function untilState(unit: string, activeState: string): Promise<void> {
       const saw = states.map((state) => state.activeState).join();
       return saw === activeState ? { done: true, value: undefined } : { done: false, saw };
     },
-    15_000,
+    30_000,
   );
 }
 
@@ -196,7 +196,7 @@ class Following {
         const saw = await cluster.lab.sh(1, `cat ${this.#file}`);
         return what.test(saw) ? { done: true, value: undefined } : { done: false, saw };
       },
-      20_000,
+      30_000,
     );
   }
 

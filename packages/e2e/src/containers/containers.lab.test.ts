@@ -173,6 +173,7 @@ test('a container ends with SIGKILL for its unit, and with the lease', async () 
   await lab.cut(2);
   await noContainers(2);
   await lab.mend(2);
+  await cluster.settled();
   await untilPrinted(lab, 2, 'podman ps --format {{.Names}}', 'systemd-one');
 });
 
@@ -187,7 +188,7 @@ test('a stop-first move stops the old copy only when the next machine has the im
   });
   await ctl('start db');
   const before = await cluster.running(['db.service']);
-  const next = await lab.machine(before[0]?.machine === 1 ? 2 : 1);
+  const next = cluster.at(before[0]?.machine === 1 ? 2 : 1);
   await lab.sh(1, 'systemctl stop docker-registry');
   await expect(ctl(`move db ${next.id}`)).rejects.toThrow('has not moved');
   expect(await cluster.running(['db.service'])).toEqual(before);
@@ -230,7 +231,7 @@ test('with a global image, failover and a reboot need no registry', async () => 
     'moves.container': `${web}PublishPort=8080:80\n`,
     'stays.container': `${web}PublishPort=8081:80\n${onSecond}\n`,
   });
-  const { id } = await lab.machine(1);
+  const { id } = cluster.at(1);
   await ctl('start web.image');
   await lab.sh(1, 'systemctl stop docker-registry');
   await ctl(`cordon ${id} && musterctl start moves stays && musterctl uncordon ${id}`);
@@ -238,5 +239,6 @@ test('with a global image, failover and a reboot need no registry', async () => 
   await lab.kill(2);
   await answers(1, 8080, '5');
   await lab.boot(2);
+  await cluster.settled();
   await answers(2, 8081, '5');
 });

@@ -1,14 +1,11 @@
-import { link, readFile, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
 import { Cluster } from '../cluster.ts';
-import { untilText } from '../install/fresh-machines.ts';
-import { Lab, labSystems } from '../lab.ts';
+import { Lab, labSystems, untilText } from '../lab.ts';
 import type { Ran } from '../lab.ts';
+import { SharedFile } from '../shared-file.ts';
 
 jest.setTimeout(120_000);
 
-/** All machines have a hard link to one file here. It is their shared storage. */
-const storage = '/run/muster-api/storage';
+const storage = SharedFile.path;
 const machines = [1, 2, 3];
 const instances = [1, 2, 3, 4, 5, 6].map((i) => `app@${i}.service`);
 
@@ -35,24 +32,19 @@ Ports=7000
 describe.each(labSystems)('credentials and an instance that leads on %s', (system) => {
   const lab = new Lab();
   let cluster: Cluster;
-  let file: string;
+  let file: SharedFile;
 
-  const lines = async (): Promise<string[]> =>
-    (await readFile(file, 'utf8')).split('\n').slice(0, -1);
+  const lines = (): Promise<string[]> => file.lines();
   const untilLines = (pattern: RegExp): Promise<string> =>
-    untilText(() => readFile(file, 'utf8'), pattern);
+    untilText(() => file.text(), pattern);
   const set = (value: string, flags = ''): Promise<Ran> =>
     lab.try(1, `musterctl credential set ${flags} password`, value);
 
   beforeAll(async () => {
     cluster = await Cluster.up(3, { system, env: { MUSTER_AGENT_OFFLINE: '1s' } }, lab);
-    const pathOn = async (machine: number): Promise<string> =>
-      join(dirname(await lab.socket(machine)), 'storage');
-    file = await pathOn(1);
-    await writeFile(file, '');
-    for (const machine of [2, 3]) await link(file, await pathOn(machine));
+    file = await SharedFile.create(lab);
   });
-  beforeEach(() => writeFile(file, ''));
+  beforeEach(() => file.clear());
   afterAll(() => lab.down());
 
   /** Waits for a leader other than the one with this fence, and kills it. Returns its fence. */
@@ -79,7 +71,7 @@ describe.each(labSystems)('credentials and an instance that leads on %s', (syste
     await lab.cut(machine);
     const next = await cluster.waitForActive(name, others, 60_000, Math.min(...others));
     await lab.mend(machine);
-    const { address } = await lab.machine(next);
+    const { address } = cluster.at(next);
     await untilText(() => lab.sh(machine, 'getent hosts 1.orders.muster | cut -d" " -f1'), address);
     await cluster.settled();
     await cluster.destroy([name]);
@@ -107,6 +99,7 @@ describe.each(labSystems)('credentials and an instance that leads on %s', (syste
       fence = await killLeader(fence);
     }
     await untilLines(/(?:up .*){6}/s);
+    await cluster.settled();
     await cluster.wait(instances, { until: 'launched' });
     const seen = await lines();
     const order = seen.filter((line) => line.startsWith('down')).map((line) => line.slice(5));
@@ -125,7 +118,7 @@ describe.each(labSystems)('credentials and an instance that leads on %s', (syste
   });
 
   test('a machine that boots without etcd starts its units with their credentials', async () => {
-    const { id } = await lab.machine(2);
+    const { id } = cluster.at(2);
     const own = (await cluster.states()).filter(({ machine }) => machine === id);
     expect(own).not.toEqual([]);
     await untilText(() => lab.sh(2, 'cat /run/credstore/password'), 'third');

@@ -42,7 +42,7 @@ test('the local entry follows the database, and a name ends with its unit', asyn
   const ask = 'timeout 2 bash -c "cat </dev/tcp/127.0.0.1/15432"';
   const serve = `node -e "require('net').createServer((s) => s.end('%H')).listen(5432)"`;
   for (const machine of [4, 5]) {
-    const { id, name } = await lab.machine(machine);
+    const { id, name } = cluster.at(machine);
     const file = `[Service]\nExecStart=${serve}\n[X-Fleet]\nPorts=5432\nMachineID=${id}\n`;
     await cluster.launch([{ name: 'db.service', file }]);
     await untilPrinted(lab, 3, ask, name);
@@ -66,7 +66,7 @@ test("the operator's lines stay the same bytes when musterd is killed while it w
 });
 
 test('after a power cut all clients find the new copy, and a sticky unit waits for its data', async () => {
-  const { id, name, address } = await lab.machine(await web.untilReached());
+  const { id, name, address } = cluster.at(await web.untilReached());
   await (await cluster.api()).patchMetadata(id, { data: 'yes' });
   await cluster.launch([sleeper('db.service', 'Sticky=yes\nPorts=5432\nPreferMetadata=data=yes')]);
   const { machine } = await web.powerCut();
@@ -75,6 +75,7 @@ test('after a power cut all clients find the new copy, and a sticky unit waits f
   expect(await cluster.running(['db.service'])).toEqual([]);
   expect(await lab.sh(via, 'getent hosts db.muster')).toContain(address);
   await lab.boot(machine);
+  await cluster.settled();
   await cluster.waitForActive('db.service', [machine], 30_000, via);
   const lookup = 'getent hosts web.muster localhost';
   await untilPrinted(lab, machine, lookup, await lab.sh(via, lookup));

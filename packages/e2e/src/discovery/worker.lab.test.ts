@@ -1,7 +1,7 @@
 // needs: etcdctl
 import { putFiles } from '../containers/podman-cluster.ts';
-import { FreshMachines, untilText } from '../install/fresh-machines.ts';
-import { Lab } from '../lab.ts';
+import { FreshMachines } from '../install/fresh-machines.ts';
+import { Lab, untilText } from '../lab.ts';
 
 jest.setTimeout(120_000);
 

@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { waitFor } from '../lab.ts';
 import type { Lab, MachineStatus, Ran } from '../lab.ts';
 
 const tls = '/var/lib/muster/tls';
@@ -84,16 +83,6 @@ export class FreshMachines {
       steps.push(stdout.trim());
     }
   }
-}
-
-/** Waits until `read` returns a text, or one that matches. */
-export function untilText(read: () => Promise<string>, wanted: string | RegExp): Promise<string> {
-  const probe = async () => {
-    const saw = await read();
-    const done = typeof wanted === 'string' ? saw === wanted : wanted.test(saw);
-    return done ? { done, value: saw } : { done, saw };
-  };
-  return waitFor(String(wanted), probe, 60_000);
 }
 
 /** Kills the command at the first step that is not on standard input, and prints that step. */

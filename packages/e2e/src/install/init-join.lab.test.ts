@@ -2,8 +2,8 @@
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { X509Certificate } from 'node:crypto';
 import { issueFirstServer } from '@muster/trust';
-import { Lab } from '../lab.ts';
-import { FreshMachines, untilText } from './fresh-machines.ts';
+import { Lab, untilText } from '../lab.ts';
+import { FreshMachines } from './fresh-machines.ts';
 import { sequenceIn } from './testing/sequence.ts';
 
 jest.setTimeout(150_000);

@@ -1,9 +1,8 @@
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Cluster } from '../cluster.ts';
-import { Lab } from '../lab.ts';
+import { Lab, untilText } from '../lab.ts';
 import { runAllCommands } from './all-commands.ts';
 import type { CommandRun } from './all-commands.ts';
-import { untilText } from './fresh-machines.ts';
 import { ServerLoss } from './server-loss.ts';
 import type { Loss } from './server-loss.ts';
 import { sequenceIn } from './testing/sequence.ts';

@@ -91,9 +91,7 @@ export class ServerLoss {
 
   /** Returns a machine that leads what is asked for. etcd's leader is changed to that end. */
   async #choose(role: Victim): Promise<number> {
-    const { leader } = await (await this.#cluster.api()).cluster();
-    const leads = this.#cluster.numbers.get(leader?.machine ?? '');
-    if (leads === undefined) throw new Error('the cluster has no leader');
+    const leads = await this.#cluster.settled();
     const other = (leads % (this.#servers === 0 ? this.#ids.size : this.#servers)) + 1;
     const victim = role.includes('muster') ? leads : other;
     const spared = victim === leads ? other : leads;

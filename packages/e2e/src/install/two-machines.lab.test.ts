@@ -2,8 +2,8 @@
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { Lab } from '../lab.ts';
-import { FreshMachines, untilText } from './fresh-machines.ts';
+import { Lab, untilText } from '../lab.ts';
+import { FreshMachines } from './fresh-machines.ts';
 import { sequenceIn } from './testing/sequence.ts';
 
 jest.setTimeout(120_000);

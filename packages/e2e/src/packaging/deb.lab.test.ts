@@ -1,6 +1,6 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { labSystems, testLabName } from '../lab.ts';
+import { Lab, labSystems, testLabName } from '../lab.ts';
 import { PackageLab } from './machine.ts';
 import { builds, previousVersion, recordFigure, sh, version } from './packages.ts';
 
@@ -18,10 +18,11 @@ const install = (build: string) => `${apt} install ${directory}/${build}/*_amd64
 beforeAll(async () => {
   directory = builds ?? mkdtempSync(`${tmpdir()}/muster-test-deb-`);
   if (builds !== undefined) return;
-  await sh(`nice -n 19 scripts/package deb --arch x64 --fast --out ${directory}/current`);
+  const built = await new Lab().package();
   // To save time, the previous package has the same files with a lower version.
   await sh(
-    `mkdir previous
+    `mkdir current previous
+    cp '${built}' current/muster_amd64.deb
     dpkg-deb --raw-extract current/*.deb files
     sed -i 's/^Version:.*/Version: ${previousVersion}/' files/DEBIAN/control
     dpkg-deb -Znone --build files previous`,
