@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { Cluster } from './cluster.ts';
+import { Cluster } from './lab/cluster.ts';
 import {
   normalise,
   quoteOutputs,

@@ -14,7 +14,7 @@ import { createExplainer, Scheduler } from '@muster/scheduler';
 import { realClock } from '../../registry/src/store/real-clock.ts';
 import { startEtcd } from '../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../registry/src/testing/etcd.ts';
-import { waitFor } from './lab.ts';
+import { waitFor } from './lab/lab.ts';
 
 jest.setTimeout(60_000);
 

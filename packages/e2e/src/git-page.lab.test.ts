@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { normalise, readRecordings, writeRecordings } from './cli-page.ts';
-import { Cluster } from './cluster.ts';
+import { Cluster } from './lab/cluster.ts';
 
 // The commands of docs/guides/git.md run in order on the first machine of a cluster of three,
 // with the files that the page shows. RECORD=1 writes their output to the page instead of comparing

@@ -4,10 +4,10 @@ import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { Cluster, sleeper } from './cluster.ts';
-import { Lab, waitFor } from './lab.ts';
-import type { Ran } from './lab.ts';
-import { SharedFile } from './shared-file.ts';
+import { Cluster, sleeper } from './lab/cluster.ts';
+import { Lab, waitFor } from './lab/lab.ts';
+import type { Ran } from './lab/lab.ts';
+import { SharedFile } from './lab/shared-file.ts';
 
 // Runs released versions and this version in one cluster. Each test continues where the one before
 // has ended.

@@ -5,7 +5,7 @@ import { mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { waitFor } from '../lab.ts';
+import { waitFor } from '../lab/lab.ts';
 import { usageOf } from './processes.ts';
 import type { ProcessUsage } from './processes.ts';
 import { fetchMetrics } from './prometheus.ts';

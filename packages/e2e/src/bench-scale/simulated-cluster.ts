@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { UnitRequest, WaitTarget } from '@muster/protocol';
 import { startEtcd } from '@muster/registry/testing';
 import type { TestEtcd } from '@muster/registry/testing';
-import { waitFor } from '../lab.ts';
+import { waitFor } from '../lab/lab.ts';
 import { Endings } from './endings.ts';
 import { Leader } from './leader.ts';
 import { SimulatorProcess } from './processes.ts';

@@ -1,5 +1,5 @@
 import type { UnitRequest } from '@muster/protocol';
-import { sleeper } from '../cluster.ts';
+import { sleeper } from '../lab/cluster.ts';
 import { zones } from './simulated-machine.ts';
 
 /** The units of one case, and a check of their placement. */

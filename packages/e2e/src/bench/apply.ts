@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
-import type { Cluster } from '../cluster.ts';
-import { waitFor } from '../lab.ts';
-import { UnitRepository } from '../unit-repository.ts';
+import type { Cluster } from '../lab/cluster.ts';
+import { waitFor } from '../lab/lab.ts';
+import { UnitRepository } from '../projects/unit-repository.ts';
 import { etcdCounters } from './etcd-counters.ts';
 import { musterctlOf } from './musterctl.ts';
 import type { Musterctl } from './musterctl.ts';

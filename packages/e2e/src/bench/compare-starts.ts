@@ -1,5 +1,5 @@
-import type { Cluster } from '../cluster.ts';
-import { Lab } from '../lab.ts';
+import type { Cluster } from '../lab/cluster.ts';
+import { Lab } from '../lab/lab.ts';
 import { summaryRows } from './compare.ts';
 import type { ByBuild, Comparison } from './compare.ts';
 import { startLatencies } from './latency.ts';

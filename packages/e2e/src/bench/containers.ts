@@ -1,4 +1,4 @@
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
 import {
   container,
   countReloads,
@@ -6,7 +6,7 @@ import {
   pushImage,
   untilPrinted,
 } from '../containers/podman-cluster.ts';
-import type { Lab } from '../lab.ts';
+import type { Lab } from '../lab/lab.ts';
 import { seconds } from './row.ts';
 import type { AddRows, Row } from './row.ts';
 

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { sleeper } from '../cluster.ts';
-import type { Cluster } from '../cluster.ts';
+import { sleeper } from '../lab/cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
 import { musterctlOf } from './musterctl.ts';
 import { step } from './progress.ts';
 import { seconds } from './row.ts';

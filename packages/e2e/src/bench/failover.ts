@@ -1,4 +1,4 @@
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
 import { ServerLoss } from '../install/server-loss.ts';
 import { lossRow, measureLoss, unitsOnLost } from './lost-server.ts';
 import type { Row } from './row.ts';

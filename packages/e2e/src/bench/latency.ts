@@ -1,5 +1,5 @@
-import { sleeper } from '../cluster.ts';
-import type { Cluster } from '../cluster.ts';
+import { sleeper } from '../lab/cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
 import { step } from './progress.ts';
 import { percentile, seconds } from './row.ts';
 import type { Row } from './row.ts';

@@ -1,6 +1,6 @@
-import { sleeper } from '../cluster.ts';
-import type { Cluster } from '../cluster.ts';
-import type { Lab } from '../lab.ts';
+import { sleeper } from '../lab/cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
+import type { Lab } from '../lab/lab.ts';
 import { step } from './progress.ts';
 import { seconds } from './row.ts';
 import type { Row } from './row.ts';

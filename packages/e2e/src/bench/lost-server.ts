@@ -1,10 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { Cluster } from '../cluster.ts';
+import { Cluster } from '../lab/cluster.ts';
 import { runAllCommands } from '../install/all-commands.ts';
 import type { CommandRun } from '../install/all-commands.ts';
 import { ServerLoss } from '../install/server-loss.ts';
 import type { Fault, Loss, LossOptions } from '../install/server-loss.ts';
-import type { Lab } from '../lab.ts';
+import type { Lab } from '../lab/lab.ts';
 import { percentile, seconds } from './row.ts';
 import type { Row } from './row.ts';
 

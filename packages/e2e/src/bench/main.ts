@@ -1,5 +1,5 @@
 import { readCommandLine } from '../command-line.ts';
-import { Lab } from '../lab.ts';
+import { Lab } from '../lab/lab.ts';
 import { hasOwnMachines, readArguments, usage } from './arguments.ts';
 import type { Arguments } from './arguments.ts';
 import { compare } from './compare.ts';

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
 import { nodeOfMusterd } from './shape.ts';
 
 /** A musterctl that is started directly on this system, so that no helper adds to its time. */

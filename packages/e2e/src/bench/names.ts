@@ -1,10 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { Cluster } from '../cluster.ts';
+import { Cluster } from '../lab/cluster.ts';
 import { interruptWrites } from '../discovery/interrupted-writes.ts';
 import { failuresOf } from '../discovery/name-clients.ts';
 import type { Attempt } from '../discovery/name-clients.ts';
 import { NamedService } from '../discovery/named-service.ts';
-import type { Lab } from '../lab.ts';
+import type { Lab } from '../lab/lab.ts';
 import { say, step } from './progress.ts';
 import { seconds } from './row.ts';
 import type { AddRows, Row } from './row.ts';

@@ -1,4 +1,4 @@
-import { Lab } from '../lab.ts';
+import { Lab } from '../lab/lab.ts';
 import type { OwnCase } from './arguments.ts';
 import { containerRows } from './containers.ts';
 import { lostServerRows } from './lost-server.ts';

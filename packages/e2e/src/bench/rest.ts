@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
 import { etcdCounters } from './etcd-counters.ts';
 import { step } from './progress.ts';
 import type { Row } from './row.ts';

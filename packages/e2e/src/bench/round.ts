@@ -1,5 +1,5 @@
-import type { Cluster } from '../cluster.ts';
-import { Lab } from '../lab.ts';
+import type { Cluster } from '../lab/cluster.ts';
+import { Lab } from '../lab/lab.ts';
 import { startLatencies, systemctlLatencies } from './latency.ts';
 import { assertSameLeader, destroyAll, launch, measureFloor, withoutMusterd } from './launch.ts';
 import { listRow } from './list.ts';

@@ -1,5 +1,5 @@
 import { FreshMachines } from '../install/fresh-machines.ts';
-import type { Lab } from '../lab.ts';
+import type { Lab } from '../lab/lab.ts';
 import { seconds } from './row.ts';
 import type { AddRows, Row } from './row.ts';
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { Cluster } from '../cluster.ts';
-import type { Lab } from '../lab.ts';
+import { Cluster } from '../lab/cluster.ts';
+import type { Lab } from '../lab/lab.ts';
 
 /** `installed`: the .deb, `init` and `join`. `own-etcd`: the bundles, and an etcd beside them. */
 export const shapes = ['installed', 'own-etcd'] as const;

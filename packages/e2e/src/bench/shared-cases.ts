@@ -1,4 +1,4 @@
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
 import { measureApply } from './apply.ts';
 import type { Arguments, SharedCase } from './arguments.ts';
 import { drainRow } from './drain.ts';

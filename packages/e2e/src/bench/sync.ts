@@ -1,5 +1,5 @@
-import type { Lab } from '../lab.ts';
-import { SyncedCluster } from '../synced-cluster.ts';
+import type { Lab } from '../lab/lab.ts';
+import { SyncedCluster } from '../projects/synced-cluster.ts';
 import { percentile, seconds } from './row.ts';
 import type { AddRows, Row } from './row.ts';
 

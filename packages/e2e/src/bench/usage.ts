@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
 import { machinesOf } from './shape.ts';
 
 /** The resources that a process has used. */

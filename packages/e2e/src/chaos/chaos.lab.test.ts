@@ -1,4 +1,5 @@
-import { Lab, testLabName } from '../lab.ts';
+// lab: 120 s, busy
+import { Lab, testLabName } from '../lab/lab.ts';
 import { countsOf } from './counts.ts';
 import type { TimedFault } from './faults/fault.ts';
 import { runChaos } from './run.ts';

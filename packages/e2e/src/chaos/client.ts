@@ -1,7 +1,7 @@
 import { ApiError, createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { UnitRequest } from '@muster/protocol';
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
 import { monotonicMs } from './evidence.ts';
 import type { Request, RequestContent } from './evidence.ts';
 import type { Clients, TimedRequest } from './plan-requests.ts';

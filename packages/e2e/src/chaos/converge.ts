@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
 import { monotonicMs } from './evidence.ts';
 import { readMachine, unsettled } from './settle.ts';
 import type { RequestedState } from './settle.ts';

@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Lab } from '../lab.ts';
+import type { Lab } from '../lab/lab.ts';
 import type { Evidence } from './evidence.ts';
 import type { TimedFault } from './faults/fault.ts';
 import type { TimedRequest } from './plan-requests.ts';

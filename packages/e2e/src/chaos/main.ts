@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect, parseArgs } from 'node:util';
-import { Lab, knownSystems } from '../lab.ts';
+import { Lab, knownSystems } from '../lab/lab.ts';
 import { checkEvidence } from './checks/check.ts';
 import { countsOf } from './counts.ts';
 import { keepEvidence, readKeptEvidence, readSchedule } from './evidence-directory.ts';

@@ -1,4 +1,4 @@
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
 import type { Note } from './evidence.ts';
 import { programLog } from './units.ts';
 

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
-import { Cluster } from '../cluster.ts';
-import { waitFor } from '../lab.ts';
-import type { Lab } from '../lab.ts';
+import { Cluster } from '../lab/cluster.ts';
+import { waitFor } from '../lab/lab.ts';
+import type { Lab } from '../lab/lab.ts';
 import { checkEvidence } from './checks/check.ts';
 import { preparationUser } from './checks/check-requests.ts';
 import { sendRequests, sleepUntil } from './client.ts';

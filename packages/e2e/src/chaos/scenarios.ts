@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { Cluster, sleeper } from '../cluster.ts';
-import { waitFor } from '../lab.ts';
-import type { Lab } from '../lab.ts';
+import { Cluster, sleeper } from '../lab/cluster.ts';
+import { waitFor } from '../lab/lab.ts';
+import type { Lab } from '../lab/lab.ts';
 import { Observer } from './observer.ts';
 import { upOptionsFor } from './shape.ts';
 import type { Setup } from './shape.ts';

@@ -1,4 +1,4 @@
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
 import { namePrefix } from './units.ts';
 import type { CastUnit } from './units.ts';
 

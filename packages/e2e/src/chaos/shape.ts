@@ -1,4 +1,4 @@
-import type { LabSystem, UpOptions } from '../lab.ts';
+import type { LabSystem, UpOptions } from '../lab/lab.ts';
 
 /**
  * How the cluster of a run is built. `installed`: from the .deb, by `init` and `join`; server K runs

@@ -1,10 +1,10 @@
 // needs: caddy
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
 import { failuresOf } from '../discovery/name-clients.ts';
 import { NamedService } from '../discovery/named-service.ts';
-import { Lab, testLabName } from '../lab.ts';
+import { Lab, testLabName } from '../lab/lab.ts';
 import {
   container,
   countReloads,

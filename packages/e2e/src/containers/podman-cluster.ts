@@ -1,6 +1,6 @@
-import { Cluster } from '../cluster.ts';
-import { waitFor } from '../lab.ts';
-import type { Lab } from '../lab.ts';
+import { Cluster } from '../lab/cluster.ts';
+import { waitFor } from '../lab/lab.ts';
+import type { Lab } from '../lab/lab.ts';
 
 /** The name under which the machines know the registry on machine 1. */
 export const registry = 'registry.test:5000';

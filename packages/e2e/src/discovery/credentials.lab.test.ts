@@ -1,7 +1,7 @@
-import { Cluster } from '../cluster.ts';
-import { Lab, labSystems, untilText } from '../lab.ts';
-import type { Ran } from '../lab.ts';
-import { SharedFile } from '../shared-file.ts';
+import { Cluster } from '../lab/cluster.ts';
+import { Lab, labSystems, untilText } from '../lab/lab.ts';
+import type { Ran } from '../lab/lab.ts';
+import { SharedFile } from '../lab/shared-file.ts';
 
 jest.setTimeout(120_000);
 
@@ -35,8 +35,7 @@ describe.each(labSystems)('credentials and an instance that leads on %s', (syste
   let file: SharedFile;
 
   const lines = (): Promise<string[]> => file.lines();
-  const untilLines = (pattern: RegExp): Promise<string> =>
-    untilText(() => file.text(), pattern);
+  const untilLines = (pattern: RegExp): Promise<string> => untilText(() => file.text(), pattern);
   const set = (value: string, flags = ''): Promise<Ran> =>
     lab.try(1, `musterctl credential set ${flags} password`, value);
 

@@ -1,4 +1,4 @@
-import type { Lab } from '../lab.ts';
+import type { Lab } from '../lab/lab.ts';
 
 /**
  * Each round replaces /etc/hosts by the operator's lines, as Ansible would. When musterd touches a

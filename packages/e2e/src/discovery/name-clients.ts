@@ -1,7 +1,7 @@
 import { copyFile, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { waitFor } from '../lab.ts';
-import type { Lab } from '../lab.ts';
+import { waitFor } from '../lab/lab.ts';
+import type { Lab } from '../lab/lab.ts';
 
 /** One lookup with a new connection. */
 export interface Attempt {

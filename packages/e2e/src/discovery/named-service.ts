@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
 import { monotonicMs, NameClients } from './name-clients.ts';
 import type { Attempt } from './name-clients.ts';
 

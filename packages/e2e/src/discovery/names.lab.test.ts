@@ -1,7 +1,7 @@
 // needs: caddy nginx
-import { Cluster, sleeper } from '../cluster.ts';
+import { Cluster, sleeper } from '../lab/cluster.ts';
 import { untilPrinted } from '../containers/podman-cluster.ts';
-import { Lab } from '../lab.ts';
+import { Lab } from '../lab/lab.ts';
 import { interruptWrites } from './interrupted-writes.ts';
 import { failuresOf } from './name-clients.ts';
 import { examples, NamedService } from './named-service.ts';

@@ -1,7 +1,7 @@
 // needs: etcdctl
 import { putFiles } from '../containers/podman-cluster.ts';
 import { FreshMachines } from '../install/fresh-machines.ts';
-import { Lab, untilText } from '../lab.ts';
+import { Lab, untilText } from '../lab/lab.ts';
 
 jest.setTimeout(120_000);
 

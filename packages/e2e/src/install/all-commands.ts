@@ -1,4 +1,4 @@
-import type { Lab } from '../lab.ts';
+import type { Lab } from '../lab/lab.ts';
 
 export interface CommandRun {
   readonly command: string;

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { Lab, MachineStatus, Ran } from '../lab.ts';
+import type { Lab, MachineStatus, Ran } from '../lab/lab.ts';
 
 const tls = '/var/lib/muster/tls';
 

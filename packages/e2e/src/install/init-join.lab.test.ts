@@ -2,9 +2,9 @@
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { X509Certificate } from 'node:crypto';
 import { issueFirstServer } from '@muster/trust';
-import { Lab, untilText } from '../lab.ts';
+import { Lab, untilText } from '../lab/lab.ts';
 import { FreshMachines } from './fresh-machines.ts';
-import { sequenceIn } from './testing/sequence.ts';
+import { sequenceIn } from '../lab/testing/sequence.ts';
 
 jest.setTimeout(150_000);
 

@@ -1,11 +1,12 @@
+// lab: 120 s, busy
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
-import { Cluster } from '../cluster.ts';
-import { Lab, untilText } from '../lab.ts';
+import { Cluster } from '../lab/cluster.ts';
+import { Lab, untilText } from '../lab/lab.ts';
 import { runAllCommands } from './all-commands.ts';
 import type { CommandRun } from './all-commands.ts';
 import { ServerLoss } from './server-loss.ts';
 import type { Loss } from './server-loss.ts';
-import { sequenceIn } from './testing/sequence.ts';
+import { sequenceIn } from '../lab/testing/sequence.ts';
 
 // Three servers and a worker, installed from the .deb. `npm run bench -- --only lost-server`
 // measures the times, and chaos checks their bounds.

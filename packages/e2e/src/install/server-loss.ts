@@ -1,7 +1,7 @@
-import { sleeper } from '../cluster.ts';
-import type { Cluster } from '../cluster.ts';
-import { waitFor } from '../lab.ts';
-import type { Probed } from '../lab.ts';
+import { sleeper } from '../lab/cluster.ts';
+import type { Cluster } from '../lab/cluster.ts';
+import { waitFor } from '../lab/lab.ts';
+import type { Probed } from '../lab/lab.ts';
 
 export type Fault = 'power cut' | 'cut cable' | 'hang' | 'poweroff';
 

@@ -2,9 +2,9 @@
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { Lab, untilText } from '../lab.ts';
+import { Lab, untilText } from '../lab/lab.ts';
 import { FreshMachines } from './fresh-machines.ts';
-import { sequenceIn } from './testing/sequence.ts';
+import { sequenceIn } from '../lab/testing/sequence.ts';
 
 jest.setTimeout(120_000);
 

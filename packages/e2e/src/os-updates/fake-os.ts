@@ -1,5 +1,5 @@
 import { dirname, resolve } from 'node:path';
-import type { Lab } from '../lab.ts';
+import type { Lab } from '../lab/lab.ts';
 
 /*
  * Gives a lab machine an operating system with updates: a fake update_engine on its system bus, and

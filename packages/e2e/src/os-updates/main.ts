@@ -1,4 +1,4 @@
-import { Lab } from '../lab.ts';
+import { Lab } from '../lab/lab.ts';
 import { DemoBoard } from './demo-board.ts';
 import { stageUpdate } from './fake-os.ts';
 import { ports, services, turnOn } from './five-machines.ts';

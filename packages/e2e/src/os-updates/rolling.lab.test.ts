@@ -1,4 +1,5 @@
-import { Lab } from '../lab.ts';
+// lab: 120 s, busy
+import { Lab } from '../lab/lab.ts';
 import { stageUpdate } from './fake-os.ts';
 import { ports, rackOf, services, turnOn } from './five-machines.ts';
 import { isOut, UpdateLab } from './update-lab.ts';

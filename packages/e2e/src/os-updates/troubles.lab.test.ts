@@ -1,4 +1,4 @@
-import { Lab, labSystems, waitFor } from '../lab.ts';
+import { Lab, labSystems, waitFor } from '../lab/lab.ts';
 import { downtimesOf, stageUpdate } from './fake-os.ts';
 import { server, UpdateLab } from './update-lab.ts';
 import type { Row } from './update-lab.ts';

@@ -1,10 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { ApiClient } from '@muster/client';
 import type { UnitRequest, UpdatesBody } from '@muster/protocol';
-import { Cluster } from '../cluster.ts';
-import { waitFor } from '../lab.ts';
-import type { Lab, UpOptions } from '../lab.ts';
-import { ServicePoller } from '../service-poller.ts';
+import { Cluster } from '../lab/cluster.ts';
+import { waitFor } from '../lab/lab.ts';
+import type { Lab, UpOptions } from '../lab/lab.ts';
+import { ServicePoller } from '../lab/service-poller.ts';
 import { downtimesOf, installFakeOs, modulesDirectory, writing } from './fake-os.ts';
 import type { Downtime } from './fake-os.ts';
 

@@ -1,6 +1,6 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { Lab, labSystems, testLabName } from '../lab.ts';
+import { Lab, labSystems, testLabName } from '../lab/lab.ts';
 import { PackageLab } from './machine.ts';
 import { builds, previousVersion, recordFigure, sh, version } from './packages.ts';
 

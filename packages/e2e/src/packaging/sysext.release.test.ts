@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { testLabName } from '../lab.ts';
+import { testLabName } from '../lab/lab.ts';
 import { PackageLab } from './machine.ts';
 import { builds, recordFigure, sh, version } from './packages.ts';
 

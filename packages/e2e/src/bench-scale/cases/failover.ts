@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { seconds } from '../../bench/row.ts';
 import type { Row } from '../../bench/row.ts';
-import { waitFor } from '../../lab.ts';
+import { waitFor } from '../../lab/lab.ts';
 import { total } from '../prometheus.ts';
 import { machineId } from '../simulated-machine.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';

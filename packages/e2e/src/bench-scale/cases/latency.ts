@@ -1,7 +1,7 @@
 import { percentile, seconds } from '../../bench/row.ts';
 import type { Row } from '../../bench/row.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
-import { sleeper } from '../../cluster.ts';
+import { sleeper } from '../../lab/cluster.ts';
 
 /**
  * The time of one unit from PUT until the API reports `active`, and the part that its start took.

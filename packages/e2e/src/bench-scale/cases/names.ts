@@ -3,8 +3,8 @@ import { readFileSync, statSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { Row } from '../../bench/row.ts';
-import { sleeper } from '../../cluster.ts';
-import { waitFor } from '../../lab.ts';
+import { sleeper } from '../../lab/cluster.ts';
+import { waitFor } from '../../lab/lab.ts';
 import { costOf } from '../cost.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
 

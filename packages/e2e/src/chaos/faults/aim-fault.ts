@@ -1,4 +1,4 @@
-import { waitFor } from '../../lab.ts';
+import { waitFor } from '../../lab/lab.ts';
 import type { StoredRecord } from '../store-access.ts';
 import { aimedFaults, isAimed } from './fault.ts';
 import type { Fault, PlannedFault } from './fault.ts';

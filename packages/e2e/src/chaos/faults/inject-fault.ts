@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Cluster } from '../../cluster.ts';
-import { waitFor } from '../../lab.ts';
+import type { Cluster } from '../../lab/cluster.ts';
+import { waitFor } from '../../lab/lab.ts';
 import { monotonicMs } from '../evidence.ts';
 import { isLoss } from './fault.ts';
 import type { Fault, Loss, Span } from './fault.ts';

@@ -2,7 +2,7 @@ import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { Interface } from 'node:readline';
-import type { Cluster } from '../../cluster.ts';
+import type { Cluster } from '../../lab/cluster.ts';
 
 /**
  * How a proxy treats the data of its connections. `hold` keeps data back: `up` is the way to etcd.

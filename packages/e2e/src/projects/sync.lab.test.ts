@@ -1,0 +1,90 @@
+// needs: git sshd
+import { waitFor } from '../lab/lab.ts';
+import { SyncedCluster } from './synced-cluster.ts';
+
+jest.setTimeout(180_000);
+
+let synced: SyncedCluster;
+beforeAll(async () => {
+  synced = await SyncedCluster.up(3);
+});
+afterAll(() => synced?.cluster.lab.down());
+
+const edit = (version: string): string =>
+  `sed -i 's/VERSION=.*/VERSION=${version}/' units/app.service`;
+
+test('a push is all it takes, and a run without news writes only the state of its own unit', async () => {
+  await synced.untilAt(await synced.push(edit('pushed')));
+  expect(await synced.version()).toBe('pushed');
+  const before = await synced.cluster.keys();
+  await synced.run();
+  const written = [...(await synced.cluster.keys())].filter(
+    ([key, revision]) => before.get(key) !== revision,
+  );
+  expect(written.filter(([key]) => !/^\/muster\/(?:state\/.*\/sync\.|told\/)/.test(key))).toEqual(
+    [],
+  );
+});
+
+test.each([
+  ['echo wrong >>units/app.service', /units\/app\.service:\d+: "wrong" is not an option/],
+  ['git rm -rq units', /units: .*no such directory/],
+  ['git rm -rq units/*.*[!l]', /there is no unit file/],
+])(
+  'after `%s` the unit fails and nothing changes, until the next commit',
+  async (command, message) => {
+    const [before, running] = [
+      await synced.rollout(),
+      await synced.cluster.running(['app.service']),
+    ];
+    await synced.push(command);
+    await waitFor(
+      'sync.service to fail',
+      async () => {
+        const { stdout } = await synced.cluster.lab.musterctl(['status', 'sync']);
+        return message.test(stdout) && stdout.includes('Active: failed')
+          ? { done: true, value: undefined }
+          : { done: false, saw: stdout };
+      },
+      30_000,
+    );
+    expect((await synced.rollout()).number).toBe(before.number);
+    expect(await synced.cluster.running(['app.service'])).toEqual(running);
+    await synced.untilAt(
+      await synced.push(`git checkout HEAD~ -- units && ${edit(`after-${before.number}`)}`),
+    );
+  },
+);
+
+test('an undone commit does not come back in 10 runs', async () => {
+  const before = await synced.version();
+  await synced.untilAt(await synced.push(edit('undone')));
+  expect(await synced.cluster.lab.musterctl(['rollout', 'undo', 'shop'])).toMatchObject({
+    status: 0,
+  });
+  for (let run = 1; run <= 10; run += 1) await synced.run();
+  expect(await synced.version()).toBe(before);
+});
+
+test('a migration that fails keeps what comes after it untouched', async () => {
+  const running = await synced.cluster.running(['app.service']);
+  const migration = String.raw`printf '[Service]\nType=oneshot\nExecStart=/bin/false\n' >units/migrate.service`;
+  await synced.untilAt(await synced.push(`${migration} && ${edit('migrated')}`), 'stuck');
+  await synced.run();
+  expect(await synced.cluster.running(['app.service'])).toEqual(running);
+  await synced.untilAt(await synced.push('sed -i s/false/true/ units/migrate.service'));
+  expect(await synced.version()).toBe('migrated');
+});
+
+test('the machine loses power while it fetches, and another one applies the commit', async () => {
+  const { lab } = synced.cluster;
+  const machine = await synced.machine();
+  // The server holds back its answer to the next fetch.
+  const hook = 'if mkdir /srv/fetching; then sleep 600; fi; exec';
+  await lab.sh(1, `git config --system uploadpack.packObjectsHook '${hook}'`);
+  const commit = await synced.push(edit('elsewhere'));
+  await lab.sh(1, "timeout 30 sh -c 'until [ -e /srv/fetching ]; do sleep 0.1; done'");
+  await lab.kill(machine);
+  await synced.untilAt(commit);
+  expect(await synced.version()).toBe('elsewhere');
+});
