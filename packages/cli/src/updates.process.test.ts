@@ -68,7 +68,7 @@ test('a drained machine that is rebooted stays cordoned, and cannot be drained m
 test('reboot ends with a problem, and a second one keeps the slot and what had failed before', async () => {
   const waiting = cli.musterctl('reboot', m1);
   await until('the task', () => stored().task ?? null);
-  changeTask({ state: 'checking', failedBefore: ['a.service'], problem: 'not well' });
+  changeTask({ state: 'checking', failedBefore: ['a.service'], problem: 'not well', ailment: 'a' });
   expect(await waiting).toMatchObject({
     status: 1,
     err: expect.stringContaining('host-12: not well'),
@@ -80,6 +80,7 @@ test('reboot ends with a problem, and a second one keeps the slot and what had f
     isRepeated: true,
     failedBefore: ['a.service'],
   });
+  expect(stored().task).not.toHaveProperty('ailment');
 });
 
 test.each([

@@ -24,3 +24,14 @@ test('a daemon that knows it gets one request, and its refusal is final', async 
   await expect(sendToAnyVersion(units, send)).rejects.toThrow('no');
   expect(send.mock.calls).toEqual([[units]]);
 });
+
+test.each([
+  { name: 'a.service', desiredState: 'loaded' },
+  { name: 'a.service', desiredState: 'launched', stop: true },
+] as const)('the invalid request %j is not sent again', async (unit) => {
+  const send = jest.fn(() =>
+    Promise.reject(new ApiError(400, { error: { code: 'invalid-input', message: 'no' } })),
+  );
+  await expect(sendToAnyVersion([unit], send)).rejects.toThrow('no');
+  expect(send).toHaveBeenCalledTimes(1);
+});

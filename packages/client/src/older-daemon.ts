@@ -3,7 +3,8 @@ import { ApiError } from './api-error.ts';
 
 /**
  * Sends a request for units. If the daemon is too old to know the key `stop`, sends the request
- * again without it. Such a daemon only stops units that muster itself has started.
+ * again without it. Such a daemon only stops units that muster itself has started. It has no code
+ * for an unknown key, but a request that is invalid for another reason is only refused once more.
  */
 export async function sendToAnyVersion<T>(
   units: readonly UnitRequest[],
@@ -12,8 +13,10 @@ export async function sendToAnyVersion<T>(
   try {
     return await send(units);
   } catch (error) {
-    const isTooOld = error instanceof ApiError && error.message.includes('unknown key "stop"');
-    if (!isTooOld) throw error;
+    const isInvalid = error instanceof ApiError && error.code === 'invalid-input';
+    const stops = units.filter(({ stop }) => stop !== undefined);
+    const areValid = stops.every(({ desiredState }) => desiredState === 'loaded');
+    if (!isInvalid || stops.length === 0 || !areValid) throw error;
     return send(units.map(withoutStop));
   }
 }

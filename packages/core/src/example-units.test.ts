@@ -16,7 +16,11 @@ test.each(names)('the example %s has no problems or warnings, also as an instanc
   for (const file of [name, name.replace('@.', '@1.')].map((path) => basename(path))) {
     const unit = quadletUnitName(file) ?? file;
     expect([checkUnitName(unit), reservedNameProblem(unit)]).toEqual([null, null]);
-    expect(checkUnitFile(parseUnitFile(text), unit)).toEqual({ problems: [], warnings: [] });
+    expect(checkUnitFile(parseUnitFile(text), unit)).toEqual({
+      problems: [],
+      warnings: [],
+      systemdRefusals: [],
+    });
   }
 });
 

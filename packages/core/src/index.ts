@@ -117,7 +117,7 @@ export { ReconcileLoop } from './runtime/reconcile-loop.ts';
 export type { Pass, ReconcileLoopOptions } from './runtime/reconcile-loop.ts';
 export { companionNames, companionWarnings } from './options/companions.ts';
 export type { KnownUnit } from './options/companions.ts';
-export { checkUnitFile, isSystemdRefusal } from './options/check-unit-file.ts';
+export { checkUnitFile } from './options/check-unit-file.ts';
 export { refusedManualJobs } from './unit-file/manual-jobs.ts';
 export type { UnitFileCheck } from './options/check-unit-file.ts';
 export { firstFewSentences } from './text/first-few.ts';

@@ -27,7 +27,7 @@ export function unitEvent(change: Change<'unit'>, { audit }: Transaction): Event
   const { by, at: time = null } = after.origin;
   if (before === null) {
     const desired = after.desiredState === 'inactive' ? [] : [`to be ${after.desiredState}`];
-    const text = sentence(`${unit} was submitted`, desired, by);
+    const text = sentence(`${unit} was submitted${desired.length > 0 ? ',' : ''}`, desired, by);
     return { ...common, type: 'unit-submitted', time, by, text };
   }
   if (details.changed.length === 0) return null;
@@ -230,10 +230,8 @@ function describeState({ loadState, activeState, subState }: UnitState): string 
 
 function sentence(subject: string, phrases: readonly string[], by: string | null): string {
   const whose = by === null ? [] : [`by ${by}`];
-  const [first, ...rest] = [...phrases, ...whose];
-  if (first === undefined) return subject;
-  const isOpen = subject.endsWith(':') || phrases.length === 0;
-  return [`${subject}${isOpen ? ' ' : ', '}${first}`, ...rest].join(', ');
+  const rest = [...phrases, ...whose];
+  return rest.length === 0 ? subject : `${subject} ${rest.join(', ')}`;
 }
 
 function withReason(text: string, reason: string | null): string {

@@ -1,6 +1,5 @@
 import {
   InvalidInputError,
-  isSystemdRefusal,
   maxProjectUnits,
   NotFoundError,
   parseUnitName,
@@ -96,10 +95,10 @@ function problemsOf(
   text: string,
   reader: UnitFileReader,
 ): readonly UnitProblem[] {
-  const { problems: errors, warnings, isGlobal } = reader.check(name, text);
+  const { problems: errors, systemdRefusals, isGlobal } = reader.check(name, text);
   const problems = [
     ...errors,
-    ...warnings.filter(isSystemdRefusal).map((reason) => problem(name, 'unit-file', reason)),
+    ...systemdRefusals.map((reason) => problem(name, 'unit-file', reason)),
   ];
   const isAllowed = desiredState === 'inactive' || (desiredState === 'loaded' && isGlobal);
   if (isAllowed || !parseUnitName(name).isTemplate) return problems;

@@ -23,6 +23,8 @@ export interface CheckedContent {
   /** The unit file must not be stored if there are any. */
   readonly problems: readonly UnitProblem[];
   readonly warnings: readonly string[];
+  /** As in `UnitFileCheck`. */
+  readonly systemdRefusals: readonly string[];
   readonly isGlobal: boolean;
 }
 
@@ -126,10 +128,11 @@ export function checkRequests(
 
 function checkContent(name: string, parsed: Parsed | UnitFileSyntaxError): CheckedContent {
   if (parsed instanceof UnitFileSyntaxError) {
-    return { problems: [syntaxProblem(name, parsed)], warnings: [], isGlobal: false };
+    const problems = [syntaxProblem(name, parsed)];
+    return { problems, warnings: [], systemdRefusals: [], isGlobal: false };
   }
   const { file, content } = parsed;
-  const { problems, warnings } = checkUnitFile(file, name);
+  const { problems, ...rest } = checkUnitFile(file, name);
   return {
     problems: problems.map((problem) => ({
       name,
@@ -139,7 +142,7 @@ function checkContent(name: string, parsed: Parsed | UnitFileSyntaxError): Check
       reason: problem,
       line: null,
     })),
-    warnings,
+    ...rest,
     isGlobal: factsOf(name, content.text).isGlobal,
   };
 }

@@ -74,7 +74,7 @@ function taskRow(
   task: RebootTask,
   present: Row | undefined,
 ): Omit<Row, 'moved' | 'of'> {
-  const { group, state, since, problem = null } = task;
+  const { group, state, since, problem = null, ailment } = task;
   const {
     hostname = task.hostname ?? null,
     bootId = null,
@@ -93,6 +93,7 @@ function taskRow(
     nextVersion,
     why: null,
     problem,
+    ...(ailment === undefined ? {} : { ailment }),
   };
 }
 

@@ -54,6 +54,7 @@ function nextTask(before: MachineTask | undefined, fresh: RebootTask): RebootTas
     window: _window,
     failed: _failed,
     problem: _problem,
+    ailment: _ailment,
     ...kept
   } = before;
   const { origin, since, bootId } = fresh;

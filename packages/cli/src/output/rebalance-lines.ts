@@ -14,7 +14,7 @@ export function moveLines(
     machineOf(move.from),
     machineOf(move.to),
     move.order,
-    move.reason.replace(/^rebalance: /, ''),
+    move.gain ?? move.reason,
   ]);
   return formatTable(['UNIT', 'FROM', 'TO', 'ORDER', 'REASON'], rows, hasColour);
 }

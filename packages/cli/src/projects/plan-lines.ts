@@ -17,6 +17,11 @@ export interface PlanStyle {
   readonly isFull: boolean;
 }
 
+interface Style extends PlanStyle {
+  /** Long lists and values are shown whole, although units with the same change may be joined. */
+  readonly isWhole: boolean;
+}
+
 /** Units with the same change, which are shown as one. */
 type Entry = readonly [LocatedChange, ...LocatedChange[]];
 
@@ -28,14 +33,17 @@ const lineWidth = 78;
 /** Formats a plan for people. */
 export function planLines(plan: LocatedPlan, style: PlanStyle): string[] {
   const sections = planSections(plan.changes);
-  const parts = sections.map((section) => sectionLines(section, style));
-  if (plan.others.length > 0) parts.push(otherLines(plan.others, style));
-  const isShortened = parts.flat().some((line) => /…| and \d+ more/.test(line));
+  const partsOf = (isWhole: boolean): string[][] => [
+    ...sections.map((section) => sectionLines(section, { ...style, isWhole })),
+    ...(plan.others.length === 0 ? [] : [otherLines(plan.others, { ...style, isWhole })]),
+  ];
+  const parts = partsOf(style.isFull);
+  const isShortened = !style.isFull && parts.join() !== partsOf(true).join();
   return [
     plan.hasChanges ? revisionHeading(plan) : `Project ${plan.project}, revision ${plan.base}`,
     ...parts.flatMap((lines) => ['', ...lines]),
     ...(parts.length === 0 ? [] : ['']),
-    ...(isShortened && !style.isFull ? ['This is shortened: --full shows everything.'] : []),
+    ...(isShortened ? ['This is shortened: --full shows everything.'] : []),
     summaryLine(plan, sections),
   ];
 }
@@ -57,11 +65,11 @@ function summaryLine(plan: LocatedPlan, sections: readonly PlanSection[]): strin
   return `Plan ${plan.id}: ${counts.join(', ') || otherwise}`;
 }
 
-function sectionLines({ kind, heading, colour, changes }: PlanSection, style: PlanStyle): string[] {
+function sectionLines({ kind, heading, colour, changes }: PlanSection, style: Style): string[] {
   // Nobody should agree to the end of a unit that the plan has not named.
   const namesAll = style.isFull || kind === 'destroyed' || kind === 'stopped';
   const entries = entriesOf(changes, style);
-  const shown = namesAll ? entries : entries.slice(0, mostEntries);
+  const shown = namesAll || style.isWhole ? entries : entries.slice(0, mostEntries);
   const lines = shown.flatMap((entry) => entryLines(entry, style, namesAll));
   const more = changes.length - shown.flat().length;
   if (more > 0) lines.push(`… and ${counted(more, 'more unit')}`);
@@ -98,18 +106,21 @@ function isUnplaced({ placement }: LocatedChange): boolean {
   return placement?.machines.length === 0;
 }
 
-function entryLines(entry: Entry, style: PlanStyle, namesAll: boolean): string[] {
+function entryLines(entry: Entry, style: Style, namesAll: boolean): string[] {
   const [first] = entry;
   const { action, path, byHand, isRestarted } = first;
+  const { isWhole } = style;
   const units = entry.map(({ unit }) => unit);
-  const names = namesAll ? wrapList(foldNames(units)) : [nameList(units)];
+  const names = namesAll
+    ? wrapList(foldNames(units))
+    : [nameList(units, isWhole ? Infinity : undefined)];
   const phrases = phrasesOf(first).join(', ');
   const hasFile = action === 'create' && path !== null && entry.every((c) => c.path === path);
   const options = sharedOptions(entry);
-  const shown = style.isFull ? options : options.slice(0, mostOptions);
+  const shown = isWhole ? options : options.slice(0, mostOptions);
   const more = options.length - shown.length;
   const details = [
-    ...shown.flatMap((option) => optionLines(option, { isFull: style.isFull, isRestarted })),
+    ...shown.flatMap((option) => optionLines(option, { isFull: isWhole, isRestarted })),
     ...(more === 0 ? [] : [`… and ${counted(more, 'more option')}`]),
     ...placementLines(entry, style),
     ...(byHand === null || isUntouched(first) ? [] : [`a change by hand is lost: ${byHand}`]),
@@ -169,8 +180,8 @@ function placementLines(entry: Entry, { machineOf, isFull }: PlanStyle): string[
   return [`${go} to ${where}${entry.length === 1 && ids.length === 1 ? `: ${reason}` : ''}`];
 }
 
-function otherLines(others: LocatedPlan['others'], { machineOf, isFull }: PlanStyle): string[] {
-  const shown = isFull ? others : others.slice(0, mostEntries);
+function otherLines(others: LocatedPlan['others'], { machineOf, isWhole }: Style): string[] {
+  const shown = isWhole ? others : others.slice(0, mostEntries);
   const lines = shown.map(({ unit, leaves, takes, reason }) => {
     const moves = [
       ...(leaves.length === 0 ? [] : [`leaves ${leaves.join(', ')}`]),

@@ -94,3 +94,16 @@ test.each([
 ])('finds the line of the message "%s": %p', (message, line) => {
   expect(lineOf(message, located)).toBe(line);
 });
+
+test.each([
+  [false, 'warning'],
+  [true, 'error'],
+])('a file that systemd will not load, in a project: %s, is a %s', (isInProject, severity) => {
+  expect(
+    verifyUnit('a.timer', '[Timer]\nPersistent=yes\n[Odd]\nA=b\n', { isInProject }),
+  ).toContainEqual({
+    line: null,
+    severity,
+    message: 'systemd refuses a timer without an On… option',
+  });
+});

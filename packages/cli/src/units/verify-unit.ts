@@ -26,6 +26,7 @@ interface KnownOthers {
   /** Why the local podman refuses a Quadlet file. */
   readonly podmanRefusal?: string | undefined;
   readonly findUnit?: (name: string) => KnownUnit | null;
+  readonly isInProject?: boolean;
 }
 
 type Located = UnitOption & { readonly line: number };
@@ -40,14 +41,14 @@ type Located = UnitOption & { readonly line: number };
 export function verifyUnit(
   name: string,
   text: string,
-  { systemdFindings = [], findUnit = () => null, podmanRefusal }: KnownOthers = {},
+  { systemdFindings = [], findUnit = () => null, podmanRefusal, isInProject }: KnownOthers = {},
 ): Finding[] {
   const nameProblem = checkUnitName(name) ?? reservedNameProblem(name);
   const nameErrors = nameProblem === null ? [] : [error(null, nameProblem)];
   try {
     const located = [...locateOptions(text)];
     const file = parseUnitFile(text);
-    const { problems, warnings } = checkUnitFile(file, name);
+    const { problems, warnings, systemdRefusals } = checkUnitFile(file, name);
     const unknown = new Set(unknownFleetOptions(file));
     const lineFor = (message: string): number | null => lineOf(message, located);
     const refusals =
@@ -55,7 +56,10 @@ export function verifyUnit(
     const errors = [...refusals, ...unknown].map((message) => error(lineFor(message), message));
     const ownWarnings = [...warnings, ...companionWarnings(file, name, findUnit)]
       .filter((message) => !unknown.has(message))
-      .map((message) => warning(lineFor(message), message));
+      .map((message) => {
+        const isError = isInProject === true && systemdRefusals.includes(message);
+        return (isError ? error : warning)(lineFor(message), message);
+      });
     // If muster has a finding for a line, systemd's finding for that line is redundant.
     const coveredLines = new Set([...errors, ...ownWarnings].map(({ line }) => line));
     const systemdWarnings = systemdFindings

@@ -78,12 +78,12 @@ export function hostnamesOf({ machines }: UpdatesBody): (id: string) => string {
 }
 
 export function whyText(
-  { why, problem, moved, of }: MachineUpdate,
+  { why, problem, ailment, moved, of }: MachineUpdate,
   nameOf: (id: string) => string,
 ): string {
   const progress =
     of === 0 ? null : `${moved} of ${of} ${of === 1 ? 'unit has' : 'units have'} moved`;
-  const parts = [problem, progress, why !== null && problem?.endsWith(why) === true ? null : why];
+  const parts = [problem, progress, why === ailment ? null : why];
   return printable(withMachineLabels(parts.filter((part) => part !== null).join('; '), nameOf));
 }
 

@@ -76,6 +76,8 @@ export interface RebootTask extends Omit<DrainTask, 'type' | 'state'> {
   readonly window?: Period;
   /** The failure. No other machine of the group is rebooted until this one is through. */
   readonly problem?: string;
+  /** Present if `problem` is that the machine did not get well: what was wrong at that time. */
+  readonly ailment?: string;
 }
 
 export type MachineTask = DrainTask | RebootTask;

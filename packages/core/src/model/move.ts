@@ -103,6 +103,6 @@ export interface Rebalance {
 export interface RebalancePlan {
   /** Why no move can begin now, a sentence without its full stop. null if one can. */
   readonly obstacle: string | null;
-  /** In the order in which the leader would make them. */
-  readonly moves: readonly PlannedMove[];
+  /** In the order in which the leader would make them. `gain` says what the move improves. */
+  readonly moves: readonly (PlannedMove & { readonly gain: string })[];
 }

@@ -120,5 +120,10 @@ test.each([
     [],
   ],
 ])('warned: %s', (_, text, name, warnings) => {
-  expect(checkUnitFile(parseUnitFile(text), name)).toEqual({ problems: [], warnings });
+  const systemdRefusals = warnings.filter((each) => String(each).startsWith('systemd refuses '));
+  expect(checkUnitFile(parseUnitFile(text), name)).toEqual({
+    problems: [],
+    warnings,
+    systemdRefusals,
+  });
 });

@@ -23,6 +23,8 @@ export interface UnitFileCheck {
   /** Reasons to refuse the unit, one sentence each. */
   readonly problems: readonly string[];
   readonly warnings: readonly string[];
+  /** The warnings that say that systemd will not load the file. In a project they are errors. */
+  readonly systemdRefusals: readonly string[];
 }
 
 /** Checks a unit file as far as that is possible without a cluster or a machine. */
@@ -30,6 +32,7 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
   const { problems, warnings, requirements } = parseRequirements(file, name);
   const quadlet = checkQuadlet(file, name, requirements);
   const install = readInstallSection(file, name, null);
+  const systemdRefusals = requirements.needsQuadlet ? [] : missingSettings(file, name);
   return {
     // Problems that fleet also reported come first, in fleet's wording.
     problems: [
@@ -48,8 +51,9 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
       ...stateDirectoryWarnings(file, name, requirements),
       ...credentialWarnings(file, name),
       ...foreignSections(file, name),
-      ...(requirements.needsQuadlet ? quadlet.warnings : missingSettings(file, name)),
+      ...(requirements.needsQuadlet ? quadlet.warnings : systemdRefusals),
     ],
+    systemdRefusals,
   };
 }
 
@@ -159,9 +163,4 @@ function missingCommand(file: UnitFile): string[] {
   const stops = remainsAfterExit(file) && lastOption(file, 'Service', 'ExecStop') !== null;
   const acts = lastOption(file, 'Unit', 'SuccessAction') !== null;
   return isOneshot(file) && (stops || acts) ? [] : ['systemd refuses a service without ExecStart='];
-}
-
-/** Whether a warning says that systemd will not load the file. In a project that is an error. */
-export function isSystemdRefusal(warning: string): boolean {
-  return warning.startsWith('systemd refuses ');
 }

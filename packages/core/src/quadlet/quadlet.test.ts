@@ -36,6 +36,7 @@ test.each([
   ['PublishPort=1000-2000:1000-2000', 'does not count for placement'],
 ])('%j gets a warning', (more, why) => {
   expect(checkUnitFile(web(more), 'web@.service')).toEqual({
+    systemdRefusals: [],
     problems: [],
     warnings: [expect.stringContaining(why)],
   });

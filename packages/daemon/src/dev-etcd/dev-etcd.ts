@@ -91,10 +91,10 @@ async function untilHealthy(child: EtcdChild, directory: string, clock: Clock): 
     await clock.sleep(20, ended.signal);
   }
   const how = await exit;
-  if (how.includes('ENOENT')) {
+  if (child.pid === undefined) {
     throw new DevEtcdError(`setpriv cannot be run (${how}); it is part of util-linux`);
   }
-  if (how === 'status 127') {
+  if (child.status() === 127) {
     throw new DevEtcdError('etcd is not installed; on Debian it is in the package etcd-server');
   }
   throw new DevEtcdError(errorText(`ended while it started (${how})`, child));

@@ -41,6 +41,8 @@ export interface EtcdChild {
   readonly pid: number | undefined;
   /** Resolves with the way in which etcd ended, for example `status 1`. Never rejects. */
   readonly exit: Promise<string>;
+  /** Returns the exit status. null: etcd runs, or was ended by a signal. */
+  status(): number | null;
   /** Returns the last lines of etcd's log. */
   lastLines(): readonly string[];
   kill(signal: 'SIGTERM' | 'SIGKILL'): void;
@@ -73,6 +75,7 @@ export function spawnEtcd(directory: string, log: Log): EtcdChild {
   return {
     pid: child.pid,
     exit,
+    status: () => child.exitCode,
     lastLines: () => [...lines],
     kill: (signal) => {
       // Without a pid the signal could go to the process group of musterd.

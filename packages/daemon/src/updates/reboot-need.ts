@@ -7,6 +7,9 @@ import type { CommandEnd } from './shell-command.ts';
 
 export type Need = Pick<MachineSystem, 'rebootNeed' | 'source' | 'nextVersion'>;
 
+/** `cause` says which source has failed, and how. Its message may differ each time. */
+type Finding = Need & { readonly cause?: string };
+
 export const rebootRequiredFile = '/run/reboot-required';
 
 export interface NeedSources {
@@ -34,11 +37,14 @@ export async function watchNeed(watch: NeedWatch, signal: AbortSignal): Promise<
   const { clock } = watch;
   let { known } = watch;
   let last = { need: known ?? no, hasFile: false, at: -Infinity };
+  let lastCause: string | undefined;
   while (!signal.aborted) {
     const hasFile = watch.hasFile();
     const isSettled = hasFile === last.hasFile && isDeepStrictEqual(last.need, known);
     if (!isSettled || clock.monotonic() - last.at >= askEveryMs) {
-      const need = keepWording(await look(watch, hasFile), last.need);
+      const { cause, ...found } = await look(watch, hasFile);
+      const need = cause !== undefined && cause === lastCause ? last.need : found;
+      lastCause = cause;
       if (isDeepStrictEqual(need, last.need) && !isDeepStrictEqual(need, known)) {
         known = need;
         watch.onChange(need);
@@ -49,26 +55,19 @@ export async function watchNeed(watch: NeedWatch, signal: AbortSignal): Promise<
   }
 }
 
-/** The message after the colon may differ each time, for example by a time stamp. */
-function keepWording(need: Need, before: Need): Need {
-  const cause = ({ source = '' }: Need): string => source.replace(/:.*/, '');
-  const bothFailed = need.rebootNeed === 'unknown' && before.rebootNeed === 'unknown';
-  return bothFailed && cause(need) === cause(before) ? before : need;
-}
-
 /** One `yes` is enough. update_engine comes first, because it knows the version. */
-async function look(sources: NeedSources, hasFile: boolean): Promise<Need> {
-  const needs: Need[] = [
+async function look(sources: NeedSources, hasFile: boolean): Promise<Finding> {
+  const needs: Finding[] = [
     await askEngine(sources),
     hasFile ? { rebootNeed: 'yes', source: rebootRequiredFile } : no,
     needOfCommand(await sources.askCommand()),
   ];
-  const first = (word: Need['rebootNeed']): Need | undefined =>
+  const first = (word: Need['rebootNeed']): Finding | undefined =>
     needs.find(({ rebootNeed }) => rebootNeed === word);
   return first('yes') ?? first('unknown') ?? no;
 }
 
-async function askEngine({ host }: NeedSources): Promise<Need> {
+async function askEngine({ host }: NeedSources): Promise<Finding> {
   try {
     const staged = await host.stagedVersion();
     if (staged === null) return no;
@@ -77,12 +76,17 @@ async function askEngine({ host }: NeedSources): Promise<Need> {
     const nextVersion = /^[0.]*$/.test(version) ? anyOtherVersion : version;
     return { rebootNeed: 'yes', source: 'update_engine', nextVersion };
   } catch (error) {
-    return { rebootNeed: 'unknown', source: `update_engine cannot be asked: ${phrase(error)}` };
+    const source = `update_engine cannot be asked: ${phrase(error)}`;
+    return { rebootNeed: 'unknown', source, cause: 'engine' };
   }
 }
 
-function needOfCommand(end: CommandEnd | null): Need {
+function needOfCommand(end: CommandEnd | null): Finding {
   if (end === null || end.status === 1) return no;
   if (end.status === 0) return { rebootNeed: 'yes', source: 'updates.needed' };
-  return { rebootNeed: 'unknown', source: `updates.needed ${end.text}` };
+  return {
+    rebootNeed: 'unknown',
+    source: `updates.needed ${end.text}`,
+    cause: `exit ${end.status}`,
+  };
 }

@@ -2,7 +2,7 @@ import * as Type from '@sinclair/typebox';
 import { accessRoles, desiredStates, packings, rebalanceEnds } from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
 import { absentMachine, brakeAnswer } from './machine-answers.ts';
-import { move } from './move-answers.ts';
+import { move, plannedMove } from './move-answers.ts';
 import { count, nullable, words } from './schema.ts';
 
 export const versionAnswer = Type.Object(
@@ -85,7 +85,9 @@ export const rebalancePlanAnswer = Type.Object(
   {
     revision,
     obstacle: nullable(Type.String(), { description: 'Why no move can begin now. null: one can.' }),
-    moves: Type.Array(move, { description: 'In the order in which the leader would make them.' }),
+    moves: Type.Array(plannedMove, {
+      description: 'In the order in which the leader would make them.',
+    }),
     silentSince,
   },
   { title: 'RebalancePlan' },

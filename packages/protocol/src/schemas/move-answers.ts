@@ -26,6 +26,11 @@ export const move = Type.Object(
   { title: 'Move' },
 );
 
+export const plannedMove = Type.Object({
+  ...moveFields,
+  gain: Type.Optional(Type.String({ description: 'What the move improves, as one phrase.' })),
+});
+
 export const movesAnswer = Type.Object(
   {
     revision,

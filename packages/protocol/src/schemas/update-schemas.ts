@@ -81,6 +81,9 @@ export const updatesAnswer = Type.Object(
         problem: nullable(reason, {
           description: 'Stops the group until the machine has passed its check.',
         }),
+        ailment: Type.Optional(
+          Type.String({ description: 'If it did not get well: the `why` that `problem` quotes.' }),
+        ),
       }),
       { description: 'Present machines, and absent ones that are rebooted. By group and name.' },
     ),

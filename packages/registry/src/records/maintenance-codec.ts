@@ -55,7 +55,7 @@ function readTask(f: Fields): MachineTask {
     bootId: f.text('bootId'),
     group: f.text('group'),
     ...f.marks('isUpdate', 'isRepeated', 'wasNeeded'),
-    ...f.optionalTexts('hostname', 'zone', 'version', 'nextVersion', 'problem'),
+    ...f.optionalTexts('hostname', 'zone', 'version', 'nextVersion', 'problem', 'ailment'),
     ...f.optionalLists('etcdMembers', 'failedBefore'),
     ...(window === undefined
       ? {}

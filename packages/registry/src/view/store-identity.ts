@@ -280,9 +280,10 @@ export class StoreIdentityCheck {
     const before = this.#distrust;
     // The problem that was found first says more.
     if (before !== null && problem === foundBefore) return;
+    const message = `the store is not trusted: ${problem}`;
     if (problem === null) this.#distrust = null;
-    else if (before === null || !before.message.includes(problem)) {
-      this.#distrust = new StoreUntrustedError(`the store is not trusted: ${problem}`);
+    else if (before?.message !== message) {
+      this.#distrust = new StoreUntrustedError(message);
       this.#options.log.error({ problem }, 'the store is not trusted; nothing is touched');
     }
     if ((before === null) !== (this.#distrust === null)) {

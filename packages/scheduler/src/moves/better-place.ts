@@ -27,7 +27,7 @@ export interface RebalanceState {
 
 export interface Improvement {
   readonly to: Host;
-  readonly reason: string;
+  readonly gain: string;
 }
 
 export function createRebalanceState(model: Model): RebalanceState {
@@ -122,7 +122,7 @@ function findBetter(state: RebalanceState, group: MoveGroup, from: Host): Improv
     (host) => isImprovement(host) && mayTake(model, group, host),
   );
   if (to === null) return null;
-  return { to, reason: `rebalance: ${gainReason(state, group, { here, there: scorer.of(to) })}` };
+  return { to, gain: gainReason(state, group, { here, there: scorer.of(to) }) };
 }
 
 /** Whether a machine is so much less loaded that a search is worthwhile. */

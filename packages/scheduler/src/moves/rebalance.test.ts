@@ -194,9 +194,9 @@ describe('preferences', () => {
   test('a unit moves away from units that it avoids', () => {
     const cluster = settled(['m1'], { 'a.service': 'AvoidUnits=w@*.service', ...named(2) });
     cluster.machine('m2');
-    expect(
-      planOf(cluster).moves.map(({ reason, ...m }) => [summaryOf(m as PlannedMove), reason]),
-    ).toEqual([['a.service: m1 > m2', 'rebalance: units to be kept apart: 2 there, 0 here']]);
+    expect(planOf(cluster).moves.map((move) => [summaryOf(move), move.reason])).toEqual([
+      ['a.service: m1 > m2', 'rebalance: units to be kept apart: 2 there, 0 here'],
+    ]);
   });
 
   test('an avoided unit moves away if the other one cannot', () => {

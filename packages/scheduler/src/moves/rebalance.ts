@@ -1,5 +1,5 @@
 import { movesUnderWay } from '@muster/core';
-import type { PlannedMove, RebalancePlan } from '@muster/core';
+import type { RebalancePlan } from '@muster/core';
 import { betterPlace, hasPreferences, move, createRebalanceState } from './better-place.ts';
 import type { RebalanceState } from './better-place.ts';
 import { DownBudget } from './down-budget.ts';
@@ -8,6 +8,8 @@ import type { Model } from '../model/model.ts';
 import { mayMoveNow, moveGroupOf, orderFor } from './move-group.ts';
 import type { MoveGroup } from './move-group.ts';
 import { loadScorer } from '../selection/score.ts';
+
+type BetterMove = RebalancePlan['moves'][number];
 
 /**
  * Lists the moves after which all units are where they would be placed best, in order. Pure: the
@@ -38,7 +40,7 @@ export function obstacleToMoves({ snapshot, absent }: Model): string | null {
  * Yields one move after the other, each based on the result of those before. The model has the
  * result.
  */
-export function* improvements(model: Model): Generator<PlannedMove> {
+export function* improvements(model: Model): Generator<BetterMove> {
   const state = createRebalanceState(model);
   // Units with preferences come first, because their moves may also balance the load.
   yield* sweep(state, hasPreferences);
@@ -55,7 +57,7 @@ export function* improvements(model: Model): Generator<PlannedMove> {
 function* sweep(
   state: RebalanceState,
   isWanted: (state: RebalanceState, group: MoveGroup) => boolean,
-): Generator<PlannedMove> {
+): Generator<BetterMove> {
   const { model } = state;
   // Units stay on a cordoned machine, because they could not come back.
   const open = model.schedulable.filter(({ maintenance }) => maintenance === null);
@@ -72,10 +74,11 @@ function* sweep(
     const group = next.value;
     const better = isWanted(state, group) ? betterPlace(state, group, from) : null;
     if (better === null) continue;
-    const { to, reason } = better;
+    const { to, gain } = better;
     move(state, group, { from, to });
     const units = group.map(({ name }) => name);
-    yield { units, from: from.id, to: to.id, order: orderFor(group), reason };
+    const reason = `rebalance: ${gain}`;
+    yield { units, from: from.id, to: to.id, order: orderFor(group), reason, gain };
     from = mostLoaded(groups.keys(), loadOf);
   }
 }

@@ -114,7 +114,8 @@ export class Rebalancer {
   #take(model: Model, count: number, underWay: readonly StartedMove[]): StartedMove[] {
     const known = inTrial(model, () => this.#takeKnown(model, count, underWay));
     if (known.length > 0) return known;
-    this.#next = inTrial(model, () => takeFirst(improvements(model), maxInAdvance));
+    const found = inTrial(model, () => takeFirst(improvements(model), maxInAdvance));
+    this.#next = found.map(({ gain: _gain, ...move }) => move);
     return inTrial(model, () => this.#takeKnown(model, count, underWay));
   }
 

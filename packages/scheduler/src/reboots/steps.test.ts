@@ -347,5 +347,16 @@ describe('after the reboot', () => {
     expect(s.step()).toBe(`stays: ${why}`);
     s.elapsedMs = 10 * minuteMs;
     expect(s.decide()?.next?.problem).toBe(`not well 10min after it was back: ${why}`);
+    expect(s.decide()?.next?.ailment).toBe(why);
+  });
+
+  test('the first ailment stays the problem, until the machine boots again', () => {
+    s.task('checking', { problem: 'any words', ailment: 'first', failedBefore: ['old.service'] });
+    s.cluster.states.clear();
+    s.elapsedMs = 10 * minuteMs;
+    expect(s.step()).toBe('stays: a.service is not up yet');
+    const next = s.machine({ bootId: 'another' }).decide()?.next;
+    expect(next?.problem).toBe('it has booted again while it was checked');
+    expect(next).not.toHaveProperty('ailment');
   });
 });

@@ -26,8 +26,9 @@ export function decideStep(
   if (machine !== undefined && machine.bootId !== task.bootId) {
     const problem =
       task.state === 'checking' ? { problem: 'it has booted again while it was checked' } : {};
+    const { ailment: _ailment, ...rest } = task;
     const next = {
-      ...task,
+      ...rest,
       state: 'checking' as const,
       since: context.at,
       bootId: machine.bootId,
@@ -156,10 +157,10 @@ function check(context: RebootContext, reboot: Reboot): RebootDecision {
   const isOverdue = hasLasted(`${id} checking ${task.bootId}`, checkLimitMs + 2 * settleMs);
   const why = ailment(context, reboot);
   if (why !== null) {
-    const late = `not well ${formatTimeSpan(checkLimitMs)} after it was back`;
     const isLate = hasLasted(`${id} unwell ${task.bootId}`, checkLimitMs) || isOverdue;
-    const isNew = isLate && task.problem?.startsWith(late) !== true;
-    return isNew ? withProblem(task, why, `${late}: ${why}`) : { why };
+    if (!isLate || task.ailment !== undefined) return { why };
+    const problem = `not well ${formatTimeSpan(checkLimitMs)} after it was back: ${why}`;
+    return { next: { ...task, problem, ailment: why }, why };
   }
   if (hasLasted(`${id} well ${task.bootId}`, settleMs)) return { next: null, why: 'it is well' };
   return { why: `it has to stay well for ${formatTimeSpan(settleMs)}` };

@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import {
-  isSystemdRefusal,
   parseUnitFile,
   serializeUnitFile,
   TextEncodingError,
@@ -45,11 +44,7 @@ export function addVerify(program: Command, { terminal, environment }: Context):
       const sources = found.sources.map(withFile);
       const findings = [
         ...found.problems.map((problem) => findingOf(problem, found.project)),
-        ...(await verifySources(sources, environment['PATH'])).map((finding) =>
-          found.project !== null && isSystemdRefusal(finding.message)
-            ? { ...finding, severity: 'error' as const }
-            : finding,
-        ),
+        ...(await verifySources(sources, environment['PATH'], found.project !== null)),
       ];
       for (const warning of unreadDropIns(found.sources)) terminal.printError(warning);
       if (!hasSystemdAnalyze(environment['PATH'])) {
@@ -115,6 +110,7 @@ const analyzeLimitMs = 20_000;
 async function verifySources(
   sources: readonly VerifiedSource[],
   path: string | undefined,
+  isInProject: boolean,
 ): Promise<FileFinding[]> {
   const read = sources.map((source) => ({
     ...source,
@@ -135,6 +131,7 @@ async function verifySources(
         ? verifyUnit(name, content, {
             systemdFindings: systemdFindings.get(name),
             findUnit,
+            isInProject,
             podmanRefusal: refusals.get(name),
           })
         : [content];
