@@ -1,5 +1,5 @@
 import { ApiError, BadEndpointError, UnreachableError } from '@muster/client';
-import { CommanderError } from 'commander';
+import { Command, CommanderError } from 'commander';
 import { createContext } from './connection/create-context.ts';
 import {
   exitStatus,
@@ -12,7 +12,7 @@ import {
 import { fileProblem } from './args/file-problem.ts';
 import { programNameOf } from './args/program-name.ts';
 import type { ProgramName } from './args/program-name.ts';
-import { createProgram } from './program.ts';
+import { defineProgram } from './program.ts';
 import { readArguments } from './args/read-arguments.ts';
 import { openTerminal } from './output/terminal.ts';
 import type { Terminal } from './output/terminal.ts';
@@ -28,9 +28,10 @@ async function main(): Promise<void> {
   // If standard error is closed, messages are lost, but the exit status is still right.
   process.stderr.on('error', () => {});
   const programName = programNameOf(process.argv[1]);
-  const context = createContext({ terminal, environment: process.env, programName });
+  const program = new Command();
+  const context = createContext(program, { terminal, environment: process.env, programName });
   try {
-    const program = await createProgram(context, process.argv.slice(2));
+    await defineProgram(program, context, process.argv.slice(2));
     const words = readArguments(program, process.argv.slice(2), programName);
     if (words.length === 0) program.outputHelp();
     else await program.parseAsync(words, { from: 'user' });

@@ -31,12 +31,14 @@ Exit status:
  * Defines the whole command line. Parse errors are thrown, they do not end the process.
  * @param argv - the command line, if known. If it names a verb, only that one is loaded and defined.
  */
-export async function createProgram(
+export async function defineProgram(
+  program: Command,
   context: Context,
   argv: readonly string[] = [],
 ): Promise<Command> {
   const { programName } = context;
-  const program = new Command(programName)
+  program
+    .name(programName)
     .usage('[options] VERB …')
     .description('Runs systemd units on a cluster of machines.')
     .version(versionLine(programName), '-v, --version', 'print the version of this program')
@@ -67,7 +69,12 @@ export async function createProgram(
   for (const [verb, load] of Object.entries(verbs)) {
     if (only === null || verb === only) (await load())(program, context);
   }
-  program.hook('preAction', (_, verb) => preferDottedServices(context, verb));
+  program.hook('preAction', (_, verb) => {
+    // A verb that waits finds the global --timeout among its own options, see `WaitOptions`.
+    const waits = verb.getOptionValue('block') !== undefined;
+    if (waits) verb.setOptionValue('timeout', program.getOptionValue('timeout'));
+    return preferDottedServices(context, verb);
+  });
   addHelp(program, context);
   if (programName === 'fleetctl') {
     addFleetctlOptions(program);

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { UsageError } from './errors.ts';
-import { createProgram } from '../program.ts';
+import { defineProgram } from '../program.ts';
 import { readArguments } from './read-arguments.ts';
 import type { Terminal } from '../output/terminal.ts';
-import type { Command } from 'commander';
+import { Command } from 'commander';
 
 const terminal: Terminal = {
   print: () => {},
@@ -29,7 +29,7 @@ describe.each(['musterctl', 'fleetctl'] as const)(
   (programName) => {
     let program: Command;
     beforeAll(async () => {
-      program = await createProgram({
+      program = await defineProgram(new Command(), {
         terminal,
         environment: {},
         programName,

@@ -1,7 +1,7 @@
-import type { Command } from 'commander';
+import { Command } from 'commander';
 import { verbHelp } from '../help/help.ts';
 import { programNameOf } from './program-name.ts';
-import { createProgram } from '../program.ts';
+import { defineProgram } from '../program.ts';
 import { verbs as allVerbs } from '../verbs.ts';
 import { readArguments } from './read-arguments.ts';
 import type { ProgramName } from './program-name.ts';
@@ -29,7 +29,7 @@ const dryContext = {
 
 /** Returns the whole command line with verbs that do nothing. */
 async function dryProgram(programName: ProgramName): Promise<Command> {
-  const program = await createProgram({ ...dryContext, programName });
+  const program = await defineProgram(new Command(), { ...dryContext, programName });
   for (const verb of program.commands.flatMap((each) => [each, ...each.commands])) {
     if (verb.commands.length === 0) verb.action(() => {});
     verb.exitOverride().configureOutput({ writeErr: () => {} });
@@ -157,7 +157,11 @@ test.each<[string, string[]]>([
   ['--machine web status', Object.keys(allVerbs)],
   ['des web', Object.keys(allVerbs)],
 ])('"%s" loads only the verbs that it may need', async (line, expected) => {
-  const program = await createProgram({ ...dryContext, programName: 'fleetctl' }, words(line));
+  const program = await defineProgram(
+    new Command(),
+    { ...dryContext, programName: 'fleetctl' },
+    words(line),
+  );
   expect(program.commands.map((command) => command.name())).toEqual(expected);
 });
 

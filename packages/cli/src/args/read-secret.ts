@@ -53,3 +53,14 @@ function askHidden(name: string): Promise<string> {
     });
   });
 }
+
+/** Returns the token that an argument gives. `-` stands for a line on standard input. */
+export async function readToken(argument: string): Promise<string> {
+  if (argument !== '-') return argument;
+  let text = '';
+  for await (const piece of process.stdin) {
+    text += String(piece);
+    if (text.includes('\n') || text.length > 1000) break;
+  }
+  return text.trim();
+}

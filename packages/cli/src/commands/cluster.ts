@@ -14,8 +14,8 @@ export function addCluster(program: Command, context: Context): void {
     .command('show', { isDefault: true })
     .description('show the settings, and who set them')
     .addOption(dataOption())
-    .action(async ({ output }: DataOptions, command: Command) => {
-      const client = context.connect(command);
+    .action(async ({ output }: DataOptions) => {
+      const client = context.connect();
       const { policy } = await client.cluster();
       await printPolicy(context, output, policy);
       assertCurrent(context, client);
@@ -25,9 +25,9 @@ export function addCluster(program: Command, context: Context): void {
     .description('change a setting; running units stay where they are')
     .argument('<key=value>', 'placement=spread|pack or rebalance=manual|auto')
     .addOption(dataOption())
-    .action(async (pair: string, { output }: DataOptions, command: Command) => {
+    .action(async (pair: string, { output }: DataOptions) => {
       const setting = readSetting(pair);
-      await printPolicy(context, output, await context.connect(command).setPolicy(setting));
+      await printPolicy(context, output, await context.connect().setPolicy(setting));
     });
 }
 
@@ -42,20 +42,18 @@ async function printPolicy(
   terminal.print(`placement=${placement} rebalance=${rebalance} (${how})`);
 }
 
-/** Lists the values here, because importing the parser of core takes start-up time. */
-function readSetting(pair: string): Partial<Pick<PolicyBody, 'placement' | 'rebalance'>> {
-  switch (pair) {
-    case 'placement=spread':
-      return { placement: 'spread' };
-    case 'placement=pack':
-      return { placement: 'pack' };
-    case 'rebalance=manual':
-      return { rebalance: 'manual' };
-    case 'rebalance=auto':
-      return { rebalance: 'auto' };
-    default:
-      throw new UsageError(
-        `"${pair}" is none of placement=spread, placement=pack, rebalance=manual, rebalance=auto`,
-      );
-  }
+type Setting = Partial<Pick<PolicyBody, 'placement' | 'rebalance'>>;
+
+/** The values are listed here, because importing the parser of core takes start-up time. */
+const settings = new Map<string, Setting>([
+  ['placement=spread', { placement: 'spread' }],
+  ['placement=pack', { placement: 'pack' }],
+  ['rebalance=manual', { rebalance: 'manual' }],
+  ['rebalance=auto', { rebalance: 'auto' }],
+]);
+
+function readSetting(pair: string): Setting {
+  const setting = settings.get(pair);
+  if (setting !== undefined) return setting;
+  throw new UsageError(`"${pair}" is none of ${[...settings.keys()].join(', ')}`);
 }

@@ -46,13 +46,13 @@ export function addCredential(program: Command, context: Context): void {
     .option('--no-block', 'do not wait for the restarts')
     .option('--allow-empty', 'accept an empty value')
     .addOption(dataOption())
-    .action((name: string, file: string | undefined, _: unknown, command: Command) =>
-      set(context, command, checkedName(name), file),
+    .action((name: string, file: string | undefined, options: SetOptions) =>
+      set(context, options, checkedName(name), file),
     );
   withListOptions(credential.command('list'), fields)
     .description('list the credentials, without their values')
-    .action(async (options: ListOptions, command: Command) => {
-      const client = connect(command);
+    .action(async (options: ListOptions) => {
+      const client = connect();
       const { credentials } = await client.credentials().catch(explainOldVersion);
       await printList(context, columns, options, credentials);
       assertCurrent(context, client);
@@ -62,10 +62,8 @@ export function addCredential(program: Command, context: Context): void {
     .description('remove a credential that no unit names')
     .argument('<name>', 'name of a credential')
     .addOption(dataOption())
-    .action(async (name: string, { output }: DataOptions, command: Command) => {
-      const removed = await connect(command)
-        .removeCredential(checkedName(name))
-        .catch(explainOldVersion);
+    .action(async (name: string, { output }: DataOptions) => {
+      const removed = await connect().removeCredential(checkedName(name)).catch(explainOldVersion);
       if (output === 'text') terminal.print(`${name} is removed.`);
       else await printData(terminal, output, removed);
     });
@@ -82,12 +80,11 @@ function checkedName(name: string): string {
 
 async function set(
   { terminal, connect }: Context,
-  command: Command,
+  { restart, block, allowEmpty, output, timeout }: SetOptions,
   name: string,
   file = '-',
 ): Promise<void> {
-  const { restart, block, allowEmpty, output, timeout } = command.optsWithGlobals<SetOptions>();
-  const client = connect(command);
+  const client = connect();
   const value = await readSecret(name, file);
   // A program that fails at the other end of a pipe must not wipe a password.
   if (value.length === 0 && allowEmpty !== true) {

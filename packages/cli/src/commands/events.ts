@@ -10,7 +10,7 @@ import type { Context } from '../connection/context.ts';
 import { InterruptedError, OperationError } from '../args/errors.ts';
 import { eventLine } from '../output/event-line.ts';
 import { expandRanges } from '../args/expand-ranges.ts';
-import { findMachine } from '../connection/find-machine.ts';
+import { collect, findMachine } from '../connection/find-machine.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { isPattern, unitNameOf } from '../directory/file-names.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
@@ -39,8 +39,8 @@ export function addEvents(program: Command, context: Context): void {
         .choices(['text', 'json'])
         .default('text'),
     )
-    .action(async (args: string[], options: Options, command: Command) => {
-      const client = context.connect(command);
+    .action(async (args: string[], options: Options) => {
+      const client = context.connect();
       const query = await queryFor(client, args, options);
       const isInterrupted = await untilInterrupted(async (signal) => {
         await show({ client, query, options, terminal: context.terminal, signal });
@@ -140,10 +140,6 @@ function print({ terminal, options }: ShowOptions, event: EventBody): Promise<vo
 function parseId(text: string): string {
   if (/^\d{1,15}(?:\.\d{1,9})?$/.test(text)) return text;
   throw new InvalidArgumentError('It must be a revision or the id of an event.');
-}
-
-function collect(text: string, before: readonly string[] = []): string[] {
-  return [...before, text];
 }
 
 function collectTypes(text: string, before: readonly string[] = []): string[] {

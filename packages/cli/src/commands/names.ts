@@ -22,8 +22,8 @@ export function addNames(program: Command, context: Context): void {
     .addOption(new FieldsOption(columns(false).wide))
     .option('-l, --full', 'do not shorten machine ids')
     .option('--no-legend', 'do not print the header')
-    .action(async ({ output, ...options }: Options, command: Command) => {
-      const client = context.connect(command);
+    .action(async ({ output, ...options }: Options) => {
+      const client = context.connect();
       const { names, hosts } = await client.names().catch(explainOldVersion);
       if (output === 'hosts') for (const line of hosts) context.terminal.print(line);
       else {

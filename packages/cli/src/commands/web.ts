@@ -17,10 +17,10 @@ export function addWeb(program: Command, context: Context): void {
         .argParser(parseSocket)
         .conflicts('port'),
     )
-    .action(async (options: WebOptions, command: Command) => {
+    .action(async (options: WebOptions) => {
       // Loaded on demand, so that other verbs start no slower.
       const { runWeb } = await import('../web/run-web.ts');
-      await runWeb(context, context.connect(command), options);
+      await runWeb(context, context.connect(), options);
     });
 }
 

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import path from 'node:path';
-import type { Command } from 'commander';
+import { Command } from 'commander';
 import { createContext } from '../connection/create-context.ts';
 import { verbPath } from '../help/help.ts';
-import { createProgram } from '../program.ts';
+import { defineProgram } from '../program.ts';
 import type { ProgramName } from '../args/program-name.ts';
 import { m1, useCliCluster } from '../testing/cli-cluster.ts';
 import { fillForCompletion, hostile } from '../testing/completion-units.ts';
@@ -31,8 +31,9 @@ async function programFor(
   programName: ProgramName,
   environment: Record<string, string>,
 ): Promise<{ program: Command; offer: (args: string[]) => Promise<string[]> }> {
-  const context = createContext({ terminal, environment, programName });
-  const program = await createProgram(context);
+  const program = new Command();
+  const context = createContext(program, { terminal, environment, programName });
+  await defineProgram(program, context);
   return { program, offer: (args) => complete(program, context, { shell: 'zsh', args }) };
 }
 

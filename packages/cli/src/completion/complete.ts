@@ -24,7 +24,7 @@ export async function complete(
   applyGlobals(program, cursor);
   const found = await findCandidates(
     cursor,
-    clusterOf(() => context.connect(program, { isBrief: true })),
+    clusterOf(() => context.connect({ isBrief: true })),
   );
   if (line !== null) return renderBash(found, cursor, line);
   return shell === 'zsh' ? renderZsh(found, cursor) : renderFish(found, cursor);

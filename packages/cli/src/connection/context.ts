@@ -1,5 +1,4 @@
 import type { ApiClient } from '@muster/client';
-import type { Command } from 'commander';
 import type { ProgramName } from '../args/program-name.ts';
 import type { Terminal } from '../output/terminal.ts';
 
@@ -12,7 +11,7 @@ export interface Context {
    * Returns a client for the API that the command line and the environment name. All calls without
    * options share one client.
    */
-  readonly connect: (command: Command, connectOptions?: ConnectOptions) => ApiClient;
+  readonly connect: (connectOptions?: ConnectOptions) => ApiClient;
   /** Closes the connections that are kept open for further requests. */
   readonly close: () => void;
 }

@@ -21,7 +21,11 @@ interface GlobalOptions extends EndpointOptions, SshOptions {
   readonly debug?: boolean;
 }
 
-export function createContext(given: Omit<Context, 'connect' | 'close'>): Context {
+/** @param program - has the global options, once the command line is parsed */
+export function createContext(
+  program: Command,
+  given: Omit<Context, 'connect' | 'close'>,
+): Context {
   const tunnels: Tunnel[] = [];
   let connected: ApiClient | null = null;
   const open = (options: GlobalOptions): ApiClient => {
@@ -36,9 +40,9 @@ export function createContext(given: Omit<Context, 'connect' | 'close'>): Contex
       for (const tunnel of tunnels.splice(0)) tunnel.close();
       connected = null;
     },
-    connect: (command, connectOptions) => {
-      if (connectOptions !== undefined) return open(optionsOf(command, connectOptions));
-      return (connected ??= open(optionsOf(command, undefined)));
+    connect: (connectOptions) => {
+      if (connectOptions !== undefined) return open(optionsOf(program, connectOptions));
+      return (connected ??= open(optionsOf(program)));
     },
   };
 }
@@ -59,11 +63,11 @@ function clientOptions(
   };
 }
 
-function optionsOf(command: Command, connectOptions: ConnectOptions | undefined): GlobalOptions {
-  const options = { ...command.optsWithGlobals<GlobalOptions>() };
+function optionsOf(program: Command, connectOptions?: ConnectOptions): GlobalOptions {
+  const options = { ...program.opts<GlobalOptions>() };
   // --cluster comes before what the environment says.
   for (const name of options.cluster === undefined ? [] : (['endpoint', 'tunnel'] as const)) {
-    if (command.getOptionValueSourceWithGlobals(name) === 'env') delete options[name];
+    if (program.getOptionValueSource(name) === 'env') delete options[name];
   }
   if (connectOptions?.isBrief !== true) return options;
   const ms = options.tunnel === undefined ? briefMs.direct : briefMs.tunnel;

@@ -36,6 +36,12 @@ export async function findMachines(
   return chooseMachines(texts, machines);
 }
 
+/** Returns a function that gives the host name of a machine, or its id if it is not present. */
+export async function readHostnames(client: ApiClient): Promise<(id: string) => string> {
+  const hostnames = new Map((await client.machines()).map(({ id, hostname }) => [id, hostname]));
+  return (id) => hostnames.get(id) ?? id;
+}
+
 /**
  * @param machines - the machines that are present
  * @throws {OperationError} if no machine or more than one matches a text

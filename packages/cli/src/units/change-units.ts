@@ -2,7 +2,6 @@ import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { parseUnitName } from '@muster/core';
 import type { UnitBody, UnitRequest, UnitResultBody, WaitTarget } from '@muster/protocol';
-import type { Command } from 'commander';
 import { waitLimitMs } from '../progress/block-options.ts';
 import type { BlockOptions } from '../progress/block-options.ts';
 import type { Context } from '../connection/context.ts';
@@ -46,14 +45,10 @@ export interface ChangePlan {
 }
 
 /** Runs stop, unload or restart on existing units. One that is refused does not stop the others. */
-export async function changeUnits(
-  context: Context,
-  command: Command,
-  plan: ChangePlan,
-): Promise<void> {
+export async function changeUnits(context: Context, plan: ChangePlan): Promise<void> {
   const { terminal, programName } = context;
   const { verb, options, until, machines = null } = plan;
-  const client = context.connect(command);
+  const client = context.connect();
   const reporter = await openReporter(context, options);
   const chosen = await choose(client, { context, reporter }, plan);
   const written = await writeAccepted(client, reporter, chosen.requests);

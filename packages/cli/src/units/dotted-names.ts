@@ -18,7 +18,7 @@ export async function preferDottedServices({ connect }: Context, command: Comman
     const service = `${word}.service`;
     if (existsSync(service)) return service;
     if (existsSync(word) || command.name() === 'verify') return word;
-    units ??= connect(command).units();
+    units ??= connect().units();
     return selectUnits([service], await units).units.length > 0 ? service : word;
   };
   for (const [i, operand] of command.registeredArguments.entries()) {

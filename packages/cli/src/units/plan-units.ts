@@ -1,7 +1,6 @@
 import type { ApiClient } from '@muster/client';
 import { summarizeRefusals } from '@muster/core';
 import type { UnitsPlannedBody } from '@muster/protocol';
-import type { Command } from 'commander';
 import type { Context } from '../connection/context.ts';
 import { OperationError } from '../args/errors.ts';
 import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
@@ -39,10 +38,9 @@ interface PlanRequest {
  */
 export async function planUnits(
   context: Context,
-  command: Command,
   { args, desiredState, destroy = [], options }: PlanRequest,
 ): Promise<void> {
-  const client = context.connect(command);
+  const client = context.connect();
   const { answer, storedOnly, loadedOnly } = await sendUnits(context, client, {
     args,
     replace: options.replace === true,

@@ -2,7 +2,6 @@ import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { parseUnitName, serializeUnitFile } from '@muster/core';
 import type { UnitRequest, UnitResultBody } from '@muster/protocol';
-import type { Command } from 'commander';
 import { waitLimitMs } from '../progress/block-options.ts';
 import type { BlockOptions } from '../progress/block-options.ts';
 import { reportConflicts, sortUnits } from './change-units.ts';
@@ -168,7 +167,6 @@ async function findLoadedOnly(
 /** Implements load and start: stores the units, then waits until each has the desired state. */
 export async function launchUnits(
   context: Context,
-  command: Command,
   plan: {
     readonly verb: 'load' | 'start';
     readonly args: readonly string[];
@@ -178,7 +176,7 @@ export async function launchUnits(
 ): Promise<void> {
   const { terminal, programName } = context;
   const { verb, args, desiredState, options } = plan;
-  const client = context.connect(command);
+  const client = context.connect();
   const reporter = await openReporter(context, options);
   const { replace = false, rolling = false } = options;
   const submission = { args, replace, rolling, desiredState };

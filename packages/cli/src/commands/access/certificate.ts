@@ -17,8 +17,8 @@ export function addCertificate(program: Command, { terminal, connect }: Context)
     .command('list')
     .description('list the people, programs and machines that have certificates')
     .addOption(dataOption())
-    .action(async ({ output }: DataOptions, command: Command) => {
-      const { certificates } = await connect(command).certificates().catch(explainOldVersion);
+    .action(async ({ output }: DataOptions) => {
+      const { certificates } = await connect().certificates().catch(explainOldVersion);
       if (output !== 'text') return printData(terminal, output, certificates);
       const header = ['NAME', 'ROLE', 'HOSTNAME', 'UNTIL', 'STATE'];
       terminal.print(formatTable(header, certificates.map(cellsOf), false).join('\n'));
@@ -29,8 +29,8 @@ export function addCertificate(program: Command, { terminal, connect }: Context)
     .argument('<name>', "a name, or a machine's host name or id (the beginning is enough)")
     .addOption(yesOption())
     .addOption(dataOption())
-    .action(async (text: string, options: ConfirmOptions & DataOptions, command: Command) => {
-      const client = connect(command);
+    .action(async (text: string, options: ConfirmOptions & DataOptions) => {
+      const client = connect();
       const { certificates } = await client.certificates().catch(explainOldVersion);
       const { name, role, hostname } = findHolder(text, certificates);
       if (hostname !== null) {

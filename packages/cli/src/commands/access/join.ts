@@ -2,6 +2,7 @@ import { parseTimeSpan } from '@muster/core';
 import type { InitRequest } from '@muster/core';
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
+import { readToken } from '../../args/read-secret.ts';
 import type { Context } from '../../connection/context.ts';
 import { runSetup } from '../../connection/run-setup.ts';
 
@@ -27,7 +28,7 @@ export function addJoin(program: Command, context: Context): void {
         ...rest,
         verb: 'join',
         servers: servers.split(','),
-        token: token === '-' ? await readLine() : token,
+        token: await readToken(token),
         waitMs: wait,
       });
     });
@@ -37,13 +38,4 @@ function parseWait(text: string): number {
   const ms = parseTimeSpan(text);
   if (ms === null) throw new InvalidArgumentError('It must be a time such as 90s or 10m.');
   return Math.min(ms, Number.MAX_SAFE_INTEGER);
-}
-
-async function readLine(): Promise<string> {
-  let text = '';
-  for await (const piece of process.stdin) {
-    text += String(piece);
-    if (text.includes('\n') || text.length > 1000) break;
-  }
-  return text.trim();
 }

@@ -4,6 +4,7 @@ import { createKey, parseToken } from '@muster/trust';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { OperationError, UsageError } from '../../args/errors.ts';
+import { readToken } from '../../args/read-secret.ts';
 import type { Context } from '../../connection/context.ts';
 import { machineSocket } from '../../connection/endpoint-option.ts';
 import {
@@ -33,7 +34,7 @@ export function addLogin(program: Command, context: Context): void {
       new Option('--directory <dir>', 'write the files there, for a program').conflicts('name'),
     )
     .action(async (address: string, word: string, _: unknown, command: Command) => {
-      const token = word === '-' ? await readLine() : word;
+      const token = await readToken(word);
       try {
         await login(context, { addresses: address.split(','), token }, command.optsWithGlobals());
       } catch (cause) {
@@ -73,15 +74,6 @@ async function login(
       `This machine's musterd is asked first, unless you add --cluster ${cluster}.`,
     );
   }
-}
-
-async function readLine(): Promise<string> {
-  let text = '';
-  for await (const piece of process.stdin) {
-    text += String(piece);
-    if (text.includes('\n') || text.length > 1000) break;
-  }
-  return text;
 }
 
 function parseName(text: string): string {

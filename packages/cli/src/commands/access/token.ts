@@ -28,15 +28,15 @@ export function addToken(program: Command, context: Context): void {
     .argument('[name]', 'the name of the admin or reader')
     .option('--valid <time>', 'its lifetime, such as 30min or 7d (default: 24h)', parseValid)
     .addOption(dataOption())
-    .action((role: AccessRole, name: string | undefined, _: unknown, command: Command) =>
-      create(context, command, { role, ...(name === undefined ? {} : { name }) }),
+    .action((role: AccessRole, name: string | undefined, options: CreateOptions) =>
+      create(context, options, { role, ...(name === undefined ? {} : { name }) }),
     );
   token
     .command('list')
     .description('list the valid tokens')
     .addOption(dataOption())
-    .action(async ({ output }: DataOptions, command: Command) => {
-      const { tokens } = await connect(command).tokens().catch(explainOldVersion);
+    .action(async ({ output }: DataOptions) => {
+      const { tokens } = await connect().tokens().catch(explainOldVersion);
       if (output !== 'text') return printData(terminal, output, tokens);
       const header = ['ID', 'ROLE', 'NAME', 'UNTIL', 'CREATED BY'];
       terminal.print(formatTable(header, tokens.map(cellsOf), false).join('\n'));
@@ -46,8 +46,8 @@ export function addToken(program: Command, context: Context): void {
     .description('revoke a token')
     .argument('<token>', 'its id, or the whole token')
     .addOption(dataOption())
-    .action(async (text: string, { output }: DataOptions, command: Command) => {
-      const revoked = await connect(command).revokeToken(idIn(text)).catch(explainOldVersion);
+    .action(async (text: string, { output }: DataOptions) => {
+      const revoked = await connect().revokeToken(idIn(text)).catch(explainOldVersion);
       if (output !== 'text') return printData(terminal, output, revoked);
       terminal.print(`Token ${revoked.id} is revoked. Certificates that came from it stay valid.`);
     });
@@ -55,10 +55,9 @@ export function addToken(program: Command, context: Context): void {
 
 async function create(
   { terminal, connect }: Context,
-  command: Command,
+  { valid, output }: CreateOptions,
   wanted: { readonly role: AccessRole; readonly name?: string },
 ): Promise<void> {
-  const { valid, output } = command.opts<CreateOptions>();
   const { role, name } = wanted;
   if (isMachineRole(role) !== (name === undefined)) {
     throw new UsageError(
@@ -68,7 +67,7 @@ async function create(
     );
   }
   const request = { ...wanted, ...(valid === undefined ? {} : { validSeconds: valid }) };
-  const created = await connect(command).createToken(request).catch(explainOldVersion);
+  const created = await connect().createToken(request).catch(explainOldVersion);
   if (output !== 'text') return printData(terminal, output, created);
   const { token, expiresAt, servers = [] } = created;
   const hosts = servers.map((url) => new URL(url).host.replace(new RegExp(`:${apiPort}$`), ''));

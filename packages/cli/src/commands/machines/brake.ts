@@ -11,6 +11,8 @@ import { chooseAbsent, machineIdWords } from '../../connection/find-machine.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 
+type Options = ConfirmOptions & DataOptions;
+
 export function addBrake(program: Command, context: Context): void {
   const brake = program
     .command('brake')
@@ -19,8 +21,8 @@ export function addBrake(program: Command, context: Context): void {
     .command('show', { isDefault: true })
     .description('show whether the brake is on, and which units it holds back')
     .addOption(dataOption())
-    .action(async ({ output }: DataOptions, command: Command) => {
-      const client = context.connect(command);
+    .action(async ({ output }: DataOptions) => {
+      const client = context.connect();
       const body = await client.brake();
       if (output !== 'text') await printData(context.terminal, output, body);
       else for (const line of brakeLines(body, body.absent)) context.terminal.print(line);
@@ -32,21 +34,12 @@ export function addBrake(program: Command, context: Context): void {
     .argument('[machine...]', `${machineIdWords} (default: all that are held back)`)
     .addOption(yesOption())
     .addOption(dataOption())
-    .action((ids: string[], options: ConfirmOptions & DataOptions, command: Command) =>
-      release(context, command, { ids, options }),
-    );
+    .action((ids: string[], options: Options) => release(context, ids, options));
 }
 
-async function release(
-  context: Context,
-  command: Command,
-  {
-    ids,
-    options,
-  }: { readonly ids: readonly string[]; readonly options: ConfirmOptions & DataOptions },
-): Promise<void> {
+async function release(context: Context, ids: readonly string[], options: Options): Promise<void> {
   const { terminal } = context;
-  const client = context.connect(command);
+  const client = context.connect();
   const { absent } = await client.brake();
   const held = absent.filter(({ isHeldBack }) => isHeldBack).map(({ id }) => id);
   const machines = ids.length === 0 ? held : chooseAbsent(ids, { machines: [], absent });

@@ -3,7 +3,7 @@ import type { CordonBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { explainOldVersion } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';
-import { findMachines, machineWords } from '../../connection/find-machine.ts';
+import { findMachines, machineWords, readHostnames } from '../../connection/find-machine.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 
@@ -14,13 +14,9 @@ export function addCordon(program: Command, context: Context): void {
     .argument('<machine...>', machineWords)
     .option('--reason <text>', 'a reason for others to see')
     .addOption(dataOption())
-    .action((names: string[], options: DataOptions & { reason?: string }, command: Command) => {
+    .action((names: string[], options: DataOptions & { reason?: string }) => {
       const request = options.reason === undefined ? {} : { reason: options.reason };
-      return change(context, command, {
-        names,
-        options,
-        send: (client, machine) => client.cordon(machine, request),
-      });
+      return change(context, names, options, (client, machine) => client.cordon(machine, request));
     });
 }
 
@@ -30,36 +26,24 @@ export function addUncordon(program: Command, context: Context): void {
     .description('give machines new units again')
     .argument('<machine...>', machineWords)
     .addOption(dataOption())
-    .action((names: string[], options: DataOptions, command: Command) =>
-      change(context, command, {
-        names,
-        options,
-        send: (client, machine) => client.uncordon(machine),
-      }),
+    .action((names: string[], options: DataOptions) =>
+      change(context, names, options, (client, machine) => client.uncordon(machine)),
     );
 }
 
 async function change(
   { connect, terminal }: Context,
-  command: Command,
-  {
-    names,
-    options: { output },
-    send,
-  }: {
-    readonly names: readonly string[];
-    readonly options: DataOptions;
-    readonly send: (client: ApiClient, machine: string) => Promise<CordonBody>;
-  },
+  names: readonly string[],
+  { output }: DataOptions,
+  send: (client: ApiClient, machine: string) => Promise<CordonBody>,
 ): Promise<void> {
-  const client = connect(command);
-  const hostnames = new Map((await client.machines()).map(({ id, hostname }) => [id, hostname]));
+  const client = connect();
+  const nameOf = await readHostnames(client);
   const results: CordonBody[] = [];
   for (const machine of await findMachines(client, names)) {
     const body = await send(client, machine).catch(explainOldVersion);
     results.push(body);
-    const name = hostnames.get(machine) ?? machine;
-    if (output === 'text') terminal.print(`${name} ${effectOf(body)}.`);
+    if (output === 'text') terminal.print(`${nameOf(machine)} ${effectOf(body)}.`);
     if (!body.isPresent) terminal.printError(`warning: machine ${machine} is not present now`);
   }
   if (output !== 'text') await printData(terminal, output, results);

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { OperationError } from '../../args/errors.ts';
 import { explainOldVersion } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';
-import { findMachine, machineWords } from '../../connection/find-machine.ts';
+import { findMachine, machineWords, readHostnames } from '../../connection/find-machine.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
@@ -26,21 +26,18 @@ export function addDrain(program: Command, context: Context): void {
     .option('--force', 'also stop running jobs, and ignore MaxUnavailable=')
     .option('--no-block', 'do not wait for the result')
     .addOption(dataOption())
-    .action((name: string, options: Options, command: Command) =>
-      drain(context, command, { name, options: { ...command.optsWithGlobals(), ...options } }),
-    );
+    .action((name: string, options: Options) => drain(context, name, options));
 }
 
 async function drain(
   { connect, terminal }: Context,
-  command: Command,
-  { name, options }: { readonly name: string; readonly options: Options },
+  name: string,
+  options: Options,
 ): Promise<void> {
   const { output, dryRun = false, force = false, block, timeout } = options;
-  const client = connect(command);
+  const client = connect();
   const machine = await findMachine(client, name);
-  const hostnames = new Map((await client.machines()).map(({ id, hostname }) => [id, hostname]));
-  const nameOf = (id: string): string => hostnames.get(id) ?? id;
+  const nameOf = await readHostnames(client);
   if (dryRun) {
     const plan = await client.drainStatus(machine, { isForced: force }).catch(explainOldVersion);
     if (output !== 'text') return printData(terminal, output, plan);

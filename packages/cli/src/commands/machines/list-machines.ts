@@ -25,11 +25,11 @@ export function addListMachines(program: Command, context: Context): void {
   withStates(withListOptions(program.command('list-machines'), fields), states.join(' or '))
     .description('list the machines of the cluster')
     .option('--metadata <key=value>', 'only machines with this metadata; can be repeated', collect)
-    .action(async (options: Options, command: Command) => {
+    .action(async (options: Options) => {
       const shown = chooseColumns(columnsFor(options), options, context.programName);
       const wanted = statesOf(options, states);
       const metadata = readPairs(options.metadata ?? []);
-      const client = context.connect(command);
+      const client = context.connect();
       const all = await client.allMachines();
       const isTable = options.output === 'table' || options.output === 'wide';
       const showsAbsent =

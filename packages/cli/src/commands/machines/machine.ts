@@ -10,6 +10,8 @@ import type { DataOptions } from '../../output/print-data.ts';
 import { showLosses, linePrinter } from './brake.ts';
 import { foldNames } from '../../output/fold-names.ts';
 
+type Options = ConfirmOptions & DataOptions;
+
 export function addMachine(program: Command, context: Context): void {
   const machine = program.command('machine').description('manage the records of machines');
   machine
@@ -18,21 +20,12 @@ export function addMachine(program: Command, context: Context): void {
     .argument('<machine...>', machineIdWords)
     .addOption(yesOption())
     .addOption(dataOption())
-    .action((ids: string[], options: ConfirmOptions & DataOptions, command: Command) =>
-      forget(context, command, { ids, options }),
-    );
+    .action((ids: string[], options: Options) => forget(context, ids, options));
 }
 
-async function forget(
-  context: Context,
-  command: Command,
-  {
-    ids,
-    options,
-  }: { readonly ids: readonly string[]; readonly options: ConfirmOptions & DataOptions },
-): Promise<void> {
+async function forget(context: Context, ids: readonly string[], options: Options): Promise<void> {
   const { terminal } = context;
-  const client = context.connect(command);
+  const client = context.connect();
   const [all, homes] = await Promise.all([client.allMachines(), client.homes()]);
   const machines = chooseAbsent(ids, all, homes);
   const present = all.machines.find(({ id }) => machines.includes(id));

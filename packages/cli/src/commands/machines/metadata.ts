@@ -14,27 +14,27 @@ export function addMetadata(program: Command, context: Context): void {
     .description("set keys; they override the machine's configuration")
     .argument('<machine>', machine)
     .argument('<key=value...>')
-    .action((id: string, pairs: string[], _: object, command: Command) =>
-      patch(context, command, { id, patch: Object.fromEntries(pairs.map(parsePair)) }),
+    .action((id: string, pairs: string[]) =>
+      patch(context, id, Object.fromEntries(pairs.map(parsePair))),
     );
   metadata
     .command('remove')
     .description("remove keys, including those from the machine's configuration")
     .argument('<machine>', machine)
     .argument('<key...>')
-    .action((id: string, keys: string[], _: object, command: Command) =>
-      patch(context, command, { id, patch: Object.fromEntries(keys.map((key) => [key, null])) }),
+    .action((id: string, keys: string[]) =>
+      patch(context, id, Object.fromEntries(keys.map((key) => [key, null]))),
     );
 }
 
 async function patch(
   { connect, terminal }: Context,
-  command: Command,
-  change: { readonly id: string; readonly patch: Readonly<Record<string, string | null>> },
+  machine: string,
+  change: Readonly<Record<string, string | null>>,
 ): Promise<void> {
-  const client = connect(command);
-  const id = await findMachine(client, change.id);
-  const { metadata, isPresent } = await client.patchMetadata(id, change.patch);
+  const client = connect();
+  const id = await findMachine(client, machine);
+  const { metadata, isPresent } = await client.patchMetadata(id, change);
   const shown = Object.entries(metadata).map(([key, value]) =>
     value === null ? `${key} removed` : `${key}=${value}`,
   );

@@ -28,15 +28,13 @@ export function addRebalance(program: Command, context: Context): void {
     .option('--at-once <n>', 'make up to n moves at the same time', parseCount, 1)
     .option('--no-block', 'do not wait for the moves')
     .addOption(dataOption())
-    .action((options: Options, command: Command) =>
-      run(context, command, { ...command.optsWithGlobals(), ...options }),
-    );
+    .action((options: Options) => run(context, options));
   rebalance
     .command('stop')
     .description('begin no more moves')
     .addOption(dataOption())
-    .action(async ({ output }: DataOptions, command: Command) => {
-      const body = await context.connect(command).stopRebalance();
+    .action(async ({ output }: DataOptions) => {
+      const body = await context.connect().stopRebalance();
       if (output !== 'text') return printData(context.terminal, output, body);
       context.terminal.print(stopped[body.result]);
     });
@@ -48,11 +46,11 @@ const stopped = {
   none: 'No rebalance is under way.',
 } as const;
 
-async function run(context: Context, command: Command, options: Options): Promise<void> {
+async function run(context: Context, options: Options): Promise<void> {
   const { terminal } = context;
   const { output, max = null, atOnce, timeout } = options;
   if (max === 0 || atOnce === 0) throw new UsageError('--max and --at-once must be 1 or more');
-  const client = context.connect(command);
+  const client = context.connect();
   const plan = await client.rebalancePlan();
   const machineOf = machineLabels(await client.machines(), false);
   const printLine = (line: string): void => {

@@ -31,11 +31,11 @@ export function addReboot(program: Command, { connect, terminal }: Context): voi
     .option('--force', 'also stop running jobs, and ignore MaxUnavailable=')
     .option('--no-block', 'do not wait for the result')
     .addOption(dataOption())
-    .action(async (names: string[], options: Options, command: Command) => {
-      const client = connect(command);
+    .action(async (names: string[], options: Options) => {
+      const client = connect();
       const nameOf = hostnamesOf(await client.updates().catch(explainOldVersion));
       const machines = [...new Set(await findMachines(client, names))];
-      const request = { ...command.optsWithGlobals(), ...options, machines, nameOf };
+      const request = { ...options, machines, nameOf };
       await (options.dryRun === true ? showPlans : reboot)(client, terminal, request);
     });
 }

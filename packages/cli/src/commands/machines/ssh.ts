@@ -34,7 +34,7 @@ export function addSsh(program: Command, context: Context): void {
     .action(
       async (target: string | undefined, words: string[], options: Options, command: Command) => {
         const { sshTarget, remote } = readWords(target, words, options);
-        const client = context.connect(command);
+        const client = context.connect();
         const machine = await findTarget(client, sshTarget);
         context.close();
         const login = {

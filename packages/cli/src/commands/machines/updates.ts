@@ -25,9 +25,9 @@ export function addUpdates(program: Command, context: Context): void {
     .command('show', { isDefault: true })
     .description('show which machines need a reboot, and what they wait for')
     .addOption(dataOption())
-    .action(async ({ output }: DataOptions, command: Command) => {
+    .action(async ({ output }: DataOptions) => {
       const { terminal, connect } = context;
-      const client = connect(command);
+      const client = connect();
       const body = await client.updates().catch(explainOldVersion);
       if (output !== 'text') await printData(terminal, output, body);
       else terminal.print(updateLines(body, Date.now(), terminal.hasColour).join('\n'));
@@ -39,8 +39,8 @@ export function addUpdates(program: Command, context: Context): void {
     .usage('[options] [group] <key=value...>')
     .argument('<key=value...>', 'slots=, zone=, window= or settle=; a group may come before them')
     .addOption(dataOption())
-    .action((words: string[], _: DataOptions, command: Command) =>
-      change(context, command, readSettings(words)),
+    .action((words: string[], options: DataOptions) =>
+      change(context, options, readSettings(words)),
     );
   for (const [verb, description, patch] of switches) {
     updates
@@ -48,19 +48,16 @@ export function addUpdates(program: Command, context: Context): void {
       .description(description)
       .argument('[group]', 'the machines with this value of the metadata update-group', 'default')
       .addOption(dataOption())
-      .action((group: string, _: DataOptions, command: Command) =>
-        change(context, command, { group, patch }),
-      );
+      .action((group: string, options: DataOptions) => change(context, options, { group, patch }));
   }
 }
 
 async function change(
   { connect, terminal }: Context,
-  command: Command,
+  { output }: DataOptions,
   { group, patch }: { readonly group: string; readonly patch: GroupPatch | null },
 ): Promise<void> {
-  const { output } = command.opts<DataOptions>();
-  const client = connect(command);
+  const client = connect();
   const body = await client.setUpdates(group, patch).catch(explainOldVersion);
   if (output !== 'text') await printData(terminal, output, body);
   else terminal.print(settingsLines(group, body.group).join('\n'));

@@ -8,9 +8,8 @@ import type { ApplyOptions } from '../../projects/project-options.ts';
 export function addApply(program: Command, context: Context): void {
   withApplyOptions(withDirectories(program.command('apply')))
     .description('make the cluster run what a directory says')
-    .action(async (directories: string[], _: unknown, command: Command) => {
-      const options = command.optsWithGlobals<ApplyOptions>();
+    .action(async (directories: string[], options: ApplyOptions) => {
       const change = await directoryChange(directories, options);
-      await applyProject(context, context.connect(command), change, options);
+      await applyProject(context, context.connect(), change, options);
     });
 }

@@ -16,9 +16,9 @@ export function addPlan(program: Command, context: Context): void {
   withPlanOptions(withDirectories(program.command('plan')))
     .description('show what apply would change')
     .option('--exit-code', 'end with status 4 if there is something to do')
-    .action(async (directories: string[], options: Options, command: Command) => {
+    .action(async (directories: string[], options: Options) => {
       const change = await directoryChange(directories, options);
-      const planned = await fetchPlan(terminal, context.connect(command), change);
+      const planned = await fetchPlan(terminal, context.connect(), change);
       const { refusals, hasChanges } = planned.plan;
       if (options.output === 'text') printPlan(terminal, planned, options);
       else await printData(terminal, options.output, planned.plan);

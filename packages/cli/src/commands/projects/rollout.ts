@@ -27,8 +27,8 @@ export function addRollout(program: Command, context: Context): void {
     .argument('[project]', 'name of a project', parseProject)
     .option('-l, --full', 'show each unit, also of a large rollout')
     .addOption(dataOption())
-    .action(async (project: string | undefined, options: ShowOptions, command: Command) => {
-      const client = context.connect(command);
+    .action(async (project: string | undefined, options: ShowOptions) => {
+      const client = context.connect();
       if (project === undefined) await showProjects(context, client, options);
       else await showRollout(terminal, client, project, options);
       assertCurrent(context, client);
@@ -38,8 +38,8 @@ export function addRollout(program: Command, context: Context): void {
     .description('list the revisions of a project')
     .argument('<project>', 'name of a project', parseProject)
     .addOption(dataOption())
-    .action(async (project: string, { output }: DataOptions, command: Command) => {
-      const client = context.connect(command);
+    .action(async (project: string, { output }: DataOptions) => {
+      const client = context.connect();
       const body = await client.revisions(project).catch(explainOldVersion);
       if (output === 'text') terminal.print(historyLines(body, styleOf(terminal)).join('\n'));
       else await printData(terminal, output, body.revisions);
@@ -49,11 +49,10 @@ export function addRollout(program: Command, context: Context): void {
     .description('bring back the units of an earlier revision')
     .argument('<project>', 'name of a project', parseProject)
     .argument('[revision]', 'default: the last completed one before the present', parseRevision)
-    .action((project: string, revision: number | undefined, _: unknown, command: Command) => {
-      const options = command.optsWithGlobals<ApplyOptions>();
+    .action((project: string, revision: number | undefined, options: ApplyOptions) => {
       const request = { undo: revision ?? 0, ...requestFlags(options) };
       const change = { project, request, locator: withoutFiles };
-      return applyProject(context, context.connect(command), change, options);
+      return applyProject(context, context.connect(), change, options);
     });
 }
 

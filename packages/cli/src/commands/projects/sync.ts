@@ -27,7 +27,7 @@ export function addSync(program: Command, context: Context): void {
     if (url === '') throw new UsageError('the URL is empty: name a repository');
     // Other verbs start faster without the modules that run git.
     const { syncProject } = await import('../../sync/sync-project.ts');
-    await syncProject(context, context.connect(command), {
+    await syncProject(context, context.connect(), {
       ...command.optsWithGlobals<SyncOptions>(),
       url,
     });

@@ -11,9 +11,9 @@ export function addCat(program: Command, { connect, terminal }: Context): void {
     .description('print the unit file that the cluster has')
     .argument('<unit>', 'name of a unit')
     .addOption(dataOption())
-    .action(async (argument: string, { output }: DataOptions, command: Command) => {
+    .action(async (argument: string, { output }: DataOptions) => {
       const name = unitNameOf(argument);
-      const unit = await connect(command).unit(name);
+      const unit = await connect().unit(name);
       if (unit === null) throw new OperationError(`Unit ${name} not found`);
       if (unit.file === null) {
         throw new OperationError(`the content of unit ${name} is missing in the store`);

@@ -29,37 +29,31 @@ export function addDestroy(program: Command, context: Context): void {
       parseProject,
     )
     .addOption(yesOption())
-    .action((args: string[], own: Options, command: Command) => {
-      const options = { ...command.optsWithGlobals(), ...own };
+    .action((args: string[], options: Options) => {
       if (options.project !== undefined) {
         if (args.length > 0) throw new UsageError('name either units or --project, not both');
-        return destroyProject(context, command, options.project, options);
+        return destroyProject(context, options.project, options);
       }
-      if (args.length > 0) return destroyUnits(context, command, { args, options });
+      if (args.length > 0) return destroyUnits(context, args, options);
       throw new UsageError("missing required argument 'unit'");
     });
 }
 
-function destroyProject(
-  context: Context,
-  command: Command,
-  project: string,
-  options: Options,
-): Promise<void> {
+function destroyProject(context: Context, project: string, options: Options): Promise<void> {
   const { output } = options;
   if (output === 'name') throw new UsageError('with --project, -o must be text, json or yaml');
   const limitMs = waitLimitMs(options);
   const limit = limitMs === null ? {} : { timeout: limitMs / 1000 };
   const change = { project, request: { destroy: true }, locator: withoutFiles };
-  return applyProject(context, context.connect(command), change, { ...options, ...limit, output });
+  return applyProject(context, context.connect(), change, { ...options, ...limit, output });
 }
 
 async function destroyUnits(
   context: Context,
-  command: Command,
-  { args, options }: { readonly args: readonly string[]; readonly options: BlockOptions },
+  args: readonly string[],
+  options: BlockOptions,
 ): Promise<void> {
-  const client = context.connect(command);
+  const client = context.connect();
   const reporter = await openReporter(context, options);
   const { units, problems } = await chooseUnits(client, args, { context, reporter });
   const { revision, units: results } =

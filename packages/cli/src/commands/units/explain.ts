@@ -23,8 +23,8 @@ export function addExplain(program: Command, context: Context): void {
     .argument('<unit...>', 'names or patterns of units')
     .option('-l, --full', 'show a line for each machine, with its whole id')
     .addOption(dataOption())
-    .action(async (args: string[], options: Options, command: Command) => {
-      const client = context.connect(command);
+    .action(async (args: string[], options: Options) => {
+      const client = context.connect();
       const { found, problems } = await explainAll(client, args);
       await print(context, client, found, options);
       for (const problem of problems) context.terminal.printError(problem);

@@ -37,16 +37,17 @@ export function addJournal(program: Command, context: Context): void {
       '--machine <machine>',
       `ask this machine, even if another one has the unit: ${machineWords}`,
     )
-    .action((argument: string, options: Options, command: Command) =>
-      showJournal(context, context.connect(command), { unit: unitNameOf(argument), options }),
+    .action((argument: string, options: Options) =>
+      showJournal(context, unitNameOf(argument), options),
     );
 }
 
 async function showJournal(
-  { terminal, programName }: Context,
-  client: ApiClient,
-  { unit, options }: { readonly unit: string; readonly options: Options },
+  { terminal, programName, connect }: Context,
+  unit: string,
+  options: Options,
 ): Promise<void> {
+  const client = connect();
   const { machine, lines, ...texts } = options;
   const query: JournalOptions = {
     ...texts,

@@ -22,7 +22,7 @@ export function addListUnitFiles(program: Command, context: Context): void {
   )
     .description('list all stored units with their desired state')
     .argument('[unit...]', 'only units with these names or patterns')
-    .action(async (args: string[], options: ListOptions & FilterOptions, command: Command) => {
+    .action(async (args: string[], options: ListOptions & FilterOptions) => {
       const isFleetctl = context.programName === 'fleetctl';
       const defaultColumns = columnsFor(() => '', { ...options, isFleetctl });
       const shown = chooseColumns(defaultColumns, options, context.programName);
@@ -32,7 +32,7 @@ export function addListUnitFiles(program: Command, context: Context): void {
         );
       }
       const states = statesOf(options, desiredStates);
-      const client = context.connect(command);
+      const client = context.connect();
       const showsMachines = shown.some((name) => name === 'target' || name === 'tmachine');
       const [units, machines] = await Promise.all([
         client.units(),

@@ -1,4 +1,3 @@
-import type { ApiClient } from '@muster/client';
 import type { Command } from 'commander';
 import { assertCurrent } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';
@@ -22,40 +21,26 @@ export function addListUnits(program: Command, context: Context): void {
     .option('-a, --all', 'include units that should be loaded or launched and have no state yet')
     .option('-g, --group', 'count the instances of each template in one line')
     .option('-w, --watch', 'keep showing changes, until Ctrl-C')
-    .action((args: string[], options: Options, command: Command) => {
+    .action((args: string[], options: Options) => {
       const request = { args, options };
-      if (options.group === true)
-        return show(new GroupList(context, request), { context, options, command });
-      return show(new UnitList(context, request), { context, options, command });
+      if (options.group === true) return show(new GroupList(context, request), context, options);
+      return show(new UnitList(context, request), context, options);
     });
 }
 
-async function show<T>(
-  list: ListOfStates<T>,
-  {
-    context,
-    options,
-    command,
-  }: { readonly context: Context; readonly options: Options; readonly command: Command },
-): Promise<void> {
-  const client = context.connect(command);
-  if (options.watch === true) return watch(list, { context, options, client });
+async function show<T>(list: ListOfStates<T>, context: Context, options: Options): Promise<void> {
+  const client = context.connect();
+  if (options.watch === true) return watch(list, context, options);
   const [states, others] = await Promise.all([client.statesAfter(0), list.others(client)]);
   const { columns, items } = list.select(states, others);
   await printList(context, columns, options, items);
   assertCurrent(context, client);
 }
 
-async function watch<T>(
-  list: ListOfStates<T>,
-  {
-    context,
-    options,
-    client,
-  }: { readonly context: Context; readonly options: Options; readonly client: ApiClient },
-): Promise<void> {
+async function watch<T>(list: ListOfStates<T>, context: Context, options: Options): Promise<void> {
   // Loaded on demand, because few users need it.
   const { watchList } = await import('../../lists/watch-list.ts');
+  const client = context.connect();
   const following = { ...client, ...client.followLists() };
   await watchList(context, {
     options,

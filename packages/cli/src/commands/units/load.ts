@@ -9,12 +9,7 @@ export function addLoad(program: Command, context: Context): void {
     .description('give units to machines without starting them')
     .argument('<unit...>', 'unit files, directories of them, or names of units')
     .option('--replace', 'replace a different file of the same name in the cluster')
-    .action((args: string[], options: LaunchOptions, command: Command) =>
-      launchUnits(context, command, {
-        verb: 'load',
-        args,
-        desiredState: 'loaded',
-        options: { ...command.optsWithGlobals(), ...options },
-      }),
+    .action((args: string[], options: LaunchOptions) =>
+      launchUnits(context, { verb: 'load', args, desiredState: 'loaded', options }),
     );
 }

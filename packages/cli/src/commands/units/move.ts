@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { OperationError } from '../../args/errors.ts';
 import { explainOldVersion } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';
-import { findMachine, machineWords } from '../../connection/find-machine.ts';
+import { findMachine, machineWords, readHostnames } from '../../connection/find-machine.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
@@ -29,21 +29,19 @@ export function addMove(program: Command, context: Context): void {
     .option('--no-block', 'do not wait for the move')
     .addOption(yesOption())
     .addOption(dataOption())
-    .action((unit: string, machine: string, options: Options, command: Command) =>
-      move(context, command, { ...command.optsWithGlobals(), ...options, unit, machine }),
+    .action((unit: string, machine: string, options: Options) =>
+      move(context, { ...options, unit, machine }),
     );
 }
 
 async function move(
   context: Context,
-  command: Command,
   request: Options & { readonly unit: string; readonly machine: string },
 ): Promise<void> {
   const { connect, terminal } = context;
-  const client = connect(command);
+  const client = connect();
   const machine = await findMachine(client, request.machine);
-  const hostnames = new Map((await client.machines()).map(({ id, hostname }) => [id, hostname]));
-  const nameOf = (id: string): string => hostnames.get(id) ?? id;
+  const nameOf = await readHostnames(client);
   const name = unitNameOf(request.unit);
   const begun = await client.moveUnit(name, machine).catch(async (error: unknown) => {
     if (!(error instanceof ApiError) || error.code !== 'leaves-data')

@@ -18,17 +18,17 @@ export function addRestart(program: Command, context: Context): void {
     .description('restart units on their machines')
     .argument('<unit...>', 'names or patterns of units')
     .option('--rolling', 'one after the other, as far as MaxUnavailable= allows')
-    .action(async (args: string[], options: RestartOptions, command: Command) => {
+    .action(async (args: string[], options: RestartOptions) => {
       const { machine, rolling = false } = options;
       if (rolling && machine !== undefined) {
         throw new UsageError('--rolling and --machine exclude each other');
       }
       const machines =
-        machine === undefined ? null : await findMachines(context.connect(command), machine);
-      await changeUnits(context, command, {
+        machine === undefined ? null : await findMachines(context.connect(), machine);
+      await changeUnits(context, {
         verb: 'restart',
         args,
-        options: { ...command.optsWithGlobals(), ...options },
+        options,
         choose: (unit, isMatched) =>
           machines === null ? everywhere(unit, rolling) : onMachines(unit, machines, isMatched),
         until: 'launched',

@@ -1,5 +1,4 @@
 import path from 'node:path';
-import type { ApiClient } from '@muster/client';
 import { parseUnitName } from '@muster/core';
 import type { Command } from 'commander';
 import { parseCount } from '../../args/number-values.ts';
@@ -32,23 +31,16 @@ export function addScale(program: Command, context: Context): void {
     .argument('<count>', 'the number of instances', parseCount)
     .addOption(yesOption())
     .option('--dry-run', 'only show which instances would be started where, and which destroyed')
-    .action((template: string, count: number, options: Options, command: Command) =>
-      scale(context, command, {
-        template,
-        count,
-        options: { ...command.optsWithGlobals(), ...options },
-      }),
+    .action((template: string, count: number, options: Options) =>
+      scale(context, template, count, options),
     );
 }
 
 async function scale(
   context: Context,
-  command: Command,
-  {
-    template,
-    count,
-    options,
-  }: { readonly template: string; readonly count: number; readonly options: Options },
+  template: string,
+  count: number,
+  options: Options,
 ): Promise<void> {
   const name = unitNameOf(template);
   if (!parseUnitName(name).isTemplate) {
@@ -57,8 +49,7 @@ async function scale(
       `"${template}" is no template; for instances of one, type: ${context.programName} scale ${typed} ${count}`,
     );
   }
-  const client = context.connect(command);
-  const plan = planScale(name, count, await client.units());
+  const plan = planScale(name, count, await context.connect().units());
   // The paths lead to the template's directory, where the instances find the template.
   const args = plan.start.map((instance) => path.join(path.dirname(template), instance));
   if (args.length + plan.destroy.length === 0) {
@@ -67,26 +58,24 @@ async function scale(
   }
   if (options.dryRun === true) {
     const { destroy } = plan;
-    return planUnits(context, command, { args, destroy, desiredState: 'launched', options });
+    return planUnits(context, { args, destroy, desiredState: 'launched', options });
   }
   if (plan.destroy.length > 0) {
     const what = plan.destroy.length === 1 ? 'it' : `these ${plan.destroy.length} units`;
     for (const each of plan.destroy) context.terminal.printError(`Unit ${each} is one too many`);
     await confirm(context.terminal, options, `Destroy ${what}?`);
   }
-  await carryOut(context, client, { plan, args, options });
+  await carryOut(context, plan, args, options);
 }
 
 /** Sends both requests before it waits: a new instance may need the resources of an old one. */
 async function carryOut(
   context: Context,
-  client: ApiClient,
-  {
-    plan,
-    args,
-    options,
-  }: { readonly plan: ScalePlan; readonly args: readonly string[]; readonly options: Options },
+  plan: ScalePlan,
+  args: readonly string[],
+  options: Options,
 ): Promise<void> {
+  const client = context.connect();
   const output = { terminal: context.terminal, reporter: await openReporter(context, options) };
   const limitMs = waitLimitMs(options);
   const started =

@@ -16,13 +16,9 @@ export function addStart(program: Command, context: Context): void {
     .option('--replace', 'replace a different file of the same name in the cluster')
     .option('--rolling', 'with --replace: restart running instances one after the other')
     .option('--dry-run', 'only show where the units would go')
-    .action((args: string[], options: LaunchOptions & DryRun, command: Command) => {
+    .action((args: string[], options: LaunchOptions & DryRun) => {
       const plan = { args, desiredState: 'launched' } as const;
-      if (options.dryRun === true) return planUnits(context, command, { ...plan, options });
-      return launchUnits(context, command, {
-        ...plan,
-        verb: 'start',
-        options: { ...command.optsWithGlobals(), ...options },
-      });
+      if (options.dryRun === true) return planUnits(context, { ...plan, options });
+      return launchUnits(context, { ...plan, verb: 'start', options });
     });
 }

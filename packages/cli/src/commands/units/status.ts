@@ -38,8 +38,8 @@ export function addStatus(program: Command, context: Context): void {
       `ask this machine, even if another one has the unit: ${machineWords}`,
     )
     .addOption(dataOption())
-    .action((args: string[], options: Options, command: Command) => {
-      const client = context.connect(command);
+    .action((args: string[], options: Options) => {
+      const client = context.connect();
       if (args.length === 0) return showCluster(context, client, options);
       return showUnits(context, client, { args, options });
     });

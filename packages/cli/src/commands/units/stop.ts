@@ -11,11 +11,11 @@ export function addStop(program: Command, context: Context): void {
   withBlockOptions(program.command('stop'))
     .description('stop units; they stay loaded on their machines')
     .argument('<unit...>', 'names or patterns of units')
-    .action(async (args: string[], options: BlockOptions, command: Command) => {
-      await changeUnits(context, command, {
+    .action(async (args: string[], options: BlockOptions) => {
+      await changeUnits(context, {
         verb: 'stop',
         args,
-        options: { ...command.optsWithGlobals(), ...options },
+        options,
         choose: (unit) => choose(unit, context.programName),
         until: 'loaded',
       });

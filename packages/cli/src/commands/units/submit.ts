@@ -16,9 +16,9 @@ export function addSubmit(program: Command, context: Context): void {
     .argument('<unit...>', 'unit files, or directories of them')
     .option('--replace', 'replace a different file of the same name in the cluster')
     .option('--rolling', 'with --replace: restart running instances one after the other')
-    .action(async (args: string[], options: Options, command: Command) => {
+    .action(async (args: string[], options: Options) => {
       const reporter = await openReporter(context, options);
-      const { results } = await submitUnits(context, context.connect(command), {
+      const { results } = await submitUnits(context, context.connect(), {
         args,
         replace: options.replace === true,
         rolling: options.rolling === true,

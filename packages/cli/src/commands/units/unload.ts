@@ -8,11 +8,11 @@ export function addUnload(program: Command, context: Context): void {
   withBlockOptions(program.command('unload'))
     .description('stop units and take them off their machines')
     .argument('<unit...>', 'names or patterns of units')
-    .action(async (args: string[], options: BlockOptions, command: Command) => {
-      await changeUnits(context, command, {
+    .action(async (args: string[], options: BlockOptions) => {
+      await changeUnits(context, {
         verb: 'unload',
         args,
-        options: { ...command.optsWithGlobals(), ...options },
+        options,
         choose: () => ({ type: 'request', change: { desiredState: 'inactive' } }),
         until: 'inactive',
       });
