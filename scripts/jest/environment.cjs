@@ -41,10 +41,10 @@ module.exports = class PlainEnvironment {
     }
     // Node's own functions return these types, so `instanceof` needs Node's constructors.
     Object.assign(global, { global, ArrayBuffer, Uint8Array });
+    global.requireOnce = require;
     // Node 20 adds these two symbols only to its own context.
     global.Symbol.dispose ??= Symbol.dispose;
     global.Symbol.asyncDispose ??= Symbol.asyncDispose;
-    global.Error.stackTraceLimit = 100;
     installCommonGlobals(global, projectConfig.globals, 'off');
     this.global = global;
     this.context = global;

@@ -1,10 +1,12 @@
 const { jest } = require('../../package.json');
 
-/** `npm run test:fast` runs the test files that need no build, no etcd and no lab. */
+/** `npm run test:fast` runs each NAME.test.ts, and no NAME.KIND.test.ts. */
 module.exports = {
   ...jest,
   rootDir: '../..',
-  testMatch: [...jest.testMatch, '!**/*.{int,lab,process,sim}.test.ts'],
+  testMatch: [...jest.testMatch, '!**/*.*.test.ts'],
+  // Many of these tests import etcd3, but none connects with it.
+  transform: { ...jest.transform, '/node_modules/etcd3/': '<rootDir>/scripts/jest/load-once.cjs' },
   runner: 'jest-runner',
   maxWorkers: 2,
 };

@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { Agent } from 'node:https';
 import { connect, createSecureContext } from 'node:tls';
 import { createKey } from '@muster/trust';
 import type { ClientTls } from '../../client/src/target.ts';
@@ -78,15 +79,17 @@ function fillIn(line: string): { method: string; path: string } {
 /** Sends every request, and returns those that are not forbidden. @param way - a socket, or TLS */
 async function allowed(way: string | ClientTls, { url } = cluster.first): Promise<string[]> {
   const tls = typeof way === 'string' ? {} : { secureContext: createSecureContext(way) };
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   const found: string[] = [];
   for (const line of requests) {
     const { method, path } = fillIn(line);
     const status =
       typeof way === 'string'
         ? (await requestAt(way, method, path, { cutStreams: true })).status
-        : await statusAt(`${url}${path}`, { method, ...tls });
+        : await statusAt(`${url}${path}`, { method, agent, ...tls });
     if (status !== 403) found.push(line);
   }
+  agent.destroy();
   return found;
 }
 

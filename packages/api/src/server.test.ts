@@ -6,8 +6,9 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { Clock, Inspector } from '@muster/core';
+import type { Inspector } from '@muster/core';
 import type { WaitLine } from '@muster/protocol';
+import { realClock } from '../../registry/src/store/real-clock.ts';
 import { PlacedCluster } from '../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../scheduler/src/explain/explainer.ts';
 import { createForwarder } from './http/forwarder.ts';
@@ -18,20 +19,7 @@ const here = 'a'.repeat(32);
 const there = 'b'.repeat(32);
 const simple = '[Service]\nExecStart=/bin/sleep 1\n';
 
-const clock: Clock = {
-  now: () => Date.now(),
-  monotonic: () => performance.now(),
-  sleep: (ms, signal) =>
-    new Promise((resolve) => {
-      if (signal.aborted) return resolve();
-      const done = (): void => {
-        clearTimeout(timer);
-        resolve();
-      };
-      const timer = setTimeout(done, ms);
-      signal.addEventListener('abort', done, { once: true });
-    }),
-};
+const clock = realClock();
 const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
 function inspectorOf(machine: string): Inspector {

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { isRenewalDue } from '@muster/trust';
 import { TrustedCluster } from '../../api/src/testing/trusted-cluster.ts';
@@ -8,15 +8,12 @@ import type { Ended } from './testing/cli-cluster.ts';
 
 const dayMs = 24 * 3600_000;
 const workerId = 'b'.repeat(32);
-let home: string;
 let cli: CliCluster;
 let cluster: TrustedCluster;
 let other: TrustedCluster;
 
-beforeAll(() => void (home = CliCluster.build()));
-afterAll(() => rmSync(home, { recursive: true }));
 beforeEach(async () => {
-  cli = await CliCluster.open(home);
+  cli = await CliCluster.open();
   cluster = await TrustedCluster.open();
   other = await TrustedCluster.open();
 });

@@ -1,4 +1,4 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import {
   chmodSync,
   copyFileSync,
@@ -11,9 +11,10 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { builtPrograms } from './testing/built-programs.ts';
 
 const dist = mkdtempSync(path.join(tmpdir(), 'muster-bundle-'));
-const built = path.join(dist, 'musterctl.cjs');
+const built = path.join(builtPrograms(), 'musterctl.cjs');
 const program = path.join(dist, 'copy.cjs');
 const cache = `${program}.cache`;
 const probe = path.join(dist, 'probe.cjs');
@@ -30,17 +31,7 @@ vm.Script = class extends vm.Script {
 };
 process.on('exit', () => require('node:fs').writeSync(3, JSON.stringify(seen)));`;
 
-beforeAll(() => {
-  const cwd = path.join(__dirname, '../../..');
-  execFileSync(
-    process.execPath,
-    ['scripts/build/bundle.mjs', '--out', dist, '--version', '1.2.3'],
-    {
-      cwd,
-    },
-  );
-  writeFileSync(probe, probeText);
-}, 60_000);
+beforeAll(() => writeFileSync(probe, probeText));
 beforeEach(() => {
   rmSync(cache, { force: true });
   copyFileSync(built, program);

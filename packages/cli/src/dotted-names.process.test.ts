@@ -2,8 +2,7 @@ import { rmSync } from 'node:fs';
 import { CliCluster, simple } from './testing/cli-cluster.ts';
 
 test('app.container means app.container.service as long as there is one', async () => {
-  const home = CliCluster.build();
-  const cli = await CliCluster.open(home);
+  const cli = await CliCluster.open();
   try {
     for (const name of ['app.service', 'app.container.service']) cli.unitFile(name, simple);
     expect((await cli.musterctl('start', 'app', 'app.container')).out).toContain(
@@ -16,6 +15,5 @@ test('app.container means app.container.service as long as there is one', async 
     expect((await cli.musterctl('cat', 'app.container')).out).toBe(simple);
   } finally {
     await cli.close();
-    rmSync(home, { recursive: true });
   }
 });

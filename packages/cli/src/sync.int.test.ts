@@ -1,12 +1,11 @@
 // needs: git sshd
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { until } from '../../registry/src/testing/fixture.ts';
 import { CliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';
 
-let home: string;
 let cli: CliCluster;
 let env: Record<string, string>;
 
@@ -41,12 +40,8 @@ const revision = (): unknown =>
   JSON.parse(cli.cluster.store.value('/muster/project/shop') ?? '{}').revision;
 const failure = (text: string): object => ({ status: 1, err: expect.stringContaining(text) });
 
-beforeAll(() => {
-  home = CliCluster.build();
-});
-afterAll(() => rmSync(home, { recursive: true }));
 beforeEach(async () => {
-  cli = await CliCluster.open(home);
+  cli = await CliCluster.open();
   env = { MUSTER_ENDPOINT: cli.socket, CACHE_DIRECTORY: cli.dir, HOME: cli.dir };
   mkdirSync(at('repo'));
   git('init', '-b', 'main');

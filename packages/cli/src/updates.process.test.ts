@@ -1,16 +1,10 @@
-import { rmSync } from 'node:fs';
 import { until } from '../../registry/src/testing/fixture.ts';
 import { CliCluster, m1, m2 } from './testing/cli-cluster.ts';
 
-let home: string;
 let cli: CliCluster;
 const system = { version: '1', rebootNeed: 'yes', nextVersion: '2', etcdMembers: [] } as const;
-beforeAll(() => {
-  home = CliCluster.build();
-});
-afterAll(() => rmSync(home, { recursive: true }));
 beforeEach(async () => {
-  cli = await CliCluster.open(home);
+  cli = await CliCluster.open();
   cli.cluster.addMachine(m1, '10.0.0.1', { system });
   cli.cluster.store.put(
     '/muster/leader',

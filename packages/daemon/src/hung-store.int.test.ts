@@ -35,10 +35,8 @@ function suite(): void {
     etcd.signal('SIGSTOP');
     daemon.signal('SIGTERM');
     await daemon.says(({ msg }) => msg === 'stopping');
-    const began = performance.now();
+    await daemon.says(({ msg }) => msg.endsWith('musterd exits without a graceful stop'));
     expect(await daemon.exit()).toBe(0);
-    // Without the time limit for a stop, this took more than 12 s.
-    expect(performance.now() - began).toBeLessThan(9_000);
   });
 }
 

@@ -16,6 +16,10 @@ import { keysUnder, oneKey } from './store/store.ts';
 import { describeKeys } from './testing/fixture.ts';
 import type { StoreFixture } from './testing/fixture.ts';
 
+// Everything here is in memory, so waiting need not take real time.
+jest.useFakeTimers();
+jest.setTimerTickMode({ mode: 'nextAsync' });
+
 function makeFixture(): Promise<StoreFixture> {
   const store = new MemoryStore();
   const direct = store.connect('the test');

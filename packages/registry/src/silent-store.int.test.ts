@@ -18,15 +18,16 @@ test('without a majority of etcd the view shows the last content, and since when
   try {
     const { units, presence } = registry;
     await presence.register(facts('a'), { ttlSeconds: 8, leaseStore: new MemoryLeaseStore() });
+    const before = Date.now();
     await units.write([unitWrite('a.service')]);
     const view = await units.cluster();
     await until('the unit to be known', () => view.snapshot().units.has('a.service'));
     expect(view.silentSince()).toBeNull();
-    const before = Date.now();
     await Promise.all([etcd.kill(1), etcd.kill(2)]);
     const since = await until('the silence to be known', () => view.silentSince());
-    expect(since).toBeGreaterThan(before - 3000);
-    expect(since).toBeLessThan(before + 3000);
+    // This is the time of the last answer. A silence counts when it has lasted for 5 s.
+    expect(since).toBeGreaterThanOrEqual(before - 1);
+    expect(since + 5_000).toBeLessThanOrEqual(Date.now() + 1);
     expect(view.snapshot().units.has('a.service')).toBe(true);
     etcd.start(1);
     await until('the end of the silence to be known', () => view.silentSince() === null);

@@ -4,7 +4,8 @@ import { spawnSync } from 'node:child_process';
 import type { Systemd } from '@muster/core';
 import { openSystemd } from './manager/manager.ts';
 import { observe, service, sleeper } from './contract/systemd.contract.ts';
-import { eventually, memoryLog, realClock } from './testing/real-clock.ts';
+import { eventually, memoryLog } from './testing/fixture.ts';
+import { uptimeClock } from './testing/uptime-clock.ts';
 import { startUserManager, noUserManagerReason } from './testing/user-manager.ts';
 import type { UserManager } from './testing/user-manager.ts';
 
@@ -27,7 +28,7 @@ function suite(): void {
       busAddress,
       unitDirectory: manager.unitDirectory,
       guardDirectory: manager.scratch,
-      clock: realClock,
+      clock: uptimeClock,
       log: memoryLog(),
       observer: {
         call: (member) => (result) => count(`${member} ${result}`),

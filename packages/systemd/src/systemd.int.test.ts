@@ -7,7 +7,8 @@ import { describeLeaseContract } from './contract/lease.contract.ts';
 import { openSystemd } from './manager/manager.ts';
 import { describeSystemdContract } from './contract/systemd.contract.ts';
 import type { SystemdContract } from './contract/systemd.contract.ts';
-import { memoryLog, realClock } from './testing/real-clock.ts';
+import { memoryLog } from './testing/fixture.ts';
+import { uptimeClock } from './testing/uptime-clock.ts';
 import { startUserManager, noUserManagerReason } from './testing/user-manager.ts';
 import type { UserManager } from './testing/user-manager.ts';
 
@@ -18,7 +19,7 @@ function open(manager: UserManager): Systemd & { close(): Promise<void> } {
     busAddress: manager.busAddress,
     unitDirectory: manager.unitDirectory,
     guardDirectory: join(manager.scratch, 'muster'),
-    clock: realClock,
+    clock: uptimeClock,
     log: memoryLog(),
   });
 }
@@ -28,6 +29,7 @@ async function make(): Promise<SystemdContract> {
   const systemd = open(manager);
   return {
     systemd,
+    clock: uptimeClock,
     addHostUnit: async (name, kind) => {
       if (kind === 'mask') symlinkSync('/dev/null', join(manager.etcDirectory, name));
       else writeFileSync(join(manager.usrDirectory, name), '[Service]\nExecStart=/bin/true\n');

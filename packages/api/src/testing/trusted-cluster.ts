@@ -136,7 +136,9 @@ export function statusAt(url: string, options: RequestOptions): Promise<number> 
   return new Promise((resolve, reject) => {
     request(url, { agent: false, servername: anyMachineName, ...options }, (res) => {
       resolve(res.statusCode ?? 0);
-      res.destroy();
+      // A stream has no end. After any other response, an agent can use the connection again.
+      if (res.headers['content-length'] === undefined) res.destroy();
+      else res.resume();
     })
       .on('error', reject)
       .end();

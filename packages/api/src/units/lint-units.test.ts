@@ -59,10 +59,10 @@ test('a response without new content does not wait for systemd at all', async ()
 
 test('a file with very many blank lines does not keep the server busy', async () => {
   const client = createApiClient({ endpoint: `unix:${fixture.socketPath}` });
-  const file = `[Service]\nExecStart=/bin/true\n${'\n'.repeat(100_000)}Restart=no\n`;
-  const start = performance.now();
-  await client.writeUnits([{ name: 'b.service', file }]);
-  expect(performance.now() - start).toBeLessThan(4_000);
+  const file = `[Service]\nExecStart=/bin/true\n${'\n'.repeat(500_000)}Restart=no\n`;
+  // Quadratic work would take minutes.
+  const { units } = await client.writeUnits([{ name: 'b.service', file }]);
+  expect(units).toMatchObject([{ result: 'created' }]);
 });
 
 test('a missing companion unit is named in a warning', async () => {

@@ -244,10 +244,10 @@ describe('requests to the cluster', () => {
     const file = path.join(current().dir, 'silent.sock');
     silent.listen(file);
     await once(silent, 'listening');
-    const begun = performance.now();
     const { offer } = await programFor('musterctl', {});
-    expect(await offer(['--endpoint', `unix:${file}`, 'stop', ''])).toEqual(['-']);
-    expect(performance.now() - begun).toBeLessThan(10_000);
+    // The test would never end if the completion waited as long as the command may.
+    const options = ['--endpoint', `unix:${file}`, '--timeout', '86400'];
+    expect(await offer([...options, 'stop', ''])).toEqual(['-']);
     silent.close();
   });
 

@@ -1,14 +1,18 @@
 import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createApiServer, createForwarder } from '@muster/api';
 import type { ApiServer } from '@muster/api';
-import type { Clock, Inspector } from '@muster/core';
-import { buildSync } from 'esbuild';
+import type { Inspector } from '@muster/core';
+import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import type { ProgramName } from '../args/program-name.ts';
+import { builtPrograms } from './built-programs.ts';
+
+/** The build happens while the test file loads, where no time limit applies. */
+const programs = builtPrograms();
 
 export const m1 = `1234abcd${'1'.repeat(24)}`;
 export const m2 = `5678abcd${'2'.repeat(24)}`;
@@ -17,20 +21,7 @@ const mostOutput = 16 * 1024 ** 2;
 
 export const simple = '[Service]\nExecStart=/bin/sleep 1\n';
 
-export const clock: Clock = {
-  now: () => Date.now(),
-  monotonic: () => performance.now(),
-  sleep: (ms, signal) =>
-    new Promise((resolve) => {
-      if (signal.aborted) return resolve();
-      const done = (): void => {
-        clearTimeout(timer);
-        resolve();
-      };
-      const timer = setTimeout(done, ms);
-      signal.addEventListener('abort', done, { once: true });
-    }),
-};
+export const clock = realClock();
 const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 const inspectorOf = (actives: ReadonlyMap<string, string>): Inspector => ({
   status: async (unit) => `● ${unit}\n   Active: ${actives.get(unit) ?? 'active (running)'}\n`,
@@ -62,35 +53,15 @@ export class CliCluster {
   server: ApiServer;
   /** The text after `Active:` in the status of a unit; the default is `active (running)`. */
   readonly actives = new Map<string, string>();
-  readonly #bin: string;
 
-  private constructor(home: string) {
-    this.#bin = home;
-    this.dir = mkdtempSync(path.join(home, 'case-'));
+  private constructor() {
+    this.dir = mkdtempSync(path.join(tmpdir(), 'muster-cli-'));
     this.socket = `unix:${path.join(this.dir, 'muster.sock')}`;
     this.server = this.createServer(m1);
   }
 
-  /** Bundles the programs. @returns their directory, which the caller removes */
-  static build(): string {
-    const home = mkdtempSync(path.join(tmpdir(), 'muster-cli-'));
-    buildSync({
-      entryPoints: [path.join(__dirname, '../main.ts')],
-      outfile: path.join(home, 'musterctl.cjs'),
-      bundle: true,
-      platform: 'node',
-      target: 'node20',
-      format: 'cjs',
-      conditions: ['source'],
-      keepNames: true,
-      define: { MUSTER_VERSION: '"1.2.3"' },
-    });
-    symlinkSync('musterctl.cjs', path.join(home, 'fleetctl'));
-    return home;
-  }
-
-  static async open(home: string): Promise<CliCluster> {
-    const opened = new CliCluster(home);
+  static async open(): Promise<CliCluster> {
+    const opened = new CliCluster();
     const { cluster } = opened;
     cluster.behaviour = (_, file) => {
       if (file.includes('/bin/false')) return 'fails';
@@ -129,6 +100,7 @@ export class CliCluster {
   async close(): Promise<void> {
     await this.server.close();
     await this.cluster.close();
+    rmSync(this.dir, { recursive: true });
   }
 
   musterctl(...args: string[]): Promise<Ended> {
@@ -189,7 +161,7 @@ export class CliCluster {
   }
 
   program(name: ProgramName): string {
-    return path.join(this.#bin, name === 'musterctl' ? 'musterctl.cjs' : 'fleetctl');
+    return path.join(programs, name === 'musterctl' ? 'musterctl.cjs' : 'fleetctl');
   }
 
   /** Writes a file in the working directory. @returns its name */
@@ -201,19 +173,14 @@ export class CliCluster {
 }
 
 /**
- * Registers the hooks that build the programs, and open and close a cluster for each test.
+ * Registers the hooks that open and close a cluster for each test.
  * @returns a function that returns the cluster of the current test
  */
 export function useCliCluster(): () => CliCluster {
-  let home: string;
   let opened: CliCluster;
-  beforeAll(() => {
-    home = CliCluster.build();
-  });
   beforeEach(async () => {
-    opened = await CliCluster.open(home);
+    opened = await CliCluster.open();
   });
   afterEach(() => opened.close());
-  afterAll(() => rmSync(home, { recursive: true }));
   return () => opened;
 }

@@ -115,7 +115,7 @@ test('an escaped name matches itself and is a literal', () => {
   );
 });
 
-test('no pattern of 256 characters is slow', () => {
+test('no pattern of 256 characters makes the matching backtrack without end', () => {
   const hostile = fc.array(fc.constantFrom('*', 'a', '?', '[ab]', 'b'), { maxLength: 256 });
   fc.assert(
     fc.property(
@@ -124,9 +124,8 @@ test('no pattern of 256 characters is slow', () => {
         fc.string({ unit: 'binary' }),
       ),
       (pattern) => {
-        const started = performance.now();
-        globMatches(`${pattern}*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*c`, 'a'.repeat(256));
-        expect(performance.now() - started).toBeLessThan(500);
+        // Trying each way to spread the name over these 17 stars would never finish.
+        expect(globMatches(`${pattern}${'*a'.repeat(16)}*c`, 'a'.repeat(256))).toBe(false);
       },
     ),
   );

@@ -35,6 +35,7 @@ test('the clock never goes back, and keeps counting the time in suspend', () => 
 
 describe('the real clock', () => {
   const clock = createClock();
+  afterEach(() => jest.useRealTimers());
 
   test('has the time since boot', () => {
     const before = Number.parseFloat(readFileSync('/proc/uptime', 'utf8')) * 1000;
@@ -55,9 +56,13 @@ describe('the real clock', () => {
 
   test('sleeps, and removes its listener afterwards', async () => {
     const { signal } = new AbortController();
-    const before = clock.monotonic();
-    await clock.sleep(30, signal);
-    expect(clock.monotonic() - before).toBeGreaterThanOrEqual(28);
+    const woke = jest.fn();
+    jest.useFakeTimers();
+    void clock.sleep(30, signal).then(woke);
+    await jest.advanceTimersByTimeAsync(29);
+    expect(woke).not.toHaveBeenCalled();
+    await jest.advanceTimersByTimeAsync(1);
+    expect(woke).toHaveBeenCalled();
     expect(getEventListeners(signal, 'abort')).toEqual([]);
   });
 

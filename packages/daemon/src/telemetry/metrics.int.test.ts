@@ -36,6 +36,7 @@ function suite(): void {
   let etcd: TestEtcd;
   let daemon: TestDaemon;
   let start: Page;
+  const loadedAt = Date.now();
 
   beforeAll(async () => {
     [manager, etcd] = await Promise.all([startUserManager(), startEtcd()]);
@@ -93,7 +94,9 @@ function suite(): void {
     expect(of(start, 'registry_requests_total{operation="lease-grant",result="ok"}')).toBe(2);
     expect(start.get('process_resident_memory_bytes')).toBeGreaterThan(20_000_000);
     const startedAt = (start.get('process_start_time_seconds') ?? 0) * 1000;
-    expect(Math.abs(Date.now() - startedAt)).toBeLessThan(60_000);
+    // The metric may be rounded to whole seconds.
+    expect(startedAt).toBeGreaterThan(loadedAt - 1_000);
+    expect(startedAt).toBeLessThan(Date.now() + 1_000);
   });
 
   test('a launched unit is counted from the request to its job', async () => {

@@ -214,14 +214,14 @@ export function describePresenceContract(name: string, make: () => Promise<Store
     };
 
     test('one of two candidates leads, and when it resigns, the other one leads at once', async () => {
-      const first = await won(a.campaign({ machine: 'a', apiUrl: null }).lead(stop()));
-      const waiting = b.campaign({ machine: 'b', apiUrl: 'http://b:1' }).lead(stop());
+      // The test would never end if it had to wait for such a lease to expire.
+      const ttlSeconds = 86_400;
+      const first = await won(a.campaign({ machine: 'a', apiUrl: null, ttlSeconds }).lead(stop()));
+      const waiting = b.campaign({ machine: 'b', apiUrl: 'http://b:1', ttlSeconds }).lead(stop());
       const view = await b.units.cluster();
       await until('a to lead', () => view.snapshot().leader?.machine === 'a');
-      const began = Date.now();
       await first.resign();
       const second = await won(waiting);
-      expect(Date.now() - began).toBeLessThan(2000);
       expect(first.signal.aborted).toBe(true);
       expect(second.signal.aborted).toBe(false);
       expect(second.fence).toBeGreaterThan(first.fence);

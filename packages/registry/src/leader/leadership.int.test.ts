@@ -1,7 +1,9 @@
 // needs: etcd
 import type { Clock } from '@muster/core';
+import { EtcdStore } from '../etcd/etcd-store.ts';
 import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
+import { oneKey } from '../store/store.ts';
 import { openRegistry } from '../registry.ts';
 import type { Registry } from '../registry.ts';
 import { startEtcd } from '../testing/etcd.ts';
@@ -41,6 +43,18 @@ function registry(machineId: string, endpoint: string, clock: Clock = realClock(
   return opened;
 }
 
+async function leaderTtlSeconds(): Promise<number | undefined> {
+  const store = new EtcdStore({ endpoints: [etcd.endpoint] });
+  try {
+    const { gets } = await store.txn({
+      success: [{ type: 'get', range: oneKey('/muster/leader') }],
+    });
+    return (await store.leaseLeft(gets[0]?.keys[0]?.lease ?? '0'))?.grantedSeconds;
+  } finally {
+    await store.close();
+  }
+}
+
 const forEver = (): AbortSignal => new AbortController().signal;
 
 test('a leader that stalls is replaced and cannot commit when it continues', async () => {
@@ -70,13 +84,13 @@ test('a leader that is cut off knows it before another one leads', async () => {
   if (first === null) throw new Error('leadership was not won');
   let endedAt = Number.POSITIVE_INFINITY;
   first.signal.addEventListener('abort', () => (endedAt = performance.now()));
-  const cutAt = performance.now();
+  // The other candidate has to wait for no more than this lease.
+  expect(await leaderTtlSeconds()).toBe(3);
   proxy.block(true);
   const second = await b.campaign({ machine: 'b', apiUrl: null }).lead(forEver());
   const wonAt = performance.now();
   expect(second).not.toBeNull();
   expect(endedAt).toBeLessThan(wonAt);
-  expect(wonAt - cutAt).toBeLessThan(8000);
 }, 30_000);
 
 test('five campaigns through a flapping connection never lead together', async () => {

@@ -151,6 +151,9 @@ function launch(directory: string, url: string, more: Readonly<Record<string, st
     'listen-peer-urls': peer,
     'initial-advertise-peer-urls': peer,
     'initial-cluster': `test=${peer}`,
+    // A single member elects itself only after this timeout, which is 1 s by default.
+    'election-timeout': '100',
+    'heartbeat-interval': '20',
     logger: 'zap',
     'log-level': 'warn',
     ...more,
@@ -181,21 +184,20 @@ export async function untilReady(
 ): Promise<void> {
   const [cert, key] = await Promise.all([tls?.cert, tls?.key].map(readIfNamed));
   const pem = cert === undefined || key === undefined ? {} : { tls: { ca: cert, cert, key } };
-  const store = new EtcdStore({ endpoints: [endpoint], ...pem });
   const until = Date.now() + readyMs;
   let problem: unknown = null;
-  try {
-    while (Date.now() < until && child.exitCode === null) {
-      try {
-        await store.txn({ success: [{ type: 'get', range: { key: '/ready', end: null } }] });
-        return;
-      } catch (error) {
-        problem = error;
-        await new Promise((resolve) => setTimeout(resolve, 50));
-      }
+  while (Date.now() < until && child.exitCode === null) {
+    // A client whose connection was refused would pause for a second, so each attempt has its own.
+    const store = new EtcdStore({ endpoints: [endpoint], ...pem });
+    try {
+      await store.txn({ success: [{ type: 'get', range: { key: '/ready', end: null } }] });
+      return;
+    } catch (error) {
+      problem = error;
+    } finally {
+      await store.close();
     }
-  } finally {
-    await store.close();
+    await new Promise((resolve) => setTimeout(resolve, 50));
   }
   throw new Error(`etcd did not get ready: ${String(problem)}\n${output()}`);
 }

@@ -1,5 +1,5 @@
 import type { Systemd } from '@muster/core';
-import { eventually } from '../testing/real-clock.ts';
+import { eventually } from '../testing/fixture.ts';
 import { observe, service, sleeper } from './systemd.contract.ts';
 import type { SystemdContract } from './systemd.contract.ts';
 

@@ -1,7 +1,6 @@
 import type { Systemd } from '@muster/core';
 import { observe, service, sha1 } from './systemd.contract.ts';
 import type { SystemdContract } from './systemd.contract.ts';
-import { realClock } from '../testing/real-clock.ts';
 
 const fleet = '[X-Fleet]\nOnPartition=stop\n';
 const bound = `${service('ExecStart=/bin/sleep infinity')}${fleet}`;
@@ -29,7 +28,7 @@ export function describeLeaseContract(name: string, make: () => Promise<SystemdC
 
     /** Sets the deadlines, counted from now. */
     const hold = (stopMs: number, killMs = stopMs): Promise<void> => {
-      const now = realClock.monotonic();
+      const now = contract.clock.monotonic();
       return systemd.extendLease({ stopAt: now + stopMs, killAt: now + killMs });
     };
     /** Lets the lease end and checks that this unit ends with it. */
@@ -63,7 +62,7 @@ export function describeLeaseContract(name: string, make: () => Promise<SystemdC
       expect(await startBound('held.service')).toBe('done');
       const pid = await pidOf('held.service');
       for (let i = 0; i < 12; i += 1) {
-        await realClock.sleep(100, new AbortController().signal);
+        await contract.clock.sleep(100, new AbortController().signal);
         await hold(1_000, minuteMs);
       }
       expect(await pidOf('held.service')).toBe(pid);
@@ -77,7 +76,7 @@ export function describeLeaseContract(name: string, make: () => Promise<SystemdC
       await hold(minuteMs);
       expect(await startBound('limited.service')).toBe('done');
       const other = await contract.reopen();
-      const now = realClock.monotonic();
+      const now = contract.clock.monotonic();
       await other.systemd.shortenLease({ stopAt: now, killAt: now + minuteMs });
       await other.systemd.shortenLease({ stopAt: now + minuteMs, killAt: now + minuteMs });
       await other.close();

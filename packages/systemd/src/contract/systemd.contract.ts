@@ -1,10 +1,12 @@
 import { createHash } from 'node:crypto';
-import type { JobEnd, LoadedUnit, Systemd, UnitRun } from '@muster/core';
-import { eventually } from '../testing/real-clock.ts';
+import type { Clock, JobEnd, LoadedUnit, Systemd, UnitRun } from '@muster/core';
+import { eventually } from '../testing/fixture.ts';
 
 /** The systemd under test, and what a test can do to it. It is made once for the suite. */
 export interface SystemdContract {
   readonly systemd: Systemd;
+  /** The clock to which the deadlines of the lease refer. */
+  readonly clock: Clock;
   /** Gives the host a unit with this name, outside of muster's directory. */
   addHostUnit(name: string, kind: 'fragment' | 'mask'): Promise<void>;
   /** Changes one of muster's unit files by hand. */

@@ -6,12 +6,18 @@ import { describeJobContract } from '../contract/job.contract.ts';
 import { describeLeaseContract } from '../contract/lease.contract.ts';
 import { describeSystemdContract, sha1, sleeper } from '../contract/systemd.contract.ts';
 import type { SystemdContract } from '../contract/systemd.contract.ts';
-import { realClock } from '../testing/real-clock.ts';
+import { realClock } from '../../../registry/src/store/real-clock.ts';
+
+// Everything here is in memory, so waiting need not take real time.
+jest.useFakeTimers();
+jest.setTimerTickMode({ mode: 'nextAsync' });
+const clock = realClock();
 
 async function make(): Promise<SystemdContract> {
-  const systemd = new FakeSystemd(realClock);
+  const systemd = new FakeSystemd(clock);
   return {
     systemd,
+    clock,
     addHostUnit: async (name, kind) => systemd.addHostUnit(name, kind),
     tamper: async (name) => systemd.tamper(name),
     crash: async (name) => systemd.crash(name),
@@ -27,7 +33,7 @@ describeLeaseContract('the lease with the fake systemd', make);
 
 describe('functions of the fake systemd for tests', () => {
   test('during an outage every call fails, and afterwards the new states are visible', async () => {
-    const systemd = new FakeSystemd(realClock);
+    const systemd = new FakeSystemd(clock);
     let changes = 0;
     systemd.onChange(() => {
       changes += 1;
@@ -45,7 +51,7 @@ describe('functions of the fake systemd for tests', () => {
   });
 
   test('a reboot removes units and files, but not those of the host', async () => {
-    const systemd = new FakeSystemd(realClock);
+    const systemd = new FakeSystemd(clock);
     systemd.addHostUnit('ssh.service', 'fragment');
     await systemd.writeFile('a.service', { hash: sha1(sleeper), text: sleeper });
     await systemd.startByHost('a.service');
@@ -55,7 +61,7 @@ describe('functions of the fake systemd for tests', () => {
   });
 
   test('a script overrides the unit file', async () => {
-    const systemd = new FakeSystemd(realClock);
+    const systemd = new FakeSystemd(clock);
     systemd.script('a.service', { isOneshot: true, exitCode: 3 });
     await systemd.writeFile('a.service', { hash: sha1(sleeper), text: sleeper });
     const ended = new Promise((resolve) => systemd.onJobEnd(resolve));

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { SystemdRefusedError } from '@muster/core';
 import { Message, sessionBus } from 'dbus-next';
 import type { MessageBus } from 'dbus-next';
-import { realClock } from '../testing/real-clock.ts';
+import { uptimeClock } from '../testing/uptime-clock.ts';
 import { noUserManagerReason, startUserManager } from '../testing/user-manager.ts';
 import type { UserManager } from '../testing/user-manager.ts';
 import { BusHostSystem } from './host-system.ts';
@@ -22,7 +22,7 @@ describeHere('fakes of update_engine and logind on a real message bus', () => {
     bus.on('error', ignore);
     host = new BusHostSystem({
       env: { DBUS_SYSTEM_BUS_ADDRESS: manager.busAddress },
-      clock: realClock,
+      clock: uptimeClock,
       log,
     });
   }, 30_000);

@@ -8,7 +8,7 @@ import {
   checkpoint,
 } from '../contract/checkpoint-store.contract.ts';
 import { FileCheckpointStore, checkpointFileName } from './checkpoint-store.ts';
-import { memoryLog } from '../testing/real-clock.ts';
+import { memoryLog } from '../testing/fixture.ts';
 
 let root: string;
 beforeEach(() => {

@@ -2,7 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { observe, service } from '../contract/systemd.contract.ts';
-import { memoryLog, realClock } from '../testing/real-clock.ts';
+import { memoryLog } from '../testing/fixture.ts';
+import { uptimeClock } from '../testing/uptime-clock.ts';
 import { noUserManagerReason, startUserManager } from '../testing/user-manager.ts';
 import type { UserManager } from '../testing/user-manager.ts';
 import { openSystemd } from './manager.ts';
@@ -24,7 +25,7 @@ function suite(): void {
       unitDirectory: manager.unitDirectory,
       guardDirectory: manager.scratch,
       // Time passes slowly, so that no wait reaches its limit on a busy computer.
-      clock: { ...realClock, monotonic: () => realClock.monotonic() / 100 },
+      clock: { ...uptimeClock, monotonic: () => uptimeClock.monotonic() / 100 },
       log: memoryLog(),
     });
     seen = observe(systemd);

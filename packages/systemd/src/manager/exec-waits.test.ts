@@ -1,6 +1,6 @@
 import type { JobEnd, LoadedUnit } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
-import { memoryLog } from '../testing/real-clock.ts';
+import { memoryLog } from '../testing/fixture.ts';
 import { ExecWaits } from './exec-waits.ts';
 import type { ExecWaitsOptions } from './exec-waits.ts';
 

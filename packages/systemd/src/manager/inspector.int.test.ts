@@ -1,7 +1,8 @@
 import { openInspector } from './inspector.ts';
 import { openSystemd } from './manager.ts';
 import { observe, sleeper } from '../contract/systemd.contract.ts';
-import { memoryLog, realClock } from '../testing/real-clock.ts';
+import { memoryLog } from '../testing/fixture.ts';
+import { uptimeClock } from '../testing/uptime-clock.ts';
 import { startUserManager, noUserManagerReason } from '../testing/user-manager.ts';
 
 const reason = noUserManagerReason();
@@ -16,7 +17,7 @@ function suite(): void {
       busAddress,
       unitDirectory,
       guardDirectory: manager.scratch,
-      clock: realClock,
+      clock: uptimeClock,
       log: memoryLog(),
     });
     try {

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import type { JournalQuery } from '@muster/core';
 import { openInspector, statusArgs } from './inspector.ts';
 import { journalArgs } from './journal.ts';
-import { eventually } from '../testing/real-clock.ts';
+import { eventually } from '../testing/fixture.ts';
 
 const query: JournalQuery = { lines: 10, follow: false, since: null, output: 'short' };
 const never = new AbortController().signal;

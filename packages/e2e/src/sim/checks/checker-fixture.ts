@@ -18,7 +18,8 @@ const machines = ['m1', 'm2', 'm3'];
 
 /** Draws until there are all units that the tests use, with the traits that the tests need. */
 function wholeRepertoire(): Repertoire {
-  for (let seed = 1; ; seed += 1) {
+  // No smaller seed fits, and trying them all takes seconds.
+  for (let seed = 1819; ; seed += 1) {
     const drawn = drawRepertoire(new Random(seed), machines);
     const names = [
       'bound1.service',

@@ -1,25 +1,4 @@
-import { readFileSync } from 'node:fs';
-import type { Clock, Log } from '@muster/core';
-
-/** The clock of this machine. */
-export const realClock: Clock = {
-  now: () => Date.now(),
-  monotonic: () => Number.parseFloat(readFileSync('/proc/uptime', 'utf8')) * 1_000,
-  sleep: (ms, signal) =>
-    new Promise((resolve) => {
-      if (signal.aborted) {
-        resolve();
-        return;
-      }
-      const end = (): void => {
-        clearTimeout(timer);
-        signal.removeEventListener('abort', end);
-        resolve();
-      };
-      const timer = setTimeout(end, ms);
-      signal.addEventListener('abort', end);
-    }),
-};
+import type { Log } from '@muster/core';
 
 export interface LogLine {
   readonly level: 'debug' | 'info' | 'warn' | 'error';
@@ -55,6 +34,6 @@ export async function eventually<T>(
       const saw = JSON.stringify(describe());
       throw new Error(`it did not happen within ${seconds} s; last seen: ${saw}`);
     }
-    await realClock.sleep(5, new AbortController().signal);
+    await new Promise((resolve) => setTimeout(resolve, 5));
   }
 }
