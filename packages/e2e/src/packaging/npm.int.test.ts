@@ -17,7 +17,7 @@ const installed = () =>
     'bin/musterctl --version; bin/musterd --version; ls lib/node_modules/muster | LC_ALL=C sort | xargs',
     `${scratch}/prefix`,
   );
-const complete = `musterctl version ${version}\nmusterd ${version}\nLICENSE README.md dist package.json packages`;
+const complete = `musterctl version ${version}\nmusterd ${version}\nLICENSE README.md dist package.json packaging`;
 
 test('the .tgz gives both programs, without dependencies', async () => {
   await sh(`scripts/package tgz --out ${scratch}`);
