@@ -7,24 +7,9 @@ import type {
   UnitsBody,
   UnitStateBody,
 } from '@muster/protocol';
+import type { Calls } from './calls.ts';
 
-/** The three long lists. */
-export interface ListClient {
-  machines(): Promise<readonly MachineBody[]>;
-  /** Also returns absent machines to which units are assigned. */
-  allMachines(): Promise<MachinesBody>;
-  units(): Promise<readonly UnitBody[]>;
-  /**
-   * Long poll: resolves when the cluster has changed since `revision`, or after about 20 s. With 0
-   * it resolves at once.
-   */
-  statesAfter(revision: number, signal?: AbortSignal): Promise<StatesBody>;
-}
-
-interface Calls {
-  readonly json: <T>(method: string, path: string) => Promise<T>;
-  readonly longPoll: <T>(path: string, revision: number, signal?: AbortSignal) => Promise<T>;
-}
+export type ListClient = ReturnType<typeof listClient>;
 
 /** Older versions of musterd do not send these fields. */
 function withDefaults(
@@ -38,8 +23,11 @@ function withDefaults(
   return { ...machine, promised, cordon, task };
 }
 
-/** @param keepsCopies - after its first answer, ask only for the changes of each list */
-export function listClient({ json, longPoll }: Calls, keepsCopies: boolean): ListClient {
+/**
+ * The part of `ApiClient` that reads the three long lists.
+ * @param keepsCopies - after its first answer, ask only for the changes of each list
+ */
+export function listClient({ json, longPoll }: Calls, keepsCopies: boolean) {
   const machines = new ListCopy<MachineBody>(rowKeys.machines);
   const units = new ListCopy<UnitBody>(rowKeys.units);
   const states = new ListCopy<UnitStateBody>(rowKeys.states);
@@ -50,13 +38,15 @@ export function listClient({ json, longPoll }: Calls, keepsCopies: boolean): Lis
     return { ...body, machines: machines.apply(body, body.machines.map(withDefaults)) };
   };
   return {
+    /** Also returns absent machines to which units are assigned. */
     allMachines,
     machines: async () => (await allMachines()).machines,
-    units: async () => {
+    units: async (): Promise<readonly UnitBody[]> => {
       const body = await json<UnitsBody>('GET', `/v1/units${since(units)}`);
       return units.apply(body, body.units);
     },
-    statesAfter: async (revision, signal) => {
+    /** Long poll: resolves after a change since `revision`, after about 20 s, or with 0 at once. */
+    statesAfter: async (revision: number, signal?: AbortSignal): Promise<StatesBody> => {
       const path = `/v1/states${since(states)}`;
       // Older versions of musterd do not send `pending`.
       const body = await longPoll<Omit<StatesBody, 'pending'>>(path, revision, signal);

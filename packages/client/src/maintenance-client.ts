@@ -1,74 +1,89 @@
 import type {
+  BrakeBody,
   CordonBody,
   CordonRequest,
   DrainBegunBody,
   DrainBody,
   DrainRequest,
+  ForgottenBody,
   GroupPatch,
   GroupWrittenBody,
+  LossesAcceptedBody,
+  MachinesBody,
+  MachineUseBody,
+  MetadataBody,
   MoveBegunBody,
   MoveRequest,
   MovesBody,
+  RebalanceBegunBody,
+  RebalancePlanBody,
+  RebalanceRequest,
+  RebalanceStandingBody,
+  RebalanceStoppedBody,
   RebootBegunBody,
   UpdatesBody,
 } from '@muster/protocol';
+import type { Calls } from './calls.ts';
 
-/** The part of `ApiClient` that takes machines out of service. */
-export interface MaintenanceClient {
-  /** Makes a machine take no new units. */
-  cordon(machine: string, request: CordonRequest): Promise<CordonBody>;
-  /** Makes a machine take new units again, and ends its drain. */
-  uncordon(machine: string): Promise<CordonBody>;
-  /** Asks the leader to move the units of a machine away. Does not wait for the moves. */
-  drain(machine: string, request: DrainRequest): Promise<DrainBegunBody>;
-  /** Returns how far a drain is, or what it would do. */
-  drainStatus(machine: string, options?: DrainStatusOptions): Promise<DrainBody>;
-  /** Asks the leader to drain, reboot and check a machine. Does not wait for it. */
-  reboot(machine: string, request: DrainRequest): Promise<RebootBegunBody>;
-  /** @param afterRevision - the answer is at least as new as this revision */
-  updates(afterRevision?: number): Promise<UpdatesBody>;
-  /** @param patch - null turns the updates of the group off */
-  setUpdates(group: string, patch: GroupPatch | null): Promise<GroupWrittenBody>;
-  /** Asks the leader to move a unit. Does not wait for it. */
-  moveUnit(
-    name: string,
-    machine: string,
-    consent?: Pick<MoveRequest, 'leaveData'>,
-  ): Promise<MoveBegunBody>;
-  /** Long poll: resolves when the cluster has changed since `revision`, or after about 20 s. */
-  movesAfter(revision: number, signal?: AbortSignal): Promise<MovesBody>;
-}
-
-interface DrainStatusOptions {
-  /** Shows what a forced drain would do. */
-  readonly isForced?: boolean;
-  /** The answer is at least as new as this revision. */
-  readonly afterRevision?: number;
-}
-
-export interface MaintenanceTransport {
-  readonly json: <T>(method: string, path: string, body?: unknown) => Promise<T>;
-  readonly longPoll: <T>(path: string, revision: number, signal?: AbortSignal) => Promise<T>;
-}
-
-export function maintenanceClient({ json, longPoll }: MaintenanceTransport): MaintenanceClient {
-  const machinePath = (machine: string): string => `/v1/machines/${encodeURIComponent(machine)}`;
+/** The part of `ApiClient` that changes machines, and moves units between them. */
+export function maintenanceClient({ json, longPoll }: Calls) {
+  const path = (machine: string): string => `/v1/machines/${encodeURIComponent(machine)}`;
   return {
-    cordon: (machine, request) => json('PUT', `${machinePath(machine)}/cordon`, request),
-    uncordon: (machine) => json('DELETE', `${machinePath(machine)}/cordon`),
-    drain: (machine, request) => json('PUT', `${machinePath(machine)}/drain`, request),
-    drainStatus: (machine, { isForced = false, afterRevision = 0 } = {}) => {
+    /** Returns what the units of a machine use now. That machine measures it. */
+    machineUse: (machine: string) => json<MachineUseBody>('GET', `${path(machine)}/use`),
+    patchMetadata: (machine: string, patch: Readonly<Record<string, string | null>>) =>
+      json<MetadataBody>('PATCH', `${path(machine)}/metadata`, patch),
+    /** Removes everything that is stored about an absent machine. Waits up to about 10 s for it. */
+    forgetMachine: (machine: string) => json<ForgottenBody>('DELETE', path(machine)),
+    /** Returns the absent machines, and whether the brake stops failover because they are many. */
+    brake: () => json<BrakeBody & Pick<MachinesBody, 'absent'>>('GET', '/v1/brake'),
+    /** Declares absent machines as lost: the brake no longer stops failover of their units. */
+    acceptLosses: (machines: readonly string[]) =>
+      json<LossesAcceptedBody>('POST', '/v1/brake/release', { machines }),
+    /** Makes a machine take no new units. */
+    cordon: (machine: string, request: CordonRequest) =>
+      json<CordonBody>('PUT', `${path(machine)}/cordon`, request),
+    /** Makes a machine take new units again, and ends its drain. */
+    uncordon: (machine: string) => json<CordonBody>('DELETE', `${path(machine)}/cordon`),
+    /** Asks the leader to move the units of a machine away. Does not wait for the moves. */
+    drain: (machine: string, request: DrainRequest) =>
+      json<DrainBegunBody>('PUT', `${path(machine)}/drain`, request),
+    /**
+     * Returns how far a drain is, or what it would do, with `isForced` if it were forced. The answer
+     * is at least as new as `afterRevision`.
+     */
+    drainStatus: (machine: string, { isForced = false, afterRevision = 0 } = {}) => {
       const query = `force=${isForced}&afterRevision=${afterRevision}`;
-      return json('GET', `${machinePath(machine)}/drain?${query}`);
+      return json<DrainBody>('GET', `${path(machine)}/drain?${query}`);
     },
-    reboot: (machine, request) => json('PUT', `${machinePath(machine)}/reboot`, request),
-    updates: (afterRevision = 0) => json('GET', `/v1/updates?afterRevision=${afterRevision}`),
-    setUpdates: (group, patch) => {
-      const path = `/v1/updates/${encodeURIComponent(group)}`;
-      return patch === null ? json('DELETE', path) : json('PATCH', path, patch);
+    /** Asks the leader to drain, reboot and check a machine. Does not wait for it. */
+    reboot: (machine: string, request: DrainRequest) =>
+      json<RebootBegunBody>('PUT', `${path(machine)}/reboot`, request),
+    /** @param afterRevision - the answer is at least as new as this revision */
+    updates: (afterRevision = 0) =>
+      json<UpdatesBody>('GET', `/v1/updates?afterRevision=${afterRevision}`),
+    /** @param patch - null turns the updates of the group off */
+    setUpdates: (group: string, patch: GroupPatch | null): Promise<GroupWrittenBody> => {
+      const groupPath = `/v1/updates/${encodeURIComponent(group)}`;
+      return patch === null ? json('DELETE', groupPath) : json('PATCH', groupPath, patch);
     },
-    moveUnit: (name, machine, consent) =>
-      json('POST', `/v1/units/${encodeURIComponent(name)}/move`, { machine, ...consent }),
-    movesAfter: (revision, signal) => longPoll('/v1/moves', revision, signal),
+    /** Asks the leader to move a unit. Does not wait for it. */
+    moveUnit: (name: string, machine: string, consent?: Pick<MoveRequest, 'leaveData'>) => {
+      const body = { machine, ...consent };
+      return json<MoveBegunBody>('POST', `/v1/units/${encodeURIComponent(name)}/move`, body);
+    },
+    /** Long poll, like `statesAfter`. */
+    movesAfter: (revision: number, signal?: AbortSignal) =>
+      longPoll<MovesBody>('/v1/moves', revision, signal),
+    /** Returns the moves that a rebalance would make now, without making them. */
+    rebalancePlan: () => json<RebalancePlanBody>('GET', '/v1/rebalance/plan'),
+    /** Asks the leader to begin a rebalance. Does not wait for the moves. */
+    beginRebalance: (request: RebalanceRequest) =>
+      json<RebalanceBegunBody>('POST', '/v1/rebalance', request),
+    /** Asks the leader to begin no more moves. Does not wait for moves in progress. */
+    stopRebalance: () => json<RebalanceStoppedBody>('DELETE', '/v1/rebalance'),
+    /** Long poll, like `statesAfter`. */
+    rebalanceAfter: (revision: number, signal?: AbortSignal) =>
+      longPoll<RebalanceStandingBody>('/v1/rebalance', revision, signal),
   };
 }

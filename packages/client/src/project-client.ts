@@ -6,31 +6,25 @@ import type {
   RevisionsBody,
   RolloutBody,
 } from '@muster/protocol';
-import type { MaintenanceTransport } from './maintenance-client.ts';
+import type { Calls } from './calls.ts';
 
 /** The part of `ApiClient` that applies directories of unit files. */
-export interface ProjectClient {
-  /** Returns what an apply would do. Nothing is written. */
-  planProject(project: string, request: ProjectRequest): Promise<ProjectPlanBody>;
-  /** Stores a new revision, unless there is nothing to do. Does not wait for its rollout. */
-  applyProject(project: string, request: ProjectRequest): Promise<AppliedBody>;
-  projects(): Promise<ProjectsBody>;
-  /** @param afterRevision - the answer is at least as new as this revision of etcd */
-  rollout(project: string, afterRevision?: number): Promise<RolloutBody>;
-  /** Long poll: resolves when the cluster has changed since `revision`, or after about 20 s. */
-  rolloutAfter(project: string, revision: number, signal?: AbortSignal): Promise<RolloutBody>;
-  revisions(project: string): Promise<RevisionsBody>;
-}
-
-export function projectClient({ json, longPoll }: MaintenanceTransport): ProjectClient {
+export function projectClient({ json, longPoll }: Calls) {
   const path = (project: string): string => `/v1/projects/${encodeURIComponent(project)}`;
   return {
-    planProject: (project, request) => json('POST', `${path(project)}/plan`, request),
-    applyProject: (project, request) => json('POST', `${path(project)}/revisions`, request),
-    projects: () => json('GET', '/v1/projects'),
-    rollout: (project, afterRevision = 0) =>
-      json('GET', `${path(project)}?afterRevision=${afterRevision}`),
-    rolloutAfter: (project, revision, signal) => longPoll(path(project), revision, signal),
-    revisions: (project) => json('GET', `${path(project)}/revisions`),
+    /** Returns what an apply would do. Nothing is written. */
+    planProject: (project: string, request: ProjectRequest) =>
+      json<ProjectPlanBody>('POST', `${path(project)}/plan`, request),
+    /** Stores a new revision, unless there is nothing to do. Does not wait for its rollout. */
+    applyProject: (project: string, request: ProjectRequest) =>
+      json<AppliedBody>('POST', `${path(project)}/revisions`, request),
+    projects: () => json<ProjectsBody>('GET', '/v1/projects'),
+    /** @param afterRevision - the answer is at least as new as this revision of etcd */
+    rollout: (project: string, afterRevision = 0) =>
+      json<RolloutBody>('GET', `${path(project)}?afterRevision=${afterRevision}`),
+    /** Long poll, like `statesAfter`. */
+    rolloutAfter: (project: string, revision: number, signal?: AbortSignal) =>
+      longPoll<RolloutBody>(path(project), revision, signal),
+    revisions: (project: string) => json<RevisionsBody>('GET', `${path(project)}/revisions`),
   };
 }

@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises';
 import { backoffMs } from '@muster/core';
 import { ApiError } from './api-error.ts';
 import { UnreachableError } from './endpoint.ts';
@@ -64,14 +65,5 @@ function isTemporary(error: unknown): error is Error {
 }
 
 function realSleep(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) return resolve();
-    const done = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', done);
-      resolve();
-    };
-    const timer = setTimeout(done, ms);
-    signal.addEventListener('abort', done);
-  });
+  return setTimeout(ms, undefined, { signal }).catch(() => {});
 }
