@@ -82,16 +82,22 @@ interface View<T> {
 
 function openView<T>(context: Context, plan: WatchPlan<T>): View<T> {
   const { output } = plan.options;
-  if (output === 'json') return jsonView(context, plan);
+  if (output === 'json') {
+    return changesView(context, plan, (items) => ({
+      header: [],
+      rows: items.map((item) => JSON.stringify(item)),
+    }));
+  }
   if (output !== 'table' && output !== 'wide') {
     throw new UsageError('--watch shows a table, or with -o json an object a line');
   }
   const screen = context.terminal.openScreen();
-  if (screen === null) return rowsView(context, plan);
+  const table: Format<T> = (items, columns) => tableLines(context, columns, plan.options, items);
+  if (screen === null) return changesView(context, plan, table);
   let lines: readonly string[] = [];
   return {
     show: ({ columns, items }) => {
-      const { header, rows } = tableLines(context, columns, plan.options, items);
+      const { header, rows } = table(items, columns);
       lines = [...header, ...rows];
       screen.draw(lines);
     },
@@ -100,65 +106,38 @@ function openView<T>(context: Context, plan: WatchPlan<T>): View<T> {
   };
 }
 
-/** Prints the table once, then each row whose text changes or whose item disappears. */
-function rowsView<T>(context: Context, plan: WatchPlan<T>): View<T> {
-  const { terminal } = context;
-  let before: ReadonlyMap<string, { readonly item: T; readonly row: string }> | null = null;
-  return {
-    show: ({ columns, items }) => {
-      const gone = goneItems(before, items, plan);
-      const { header, rows } = tableLines(context, columns, plan.options, [...items, ...gone]);
-      if (before === null) for (const line of header) terminal.print(line);
-      const after = new Map<string, { item: T; row: string }>();
-      for (const [i, item] of [...items, ...gone].entries()) {
-        const row = rows[i] ?? '';
-        const key = plan.keyOf(item);
-        const known = before?.get(key)?.row;
-        // The columns may have become wider.
-        if (known === undefined || collapseSpaces(known) !== collapseSpaces(row))
-          terminal.print(row);
-        if (i < items.length) after.set(key, { item, row });
-      }
-      before = after;
-    },
-    showMessage: (text) => terminal.printError(text),
-    close: () => {},
-  };
-}
-
-function collapseSpaces(row: string): string {
-  return row.replace(/\s+/g, ' ');
-}
+/** Returns the lines of a header, and one line for each item. */
+type Format<T> = (items: readonly T[], columns: Columns<T>) => ReturnType<typeof tableLines>;
 
 /**
- * Prints each item as a line of JSON, and again when it changes. An item that disappears is printed
- * once as `goneOf` returns it.
+ * Prints the list once, then each row whose text changes. An item that disappears is printed once
+ * as `goneOf` returns it.
  */
-function jsonView<T>({ terminal }: Context, plan: WatchPlan<T>): View<T> {
+function changesView<T>(
+  { terminal }: Context,
+  { keyOf, goneOf, options }: WatchPlan<T>,
+  format: Format<T>,
+): View<T> {
   let before: ReadonlyMap<string, { readonly item: T; readonly text: string }> | null = null;
   return {
-    show: ({ items }) => {
+    show: ({ columns, items }) => {
+      const left = new Set(items.map(keyOf));
+      const gone = [...(before ?? [])].filter(([key]) => !left.has(key));
+      const all = [...items, ...gone.map(([, { item }]) => goneOf(item))];
+      const { header, rows } = format(all, columns);
+      if (before === null) for (const line of header) terminal.print(line);
       const after = new Map<string, { item: T; text: string }>();
-      for (const item of items) {
-        const key = plan.keyOf(item);
-        const text = JSON.stringify(item);
-        if (before?.get(key)?.text !== text) terminal.print(text);
-        after.set(key, { item, text });
+      for (const [i, item] of all.entries()) {
+        const row = rows[i] ?? '';
+        // The columns of a table may have become wider.
+        const text = options.output === 'json' ? row : row.replace(/\s+/g, ' ');
+        const isGoneJson = i >= items.length && options.output === 'json';
+        if (isGoneJson || before?.get(keyOf(item))?.text !== text) terminal.print(row);
+        if (i < items.length) after.set(keyOf(item), { item, text });
       }
-      for (const item of goneItems(before, items, plan)) terminal.print(JSON.stringify(item));
       before = after;
     },
     showMessage: (text) => terminal.printError(text),
     close: () => {},
   };
-}
-
-function goneItems<T>(
-  before: ReadonlyMap<string, { readonly item: T }> | null,
-  items: readonly T[],
-  { keyOf, goneOf }: WatchPlan<T>,
-): T[] {
-  if (before === null) return [];
-  const left = new Set(items.map(keyOf));
-  return [...before].filter(([key]) => !left.has(key)).map(([, { item }]) => goneOf(item));
 }

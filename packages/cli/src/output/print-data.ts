@@ -21,11 +21,20 @@ export async function printData(
   terminal.print(text);
 }
 
+/** Returns a function that prints one report after the other: a line of JSON, or an item of YAML. */
+export async function reportPrinter(
+  terminal: Terminal,
+  format: 'json' | 'yaml',
+): Promise<(report: object) => void> {
+  const toYaml = format === 'yaml' ? await loadYaml() : null;
+  return (report) => terminal.print(toYaml === null ? JSON.stringify(report) : toYaml([report]));
+}
+
 /**
  * Loads the YAML library on demand, because it takes a third of the start-up time. The text that
  * the returned function makes does not end in a line break.
  */
-export async function loadYaml(): Promise<(value: unknown) => string> {
+async function loadYaml(): Promise<(value: unknown) => string> {
   const { stringify } = await import('yaml');
   return (value) => stringify(value).trimEnd();
 }

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { Context } from '../connection/context.ts';
 import { dataReporter, nameReporter } from './data-reporter.ts';
 import { fleetctlReporter } from './fleetctl-reporter.ts';
-import { loadYaml } from '../output/print-data.ts';
+import { reportPrinter } from '../output/print-data.ts';
 import { textReporter } from './text-reporter.ts';
 import type { UnitReporter } from './unit-reporter.ts';
 
@@ -30,16 +30,7 @@ export async function openReporter(
     programName === 'fleetctl'
       ? fleetctlReporter(terminal, replace)
       : textReporter(terminal, replace);
-  switch (output) {
-    case 'text':
-      return text;
-    case 'name':
-      return nameReporter(terminal, text);
-    case 'json':
-      return dataReporter((report) => terminal.print(JSON.stringify(report)));
-    case 'yaml': {
-      const toYaml = await loadYaml();
-      return dataReporter((report) => terminal.print(toYaml([report])));
-    }
-  }
+  if (output === 'text') return text;
+  if (output === 'name') return nameReporter(terminal, text);
+  return dataReporter(await reportPrinter(terminal, output));
 }

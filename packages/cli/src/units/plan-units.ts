@@ -1,10 +1,9 @@
-import type { ApiClient } from '@muster/client';
 import { summarizeRefusals } from '@muster/core';
 import type { UnitsPlannedBody } from '@muster/protocol';
 import type { Context } from '../connection/context.ts';
 import { OperationError } from '../args/errors.ts';
 import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
-import { loadYaml } from '../output/print-data.ts';
+import { reportPrinter } from '../output/print-data.ts';
 import { sendUnits } from './submit-units.ts';
 import type { LaunchOptions } from './submit-units.ts';
 
@@ -41,16 +40,34 @@ export async function planUnits(
   { args, desiredState, destroy = [], options }: PlanRequest,
 ): Promise<void> {
   const client = context.connect();
-  const { answer, storedOnly, loadedOnly } = await sendUnits(context, client, {
-    args,
-    replace: options.replace === true,
-    desiredState,
-    send: (units) => client.planUnits({ units, destroy }),
-  });
+  const submission = { args, desiredState, replace: options.replace === true };
+  const { answer, storedOnly, loadedOnly } = await sendUnits(context, submission, (units) =>
+    client.planUnits({ units, destroy }),
+  );
   const named = answer.units.filter(({ name }) => !storedOnly.has(name));
   const { others } = answer;
   const stateOf = (name: string) => (loadedOnly.has(name) ? 'loaded' : desiredState);
-  await print(context, client, { named, others, destroy, stateOf, options });
+  const { terminal } = context;
+  const { output } = options;
+  if (output === 'json' || output === 'yaml') {
+    const print = await reportPrinter(terminal, output);
+    for (const name of destroy) print(removalOf(name));
+    for (const each of named) print(reportOf(each, stateOf(each.name)));
+    for (const each of others) print(moveOf(each));
+  } else {
+    for (const name of destroy) {
+      terminal.print(output === 'name' ? name : `Unit ${name} would be destroyed`);
+    }
+    const machineOf = machineLabels(await client.machines(), false);
+    for (const each of named) {
+      const text = withMachineLabels(textOf(each, machineOf), machineOf);
+      if (isPending(each)) terminal.printError(text);
+      else terminal.print(output === 'name' ? each.name : text);
+    }
+    for (const each of output === 'name' ? [] : others) {
+      terminal.print(withMachineLabels(otherText(each, machineOf), machineOf));
+    }
+  }
   const unplaced = named.filter(isPending).length;
   if (unplaced > 0) {
     throw new OperationError(`${unplaced} of ${named.length} units would be on no machine`);
@@ -61,56 +78,14 @@ function isPending({ explanation: { status } }: Planned): boolean {
   return status !== 'placed';
 }
 
-async function print(
-  { terminal }: Context,
-  client: ApiClient,
-  {
-    named,
-    others,
-    destroy,
-    stateOf,
-    options: { output },
-  }: {
-    readonly named: readonly Planned[];
-    readonly others: readonly Other[];
-    readonly destroy: readonly string[];
-    readonly stateOf: (name: string) => 'loaded' | 'launched';
-    readonly options: LaunchOptions;
-  },
-): Promise<void> {
-  if (output === 'json' || output === 'yaml') {
-    const toYaml = output === 'yaml' ? await loadYaml() : null;
-    const reports = [
-      ...destroy.map(removalOf),
-      ...named.map((each) => reportOf(each, stateOf(each.name))),
-      ...others.map(moveOf),
-    ];
-    for (const report of reports) {
-      terminal.print(toYaml === null ? JSON.stringify(report) : toYaml([report]));
-    }
-    return;
-  }
-  for (const name of destroy) {
-    terminal.print(output === 'name' ? name : `Unit ${name} would be destroyed`);
-  }
-  const machines = await client.machines();
-  const machineOf = machineLabels(machines, false);
-  for (const each of named) {
-    const text = withMachineLabels(textOf(each, machineOf), machineOf);
-    if (isPending(each)) terminal.printError(text);
-    else terminal.print(output === 'name' ? each.name : text);
-  }
-  if (output === 'name') return;
-  for (const each of others)
-    terminal.print(withMachineLabels(otherText(each, machineOf), machineOf));
+function whyPending({ reason, machines }: Planned['explanation']): string {
+  const refusals = summarizeRefusals(machines.filter(({ verdict }) => verdict === 'refuses'));
+  return refusals === '' ? reason : `${reason}: ${refusals}`;
 }
 
 function textOf({ name, explanation }: Planned, machineOf: (id: string) => string): string {
   const { status, reason, machines } = explanation;
-  if (status !== 'placed') {
-    const refusals = summarizeRefusals(machines.filter(({ verdict }) => verdict === 'refuses'));
-    return `Unit ${name} would be on no machine: ${reason}${refusals === '' ? '' : `: ${refusals}`}`;
-  }
+  if (status !== 'placed') return `Unit ${name} would be on no machine: ${whyPending(explanation)}`;
   const taken = machines.filter(({ verdict }) => verdict === 'takes');
   const [first, ...others] = taken.length === 0 ? machines : taken;
   if (first === undefined) return `Unit ${name} would be on no machine: ${reason}`;
@@ -134,9 +109,7 @@ function otherText(
 function reportOf({ name, explanation }: Planned, desiredState: 'loaded' | 'launched'): PlanReport {
   const { status, reason, machines } = explanation;
   if (status !== 'placed') {
-    const refusals = summarizeRefusals(machines.filter(({ verdict }) => verdict === 'refuses'));
-    const why = refusals === '' ? reason : `${reason}: ${refusals}`;
-    return { unit: name, result: 'pending', machines: [], reason: why };
+    return { unit: name, result: 'pending', machines: [], reason: whyPending(explanation) };
   }
   const ids = machines.map(({ machine }) => machine);
   return { unit: name, result: desiredState, machines: ids, reason };

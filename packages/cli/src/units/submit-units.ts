@@ -44,19 +44,14 @@ export interface Submission {
  */
 export async function submitUnits(
   context: Context,
-  client: ApiClient,
   submission: Submission,
 ): Promise<{
   revision: number;
   results: (UnitResultBody & { isStoredOnly: boolean })[];
   loadedOnly: ReadonlySet<string>;
 }> {
-  const send = (requests: readonly UnitRequest[]): ReturnType<ApiClient['writeUnits']> =>
-    client.writeUnits(requests);
-  const { answer, storedOnly, loadedOnly } = await sendUnits(context, client, {
-    ...submission,
-    send,
-  });
+  const send = (requests: readonly UnitRequest[]) => context.connect().writeUnits(requests);
+  const { answer, storedOnly, loadedOnly } = await sendUnits(context, submission, send);
   const { revision, units } = answer;
   if (submission.replace)
     printProjectNotice(
@@ -87,15 +82,10 @@ export async function sendUnits<
   T extends { readonly units: readonly Pick<UnitResultBody, 'name' | 'warnings'>[] },
 >(
   context: Context,
-  client: ApiClient,
-  {
-    args,
-    replace,
-    rolling = false,
-    desiredState,
-    send,
-  }: Submission & { readonly send: (requests: readonly UnitRequest[]) => Promise<T> },
+  { args, replace, rolling = false, desiredState }: Submission,
+  send: (requests: readonly UnitRequest[]) => Promise<T>,
 ): Promise<Sent<T>> {
+  const client = context.connect();
   const found = readSources(context, await replacePatterns(client, args));
   if (rolling && !replace) throw new UsageError('--rolling has an effect with --replace only');
   if (replace) refuseWithoutContent(found);
@@ -180,7 +170,7 @@ export async function launchUnits(
   const reporter = await openReporter(context, options);
   const { replace = false, rolling = false } = options;
   const submission = { args, replace, rolling, desiredState };
-  const { revision, results, loadedOnly } = await submitUnits(context, client, submission);
+  const { revision, results, loadedOnly } = await submitUnits(context, submission);
   const named = results.filter(({ isStoredOnly }) => !isStoredOnly);
   for (const unit of named) reporter.stored(unit, { isOnly: false });
   const unchanged = named.filter(({ result }) => result === 'unchanged');

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import { assertCurrent } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';
-import { GroupList, groupFields } from '../../lists/group-list.ts';
+import { groupFields, groupList } from '../../lists/group-list.ts';
 import { withUnitFilters } from '../../lists/list-filters.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
-import { UnitList, unitFields } from '../../lists/unit-list.ts';
+import { unitFields, unitList } from '../../lists/unit-list.ts';
 import type { ListOfStates, UnitListOptions } from '../../lists/unit-list.ts';
 
 interface Options extends UnitListOptions {
@@ -22,9 +22,8 @@ export function addListUnits(program: Command, context: Context): void {
     .option('-g, --group', 'count the instances of each template in one line')
     .option('-w, --watch', 'keep showing changes, until Ctrl-C')
     .action((args: string[], options: Options) => {
-      const request = { args, options };
-      if (options.group === true) return show(new GroupList(context, request), context, options);
-      return show(new UnitList(context, request), context, options);
+      if (options.group === true) return show(groupList(context, args, options), context, options);
+      return show(unitList(context, args, options), context, options);
     });
 }
 

@@ -81,7 +81,7 @@ async function carryOut(
   const started =
     args.length === 0
       ? { revision: 0, results: [] }
-      : await submitUnits(context, client, { args, replace: false, desiredState: 'launched' });
+      : await submitUnits(context, { args, replace: false, desiredState: 'launched' });
   const destroyed =
     plan.destroy.length === 0
       ? { revision: 0, units: [] }

@@ -18,12 +18,9 @@ export function addSubmit(program: Command, context: Context): void {
     .option('--rolling', 'with --replace: restart running instances one after the other')
     .action(async (args: string[], options: Options) => {
       const reporter = await openReporter(context, options);
-      const { results } = await submitUnits(context, context.connect(), {
-        args,
-        replace: options.replace === true,
-        rolling: options.rolling === true,
-        desiredState: null,
-      });
+      const { replace = false, rolling = false } = options;
+      const submission = { args, replace, rolling, desiredState: null };
+      const { results } = await submitUnits(context, submission);
       for (const unit of results) reporter.stored(unit, { isOnly: true });
       reportConflicts(results);
     });
