@@ -1,5 +1,6 @@
 import { aboutOperations } from './about/operations.ts';
 import { accessOperations } from './access/operations.ts';
+import { causeOperations } from './causes/operations.ts';
 import { clusterOperations } from './cluster/operations.ts';
 import { credentialOperations } from './credentials/operations.ts';
 import { eventOperations } from './events/operations.ts';
@@ -15,6 +16,7 @@ export const operations = {
   ...aboutOperations,
   ...accessOperations,
   ...clusterOperations,
+  ...causeOperations,
   ...machineOperations,
   ...unitOperations,
   ...inspectOperations,

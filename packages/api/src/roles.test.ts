@@ -34,6 +34,7 @@ const forReaders = [
   ...forWorkers,
   'GET /metrics',
   'GET /v1/brake',
+  'GET /v1/causes',
   'GET /v1/cluster',
   'GET /v1/credentials',
   'GET /v1/credentials/{credential}/restarts',

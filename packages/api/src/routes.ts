@@ -1,5 +1,6 @@
 import { aboutHandlers } from './about/handlers.ts';
 import { accessHandlers } from './access/handlers.ts';
+import { causeHandlers } from './causes/handlers.ts';
 import { clusterHandlers } from './cluster/handlers.ts';
 import { credentialHandlers } from './credentials/handlers.ts';
 import { eventHandlers } from './events/handlers.ts';
@@ -34,6 +35,7 @@ export function createRoutes(options: RoutesOptions): readonly Route[] {
     ...aboutHandlers(options, operations),
     ...accessHandlers(options, options.access),
     ...clusterHandlers(options),
+    ...causeHandlers(options),
     ...machineHandlers(options, options.access),
     ...unitHandlers(options),
     ...inspectHandlers(options),

@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { changeHoldMs } from '@muster/protocol';
 import type {
+  CausesBody,
   ClusterBody,
   ExplanationBody,
   PlanRequest,
@@ -99,6 +100,7 @@ export function createApiClient(options: ApiClientOptions) {
     },
     relay: relayOver(transport, timeoutMs),
     version: () => json<VersionBody>('GET', '/v1/version'),
+    causes: () => json<CausesBody>('GET', '/v1/causes'),
     cluster: async (): Promise<ClusterBody> => {
       type ClusterOfAnyVersion = Omit<ClusterBody, 'rebalance'> & Partial<ClusterBody>;
       const body = await json<ClusterOfAnyVersion>('GET', '/v1/cluster');

@@ -16,11 +16,12 @@ export {
   UnitFileSyntaxError,
 } from './runtime/errors.ts';
 export type { Retry } from './runtime/errors.ts';
-export { departures, verdicts } from './interfaces/explainer.ts';
+export { departures, pendingCodes, verdicts } from './interfaces/explainer.ts';
 export type {
   Explainer,
   Explanation,
   MachineVerdict,
+  PendingCode,
   PendingUnit,
   PlaceStatus,
   Preview,
@@ -48,6 +49,7 @@ export type {
   LeaseStore,
   CachedAssignments,
 } from './interfaces/local-state.ts';
+export { groupBy } from './runtime/group-by.ts';
 export { linkSignals } from './runtime/linked-signal.ts';
 export type {
   InitRequest,
@@ -239,6 +241,8 @@ export { removalProgress, unitProgress } from './projects/unit-progress.ts';
 export { stronglyConnectedComponents } from './runtime/strongly-connected.ts';
 export { heldUnits } from './projects/rollout-order.ts';
 export { factsOf, forgetFacts, storedFacts } from './unit-facts/unit-facts.ts';
+export { causeCodes, causesOf } from './status/causes.ts';
+export { explainedFailure } from './status/explained-failure.ts';
 export { activityOf, isActive, isDown } from './status/activity.ts';
 export type { SystemdState } from './status/activity.ts';
 export { conditionOf, conditions, isWrong, outcomeOf, refusalOf } from './status/condition.ts';

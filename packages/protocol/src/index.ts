@@ -55,6 +55,7 @@ export type PolicyPatch = Body<typeof requests.policyPatch>;
 
 export type VersionBody = Body<typeof cluster.versionAnswer>;
 export type ClusterBody = Body<typeof cluster.clusterAnswer>;
+export type CausesBody = Body<typeof cluster.causesAnswer>;
 export type PolicyBody = Body<typeof cluster.policyAnswer>;
 
 export type MachineBody = Body<typeof machines.machineAnswer>;

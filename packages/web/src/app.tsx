@@ -1,8 +1,6 @@
-import { useLayoutEffect, useMemo } from 'preact/hooks';
+import { useLayoutEffect } from 'preact/hooks';
 import type { LiveCluster } from './live/live-cluster.ts';
-import { causesOf, verdictOf } from './model/causes.ts';
-import type { Cause } from './model/causes.ts';
-import { clock } from './model/text.ts';
+import { clock, number } from './model/text.ts';
 import { address } from './parts/address.ts';
 import { Header } from './parts/header.tsx';
 import { PageContext } from './parts/hooks.ts';
@@ -17,13 +15,13 @@ import { UnitsView } from './views/units.tsx';
 export function App({ live }: { live: LiveCluster }) {
   const { cluster, log, rights, problem, isLockedOut } = live;
   const page = cluster && log && rights && !isLockedOut ? { cluster, log, rights } : null;
-  const causes = useMemo(() => (cluster ? causesOf(cluster) : []), [cluster]);
+  const wrong = cluster?.answers.causes?.total;
   const silentSince = cluster?.answers.summary.silentSince;
   const oldSince = page && (silentSince ?? (live.isOld ? live.answeredAt : null));
-  const verdict = oldSince === null ? verdictOf(causes) : 'The picture is old.';
+  const verdict = oldSince === null ? verdictOf(wrong) : 'The picture is old.';
   useTab(
     page ? `${verdict} · muster` : 'muster',
-    page ? causes.length === 0 && oldSince === null : problem === null,
+    page ? wrong === 0 && oldSince === null : problem === null,
   );
   const { view, name } = address();
   useLayoutEffect(() => {
@@ -43,9 +41,7 @@ export function App({ live }: { live: LiveCluster }) {
       )}
       <main tabIndex={-1} key={`${view}/${name}`}>
         {page ? (
-          <PageContext.Provider value={page}>
-            {viewOf(view, name, causes, verdict)}
-          </PageContext.Provider>
+          <PageContext.Provider value={page}>{viewOf(view, name, verdict)}</PageContext.Provider>
         ) : (
           <NoPicture live={live} />
         )}
@@ -55,7 +51,14 @@ export function App({ live }: { live: LiveCluster }) {
   );
 }
 
-function viewOf(view: string, name: string, causes: readonly Cause[], verdict: string) {
+/** @param wrong - the number of causes; undefined: musterd does not list them */
+function verdictOf(wrong: number | undefined): string {
+  if (wrong === undefined) return 'This musterd is too old to say if all is well.';
+  if (wrong === 0) return 'All is well.';
+  return wrong === 1 ? 'One thing is wrong.' : `${number(wrong)} things are wrong.`;
+}
+
+function viewOf(view: string, name: string, verdict: string) {
   switch (view) {
     case 'units':
       return <UnitsView />;
@@ -66,7 +69,7 @@ function viewOf(view: string, name: string, causes: readonly Cause[], verdict: s
     case 'machine':
       return <MachineView id={name} />;
     default:
-      return <NowView causes={causes} verdict={verdict} />;
+      return <NowView verdict={verdict} />;
   }
 }
 

@@ -79,6 +79,23 @@ test('the verdict follows the cluster, with one card for each cause', async () =
   await sees(page, 'h1', 'All is well.');
 });
 
+test('a service that has ended is wrong; with an older musterd there are states, but no verdict', async () => {
+  await show(3, 3);
+  cluster.report(unit, { activeState: 'inactive', subState: 'dead' });
+  await sees(page, 'article', /^api@1 has ended on .* it should stay up$/);
+  await sees(page, '.copy.ended', /^1$/);
+  cluster.report(unit);
+  await sees(page, 'h1', 'All is well.');
+  await page.route('**/v1/causes?*', (route) =>
+    route.fulfill({ status: 404, json: { error: { code: 'no-such-path', message: 'nothing' } } }),
+  );
+  cluster.fail(unit, 1);
+  await sees(page, '.copy.failed', /^1$/);
+  await sees(page, 'h1', 'This musterd is too old to say if all is well.');
+  await page.unrouteAll();
+  allowFailedRequests();
+});
+
 test('keys find and open a unit; Stop asks again, and its state waits for systemd', async () => {
   await show(3, 21);
   await page.keyboard.press('?');
@@ -144,7 +161,7 @@ test('an update at 360 px and in grey: nothing scrolls sideways, and states diff
   const shapes = await page
     .locator('.legend .mark')
     .evaluateAll((marks) => marks.map((mark) => getComputedStyle(mark).clipPath));
-  expect(new Set(shapes).size).toBe(6);
+  expect(new Set(shapes).size).toBe(7);
   await press('Dark or light');
   await page.reload();
   expect(await page.evaluate(() => getComputedStyle(document.documentElement).colorScheme)).toBe(

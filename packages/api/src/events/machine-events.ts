@@ -49,7 +49,8 @@ function leftReason(before: Machine | null): string {
 
 function machineFacts(machine: Machine): MachineFacts {
   const { hostname, address, apiUrl, metadata, capacity, version, bootId, awaySince } = machine;
-  return { hostname, address, apiUrl, metadata, capacity, version, bootId, awaySince };
+  const facts = { hostname, address, apiUrl, metadata, capacity, version, bootId, awaySince };
+  return machine.isShuttingDown === true ? { ...facts, isShuttingDown: true } : facts;
 }
 
 function describeMachine(id: string, machine: Machine | null): string {

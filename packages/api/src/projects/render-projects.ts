@@ -1,15 +1,30 @@
-import { isRolledOut, NotFoundError, olderMachines, wantedRevision } from '@muster/core';
-import type { ClusterSnapshot, Explainer, Project, ProjectRevision } from '@muster/core';
+import {
+  groupBy,
+  isRolledOut,
+  NotFoundError,
+  olderMachines,
+  templateOf,
+  unitProgress,
+  waitsForTurn,
+  wantedRevision,
+} from '@muster/core';
+import type { ClusterSnapshot, Explainer, Project, ProjectRevision, Unit } from '@muster/core';
 import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/protocol';
-import { rolloutUnits } from './rollout-units.ts';
+import { changedUnits, rolloutUnits } from './rollout-units.ts';
 import type { RolloutUnit } from './rollout-units.ts';
 import { noSuchProject } from './wanted-units.ts';
 
 type Summary = ProjectsBody['projects'][number];
+type Standing = Pick<Summary, 'state' | 'why' | 'stuckAt'>;
 type Source = Pick<Summary, 'number' | 'origin' | 'subject' | 'restores'>;
+
+/** A rollout can take a model of the whole cluster, and both its list and the causes need it. */
+const rendered = new WeakMap<ClusterSnapshot, ProjectsBody>();
 
 /** A project whose revision cannot be read is left out. `/v1/cluster` reports the record. */
 export function renderProjects(snapshot: ClusterSnapshot, explainer: Explainer): ProjectsBody {
+  const known = rendered.get(snapshot);
+  if (known !== undefined) return known;
   const projects = [...snapshot.projects.values()].flatMap((project) => {
     const revision = wantedRevision(snapshot, project);
     if (revision === null) return [];
@@ -17,7 +32,34 @@ export function renderProjects(snapshot: ClusterSnapshot, explainer: Explainer):
     return [summaryOf(snapshot, project, revision, units)];
   });
   projects.sort((a, b) => (a.project < b.project ? -1 : 1));
-  return { revision: snapshot.revision, projects };
+  const body = { revision: snapshot.revision, projects };
+  rendered.set(snapshot, body);
+  return body;
+}
+
+/** Returns the rolling changes outside of rollouts that are stuck, by the rule for rollouts. */
+export function stuckRollingChanges(
+  snapshot: ClusterSnapshot,
+  explainer: Explainer,
+): (Standing & { readonly group: string })[] {
+  const isOutside = ({ rolling, project }: Unit): boolean => {
+    const owner = project && snapshot.projects.get(project.name);
+    return rolling !== undefined && (owner === undefined || isRolledOut(owner));
+  };
+  const waits = (unit: Unit): boolean =>
+    [...(snapshot.assignments.get(unit.name)?.values() ?? [])].some((copy) =>
+      waitsForTurn(unit, copy),
+    );
+  const changes = (unit: Unit): boolean => unitProgress(snapshot, unit).state === 'changing';
+  const groupOf = (name: string): string => templateOf(name) ?? name;
+  const groups = groupBy([...snapshot.units.values()].filter(isOutside), ({ name }) =>
+    groupOf(name),
+  );
+  // A group in which a unit changes is not stuck. Leaving it out saves a model of the cluster.
+  const halted = [...groups.values()].filter((units) => units.some(waits) && !units.some(changes));
+  return [...groupBy(changedUnits(snapshot, explainer, halted.flat()), ({ unit }) => groupOf(unit))]
+    .map(([group, units]) => ({ group, ...standingOf(snapshot, units) }))
+    .filter(({ stuckAt }) => stuckAt !== undefined && stuckAt.code !== 'leader-too-old');
 }
 
 /** @throws {NotFoundError} */
@@ -88,16 +130,14 @@ function summaryOf(
   return { ...common, ...standingOf(snapshot, units), since: revision.origin.at ?? null };
 }
 
-function standingOf(
-  snapshot: ClusterSnapshot,
-  units: readonly RolloutUnit[],
-): Pick<Summary, 'state' | 'why'> {
+function standingOf(snapshot: ClusterSnapshot, units: readonly RolloutUnit[]): Standing {
   const { leader } = snapshot;
   if (leader === null) return { state: 'rolling', why: 'there is no leader' };
   if (olderMachines(snapshot, 'projects').includes(leader.machine)) {
     return {
       state: 'stuck',
       why: `the musterd of the leader ${leader.machine} is too old: upgrade it`,
+      stuckAt: { code: 'leader-too-old', unit: null },
     };
   }
   const phrase = ({ unit, state, reason }: RolloutUnit): string => `${unit}: ${reason ?? state}`;
@@ -107,6 +147,8 @@ function standingOf(
   const cause =
     units.find(({ state }) => state === 'failed' || state === 'blocked') ??
     units.find(({ state, to }) => state === 'waiting' && to !== null);
-  if (cause !== undefined) return { state: 'stuck', why: phrase(cause) };
-  return { state: 'rolling', why: 'its units have to stay up for MinReadySec=' };
+  if (cause === undefined)
+    return { state: 'rolling', why: 'its units have to stay up for MinReadySec=' };
+  const code = cause.state === 'failed' || cause.state === 'blocked' ? cause.state : 'waiting';
+  return { state: 'stuck', why: phrase(cause), stuckAt: { code, unit: cause.unit } };
 }

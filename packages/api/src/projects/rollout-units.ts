@@ -70,7 +70,7 @@ export function rolloutUnits(
     .sort((a, b) => (a.unit < b.unit ? -1 : 1));
 }
 
-function changedUnits(
+export function changedUnits(
   snapshot: ClusterSnapshot,
   explainer: Explainer,
   units: readonly Unit[],

@@ -137,13 +137,20 @@ function renderAssignment(assignment: Assignment): UnitDetailBody['assignments']
   return { machine, role, hash, desiredState, restarts, starts, reason, revision: modRevision };
 }
 
-export function renderStates(snapshot: ClusterSnapshot): UnitStateBody[] {
-  const bodies: UnitStateBody[] = [];
+/** Only the answers of older versions lack the condition. */
+type RenderedState = UnitStateBody & Required<Pick<UnitStateBody, 'condition'>>;
+
+export function renderStates(
+  snapshot: ClusterSnapshot,
+  isWanted: (state: UnitState) => boolean = () => true,
+): RenderedState[] {
+  const bodies: RenderedState[] = [];
   for (const [unit, states] of snapshot.states) {
     const assignments = snapshot.assignments.get(unit) ?? none;
     const stored = snapshot.units.get(unit) ?? null;
     const failures = stored === null ? null : failuresIn(snapshot, stored);
     for (const state of states.values()) {
+      if (!isWanted(state)) continue;
       const assignment = assignments.get(state.machine);
       bodies.push(
         renderState(state, assignment, {
@@ -168,7 +175,7 @@ function renderState(
   state: UnitState,
   assignment: Assignment | undefined,
   { unit, failures, text }: StateContext,
-): UnitStateBody {
+): RenderedState {
   const { machine, loadState, activeState, subState, result, exit } = state;
   const { flapping = null, problem, since, hash } = state;
   const isCurrent =

@@ -89,6 +89,7 @@ test('GET /v1/states has the units without a machine, each with a short reason',
     states: [],
     pending: [
       {
+        code: 'refused',
         unit: 'far.service',
         machine: null,
         reason:

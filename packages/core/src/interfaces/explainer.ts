@@ -56,11 +56,31 @@ export interface Explanation {
   readonly machines: readonly MachineVerdict[];
 }
 
+/**
+ * Why a unit is pending:
+ * - `placing`: it is on its way to a machine, and nobody has to do anything.
+ * - `no-leader`: a machine could take it, but there is no leader to assign it.
+ * - `refused`: no present machine can take it.
+ * - `brake`: its machine is absent, and the brake has stopped failover.
+ * - `data-absent`: it is sticky, and the machine with its data is absent.
+ * - `unreadable`: one of its records cannot be parsed.
+ */
+export const pendingCodes = [
+  'placing',
+  'no-leader',
+  'refused',
+  'brake',
+  'data-absent',
+  'unreadable',
+] as const;
+export type PendingCode = (typeof pendingCodes)[number];
+
 /** A loaded or launched unit that no present machine has. */
 export interface PendingUnit {
   readonly unit: string;
   /** The absent machine that the unit is assigned to. null: it is assigned to none. */
   readonly machine: string | null;
+  readonly code: PendingCode;
   /** One short phrase. */
   readonly reason: string;
 }

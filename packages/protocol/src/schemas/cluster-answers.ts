@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { accessRoles, desiredStates, packings, rebalanceEnds } from '@muster/core';
+import { accessRoles, causeCodes, desiredStates, packings, rebalanceEnds } from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
 import { absentMachine, brakeAnswer } from './machine-answers.ts';
 import { move, plannedMove } from './move-answers.ts';
@@ -155,4 +155,36 @@ export const clusterAnswer = Type.Object(
     silentSince,
   },
   { title: 'Cluster' },
+);
+
+const cause = Type.Object(
+  {
+    code: words(causeCodes, { description: 'Later versions may add codes.' }),
+    key: Type.String({ description: 'Identifies the cause as long as it lasts. Do not parse it.' }),
+    title: reason,
+    why: Type.String({ description: 'For people. It can have several lines.' }),
+    remedy: Type.Optional(Type.String({ description: 'What a person can do about it.' })),
+    units: Type.Array(Type.String(), { description: 'The first 20 units that it concerns.' }),
+    unitCount: count({ description: 'How many units it concerns.' }),
+    machines: Type.Array(machine, { description: 'The first 20 machines that it concerns.' }),
+    project: Type.Optional(Type.String({ description: 'The project whose rollout it stops.' })),
+    since: nullable(Type.Number(), { description: 'In ms since the epoch. null: not known.' }),
+    example: Type.Optional(
+      Type.Object(
+        { unit: Type.String(), machine, since: Type.Number() },
+        { description: 'A copy whose journal can say more, and the begin of its state.' },
+      ),
+    ),
+  },
+  { title: 'Cause', description: 'One thing that is wrong.' },
+);
+
+export const causesAnswer = Type.Object(
+  {
+    revision,
+    total: count({ description: 'How many causes there are. 0: all is well.' }),
+    causes: Type.Array(cause, { description: 'The first 100, the most general one first.' }),
+    silentSince,
+  },
+  { title: 'Causes' },
 );

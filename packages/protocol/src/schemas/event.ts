@@ -83,7 +83,15 @@ export type StateFacts = Pick<
 >;
 export type MachineFacts = Pick<
   Machine,
-  'hostname' | 'address' | 'apiUrl' | 'metadata' | 'capacity' | 'version' | 'bootId' | 'awaySince'
+  | 'hostname'
+  | 'address'
+  | 'apiUrl'
+  | 'metadata'
+  | 'capacity'
+  | 'version'
+  | 'bootId'
+  | 'awaySince'
+  | 'isShuttingDown'
 >;
 
 export type MaintenanceEventType =

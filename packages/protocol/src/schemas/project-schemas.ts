@@ -162,6 +162,15 @@ const rollout = {
     description: '`stuck`: something is left to do, and nothing is under way.',
   }),
   why: nullable(Type.String(), { description: 'What it waits for, as one phrase.' }),
+  stuckAt: Type.Optional(
+    Type.Object(
+      {
+        code: words(['failed', 'blocked', 'waiting', 'leader-too-old']),
+        unit: nullable(Type.String(), { description: 'The unit whose `state` the code is.' }),
+      },
+      { description: 'Only if it is stuck: `why` for programs.' },
+    ),
+  ),
   since: nullable(Type.Number(), {
     description: 'When it was completed, or else applied, in ms since the epoch.',
   }),

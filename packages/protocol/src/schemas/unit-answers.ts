@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { conditions, desiredStates, exitCodes, roles, verdicts } from '@muster/core';
+import { conditions, desiredStates, exitCodes, pendingCodes, roles, verdicts } from '@muster/core';
 import { changeFields, machine, origin, reason, revision, silentSince } from './common-answers.ts';
 import { count, nullable, words } from './schema.ts';
 
@@ -130,6 +130,11 @@ export const statesAnswer = Type.Object(
         machine: nullable(Type.String(), {
           description: 'The absent machine that has the unit. null: none has it.',
         }),
+        code: Type.Optional(
+          words(pendingCodes, {
+            description: '`reason` for programs. Later versions may add codes.',
+          }),
+        ),
         reason,
       }),
       { description: 'Units that should run and that no present machine has. Sorted by unit.' },

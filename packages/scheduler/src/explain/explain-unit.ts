@@ -4,6 +4,7 @@ import type {
   ClusterSnapshot,
   Explanation,
   MachineVerdict,
+  PendingUnit,
   PlacementChange,
   Unit,
 } from '@muster/core';
@@ -59,7 +60,7 @@ function explainWanted(
   const notes = notesOn(outcome, snapshot, { unit, spec: spec ?? null, holders });
   const [holder] = holders;
   if (holder === undefined) {
-    const reason = pendingReason(outcome, snapshot, { name, places });
+    const { reason } = pendingReason(outcome, snapshot, { name, places });
     return { unit: name, status: 'pending', reason, notes, machines };
   }
   const reason = isGlobal
@@ -69,32 +70,44 @@ function explainWanted(
 }
 
 /**
- * Why a unit that should be on a machine is on none that is present, as one phrase.
+ * Why a unit that should be on a machine is on none that is present, as a code and a phrase.
  * @param places - see `storedPlaces`
  */
 export function pendingReason(
   { held, unplaced, model }: DryRun,
   { brake, leader }: ClusterSnapshot,
   { name, places }: { readonly name: string; readonly places: readonly MachineVerdict[] },
-): string {
+): Pick<PendingUnit, 'code' | 'reason'> {
   const absent = places.find(({ verdict }) => verdict === 'absent');
   const taker = places.find(({ verdict }) => verdict === 'takes');
   const spec = model.specs.get(name);
   const home = spec === undefined ? null : homeOf(model.snapshot, spec);
   if (home !== null && !model.hosts.has(home) && taker === undefined)
-    return dataPhrase(model.snapshot, name, home);
+    return { code: 'data-absent', reason: dataPhrase(model.snapshot, name, home) };
   const gone = absent === undefined ? '' : `its machine ${absent.machine} is absent`;
   if (absent !== undefined && held.has(absent.machine)) {
-    return `${gone} and the brake is on (${brake?.reason ?? ''}): it stays there until it is back or its loss is accepted`;
+    const reason = `${gone} and the brake is on (${brake?.reason ?? ''}): it stays there until it is back or its loss is accepted`;
+    return { code: 'brake', reason };
   }
-  const entry = unplaced.get(name);
-  if (entry !== undefined) {
-    return gone === '' || entry.reason.includes(gone) ? entry.reason : `${gone}; ${entry.reason}`;
+  const why = unplaced.get(name)?.reason;
+  if (why !== undefined) {
+    const reason = gone === '' || why.includes(gone) ? why : `${gone}; ${why}`;
+    // It may only wait until it has ended on its old machine, or others have on its new one.
+    const waits = taker !== undefined || places.some(({ verdict }) => verdict === 'leaves');
+    return { code: waits ? 'placing' : 'refused', reason };
   }
-  if (leader === null) return 'there is no leader, and nothing is placed until there is one';
+  if (leader === null)
+    return {
+      code: 'no-leader',
+      reason: 'there is no leader, and nothing is placed until there is one',
+    };
+  return { code: 'placing', reason: placingReason(gone, taker?.machine) };
+}
+
+function placingReason(gone: string, taker: string | undefined): string {
   if (taker === undefined) return gone === '' ? 'the leader has not decided yet' : gone;
-  if (gone === '') return `the leader is about to put it on ${taker.machine}`;
-  return `${gone}; it goes to ${taker.machine} when the leader has seen that for long enough`;
+  if (gone === '') return `the leader is about to put it on ${taker}`;
+  return `${gone}; it goes to ${taker} when the leader has seen that for long enough`;
 }
 
 /** Machines that have an assignment of the unit, or are about to get one. */

@@ -19,13 +19,20 @@ test('lists units that should be on a machine and are on none, by name, with a s
     {
       unit: 'all.service',
       machine: null,
+      code: 'refused',
       reason:
         'no machine matches: 2 machines: MachineMetadata wants az=c, the machine has az=a; 1 more for other reasons',
     },
-    { unit: 'new.service', machine: null, reason: 'the leader is about to put it on m2' },
+    {
+      unit: 'new.service',
+      machine: null,
+      code: 'placing',
+      reason: 'the leader is about to put it on m2',
+    },
     {
       unit: 'z.service',
       machine: null,
+      code: 'refused',
       reason:
         'no machine can take it: 2 machines: MachineMetadata wants az=b, the machine has az=a; 1 more for other reasons',
     },
@@ -40,6 +47,7 @@ test('a unit on an absent machine is pending, unless it is on another machine as
     {
       unit: 'a.service',
       machine: 'm1',
+      code: 'refused',
       reason: 'its machine m1 is absent and MachineID allows no other',
     },
   ]);
@@ -56,7 +64,12 @@ test('an unreadable record is the reason for its unit', () => {
   const cluster = new Cluster().machine('m1').unit('a.service');
   cluster.corrupt.push({ key: '/muster/placement/a.service', problem: 'not JSON' });
   expect(pending(cluster)).toEqual([
-    { unit: 'a.service', machine: null, reason: '/muster/placement/a.service: not JSON' },
+    {
+      unit: 'a.service',
+      machine: null,
+      code: 'unreadable',
+      reason: '/muster/placement/a.service: not JSON',
+    },
   ]);
 });
 

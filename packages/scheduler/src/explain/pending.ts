@@ -1,5 +1,5 @@
 import { summarizeRefusals } from '@muster/core';
-import type { ClusterSnapshot, MachineVerdict, PendingUnit, Unit } from '@muster/core';
+import type { ClusterSnapshot, PendingUnit, Unit } from '@muster/core';
 import { storedPlaces, pendingReason } from './explain-unit.ts';
 import { maxDryRunReasons } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
@@ -39,20 +39,18 @@ export function pendingUnits(
     const places = storedPlaces(outcome, snapshot, name);
     if (places.some(({ verdict }) => verdict === 'holds')) continue;
     const machine = places.find(({ verdict }) => verdict === 'absent')?.machine ?? null;
-    const unit = { name, places };
-    const reason = unreadableUnits.get(name) ?? shortReason(outcome, snapshot, unit);
-    pending.push({ unit: name, machine, reason });
+    const problem = unreadableUnits.get(name);
+    const { code, reason } =
+      problem === undefined
+        ? pendingReason(outcome, snapshot, { name, places })
+        : { code: 'unreadable' as const, reason: problem };
+    pending.push({ unit: name, machine, code, reason: withRefusals(outcome, name, reason) });
   }
   return pending.sort((a, b) => (a.unit < b.unit ? -1 : 1));
 }
 
-function shortReason(
-  outcome: DryRun,
-  snapshot: ClusterSnapshot,
-  unit: { readonly name: string; readonly places: readonly MachineVerdict[] },
-): string {
-  const why = pendingReason(outcome, snapshot, unit);
-  const refusals = outcome.unplaced.get(unit.name)?.machines ?? [];
+function withRefusals(outcome: DryRun, name: string, why: string): string {
+  const refusals = outcome.unplaced.get(name)?.machines ?? [];
   if (refusals.length === 0) return why;
   const summary = `${why}: ${summarizeRefusals(refusals)}`;
   const all = outcome.model.schedulable.length;

@@ -50,7 +50,7 @@ export class AnswerReader {
   async read(revision: number, isOnlyStates: boolean): Promise<Answers> {
     const query = `?afterRevision=${revision}`;
     const keepsOthers = isOnlyStates && performance.now() < this.#othersDueAt;
-    const [states, others, summary, { projects }, updates] = await Promise.all([
+    const [states, others, summary, { projects }, causes, updates] = await Promise.all([
       ask<StatesBody>(`v1/states${query}&since=${this.#states.revision}`),
       keepsOthers
         ? null
@@ -60,6 +60,7 @@ export class AnswerReader {
           ]),
       ask<ClusterBody>(`v1/cluster${query}`),
       askIfKnown<Pick<Answers, 'projects'>>(`v1/projects${query}`, { projects: [] }),
+      askIfKnown<Answers['causes']>(`v1/causes${query}`, null),
       this.#readUpdates(query),
     ]);
     if (others !== null) this.#takeOthers(...others);
@@ -71,6 +72,7 @@ export class AnswerReader {
       states: this.#states.apply(states, states.states),
       pending: states.pending ?? [],
       summary,
+      causes,
       projects,
       updates,
       drains: await readDrains(this.#others.machines),

@@ -1,4 +1,5 @@
 import type {
+  CausesBody,
   ClusterBody,
   DrainBody,
   MachineBody,
@@ -8,7 +9,7 @@ import type {
   UnitStateBody,
   UpdatesBody,
 } from '@muster/protocol';
-import { statusOf, worse } from './status.ts';
+import { judge, worse } from './status.ts';
 import type { Status } from './status.ts';
 import { naturally } from './text.ts';
 
@@ -19,6 +20,8 @@ export type KnownMachine = Pick<MachineBody, 'hostname' | 'metadata' | 'address'
 export interface Answers
   extends Pick<StatesBody, 'states' | 'pending'>, Pick<ProjectsBody, 'projects'> {
   readonly summary: ClusterBody;
+  /** null: musterd is too old to say what is wrong. */
+  readonly causes: CausesBody | null;
   readonly machines: readonly MachineBody[];
   readonly units: readonly UnitBody[];
   readonly updates: Pick<UpdatesBody, 'groups' | 'machines'>;
@@ -65,9 +68,6 @@ export interface Cluster {
   readonly copies: readonly Copy[];
 }
 
-/** The reasons that every new unit has for a moment. */
-const isBeingPlaced = /^the leader (is about to|has not decided)/;
-
 /** Joins the lists. They can be from different revisions, so each can lack what another names. */
 export function buildCluster(answers: Answers, known: ReadonlyMap<string, KnownMachine>): Cluster {
   const machines = buildMachines(answers, known);
@@ -83,17 +83,13 @@ export function buildCluster(answers: Answers, known: ReadonlyMap<string, KnownM
     unit.status = worse(unit.status, copy.status);
   };
   for (const state of answers.states) {
-    add({
-      unit: state.unit,
-      machine: state.machine,
-      status: statusOf(state),
-      state,
-      reason: state.failure,
-    });
+    const { unit, machine } = state;
+    add({ unit, machine, state, ...judge(state, units.get(unit)?.body) });
   }
-  for (const { unit, machine, reason } of answers.pending) {
+  for (const { unit, machine, code, reason } of answers.pending) {
     const isExpected =
-      isBeingPlaced.test(reason) || machines.get(machine ?? '')?.presence === 'rebooting';
+      (code === 'placing' && machine === null) ||
+      machines.get(machine ?? '')?.presence === 'rebooting';
     add({ unit, machine, status: isExpected ? 'changing' : 'pending', state: null, reason });
   }
   for (const { body, copies: reported } of units.values()) {

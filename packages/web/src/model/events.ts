@@ -1,3 +1,4 @@
+import { conditionOf, needsAttention } from '@muster/core/browser';
 import type { EventBody } from '@muster/protocol';
 import { groupOf, number } from './text.ts';
 
@@ -40,17 +41,15 @@ export function entryOf(event: EventBody, arrival: number | null): Entry {
 }
 
 function kindOf(event: EventBody): Entry['kind'] {
-  const { type, by, reason } = event;
+  const { type, by } = event;
   if (event.type === 'unit-state') {
     const { to } = event.details;
-    const isDown =
-      to?.activeState === 'failed' ||
-      to?.result === 'dependency' ||
-      (to?.subState === 'auto-restart' && reason);
-    return isDown || to?.problem || to?.flapping ? 'wrong' : 'routine';
+    // An event does not say what was asked of the unit, so that an ordinary end is never wrong.
+    const isWrong = to !== null && needsAttention({ ...to, condition: conditionOf(to, null) });
+    return isWrong || to?.result === 'dependency' ? 'wrong' : 'routine';
   }
-  if (wrongTypes.includes(type) || (type === 'machine-left' && reason !== 'it was shut down'))
-    return 'wrong';
+  const isLost = event.type === 'machine-left' && event.details.from?.isShuttingDown !== true;
+  if (isLost || wrongTypes.includes(type)) return 'wrong';
   if (by !== null) return 'people';
   return type === 'unit-reassigned' || type === 'unit-withdrawn' ? 'routine' : 'decided';
 }

@@ -1,5 +1,5 @@
+import { groupBy } from '@muster/core/browser';
 import type { Cluster, Machine } from './cluster.ts';
-import { groupBy } from './group-by.ts';
 import { naturally } from './text.ts';
 
 export interface Area {

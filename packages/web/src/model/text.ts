@@ -42,12 +42,6 @@ export function count(value: number, one: string, many = `${one}s`): string {
   return `${number(value)} ${value === 1 ? one : many}`;
 }
 
-/** Returns `a, b, c and 24 more`. */
-export function some(names: readonly string[], shown = 3): string {
-  if (names.length <= shown + 1) return names.join(', ');
-  return `${names.slice(0, shown).join(', ')} and ${number(names.length - shown)} more`;
-}
-
 /** Joins the parts that are there with dots. No line breaks before a dot, or after a count. */
 export function dotted(...parts: readonly (string | false | null | undefined)[]): string {
   return parts

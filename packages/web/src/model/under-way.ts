@@ -1,7 +1,7 @@
+import { groupBy, some } from '@muster/core/browser';
 import type { UpdatesBody } from '@muster/protocol';
 import type { Answers, Cluster } from './cluster.ts';
-import { groupBy } from './group-by.ts';
-import { count, dotted, number, some } from './text.ts';
+import { count, dotted, number } from './text.ts';
 
 /** A machine or a group of units that is being worked on, or is next. */
 export interface Step {

@@ -1,5 +1,5 @@
 import type { Copy } from '../model/cluster.ts';
-import { explained, isWrong } from '../model/status.ts';
+import { isWrong } from '../model/status.ts';
 import { Age, Mark, Sentence, Text } from './text.tsx';
 
 /** Shows systemd's state of a copy, with its time and reason. */
@@ -17,7 +17,7 @@ export function CopyState({ of: { state, status, reason } }: { of: Copy }) {
       <Age since={since} />
       {reason && (
         <span class={isWrong(status) ? 'why problem' : 'why'}>
-          <Sentence of={explained(reason)} />
+          <Sentence of={reason} />
         </span>
       )}
     </span>

@@ -1,8 +1,8 @@
+import { groupBy } from '@muster/core/browser';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { noteOf } from '../model/cluster.ts';
 import type { Copy, Machine } from '../model/cluster.ts';
-import { groupBy } from '../model/group-by.ts';
 import { isWrong, labelOf } from '../model/status.ts';
 import type { Status } from '../model/status.ts';
 import {
@@ -90,6 +90,7 @@ const shapes: Readonly<Record<Status, string>> = {
   changing: 'm1 1h8v8h-8zm2 2v4h4v-4z',
   pending: 'm5 0 5 5-5 5-5-5z',
   flapping: 'm5 0 5 9h-10z',
+  ended: 'm0 1h10l-5 9z',
   failed: 'm2 0 3 3 3-3 2 2-3 3 3 3-2 2-3-3-3 3-2-2 3-3-3-3z',
 };
 

@@ -74,7 +74,11 @@ export class MadeUpCluster {
     });
   }
 
-  /** Stores a unit that runs on a machine. @param isPinned - no other machine can take it */
+  /**
+   * Stores a unit that runs on a machine.
+   * @param isPinned - no other machine can take it
+   * @param fleet - further lines of `[X-Fleet]`
+   */
   addUnit(
     name: string,
     on: number,
@@ -82,11 +86,13 @@ export class MadeUpCluster {
       at = Date.now(),
       description = `The ${name.split(/[@.]/)[0]} service`,
       isPinned = false,
+      fleet = '',
     } = {},
   ): void {
     const { store } = this.api.cluster;
     const machine = idOf(on);
-    const pin = isPinned ? `\n[X-Fleet]\nMachineID=${machine}\n` : '';
+    const options = `${isPinned ? `MachineID=${machine}\n` : ''}${fleet && `${fleet}\n`}`;
+    const pin = options && `\n[X-Fleet]\n${options}`;
     const file = `[Unit]\nDescription=${description}\n\n[Service]\nExecStart=/usr/bin/%p\nMemoryMax=1G\n${pin}`;
     const wish = {
       hash: hashUnitFile(parseUnitFile(file)),
@@ -113,11 +119,33 @@ export class MadeUpCluster {
     this.report(name, { since: at });
   }
 
+  /** Applies a project with one new unit, and writes and places that as the leader does. */
+  async rollOut(project: string, name: string): Promise<void> {
+    const units = [{ name, file: '[Service]\nExecStart=/usr/bin/%p\n', desiredState: 'launched' }];
+    await this.api.request('POST', `/v1/projects/${project}/revisions`, { body: { units } });
+    this.addUnit(name, 0);
+    this.#amend(keys.unit(name), { project: { name: project, revision: 1 } });
+    this.#amend(keys.project(project), { written: 1 });
+    this.#assignments.set(name, await this.api.cluster.assign(name, idOf(0)));
+  }
+
+  /** Tells a unit to end on its machine, so that it can start on another one. */
+  leave(name: string): void {
+    const machine = this.#assignments.get(name)?.machine ?? '';
+    this.#amend(keys.assignment(machine, name), { desiredState: 'loaded', isLeaving: true });
+  }
+
+  #amend(key: string, fields: object): void {
+    const { store } = this.api.cluster;
+    store.put(key, JSON.stringify({ ...JSON.parse(store.value(key) ?? ''), ...fields }));
+  }
+
   /** Reports the state of a unit; by default that it runs. */
   report(name: string, state: Partial<StateReport> = {}): void {
     const assignment = this.#assignments.get(name);
     if (assignment === undefined) throw new Error(`the made-up cluster has no ${name}`);
-    this.api.cluster.report(assignment, { since: Date.now(), ...state });
+    const bootId = `boot-${assignment.machine.slice(0, 4)}`;
+    this.api.cluster.report(assignment, { since: Date.now(), bootId, ...state });
   }
 
   fail(name: string, status: number, lastLine?: string): void {

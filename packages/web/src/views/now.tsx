@@ -1,9 +1,11 @@
+import { some } from '@muster/core/browser';
+import type { CausesBody } from '@muster/protocol';
 import { useMemo } from 'preact/hooks';
 import { lastOwnLine } from '../live/journal.ts';
-import type { Cause } from '../model/causes.ts';
-import type { Cluster, Copy } from '../model/cluster.ts';
+import type { Cluster } from '../model/cluster.ts';
 import { foldEvents, minuteOf } from '../model/events.ts';
-import { count, dotted, number, some } from '../model/text.ts';
+import type { Status } from '../model/status.ts';
+import { count, dotted, number } from '../model/text.ts';
 import { workUnderWay } from '../model/under-way.ts';
 import { param } from '../parts/address.ts';
 import { Limited, WordFilter } from '../parts/controls.tsx';
@@ -14,7 +16,9 @@ import { Picture } from '../parts/picture.tsx';
 import { StepCard } from '../parts/step-card.tsx';
 import { Age, Mark, Sentence, Text } from '../parts/text.tsx';
 
-export function NowView({ causes, verdict }: { causes: readonly Cause[]; verdict: string }) {
+type Cause = CausesBody['causes'][number];
+
+export function NowView({ verdict }: { verdict: string }) {
   const { cluster } = usePage();
   return (
     <>
@@ -23,7 +27,7 @@ export function NowView({ causes, verdict }: { causes: readonly Cause[]; verdict
         <Sentence of={summaryOf(cluster)} />
       </p>
       <div class="causes">
-        <Limited items={causes} first={6}>
+        <Limited items={cluster.answers.causes?.causes ?? []} first={6}>
           {(cause) => <CauseCard key={cause.key} cause={cause} />}
         </Limited>
       </div>
@@ -57,14 +61,22 @@ function summaryOf({ answers, copies, machines }: Cluster): string {
   );
 }
 
-function CauseCard({ cause: { title, why, since, example, status = 'failed' } }: { cause: Cause }) {
+/** All other causes have the mark of a failure. */
+const marks: Readonly<Record<string, Status>> = {
+  'unit-flapping': 'flapping',
+  'unit-ended': 'ended',
+  'unit-unknown': 'ended',
+  'unit-pending': 'pending',
+};
+
+function CauseCard({ cause: { code, title, why, remedy, since, example } }: { cause: Cause }) {
   const { rights } = usePage();
   return (
     <article data-row>
-      <Mark of={status} />
+      <Mark of={marks[code] ?? 'failed'} />
       <h3>
         <Sentence of={title} />
-        {since != null && (
+        {since !== null && (
           <span class="quiet">
             {' '}
             · <Age since={since} />
@@ -74,14 +86,19 @@ function CauseCard({ cause: { title, why, since, example, status = 'failed' } }:
       <p class="quiet">
         <Sentence of={why} />
       </p>
+      {remedy && (
+        <p class="quiet">
+          <Text of={remedy} />
+        </p>
+      )}
       {example && rights.canInspect && <LastLine of={example} />}
     </article>
   );
 }
 
-function LastLine({ of: { unit, machine, state } }: { of: Copy }) {
-  const read = (unwanted: AbortSignal) => lastOwnLine({ unit, machine: machine ?? '' }, unwanted);
-  const { value } = useAnswer(read, `${unit} ${machine} ${state?.since}`, 60_000);
+function LastLine({ of: { unit, machine, since } }: { of: NonNullable<Cause['example']> }) {
+  const read = (unwanted: AbortSignal) => lastOwnLine({ unit, machine }, unwanted);
+  const { value } = useAnswer(read, `${unit} ${machine} ${since}`, 60_000);
   return value ? (
     <samp>
       <Text of={value} limit={240} />

@@ -1,19 +1,11 @@
+import { groupBy, some } from '@muster/core/browser';
 import type { ExplanationBody, UnitDetailBody } from '@muster/protocol';
 import { useMemo, useRef, useState } from 'preact/hooks';
 import { ask, unitPath } from '../live/calls.ts';
 import { machineName } from '../model/cluster.ts';
 import type { Copy, Unit } from '../model/cluster.ts';
-import { groupBy } from '../model/group-by.ts';
 import { wrongFirst } from '../model/status.ts';
-import {
-  dotted,
-  instanceOf,
-  isTemplate,
-  naturally,
-  plain,
-  shortName,
-  some,
-} from '../model/text.ts';
+import { dotted, instanceOf, isTemplate, naturally, plain, shortName } from '../model/text.ts';
 import { machineHref, param, setParam } from '../parts/address.ts';
 import { Limited, WordFilter } from '../parts/controls.tsx';
 import { CopyRow } from '../parts/copy-row.tsx';

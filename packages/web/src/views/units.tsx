@@ -1,8 +1,8 @@
+import type { Several } from '@muster/core/browser';
+import { groupBy } from '@muster/core/browser';
 import { useMemo, useState } from 'preact/hooks';
 import { machineName, noteOf } from '../model/cluster.ts';
 import type { Cluster, Unit } from '../model/cluster.ts';
-import { groupBy } from '../model/group-by.ts';
-import type { Several } from '../model/group-by.ts';
 import { isWrong, labelOf, statuses, worse, wrongFirst } from '../model/status.ts';
 import type { Status } from '../model/status.ts';
 import {

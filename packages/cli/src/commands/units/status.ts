@@ -1,8 +1,9 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { factsOf, parseUnitName } from '@muster/core';
-import type { FailuresBody, ProjectsBody, UnitBody } from '@muster/protocol';
+import { explainedFailure, factsOf, parseUnitName } from '@muster/core';
+import type { FailuresBody, UnitBody, UnitStateBody } from '@muster/protocol';
 import type { Command } from 'commander';
+import { causeLines } from '../../output/cause-lines.ts';
 import { clusterLines } from '../../output/cluster-lines.ts';
 import { assertCurrent } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';
@@ -55,26 +56,30 @@ async function showCluster(
     if (error instanceof ApiError && isUnavailable(error)) await showDaemonStatus(terminal, client);
     throw error;
   });
-  const rollouts = await unfinishedRollouts(client);
-  if (output !== 'text') await printData(terminal, output, { ...cluster, rollouts });
-  else {
-    const reboots = await client.updates().then(rebootLines, noneIfOlder);
-    terminal.print(
-      [...clusterLines(cluster), ...rollouts.map(unfinishedLine), ...reboots].join('\n'),
-    );
+  const [projects, causes] = await Promise.all([
+    client.projects().catch(nullIfOlder),
+    client.causes().catch(nullIfOlder),
+  ]);
+  const rollouts = projects?.projects.filter(({ state }) => state !== 'done') ?? [];
+  if (output !== 'text') {
+    const found = causes && { causes: causes.causes, totalCauses: causes.total };
+    await printData(terminal, output, { ...cluster, rollouts, ...found });
+  } else {
+    const updates = await client.updates().catch(nullIfOlder);
+    const lines = [
+      ...clusterLines(cluster),
+      ...rollouts.map(unfinishedLine),
+      ...(updates === null ? [] : rebootLines(updates)),
+      ...(causes === null ? [] : causeLines(causes)),
+    ];
+    terminal.print(lines.join('\n'));
   }
   assertCurrent(context, client);
 }
 
-function unfinishedRollouts(client: ApiClient): Promise<ProjectsBody['projects']> {
-  return client
-    .projects()
-    .then(({ projects }) => projects.filter(({ state }) => state !== 'done'), noneIfOlder);
-}
-
-/** An older musterd knows neither projects nor reboots. */
-function noneIfOlder(error: unknown): never[] {
-  if (error instanceof ApiError && error.code === 'no-such-path') return [];
+/** An older musterd may know neither projects, reboots nor causes. */
+function nullIfOlder(error: unknown): null {
+  if (error instanceof ApiError && error.code === 'no-such-path') return null;
   throw error;
 }
 
@@ -177,13 +182,19 @@ async function clusterNotes(client: ApiClient, name: string, machine: string): P
   const flapping = state?.flapping ?? null;
   return [
     ...reservationNotes(unit?.file ?? null, name),
-    // systemctl(1) does not say why systemd refuses a type of unit.
-    ...(state?.result === 'unsupported' && state.failure !== null ? [state.failure] : []),
+    ...(state === undefined ? [] : endNotes(state)),
     ...(state?.pulling === undefined ? [] : [`pulling ${state.pulling}`]),
     ...(state?.problem == null ? [] : [state.problem]),
     ...(flapping === null ? [] : [`flapping, restarted ${flapping} times in 10 min`]),
     ...(unit?.failures == null ? [] : [failureNote(unit.failures)]),
   ];
+}
+
+/** systemctl(1) knows neither that a unit should stay up, nor why systemd refuses its type. */
+function endNotes({ condition, ...state }: UnitStateBody): string[] {
+  if (condition === 'ended' || condition === 'unknown')
+    return [explainedFailure({ ...state, condition }) ?? condition];
+  return state.result === 'unsupported' && state.failure !== null ? [state.failure] : [];
 }
 
 /** Names the options by which the unit reserves resources. systemctl(1) shows only what it uses. */

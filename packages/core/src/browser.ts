@@ -1,0 +1,7 @@
+/* The functions that the page of `musterctl web` imports. Their files need nothing from Node. */
+
+export { groupBy } from './runtime/group-by.ts';
+export type { Several } from './runtime/group-by.ts';
+export { conditionOf } from './status/condition.ts';
+export { explainedFailure, needsAttention } from './status/explained-failure.ts';
+export { some } from './text/first-few.ts';

@@ -1,0 +1,90 @@
+import { some } from '../text/first-few.ts';
+import type { Evidence, Finder, Finding } from './finding.ts';
+import { absentMachines, stoppedUpdates } from './machine-causes.ts';
+import { copiesThat, unitsWithoutMachine } from './unit-causes.ts';
+
+/** All causes by their code, in the order in which they are shown. A code never changes. */
+const finders = {
+  'etcd-silent': ({ silentSince: since }) =>
+    since === null
+      ? []
+      : [{ title: 'etcd does not answer', why: 'All else is what was known last.', since }],
+  'no-leader': ({ snapshot: { leader } }) =>
+    leader === null
+      ? [{ title: 'There is no leader', why: 'Units run on, but none is placed or moved.' }]
+      : [],
+  'brake-on': ({ snapshot: { brake }, absent }) => {
+    if (brake?.isOn !== true) return [];
+    const machines = absent.filter(({ isHeldBack }) => isHeldBack).map(({ id }) => id);
+    const why = `${brake.reason}\nThe units of ${some(machines) || 'absent machines'} wait for them, or for musterctl brake release.`;
+    return [{ title: 'The brake has stopped failover', why, machines, since: brake.at }];
+  },
+  'records-corrupt': ({ snapshot: { corrupt } }) => {
+    if (corrupt.length === 0) return [];
+    const records = corrupt.length === 1 ? '1 record' : `${corrupt.length} records`;
+    const problems = corrupt.map(({ key, problem }) => `${key}: ${problem}`);
+    return [{ title: `${records} in etcd cannot be read`, why: some(problems, 2) }];
+  },
+  'update-stopped': stoppedUpdates,
+  'machine-absent': absentMachines,
+  'unit-failed': copiesThat('failed', ['has failed', 'have failed']),
+  'unit-refused': copiesThat('failed', ['has failed', 'have failed'], { isRefused: true }),
+  'unit-flapping': copiesThat('flapping', ['is flapping', 'are flapping']),
+  'unit-restarting': copiesThat('restarting', ['waits for a restart', 'wait for a restart']),
+  'unit-ended': copiesThat('ended', ['has ended', 'have ended']),
+  'unit-unknown': copiesThat('unknown', ['has ended', 'have ended']),
+  'unit-pending': unitsWithoutMachine,
+  'rebalance-failed': ({ snapshot: { rebalance } }) =>
+    rebalance?.end?.type === 'failed'
+      ? [{ title: 'The rebalance has failed', why: rebalance.end.reason }]
+      : [],
+  'rollout-stuck': ({ stuckRollouts }) =>
+    stuckRollouts.map(({ project, number, why, since = null, stuckAt }) => ({
+      subject: project,
+      title: `The rollout of ${project} is stuck at revision ${number}`,
+      why: why ?? '',
+      remedy: `Apply a correction, or go back: musterctl rollout undo ${project}`,
+      project,
+      since,
+      causedBy: stuckAt?.unit ?? null,
+    })),
+  'rolling-change-stuck': ({ stuckRollingChanges }) =>
+    stuckRollingChanges.map(({ group, why, stuckAt }) => ({
+      subject: group,
+      title: `The rolling change of ${group} is stuck`,
+      why: why ?? '',
+      causedBy: stuckAt?.unit ?? null,
+    })),
+} satisfies Record<string, Finder>;
+
+export const causeCodes: readonly string[] = Object.keys(finders);
+
+/** A finding with its code, and a key that no other cause has. */
+interface Cause extends Omit<Finding, 'subject' | 'causedBy'> {
+  readonly code: string;
+  readonly key: string;
+}
+
+/** Lists what is wrong: with the whole cluster, with machines, with units, and with changes. */
+export function causesOf(evidence: Evidence): Cause[] {
+  const causes: Cause[] = [];
+  for (const [code, find] of Object.entries<Finder>(finders)) {
+    for (const { subject = '', causedBy, ...found } of find(evidence)) {
+      const at = causedBy ? causes.findIndex(({ units }) => units?.includes(causedBy)) : -1;
+      const first = causes[at];
+      if (first === undefined) causes.push({ code, key: `${code} ${subject}`.trim(), ...found });
+      else causes[at] = withConsequence(first, found);
+    }
+  }
+  return causes;
+}
+
+/** A failed unit and the rollout that it stops are one cause. */
+function withConsequence(cause: Cause, { title, remedy, project }: Finding): Cause {
+  return {
+    ...cause,
+    why: `${cause.why}\n${title}.`,
+    ...(remedy && { remedy: cause.remedy ? `${cause.remedy}\n${remedy}` : remedy }),
+    ...(project && { project }),
+  };
+}

@@ -1,0 +1,68 @@
+import type { PendingCode, PendingUnit } from '../interfaces/explainer.ts';
+import type { RebootTask } from '../model/maintenance.ts';
+import { groupBy } from '../runtime/group-by.ts';
+import { some } from '../text/first-few.ts';
+import type { Evidence, Finder, Finding } from './finding.ts';
+import { awaitedMachine } from './unit-causes.ts';
+
+/** A machine is left out if it reboots as planned, or belongs to the cause of a brake or update. */
+export const absentMachines: Finder = (evidence) => {
+  const { snapshot, absent } = evidence;
+  const waiting = waitingUnits(evidence);
+  const reboots = rebootsIn(evidence);
+  const ids = new Set([...absent.map(({ id }) => id), ...waiting.keys(), ...reboots.keys()]);
+  for (const { id, isHeldBack } of absent) if (isHeldBack) ids.delete(id);
+  return [...ids].flatMap((id) => {
+    const task = reboots.get(id);
+    if (snapshot.machines.has(id)) return [];
+    if (task?.state === 'rebooting' || task?.problem !== undefined) return [];
+    return { title: `${id} is absent`, ...absence(id, waiting.get(id)) };
+  });
+};
+
+export const stoppedUpdates: Finder = (evidence) => {
+  const waiting = waitingUnits(evidence);
+  return [...rebootsIn(evidence)].flatMap(([id, { problem, since }]) => {
+    if (problem === undefined) return [];
+    const common = { title: `The update has stopped at ${id}`, since };
+    if (evidence.snapshot.machines.has(id))
+      return { ...common, subject: id, machines: [id], why: problem };
+    const absent = absence(id, waiting.get(id));
+    return { ...common, ...absent, why: `${problem}\n${absent.why}` };
+  });
+};
+
+function rebootsIn({ snapshot }: Evidence): ReadonlyMap<string, RebootTask> {
+  const tasks = [...snapshot.maintenance.values()];
+  return new Map(
+    tasks.flatMap(({ machine, task }) => (task?.type === 'reboot' ? [[machine, task]] : [])),
+  );
+}
+
+function waitingUnits({ snapshot, pending }: Evidence): Map<string, PendingUnit[]> {
+  const byMachine = groupBy(pending, (unit) => awaitedMachine(snapshot, unit) ?? '');
+  byMachine.delete('');
+  return byMachine;
+}
+
+/** Says which units wait for an absent machine, and what can be done for those that cannot move. */
+function absence(id: string, waiting: readonly PendingUnit[] = []): Omit<Finding, 'title'> {
+  const names = (...codes: PendingCode[]): string =>
+    some(waiting.filter(({ code }) => codes.includes(code)).map(({ unit }) => unit));
+  const sticky = names('data-absent');
+  const staying = names('refused', 'brake', 'unreadable');
+  const moving = names('placing', 'no-leader');
+  const lines = [
+    sticky && `it has the data of ${sticky}`,
+    staying && `no other machine can take ${staying}`,
+    moving && `waiting for another machine: ${moving}`,
+  ];
+  const forget = `Bring it back, or give it up for good: musterctl machine forget ${id}`;
+  return {
+    subject: id,
+    why: lines.filter(Boolean).join('\n') || 'no unit waits for it',
+    ...(sticky && { remedy: `${forget}\nSticky units then begin elsewhere, without their data.` }),
+    units: waiting.map(({ unit }) => unit),
+    machines: [id],
+  };
+}

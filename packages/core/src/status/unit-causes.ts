@@ -1,0 +1,77 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import type { PendingUnit } from '../interfaces/explainer.ts';
+import { groupBy } from '../runtime/group-by.ts';
+import type { Several } from '../runtime/group-by.ts';
+import { some } from '../text/first-few.ts';
+import { templateOf } from '../unit-file/unit-name.ts';
+import type { Condition } from './condition.ts';
+import { explainedFailure, needsAttention } from './explained-failure.ts';
+import type { Copy, Finder } from './finding.ts';
+
+/**
+ * Creates a finder for the copies in one condition. Instances that fail alike are one finding.
+ * @param verbs - for one unit, and for several
+ * @param isRefused - whether to take the copies that muster refuses, instead of all others
+ */
+export function copiesThat(condition: Condition, verbs: Verbs, { isRefused = false } = {}): Finder {
+  const isMeant = (copy: Copy): boolean =>
+    copy.condition === condition && needsAttention(copy) && (copy.problem !== null) === isRefused;
+  return ({ copies }) =>
+    alike(copies.filter(isMeant), failureKind).map(([subject, group]) => {
+      const [first] = group;
+      const { unit, machine } = first;
+      const units = [...new Set(group.map((copy) => copy.unit))];
+      const machines = [...new Set(group.map((copy) => copy.machine))];
+      // A copy that is restarted gets a new state each time, so that the begin is not known.
+      const isRestarted = condition === 'flapping' || condition === 'restarting';
+      return {
+        subject,
+        title: `${clause(unit, units.length, verbs)} on ${some(machines, 2)}`,
+        why: explainedFailure(first) ?? '',
+        units,
+        machines,
+        since: isRestarted ? null : group.reduce((at, { since }) => Math.min(at, since), Infinity),
+        example: { unit, machine, since: first.since },
+      };
+    });
+}
+
+function failureKind({ unit, condition, problem, loadState, result, exit }: Copy): string {
+  if (condition === 'flapping') return '';
+  return problem?.replaceAll(unit, '').slice(0, 500) ?? `${loadState} ${result} ${exit?.status}`;
+}
+
+/** Units that wait for an absent machine, or for a leader, belong to that cause instead. */
+export const unitsWithoutMachine: Finder = ({ snapshot, pending }) => {
+  if (snapshot.leader === null) return [];
+  const refused = pending.filter(
+    (each) => each.code !== 'placing' && awaitedMachine(snapshot, each) === null,
+  );
+  return alike(refused, ({ code }) => code).map(([subject, group]) => ({
+    subject,
+    title: `${clause(group[0].unit, group.length, ['has', 'have'])} no machine`,
+    why: group[0].reason,
+    units: group.map(({ unit }) => unit),
+  }));
+};
+
+/** Returns the absent machine that has a pending unit or its data; null: there is none. */
+export function awaitedMachine({ homes }: ClusterSnapshot, pending: PendingUnit): string | null {
+  const home = pending.code === 'data-absent' ? homes.get(pending.unit) : undefined;
+  return home?.machine ?? pending.machine;
+}
+
+/** Groups items by their template and their kind. The largest group comes first. */
+function alike<T extends { readonly unit: string }>(
+  items: readonly T[],
+  kindOf: (item: T) => string,
+): [string, Several<T>][] {
+  const groups = groupBy(items, (item) => `${templateOf(item.unit) ?? item.unit} ${kindOf(item)}`);
+  return [...groups].sort(([, a], [, b]) => b.length - a.length);
+}
+
+type Verbs = readonly [one: string, several: string];
+
+function clause(unit: string, units: number, [one, several]: Verbs): string {
+  return units === 1 ? `${unit} ${one}` : `${units} instances of ${templateOf(unit)} ${several}`;
+}

@@ -1,0 +1,101 @@
+import { createApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import { MadeUpCluster } from '../testing/made-up-cluster.ts';
+import { buildCluster } from './cluster.ts';
+import type { Answers, Cluster } from './cluster.ts';
+import { workUnderWay } from './under-way.ts';
+
+const origin = { by: 'root@ams-01' };
+const file = '[Service]\nExecStart=/bin/true\n';
+let made: MadeUpCluster;
+let client: ApiClient;
+
+beforeEach(async () => {
+  made = await MadeUpCluster.open(3, 0);
+  client = createApiClient({ endpoint: made.endpoint });
+  made.addUnit('db.service', 1, { isPinned: true });
+  for (const instance of [1, 2, 3]) made.addUnit(`web@${instance}.service`, instance - 1);
+});
+afterEach(() => made.api.close());
+
+async function read(more: Partial<Answers> = {}): Promise<Cluster> {
+  const lists = {
+    ...(await client.statesAfter(0)),
+    units: await client.units(),
+    machines: await client.machines(),
+  };
+  return buildCluster(
+    {
+      ...lists,
+      summary: await client.cluster(),
+      updates: await client.updates(),
+      causes: await client.causes(),
+      projects: [],
+      drains: [],
+      ...more,
+    },
+    new Map(),
+  );
+}
+
+const statusesIn = ({ units }: Cluster): object =>
+  Object.fromEntries([...units].map(([name, { status }]) => [name, status]));
+
+test('a copy has the status of its condition; with an older musterd, an end is not judged', async () => {
+  const dead = { activeState: 'inactive', subState: 'dead' };
+  made.report('db.service', dead);
+  made.report('web@1.service', { ...dead, result: 'skipped' });
+  made.report('web@2.service', { activeState: 'reloading', subState: 'reload' });
+  made.report('web@3.service', {
+    activeState: 'activating',
+    subState: 'auto-restart',
+    result: 'exit-code',
+  });
+  const cluster = await read();
+  const webs = { 'web@1.service': 'idle', 'web@2.service': 'up', 'web@3.service': 'failed' };
+  expect(statusesIn(cluster)).toEqual({ ...webs, 'db.service': 'ended' });
+  const states = cluster.answers.states.map((state) => {
+    const { condition: _, ...older } = state;
+    return older;
+  });
+  expect(statusesIn(await read({ states }))).toEqual({ ...webs, 'db.service': 'idle' });
+});
+
+test('a new unit is pending only if no machine can take it', async () => {
+  const gpu = `${file}[X-Fleet]\nMachineMetadata=gpu=yes\n`;
+  await client.writeUnits([
+    { name: 'new.service', file, desiredState: 'launched' },
+    { name: 'gpu.service', file: gpu, desiredState: 'launched' },
+  ]);
+  expect(statusesIn(await read())).toMatchObject({
+    'new.service': 'changing',
+    'gpu.service': 'pending',
+  });
+});
+
+test('a rebalance and a rollout are under way until they fail or are stuck', async () => {
+  const summary = await client.cluster();
+  const rebalance = { origin, limit: null, atOnce: 1, moved: 2, moves: [], end: null };
+  const project = {
+    project: 'shop',
+    number: 3,
+    origin,
+    subject: null,
+    restores: null,
+    why: 'web@1',
+    since: 1,
+  };
+  const going = await read({
+    summary: { ...summary, rebalance },
+    projects: [{ ...project, state: 'rolling' }],
+  });
+  expect(workUnderWay(going).map(({ title }) => title)).toEqual([
+    'Rebalance',
+    'Rollout of shop, revision 3',
+  ]);
+  const stuck: Partial<Answers> = {
+    summary: { ...summary, rebalance: { ...rebalance, end: { type: 'failed', reason: 'web@1' } } },
+    projects: [{ ...project, state: 'stuck' }],
+  };
+  expect(workUnderWay(await read(stuck))).toEqual([]);
+});
