@@ -3,8 +3,8 @@ import type { AccessRegistry, Authorities, Holder, HolderView, Token } from '@mu
 import { encodeHolder, parseAuthorities, parseHolder, parseToken } from './records/access-codec.ts';
 import type { Parsed } from './records/fields.ts';
 import { newNonce } from './store/nonce.ts';
-import { get, oneKey } from './store/store.ts';
-import type { KeyRange, Put, StoredKey } from './store/store.ts';
+import { get, oneKey, put, remove } from './store/store.ts';
+import type { KeyRange, StoredKey } from './store/store.ts';
 import { StoreHolderView } from './view/holder-view.ts';
 import type { HolderViewOptions } from './view/holder-view.ts';
 
@@ -53,7 +53,7 @@ export class StoreAccessRegistry implements AccessRegistry {
 
   async deleteToken(hash: string): Promise<void> {
     const { store, keys } = this.#options;
-    await store.txn({ success: [{ type: 'delete', key: keys.token(hash) }] });
+    await store.txn({ success: [remove(keys.token(hash))] });
   }
 
   holder(name: string): Promise<Holder | null> {
@@ -104,16 +104,9 @@ export class StoreAccessRegistry implements AccessRegistry {
   }
 
   async #read(range: KeyRange): Promise<readonly StoredKey[]> {
-    const { store, identity } = this.#options;
-    const check = await identity.begin();
-    const { gets, revision } = await store.txn({ success: [check.get, get(range)] });
-    await check.end(gets[0], revision);
-    return gets[1]?.keys ?? [];
+    const { gets } = await this.#options.identity.read([get(range)]);
+    return gets[0]?.keys ?? [];
   }
-}
-
-function put(key: string, value: string): Put {
-  return { type: 'put', key, value, lease: null };
 }
 
 /** The message leaves out the problem, which could quote a part of a private key. */

@@ -3,9 +3,7 @@ import type {
   AgentRegistry,
   AgentSnapshot,
   Assignment,
-  Clock,
   LeaseTerm,
-  Log,
   MachineSettings,
   Maintenance,
   StateReport,
@@ -14,26 +12,20 @@ import type {
 import { parseAssignment, parseSettings } from './records/codec.ts';
 import { parseMaintenance } from './records/maintenance-codec.ts';
 import type { ConnectivityTracker } from './store/connectivity.ts';
-import type { StoreIdentityCheck } from './view/store-identity.ts';
-import type { Keys } from './records/keys.ts';
 import { Informer } from './view/informer.ts';
 import { RecentFiles } from './view/recent-files.ts';
 import type { Change } from './view/diff.ts';
 import { Listeners } from './store/listeners.ts';
 import type { Presence } from './presence/presence.ts';
 import { StateWriter } from './presence/state-writer.ts';
-import { get, oneKey } from './store/store.ts';
-import type { Store, StoredKey } from './store/store.ts';
+import { get, inParts, oneKey } from './store/store.ts';
+import type { StoredKey } from './store/store.ts';
+import type { StoreContext } from './view/store-context.ts';
 
-export interface AgentRegistryOptions {
-  readonly store: Store;
-  readonly identity: StoreIdentityCheck;
-  readonly keys: Keys;
+export interface AgentRegistryOptions extends StoreContext {
   readonly machineId: string;
   readonly presence: Presence;
   readonly contact: Pick<ConnectivityTracker, 'onRevision'>;
-  readonly clock: Clock;
-  readonly log: Log;
   /** Called after all assignments and settings were read again. */
   readonly onRead?: () => void;
 }
@@ -139,8 +131,7 @@ export class StoreAgentRegistry implements AgentRegistry {
       if (text === undefined) missing.push(hash);
       else files.set(hash, text);
     }
-    for (let i = 0; i < missing.length; i += filesPerTxn) {
-      const chunk = missing.slice(i, i + filesPerTxn);
+    for (const chunk of inParts(missing, filesPerTxn)) {
       const { gets } = await store.txn({
         success: chunk.map((hash) => get(oneKey(keys.file(hash)))),
       });

@@ -131,7 +131,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     agent,
     addresses: discovery.addresses,
     credentials: discovery.credentials,
-    units: new StoreUnitRegistry({ store, identity, keys, view, history, log }),
+    units: new StoreUnitRegistry({ ...common, view, history }),
     contact,
     leases: new StoreMachineLeases(store, keys),
     presence,

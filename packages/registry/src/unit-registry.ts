@@ -3,7 +3,6 @@ import type {
   CredentialRegistry,
   History,
   HomeWrite,
-  Log,
   LossWrite,
   Machine,
   MachineSettings,
@@ -20,7 +19,7 @@ import type {
   UpdateGroup,
 } from '@muster/core';
 import { StoreUnavailableError } from '@muster/core';
-import { writeChanges } from './records/conditional-writes.ts';
+import { recordWrite, writeChanges } from './records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from './records/conditional-writes.ts';
 import type { SharedView } from './view/cluster-view.ts';
 import {
@@ -29,7 +28,7 @@ import {
   encodeSettings,
   parseAssignment,
   parsePlacement,
-  parsePresence,
+  parseMachine,
   parseUnit,
 } from './records/codec.ts';
 import { StoreCredentialRegistry } from './discovery/credential-registry.ts';
@@ -41,19 +40,15 @@ import { fileChanges, switchChange } from './records/project-writes.ts';
 import { unitChange } from './records/unit-writes.ts';
 import { encodeUpdateGroup } from './records/update-codec.ts';
 import type { Parsed } from './records/fields.ts';
-import type { StoreIdentityCheck } from './view/store-identity.ts';
 import type { Keys } from './records/keys.ts';
 import { newNonce } from './store/nonce.ts';
-import { CompactedError, get, oneKey } from './store/store.ts';
-import type { Delete, Page, Put, Store, StoredKey } from './store/store.ts';
+import { CompactedError, get, inParts, oneKey, put } from './store/store.ts';
+import type { Page, StoredKey } from './store/store.ts';
+import type { StoreContext } from './view/store-context.ts';
 
-export interface UnitRegistryOptions {
-  readonly store: Store;
-  readonly identity: StoreIdentityCheck;
-  readonly keys: Keys;
+export interface UnitRegistryOptions extends StoreContext {
   readonly view: SharedView;
   readonly history: History;
-  readonly log: Log;
 }
 
 const getsPerTxn = 100;
@@ -135,16 +130,15 @@ export class StoreUnitRegistry implements UnitRegistry {
     await this.#options.identity.ensure();
     const key = this.#options.keys.machine(id);
     const found = await this.#read([key]);
-    return this.#parse(found.get(key), (stored) => parsePresence(id, stored))?.machine ?? null;
+    return this.#parse(found.get(key), (stored) => parseMachine(id, stored));
   }
 
   async writeSettings(
     settings: Omit<MachineSettings, 'modRevision'>,
     expect: number,
   ): Promise<UnitWriteResult> {
-    const nonce = newNonce();
     const key = this.#options.keys.settings(settings.machine);
-    return this.#put(key, encodeSettings(settings, nonce), { expect, nonce });
+    return this.#one(recordWrite(key, expect, settings, encodeSettings));
   }
 
   async writeMaintenance(
@@ -153,14 +147,10 @@ export class StoreUnitRegistry implements UnitRegistry {
     expect: number,
   ): Promise<UnitWriteResult> {
     const { keys } = this.#options;
-    const key = keys.maintenance(machine);
-    if (maintenance === null) return this.#delete(key, expect);
-    const nonce = newNonce();
-    const ops: Put[] = [
-      { type: 'put', key, value: encodeMaintenance(maintenance, nonce), lease: null },
-      { type: 'put', key: keys.lastCordon, value: JSON.stringify({ nonce }), lease: null },
-    ];
-    return this.#one({ expect: new Map([[key, expect]]), ops, nonce });
+    const write = recordWrite(keys.maintenance(machine), expect, maintenance, encodeMaintenance);
+    const { ops, nonce } = write;
+    if (nonce === null) return this.#one(write);
+    return this.#one({ ...write, ops: [...ops, put(keys.lastCordon, JSON.stringify({ nonce }))] });
   }
 
   async writeLosses(losses: readonly LossWrite[]): Promise<readonly UnitWriteResult[]> {
@@ -175,9 +165,7 @@ export class StoreUnitRegistry implements UnitRegistry {
     expect: number,
   ): Promise<UnitWriteResult> {
     const key = this.#options.keys.updates(name);
-    if (group === null) return this.#delete(key, expect);
-    const nonce = newNonce();
-    return this.#put(key, encodeUpdateGroup(group, nonce), { expect, nonce });
+    return this.#one(recordWrite(key, expect, group, encodeUpdateGroup));
   }
 
   async writeHomes(homes: readonly HomeWrite[]): Promise<UnitWriteResult> {
@@ -187,46 +175,23 @@ export class StoreUnitRegistry implements UnitRegistry {
   }
 
   async writePolicy(policy: Omit<Policy, 'modRevision'>, expect: number): Promise<UnitWriteResult> {
-    const nonce = newNonce();
-    return this.#put(this.#options.keys.policy, encodePolicy(policy, nonce), { expect, nonce });
+    return this.#one(recordWrite(this.#options.keys.policy, expect, policy, encodePolicy));
   }
 
   async writeRebalance(
     rebalance: Omit<Rebalance, 'modRevision'> | null,
     expect: number,
   ): Promise<UnitWriteResult> {
-    const key = this.#options.keys.rebalance;
-    if (rebalance !== null) {
-      const nonce = newNonce();
-      return this.#put(key, encodeRebalance(rebalance, nonce), { expect, nonce });
-    }
-    return this.#delete(key, expect);
+    return this.#one(recordWrite(this.#options.keys.rebalance, expect, rebalance, encodeRebalance));
   }
 
   async writeMoves(moves: readonly RequestedMove[], expect: number): Promise<UnitWriteResult> {
-    const key = this.#options.keys.moves;
-    if (moves.length === 0) return this.#delete(key, expect);
-    const nonce = newNonce();
-    return this.#put(key, encodeMoves(moves, nonce), { expect, nonce });
+    const record = moves.length === 0 ? null : moves;
+    return this.#one(recordWrite(this.#options.keys.moves, expect, record, encodeMoves));
   }
 
   cluster(): Promise<ClusterView> {
     return this.#options.view.open();
-  }
-
-  /** Writes one record if it still has the expected revision. */
-  async #put(
-    key: string,
-    value: string,
-    { expect, nonce }: { readonly expect: number; readonly nonce: string },
-  ): Promise<UnitWriteResult> {
-    const ops: Put[] = [{ type: 'put', key, value, lease: null }];
-    return this.#one({ expect: new Map([[key, expect]]), ops, nonce });
-  }
-
-  #delete(key: string, expect: number): Promise<UnitWriteResult> {
-    const ops: Delete[] = [{ type: 'delete', key }];
-    return this.#one({ expect: new Map([[key, expect]]), ops, nonce: null });
   }
 
   async #one(change: ConditionalWrite): Promise<UnitWriteResult> {
@@ -277,8 +242,8 @@ export class StoreUnitRegistry implements UnitRegistry {
       unit,
       file: found.get(keys.file(unit.hash))?.value ?? null,
       failures: placement?.failures ?? null,
-      assignments: each((m, u) => keys.assignment(m, u), parseAssignment),
-      states: each((m, u) => keys.state(m, u), parseState),
+      assignments: each(keys.assignment, parseAssignment),
+      states: each(keys.state, parseState),
     };
   }
 
@@ -290,8 +255,7 @@ export class StoreUnitRegistry implements UnitRegistry {
     const { store } = this.#options;
     const at = revision === undefined ? {} : { revision };
     const pages: Page[] = [];
-    for (let i = 0; i < keys.length; i += getsPerTxn) {
-      const chunk = keys.slice(i, i + getsPerTxn);
+    for (const chunk of inParts(keys, getsPerTxn)) {
       const { gets } = await store.txn({ success: chunk.map((key) => get(oneKey(key), at)) });
       pages.push(...gets);
     }
@@ -311,16 +275,8 @@ export class StoreUnitRegistry implements UnitRegistry {
 
 /** The write fails if the machine is present: only an absent machine can be marked as lost. */
 function toLossChange(keys: Keys, { loss, expect }: LossWrite): ConditionalWrite {
-  const key = keys.loss(loss.machine);
-  const nonce = newNonce();
-  return {
-    expect: new Map([
-      [keys.machine(loss.machine), 0],
-      [key, expect],
-    ]),
-    ops: [{ type: 'put', key, value: encodeLoss(loss, nonce), lease: null }],
-    nonce,
-  };
+  const write = recordWrite(keys.loss(loss.machine), expect, loss, encodeLoss);
+  return { ...write, expect: new Map([[keys.machine(loss.machine), 0], ...write.expect]) };
 }
 
 function toHomesChange(keys: Keys, homes: readonly HomeWrite[]): ConditionalWrite {

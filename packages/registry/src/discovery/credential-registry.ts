@@ -15,12 +15,11 @@ import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import { encodeCredential, parseCredential } from '../records/discovery-codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
-import { get, oneKey } from '../store/store.ts';
-import type { Store, StoredKey } from '../store/store.ts';
+import { get, oneKey, put, remove } from '../store/store.ts';
+import type { StoredKey } from '../store/store.ts';
 import type { StoreIdentityCheck } from '../view/store-identity.ts';
 
 interface CredentialRegistryOptions {
-  readonly store: Store;
   readonly identity: StoreIdentityCheck;
   readonly keys: Keys;
   readonly write: (change: ConditionalWrite) => Promise<UnitWriteResult>;
@@ -65,10 +64,7 @@ export class StoreCredentialRegistry implements CredentialRegistry {
     const encoded = Buffer.from(value).toString('base64');
     const result = await this.#options.write({
       expect: new Map([[key, previous?.modRevision ?? 0]]),
-      ops: [
-        { type: 'put', key, value: record, lease: null },
-        { type: 'put', key: keys.credentialValue(name), value: encoded, lease: null },
-      ],
+      ops: [put(key, record), put(keys.credentialValue(name), encoded)],
       nonce,
     });
     if (result.type === 'conflict') return null;
@@ -80,24 +76,15 @@ export class StoreCredentialRegistry implements CredentialRegistry {
     const key = keys.credential(name);
     const result = await write({
       expect: new Map([[key, expect]]),
-      ops: [
-        { type: 'delete', key },
-        { type: 'delete', key: keys.credentialValue(name) },
-      ],
+      ops: [remove(key), remove(keys.credentialValue(name))],
       nonce: null,
     });
     return result.type === 'written' ? result.revision : null;
   }
 
-  /** The same transaction checks the store, so that a wiped one does not answer "not set". */
   async #get(keys: readonly string[]): Promise<(StoredKey | undefined)[]> {
-    const { store, identity } = this.#options;
-    const check = await identity.begin();
-    const { gets, revision } = await store.txn({
-      success: [check.get, ...keys.map((key) => get(oneKey(key)))],
-    });
-    await check.end(gets[0], revision);
-    return gets.slice(1).map((page) => page.keys[0]);
+    const { gets } = await this.#options.identity.read(keys.map((key) => get(oneKey(key))));
+    return gets.map((page) => page.keys[0]);
   }
 
   #parse(name: string, stored: Pick<StoredKey, 'value' | 'modRevision'>): Credential {

@@ -1,20 +1,11 @@
 import { backoffMs, StoreUnavailableError } from '@muster/core';
-import type { ChangeBatch, Clock, Log, Revision } from '@muster/core';
+import type { ChangeBatch, Revision } from '@muster/core';
 import { decodeTransaction, splitTransactions } from './decode-changes.ts';
-import type { StoreIdentityCheck } from '../view/store-identity.ts';
 import type { HistoryEnd } from './history-end.ts';
-import type { Keys } from '../records/keys.ts';
 import { CompactedError, keyOf, revisionAt } from '../store/store.ts';
-import type { KeyEvent, Store } from '../store/store.ts';
+import type { KeyEvent } from '../store/store.ts';
 import { WatchReader } from './watch-reader.ts';
-
-export interface ChangeStreamOptions {
-  readonly store: Store;
-  readonly identity: StoreIdentityCheck;
-  readonly keys: Keys;
-  readonly clock: Clock;
-  readonly log: Log;
-}
+import type { StoreContext } from '../view/store-context.ts';
 
 const maxRetryMs = 2000;
 /** After this many keys the loop lets other work of the process run. */
@@ -25,7 +16,7 @@ const keysPerTurn = 100;
  * and continues after the last transaction that it has returned.
  */
 export class ChangeStream {
-  readonly #options: ChangeStreamOptions;
+  readonly #options: StoreContext;
   readonly #end: HistoryEnd | null;
   /** The first revision that was not returned yet. */
   #next: Revision;
@@ -34,7 +25,7 @@ export class ChangeStream {
   #keysInTurn = 0;
 
   /** @param end - null: the stream follows new changes and never ends */
-  constructor(options: ChangeStreamOptions, from: Revision, end: HistoryEnd | null) {
+  constructor(options: StoreContext, from: Revision, end: HistoryEnd | null) {
     this.#options = options;
     this.#next = from;
     this.#end = end;

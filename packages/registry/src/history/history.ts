@@ -1,11 +1,16 @@
-import { HistoryCompactedError, InvalidInputError, StoreUnavailableError } from '@muster/core';
+import {
+  HistoryCompactedError,
+  InvalidInputError,
+  linkSignals,
+  StoreUnavailableError,
+} from '@muster/core';
 import type { ChangeBatch, History, HistoryQuery, HistoryReader, Revision } from '@muster/core';
 import { ChangeStream } from './change-stream.ts';
-import type { ChangeStreamOptions } from './change-stream.ts';
 import { findHistoryEnd } from './history-end.ts';
 import { CompactedError, get, oneKey } from '../store/store.ts';
+import type { StoreContext } from '../view/store-context.ts';
 
-export interface StoreHistoryOptions extends ChangeStreamOptions {
+export interface StoreHistoryOptions extends StoreContext {
   /** Aborts when the registry is closed. */
   readonly closing: AbortSignal;
 }
@@ -25,7 +30,7 @@ export class StoreHistory implements History {
   }
 
   async open({ after: requested, follow, signal }: HistoryQuery): Promise<HistoryReader> {
-    const until = await this.#newest();
+    const { revision: until } = await this.#options.identity.read([]);
     const after =
       requested === 'oldest' ? await this.#oldest() : requested === 'now' ? until : requested;
     if (after > until) {
@@ -46,32 +51,19 @@ export class StoreHistory implements History {
   }
 
   async *#read(stream: ChangeStream, requested: AbortSignal): AsyncGenerator<ChangeBatch> {
-    const stop = new AbortController();
-    const onAbort = (): void => stop.abort();
-    const signals = [requested, this.#options.closing];
-    for (const signal of signals) signal.addEventListener('abort', onAbort);
-    if (signals.some((signal) => signal.aborted)) onAbort();
+    const stop = linkSignals([requested, this.#options.closing]);
     try {
       yield* stream.read(stop.signal);
     } catch (error) {
       throw await this.#translateError(error);
     } finally {
-      for (const signal of signals) signal.removeEventListener('abort', onAbort);
+      stop.unlink();
     }
   }
 
   async #translateError(error: unknown): Promise<unknown> {
     if (!(error instanceof CompactedError)) return error;
     return new HistoryCompactedError(error.oldest ?? (await this.#oldest()), { cause: error });
-  }
-
-  /** Checks the identity of the store and returns its newest revision. */
-  async #newest(): Promise<Revision> {
-    const { store, identity } = this.#options;
-    const check = await identity.begin();
-    const { gets, revision } = await store.txn({ success: [check.get] });
-    await check.end(gets[0], revision);
-    return revision;
   }
 
   /**

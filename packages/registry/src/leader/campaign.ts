@@ -1,13 +1,12 @@
 import { backoffMs, linkSignals, StoreUntrustedError } from '@muster/core';
-import type { Campaign, Clock, Leadership, Log } from '@muster/core';
+import type { Campaign, Leadership } from '@muster/core';
 import { encodeLeader, parseLeader } from '../records/leader-codec.ts';
-import type { StoreIdentityCheck } from '../view/store-identity.ts';
-import type { Keys } from '../records/keys.ts';
 import { StoreLeadership } from './leadership.ts';
 import { newNonce } from '../store/nonce.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
-import { get, oneKey } from '../store/store.ts';
-import type { Store, StoredKey } from '../store/store.ts';
+import { get, oneKey, put } from '../store/store.ts';
+import type { StoredKey } from '../store/store.ts';
+import type { StoreContext } from '../view/store-context.ts';
 
 export interface Candidate {
   readonly machine: string;
@@ -16,12 +15,7 @@ export interface Candidate {
   readonly ttlSeconds?: number;
 }
 
-export interface CampaignOptions {
-  readonly store: Store;
-  readonly identity: StoreIdentityCheck;
-  readonly keys: Keys;
-  readonly clock: Clock;
-  readonly log: Log;
+export interface CampaignOptions extends StoreContext {
   readonly candidate: Candidate;
   /** Aborts when the registry is closed. This ends campaigns and leadership. */
   readonly closing: AbortSignal;
@@ -105,7 +99,7 @@ export class StoreCampaign implements Campaign {
     const read = get(oneKey(keys.leader));
     const taken = await store.txn({
       compare: [identity.fence(), { target: 'create', key: keys.leader, equals: 0 }],
-      success: [{ type: 'put', key: keys.leader, value, lease }],
+      success: [put(keys.leader, value, lease)],
       failure: [read],
     });
     const stored = taken.gets[0]?.keys[0];

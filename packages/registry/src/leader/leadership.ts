@@ -14,15 +14,15 @@ import type {
   RolloutStep,
   TaskChange,
 } from '@muster/core';
-import { etcdLimits, writeChanges } from '../records/conditional-writes.ts';
+import { etcdLimits, recordWrite, removal, writeChanges } from '../records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
 import { encodeBrake } from '../records/codec.ts';
 import { encodeMaintenance } from '../records/maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from '../records/move-codec.ts';
 import { rolloutChanges } from '../records/project-writes.ts';
 import type { Keys } from '../records/keys.ts';
-import { newNonce } from '../store/nonce.ts';
-import type { Compare, Delete, Put, Store } from '../store/store.ts';
+import { remove } from '../store/store.ts';
+import type { Compare, Store } from '../store/store.ts';
 import { addressWrites } from './address-writes.ts';
 import { endOfLoss, taskChange } from './machine-writes.ts';
 import { placementWrite, sizeOf, splitChange } from './placement-writes.ts';
@@ -92,39 +92,28 @@ export class StoreLeadership implements Leadership {
   }
 
   async writeBrake(brake: Omit<Brake, 'modRevision'>, expect: Revision): Promise<CommitResult> {
-    const nonce = newNonce();
-    return this.#put(this.#options.keys.brake, encodeBrake(brake, nonce), { expect, nonce });
+    return this.#one(recordWrite(this.#options.keys.brake, expect, brake, encodeBrake));
   }
 
   async writeRebalance(
     rebalance: Omit<Rebalance, 'modRevision'> | null,
     expect: Revision,
   ): Promise<CommitResult> {
-    const key = this.#options.keys.rebalance;
-    if (rebalance !== null) {
-      const nonce = newNonce();
-      return this.#put(key, encodeRebalance(rebalance, nonce), { expect, nonce });
-    }
-    return this.#delete(key, expect);
+    return this.#one(recordWrite(this.#options.keys.rebalance, expect, rebalance, encodeRebalance));
   }
 
   async writeMoves(moves: readonly RequestedMove[], expect: Revision): Promise<CommitResult> {
-    const key = this.#options.keys.moves;
-    if (moves.length === 0) return this.#delete(key, expect);
-    const nonce = newNonce();
-    return this.#put(key, encodeMoves(moves, nonce), { expect, nonce });
+    const record = moves.length === 0 ? null : moves;
+    return this.#one(recordWrite(this.#options.keys.moves, expect, record, encodeMoves));
   }
 
   async writeMaintenance(maintenance: Maintenance): Promise<CommitResult> {
-    const { machine, modRevision: expect } = maintenance;
-    const nonce = newNonce();
-    const key = this.#options.keys.maintenance(machine);
-    return this.#put(key, encodeMaintenance(maintenance, nonce), { expect, nonce });
+    const key = this.#options.keys.maintenance(maintenance.machine);
+    return this.#one(recordWrite(key, maintenance.modRevision, maintenance, encodeMaintenance));
   }
 
   async writeTask(change: TaskChange): Promise<CommitResult> {
-    const [outcome] = await this.#enqueueWrites([taskChange(this.#options.keys, change)]);
-    return outcome === undefined ? 'not-leader' : toResult(outcome);
+    return this.#one(taskChange(this.#options.keys, change));
   }
 
   async writeRollout(step: RolloutStep): Promise<CommitResult> {
@@ -132,23 +121,8 @@ export class StoreLeadership implements Leadership {
     return outcomes.map(toResult).findLast((result) => result !== 'committed') ?? 'committed';
   }
 
-  async #delete(key: string, expect: Revision): Promise<CommitResult> {
-    const ops: Delete[] = [{ type: 'delete', key }];
-    const change = { expect: new Map([[key, expect]]), ops, nonce: null };
+  async #one(change: ConditionalWrite): Promise<CommitResult> {
     const [outcome] = await this.#enqueueWrites([change]);
-    return outcome === undefined ? 'not-leader' : toResult(outcome);
-  }
-
-  /** Writes one record if it still has the expected revision. */
-  async #put(
-    key: string,
-    value: string,
-    { expect, nonce }: { readonly expect: Revision; readonly nonce: string },
-  ): Promise<CommitResult> {
-    const put: Put = { type: 'put', key, value, lease: null };
-    const [outcome] = await this.#enqueueWrites([
-      { expect: new Map([[key, expect]]), ops: [put], nonce },
-    ]);
     return outcome === undefined ? 'not-leader' : toResult(outcome);
   }
 
@@ -158,10 +132,7 @@ export class StoreLeadership implements Leadership {
 
   async removeFiles(files: ReadonlyMap<string, Revision>): Promise<number> {
     const { keys } = this.#options;
-    const changes = [...files].map(([hash, revision]): ConditionalWrite => {
-      const key = keys.file(hash);
-      return { expect: new Map([[key, revision]]), ops: [{ type: 'delete', key }], nonce: null };
-    });
+    const changes = [...files].map(([hash, revision]) => removal(keys.file(hash), revision));
     const outcomes = await this.#enqueueWrites(changes);
     return outcomes.filter(({ type }) => type === 'written').length;
   }
@@ -177,7 +148,7 @@ export class StoreLeadership implements Leadership {
     this.#lose('it was given up');
     await store.txn({
       compare: [this.#compare()],
-      success: [{ type: 'delete', key: keys.leader }],
+      success: [remove(keys.leader)],
     });
     await store.revokeLease(lease);
   }

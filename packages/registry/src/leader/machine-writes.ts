@@ -1,8 +1,10 @@
 import type { Loss, TaskChange } from '@muster/core';
+import { removal } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import type { Keys } from '../records/keys.ts';
 import { encodeMaintenance } from '../records/maintenance-codec.ts';
 import { newNonce } from '../store/nonce.ts';
+import { put, remove } from '../store/store.ts';
 
 export function taskChange(
   keys: Keys,
@@ -19,10 +21,8 @@ export function taskChange(
       [keys.lastCordon, lastCordon],
     ]),
     ops: [
-      isEmpty
-        ? { type: 'delete', key }
-        : { type: 'put', key, value: encodeMaintenance(record, nonce), lease: null },
-      { type: 'put', key: keys.lastCordon, value: JSON.stringify({ nonce }), lease: null },
+      isEmpty ? remove(key) : put(key, encodeMaintenance(record, nonce)),
+      put(keys.lastCordon, JSON.stringify({ nonce })),
     ],
     nonce,
   };
@@ -36,17 +36,11 @@ export function endOfLoss(
   keys: Keys,
   { machine, isForgotten, modRevision }: Loss,
 ): ConditionalWrite[] {
-  const key = keys.loss(machine);
-  const expect = new Map([[key, modRevision]]);
-  const end: ConditionalWrite = { expect, ops: [{ type: 'delete', key }], nonce: null };
+  const end = removal(keys.loss(machine), modRevision);
   if (!isForgotten) return [end];
   const whole: ConditionalWrite = {
-    expect: new Map([...expect, [keys.machine(machine), 0]]),
-    ops: [
-      ...end.ops,
-      { type: 'delete', key: keys.settings(machine) },
-      { type: 'delete', key: keys.maintenance(machine) },
-    ],
+    expect: new Map([...end.expect, [keys.machine(machine), 0]]),
+    ops: [...end.ops, remove(keys.settings(machine)), remove(keys.maintenance(machine))],
     nonce: null,
   };
   return [whole, end];

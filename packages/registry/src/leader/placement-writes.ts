@@ -5,6 +5,7 @@ import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import { homeOperation } from '../records/discovery-codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
+import { inParts, put, remove } from '../store/store.ts';
 import type { Delete, Put } from '../store/store.ts';
 
 export function placementWrite(
@@ -23,15 +24,10 @@ export function placementWrite(
     ...change.assign.map((assignment): Put => {
       // On Node 20, a new field after a spread takes ten times as long.
       const value = encodeAssignment(Object.assign({}, assignment, { at }), nonce);
-      return { type: 'put', key: keys.assignment(assignment.machine, unit), value, lease: null };
+      return put(keys.assignment(assignment.machine, unit), value);
     }),
-    ...change.withdraw.map(({ machine }): Delete => ({
-      type: 'delete',
-      key: keys.assignment(machine, unit),
-    })),
-    placement === null
-      ? { type: 'delete', key }
-      : { type: 'put', key, value: encodePlacement(placement, nonce), lease: null },
+    ...change.withdraw.map(({ machine }) => remove(keys.assignment(machine, unit))),
+    placement === null ? remove(key) : put(key, encodePlacement(placement, nonce)),
   ];
   const expect = new Map([
     [keys.unit(unit), change.unitRevision],
@@ -66,21 +62,18 @@ export function splitChange(
   keys: Keys,
   { expect, ops, nonce, audit = [] }: ConditionalWrite,
 ): ConditionalWrite[] {
-  const parts: ConditionalWrite[] = [];
   // Besides its machines, each part compares the leader, the unit, the placement, the home and
   // the last cordon.
   const size = etcdLimits.maxOps - 5;
-  for (let i = 0; i < ops.length; i += size) {
-    const some = ops.slice(i, i + size);
+  return inParts(ops, size).map((some) => {
     const removed = new Set(some.flatMap(({ type, key }) => (type === 'delete' ? [key] : [])));
     const ownAudit = audit.filter((entry) => {
       return entry.type === 'withdrawn' && removed.has(keys.assignment(entry.machine, entry.unit));
     });
     const others = ops.filter((op) => !some.includes(op));
     const part = { expect: expectedWithout(keys, expect, others), ops: some, nonce };
-    parts.push(ownAudit.length === 0 ? part : { ...part, audit: ownAudit });
-  }
-  return parts;
+    return ownAudit.length === 0 ? part : { ...part, audit: ownAudit };
+  });
 }
 
 /**

@@ -2,7 +2,7 @@ import { ConflictError, InvalidInputError } from '@muster/core';
 import type { Revision } from '@muster/core';
 import { parseRecord } from '../records/fields.ts';
 import { keysOf } from '../records/keys.ts';
-import { get, keysUnder, oneKey } from '../store/store.ts';
+import { get, keysUnder, oneKey, put, remove } from '../store/store.ts';
 import type { Store, StoredKey, Watch } from '../store/store.ts';
 
 /** A machine that has joined as a server. */
@@ -88,7 +88,7 @@ export class RosterStore {
     const key = this.#serversKey;
     const { succeeded } = await this.#store.txn({
       compare: [{ target: 'mod', key, equals: before.modRevision }],
-      success: [{ type: 'put', key, value: JSON.stringify({ servers }), lease: null }],
+      success: [put(key, JSON.stringify({ servers }))],
     });
     return succeeded;
   }
@@ -106,12 +106,12 @@ export class RosterStore {
   async beginDeparture(machine: string, step: Departure): Promise<void> {
     const key = departureKey(this.#prefix, machine);
     const value = JSON.stringify({ step });
-    await this.#store.txn({ success: [{ type: 'put', key, value, lease: null }] });
+    await this.#store.txn({ success: [put(key, value)] });
   }
 
   async endDeparture(machine: string): Promise<void> {
     const key = departureKey(this.#prefix, machine);
-    await this.#store.txn({ success: [{ type: 'delete', key }] });
+    await this.#store.txn({ success: [remove(key)] });
   }
 
   /** Makes a machine absent at once. etcd renews a lease even for a user that was removed. */
@@ -129,7 +129,7 @@ export class RosterStore {
     );
     const { gets } = await this.#store.txn({ success: ranges.map((range) => get(range)) });
     for (const { key } of gets.flatMap(({ keys }) => keys)) {
-      await this.#store.txn({ success: [{ type: 'delete', key }] });
+      await this.#store.txn({ success: [remove(key)] });
     }
   }
 }

@@ -2,8 +2,8 @@ import type { Clock, Machine } from '@muster/core';
 import { encodeLoss, parsePresence } from '../records/codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
-import { get } from '../store/store.ts';
-import type { Put, Store } from '../store/store.ts';
+import { get, put, remove } from '../store/store.ts';
+import type { Store } from '../store/store.ts';
 
 export interface HandOverOptions {
   readonly store: Store;
@@ -43,11 +43,11 @@ export async function handOver({
     { machine: id, isForgotten: false, hasShutDown: true, origin },
     newNonce(),
   );
-  const putLoss: Put = { type: 'put', key: keys.loss(id), value, lease: null };
+  const putLoss = put(keys.loss(id), value);
   await store.txn({
     // If another boot or a clone has taken over the record, this machine must not remove it.
     compare: [{ target: 'lease', key: keys.machine(id), equals: lease }],
-    success: [{ type: 'delete', key: keys.machine(id) }, ...(hasOthers === true ? [putLoss] : [])],
+    success: [remove(keys.machine(id)), ...(hasOthers === true ? [putLoss] : [])],
   });
   // The states of the units are on this lease too.
   await store.revokeLease(lease);

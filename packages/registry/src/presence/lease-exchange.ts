@@ -3,7 +3,7 @@ import { moveStatesToLease } from './move-records.ts';
 import type { RegisterOptions, Session } from './presence-options.ts';
 import type { RegistrationParts } from './registration.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
-import { get, oneKey } from '../store/store.ts';
+import { get, oneKey, put } from '../store/store.ts';
 import type { Renewal } from '../store/store.ts';
 
 /** The access of an exchange to the session of `Presence`. */
@@ -129,7 +129,7 @@ export class LeaseExchange {
       await listeners.notifyBefore({ sentAt, ttlMs: old.ttlMs });
       const { succeeded, gets } = await store.txn({
         compare: [identity.fence(), { target: 'mod', key, equals: stored.modRevision }],
-        success: [{ type: 'put', key, value: stored.value, lease }],
+        success: [put(key, stored.value, lease)],
         failure: [get(oneKey(key))],
       });
       // An attempt whose answer was lost may have been applied.

@@ -1,6 +1,6 @@
 import type { LeaseAge, MachineLeases } from '@muster/core';
 import type { Keys } from '../records/keys.ts';
-import { get, oneKey } from '../store/store.ts';
+import { get, inParts, oneKey } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 
 /** etcd's limit of operations in one transaction. The leases that one finds are read in parallel. */
@@ -18,26 +18,17 @@ export class StoreMachineLeases implements MachineLeases {
 
   async ages(machines: readonly string[]): Promise<ReadonlyMap<string, LeaseAge>> {
     const ages = new Map<string, LeaseAge>();
-    for (let i = 0; i < machines.length; i += getsPerTxn) {
-      const leases = await this.#leasesOf(machines.slice(i, i + getsPerTxn));
+    for (const part of inParts(machines, getsPerTxn)) {
+      const reads = part.map((machine) => get(oneKey(this.#keys.machine(machine))));
+      const { gets } = await this.#store.txn({ success: reads });
       await Promise.all(
-        leases.map(async ({ machine, lease }) => {
-          const left = await this.#store.leaseLeft(lease);
+        part.map(async (machine, i) => {
+          const lease = gets[i]?.keys[0]?.lease ?? null;
+          const left = lease === null ? null : await this.#store.leaseLeft(lease);
           if (left !== null) ages.set(machine, left);
         }),
       );
     }
     return ages;
-  }
-
-  async #leasesOf(
-    machines: readonly string[],
-  ): Promise<{ readonly machine: string; readonly lease: string }[]> {
-    const keys = machines.map((machine) => this.#keys.machine(machine));
-    const { gets } = await this.#store.txn({ success: keys.map((key) => get(oneKey(key))) });
-    return machines.flatMap((machine, i) => {
-      const lease = gets[i]?.keys[0]?.lease ?? null;
-      return lease === null ? [] : [{ machine, lease }];
-    });
   }
 }

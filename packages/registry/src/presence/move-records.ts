@@ -1,5 +1,5 @@
 import type { Keys } from '../records/keys.ts';
-import { get, LeaseGoneError } from '../store/store.ts';
+import { get, inParts, LeaseGoneError, put } from '../store/store.ts';
 import type { Store, StoredKey } from '../store/store.ts';
 
 export interface MoveRecordsOptions {
@@ -26,7 +26,7 @@ export async function moveRecordsToLease(options: MoveRecordsOptions): Promise<v
   const key = keys.machine(machine);
   const moved = await store.txn({
     compare: [{ target: 'lease', key, equals: from }],
-    success: [{ type: 'put', key, value, lease: to }, get(keys.range('state', machine))],
+    success: [put(key, value, to), get(keys.range('state', machine))],
     // If the answer to an earlier attempt was lost, the record is already on the new lease.
     failure: [get({ key, end: null }), get(keys.range('state', machine))],
   });
@@ -48,9 +48,7 @@ export async function moveStatesToLease(options: StateMove): Promise<void> {
 
 async function moveAllStates(options: StateMove, all: readonly StoredKey[]): Promise<void> {
   const states = all.filter(({ lease }) => lease === options.from);
-  for (let i = 0; i < states.length; i += statesPerTxn) {
-    await moveStates(options, states.slice(i, i + statesPerTxn));
-  }
+  for (const part of inParts(states, statesPerTxn)) await moveStates(options, part);
 }
 
 async function moveStates({ store, to }: StateMove, states: readonly StoredKey[]): Promise<void> {
@@ -62,6 +60,6 @@ async function moveStates({ store, to }: StateMove, states: readonly StoredKey[]
       key,
       equals: modRevision,
     })),
-    success: states.map(({ key, value }) => ({ type: 'put' as const, key, value, lease: to })),
+    success: states.map(({ key, value }) => put(key, value, to)),
   });
 }

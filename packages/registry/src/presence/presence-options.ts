@@ -1,15 +1,6 @@
-import type {
-  Clock,
-  DuplicateMachineError,
-  EtcdMembers,
-  LeaseStore,
-  Log,
-  Revision,
-} from '@muster/core';
-import type { Keys } from '../records/keys.ts';
+import type { DuplicateMachineError, EtcdMembers, LeaseStore, Revision } from '@muster/core';
 import type { RegistryObserver } from '../store/observed-store.ts';
-import type { Store } from '../store/store.ts';
-import type { StoreIdentityCheck } from '../view/store-identity.ts';
+import type { StoreContext } from '../view/store-context.ts';
 
 export interface RegisterOptions {
   /** The machine counts as absent after this time without a renewal. */
@@ -22,13 +13,8 @@ export interface RegisterOptions {
   readonly onRefused?: (error: DuplicateMachineError) => void;
 }
 
-export interface PresenceOptions {
-  readonly store: Store;
-  readonly identity: StoreIdentityCheck;
-  readonly keys: Keys;
+export interface PresenceOptions extends StoreContext {
   readonly machineId: string;
-  readonly clock: Clock;
-  readonly log: Log;
   /** Returns no members if the store has none. */
   readonly probeMembers: EtcdMembers['probe'];
   readonly onRenewal?: RegistryObserver['leaseRenewal'];

@@ -1,19 +1,12 @@
-import type { Clock, Log, Machine, MachineSystem, Revision } from '@muster/core';
+import type { Machine, MachineSystem, Revision } from '@muster/core';
 import type { StoredPresence } from './duplicate-machine.ts';
 import { encodePresence, parsePresence } from '../records/codec.ts';
-import type { Keys } from '../records/keys.ts';
-import { get, oneKey } from '../store/store.ts';
-import type { Store } from '../store/store.ts';
-import type { StoreIdentityCheck } from '../view/store-identity.ts';
+import { get, oneKey, put } from '../store/store.ts';
 import type { Session } from './presence-options.ts';
+import type { StoreContext } from '../view/store-context.ts';
 
-export interface OwnRecordOptions {
-  readonly store: Store;
-  readonly identity: StoreIdentityCheck;
-  readonly keys: Keys;
+export interface OwnRecordOptions extends StoreContext {
   readonly machineId: string;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /** Reads and writes the presence record of this machine. */
@@ -72,7 +65,7 @@ export class OwnRecord {
         // An unanswered write may arrive after a later one. This compare then refuses it.
         { target: 'mod', key, equals: present?.stored.modRevision ?? 0 },
       ],
-      success: [{ type: 'put', key, value, lease }],
+      success: [put(key, value, lease)],
       failure: [get(oneKey(key))],
     });
     // An attempt whose answer was lost may have been applied.
@@ -109,10 +102,7 @@ export class OwnRecord {
         { target: 'mod', key, equals: present.stored.modRevision },
       ],
       // The watch of the assignments may lag behind.
-      success: [
-        { type: 'put', key, value, lease: own.lease },
-        get(keys.range('assignment', machineId)),
-      ],
+      success: [put(key, value, own.lease), get(keys.range('assignment', machineId))],
     });
     const hasNewUnit = gets[0]?.keys.some(({ createRevision }) => createRevision > permission);
     if (!succeeded || hasNewUnit === true || session() !== own) return false;

@@ -4,7 +4,7 @@ import type { PresenceOptions, RegisterOptions, Session } from './presence-optio
 import type { OwnFacts, OwnRecord } from './presence-record.ts';
 import { newNonce } from '../store/nonce.ts';
 import { renewalDeadlineMs } from '../store/renewal-times.ts';
-import { get, oneKey } from '../store/store.ts';
+import { get, oneKey, put, remove } from '../store/store.ts';
 
 /** The parts of `Presence` that are needed to begin a session. */
 export interface RegistrationParts extends PresenceOptions {
@@ -76,9 +76,9 @@ export async function registerOnNewLease(
   const { succeeded, gets, revision } = await store.txn({
     compare: [identity.fence(), { target: 'mod', key, equals: present?.stored.modRevision ?? 0 }],
     success: [
-      { type: 'put', key, value: parts.record.encode(record, token), lease },
+      put(key, parts.record.encode(record, token), lease),
       // The machine is back, so a record of its loss is wrong, whoever wrote it.
-      { type: 'delete', key: keys.loss(machineId) },
+      remove(keys.loss(machineId)),
     ],
     failure: [get(oneKey(key))],
   });

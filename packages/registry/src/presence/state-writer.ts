@@ -4,7 +4,7 @@ import { encodeState } from '../records/state-codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
 import type { Presence } from './presence.ts';
-import { get, LeaseGoneError, oneKey } from '../store/store.ts';
+import { get, inParts, LeaseGoneError, oneKey, put, remove } from '../store/store.ts';
 import type { Delete, Get, Page, Put, Store, TxnResult } from '../store/store.ts';
 
 export interface StateWriterOptions {
@@ -56,15 +56,13 @@ export class StateWriter {
     const lease = this.#session();
     const ops = [...reports].map(([unit, report]): Put | Delete => {
       const key = keys.state(machineId, unit);
-      if (report === null) return { type: 'delete', key };
-      return { type: 'put', key, value: encodeState(report), lease };
+      if (report === null) return remove(key);
+      return put(key, encodeState(report), lease);
     });
     // This write contains no states. After it, every earlier write has either arrived or will be
     // refused.
     if (this.#last?.lease !== lease) await this.#startSequence(lease, []);
-    for (let i = 0; i < ops.length; i += statesPerTxn) {
-      await this.#write(lease, ops.slice(i, i + statesPerTxn));
-    }
+    for (const part of inParts(ops, statesPerTxn)) await this.#write(lease, part);
   }
 
   #session(): string {
@@ -91,9 +89,8 @@ export class StateWriter {
     const last = this.#last;
     this.#last = null;
     const value = JSON.stringify({ nonce: newNonce() });
-    const put: Put = { type: 'put', key: this.#key, value, lease };
     try {
-      const result = await this.#send(lease, last, [...ops, put]);
+      const result = await this.#send(lease, last, [...ops, put(this.#key, value, lease)]);
       // An attempt whose answer was lost may have been applied.
       const found = result.succeeded ? undefined : result.gets[0]?.keys[0];
       if (!result.succeeded && found?.value !== value) throw this.#lostRecordError();

@@ -1,8 +1,9 @@
 import { InvalidInputError, StoreFullError, StoreUnavailableError } from '@muster/core';
 import type { AuditEntry, Revision } from '@muster/core';
 import { encodeAudit } from './codec.ts';
-import { get, oneKey } from '../store/store.ts';
+import { get, oneKey, put, remove } from '../store/store.ts';
 import type { Compare, Delete, Put, Store, StoredKey } from '../store/store.ts';
+import { newNonce } from '../store/nonce.ts';
 
 /** Operations that etcd carries out together, if none of the expected keys has changed. */
 export interface ConditionalWrite {
@@ -17,6 +18,25 @@ export interface ConditionalWrite {
   readonly nonce: string | null;
   /** Entries for the audit record, which is part of the same transaction. */
   readonly audit?: readonly AuditEntry[];
+}
+
+/**
+ * Writes one record if it still has the expected revision.
+ * @param record - null removes it
+ */
+export function recordWrite<T>(
+  key: string,
+  expected: Revision,
+  record: T | null,
+  encode: (record: T, nonce: string) => string,
+): ConditionalWrite {
+  if (record === null) return removal(key, expected);
+  const nonce = newNonce();
+  return { expect: new Map([[key, expected]]), ops: [put(key, encode(record, nonce))], nonce };
+}
+
+export function removal(key: string, expected: Revision): ConditionalWrite {
+  return { expect: new Map([[key, expected]]), ops: [remove(key)], nonce: null };
 }
 
 /** `fenced`: the fence has changed, and nothing was written. */
@@ -186,7 +206,7 @@ async function writeBatch<T extends ConditionalWrite>(
   const ops = new Map(batch.flatMap((change) => change.ops.map((op) => [op.key, op] as const)));
   const audit = batch.flatMap((change) => change.audit ?? []);
   if (audit.length > 0) {
-    ops.set(auditKey, { type: 'put', key: auditKey, value: encodeAudit(audit), lease: null });
+    ops.set(auditKey, put(auditKey, encodeAudit(audit)));
   }
   if (ops.size > etcdLimits.maxOps || expected.size >= etcdLimits.maxOps) {
     throw new InvalidInputError(`one change of ${ops.size} keys is more than etcd writes at once`);

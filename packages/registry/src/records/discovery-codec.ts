@@ -1,4 +1,5 @@
 import type { Address, Credential, CredentialWrite, Home, HomeContent } from '@muster/core';
+import { put, remove } from '../store/store.ts';
 import type { Delete, Put, StoredKey } from '../store/store.ts';
 import { readOrigin } from './codec.ts';
 import { parseRecord } from './fields.ts';
@@ -25,10 +26,10 @@ export function parseAddress(
 
 /** @param home - null removes the record */
 export function homeOperation(key: string, home: HomeContent | null, nonce: string): Put | Delete {
-  if (home === null) return { type: 'delete', key };
+  if (home === null) return remove(key);
   const { machine, hostname, origin } = home;
   const value = JSON.stringify({ machine, hostname, origin, nonce });
-  return { type: 'put', key, value, lease: null };
+  return put(key, value);
 }
 
 export function parseHome(unit: string, stored: StoredKey): Parsed<Home> {

@@ -1,8 +1,8 @@
 import { InvalidInputError } from '@muster/core';
 import type { Project, RevisionSwitch, RolloutStep } from '@muster/core';
 import { newNonce } from '../store/nonce.ts';
-import type { Delete, Put } from '../store/store.ts';
-import { etcdLimits } from './conditional-writes.ts';
+import { put, remove } from '../store/store.ts';
+import { etcdLimits, recordWrite } from './conditional-writes.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
 import type { Keys } from './keys.ts';
 import { encodeProject, encodeRevision } from './project-codec.ts';
@@ -63,19 +63,9 @@ export function rolloutChanges(keys: Keys, step: RolloutStep): ConditionalWrite[
 }
 
 function projectChange(keys: Keys, project: Project): ConditionalWrite {
-  const nonce = newNonce();
-  const ops = [put(keys.project(project.name), encodeProject(project, nonce))];
-  return { expect: new Map([unchanged(keys, project)]), ops, nonce };
+  return recordWrite(keys.project(project.name), project.modRevision, project, encodeProject);
 }
 
 function unchanged(keys: Keys, { name, modRevision }: Project): readonly [string, number] {
   return [keys.project(name), modRevision];
-}
-
-function put(key: string, value: string): Put {
-  return { type: 'put', key, value, lease: null };
-}
-
-function remove(key: string): Delete {
-  return { type: 'delete', key };
 }

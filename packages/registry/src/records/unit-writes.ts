@@ -1,7 +1,7 @@
 import type { UnitWrite } from '@muster/core';
-import { newNonce } from '../store/nonce.ts';
-import type { Delete, Put } from '../store/store.ts';
+import { put } from '../store/store.ts';
 import { encodeUnit } from './codec.ts';
+import { recordWrite } from './conditional-writes.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
 import type { Keys } from './keys.ts';
 
@@ -10,21 +10,8 @@ export function unitChange(
   keys: Keys,
   { name, expect, set, destroyedBy }: UnitWrite,
 ): ConditionalWrite {
-  const key = keys.unit(name);
-  const expected = new Map([[key, expect]]);
-  if (set === null) {
-    const destroy: ConditionalWrite = {
-      expect: expected,
-      ops: [{ type: 'delete', key }],
-      nonce: null,
-    };
-    if (destroyedBy === undefined) return destroy;
-    return { ...destroy, audit: [{ type: 'destroyed', unit: name, origin: destroyedBy }] };
-  }
-  const nonce = newNonce();
-  const ops: (Put | Delete)[] = [
-    { type: 'put', key: keys.file(set.hash), value: set.file, lease: null },
-    { type: 'put', key, value: encodeUnit(set, nonce), lease: null },
-  ];
-  return { expect: expected, ops, nonce };
+  const write = recordWrite(keys.unit(name), expect, set, encodeUnit);
+  if (set !== null) return { ...write, ops: [put(keys.file(set.hash), set.file), ...write.ops] };
+  if (destroyedBy === undefined) return write;
+  return { ...write, audit: [{ type: 'destroyed', unit: name, origin: destroyedBy }] };
 }

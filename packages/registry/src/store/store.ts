@@ -248,6 +248,20 @@ export function get(range: KeyRange, more: Omit<Get, 'type' | 'range'> = {}): Ge
   return { type: 'get', range, ...more };
 }
 
+export function put(key: string, value: string, lease: string | null = null): Put {
+  return { type: 'put', key, value, lease };
+}
+
+export function remove(key: string): Delete {
+  return { type: 'delete', key };
+}
+
+/** Splits a list, because etcd limits the operations of a transaction. */
+export function inParts<T>(items: readonly T[], size: number): T[][] {
+  const length = Math.ceil(items.length / size);
+  return Array.from({ length }, (_, i) => items.slice(i * size, (i + 1) * size));
+}
+
 export function isInRange(range: KeyRange, key: string): boolean {
   return range.end === null ? key === range.key : key >= range.key && key < range.end;
 }

@@ -1,21 +1,15 @@
 import { StoreUnavailableError } from '@muster/core';
-import type { Clock, ClusterSnapshot, ClusterView, Log, Revision, Unsubscribe } from '@muster/core';
+import type { ClusterSnapshot, ClusterView, Revision, Unsubscribe } from '@muster/core';
 import { ChangedKeys } from './changed-keys.ts';
 import { ClusterModel } from './cluster-model.ts';
 import type { ConnectivityTracker } from '../store/connectivity.ts';
-import type { StoreIdentityCheck } from './store-identity.ts';
-import type { KeyPath, Keys } from '../records/keys.ts';
+import type { KeyPath } from '../records/keys.ts';
 import { Informer } from './informer.ts';
 import { Listeners } from '../store/listeners.ts';
-import type { Store } from '../store/store.ts';
+import type { StoreContext } from './store-context.ts';
 
-export interface SharedViewOptions {
-  readonly store: Store;
-  readonly identity: StoreIdentityCheck;
-  readonly keys: Keys;
+export interface SharedViewOptions extends StoreContext {
   readonly contact: Pick<ConnectivityTracker, 'onRevision' | 'unbrokenSince' | 'answeredAt'>;
-  readonly clock: Clock;
-  readonly log: Log;
   /** Called after all keys were read again. */
   readonly onRead?: () => void;
 }

@@ -230,14 +230,10 @@ export class Informer {
     this.#mustRead = false;
     this.#readsBegun += 1;
     const reading = this.#readsBegun;
-    const check = await identity.begin();
-    const first = await store.txn({
-      success: [check.get, ...ranges.map((range) => get(range, { limit: this.#pageSize }))],
-    });
-    await check.end(first.gets[0], first.revision);
+    const first = await identity.read(ranges.map((range) => get(range, { limit: this.#pageSize })));
     const pages = { ranges, revision: first.revision, limit: this.#pageSize };
-    const fresh = await readAllPages(store, first.gets.slice(1), pages);
-    // The `cluster` key was created after this read, by `look.end`.
+    const fresh = await readAllPages(store, first.gets, pages);
+    // The `cluster` key was created after this read, by the check of the store's identity.
     if (!fresh.has(clusterKey)) return this.#read();
     // If etcd was replaced by another store, equal revisions do not mean equal records.
     const trusted = this.#wasUntrusted ? new Map<string, Revisions>() : this.#entries;

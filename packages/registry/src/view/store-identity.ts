@@ -10,8 +10,8 @@ import type {
 import { encodeCluster, parseCluster } from '../records/codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { Listeners } from '../store/listeners.ts';
-import { get, oneKey } from '../store/store.ts';
-import type { Compare, Get, Page, Store, StoredKey } from '../store/store.ts';
+import { get, oneKey, put } from '../store/store.ts';
+import type { Compare, Get, Store, StoredKey, TxnResult } from '../store/store.ts';
 import type { LogPosition } from '../store/store.ts';
 import { floorOf, logProblem, updateLog } from './store-log.ts';
 
@@ -109,32 +109,24 @@ export class StoreIdentityCheck {
    * @throws {StoreUnavailableError}
    */
   async verify(): Promise<void> {
-    const before = await this.begin();
-    const { gets, revision } = await this.#options.store.txn({ success: [before.get] });
-    await before.end(gets[0], revision);
+    await this.read([]);
   }
 
   /**
-   * Starts a check whose read is part of the caller's transaction. The caller adds `get` to it and
-   * passes the answer to `end`, which throws as `verify`.
+   * Reads keys and checks the store in the same transaction, so that a wiped store does not answer
+   * that they are missing. @throws as `verify`
    */
-  async begin(): Promise<{
-    readonly get: Get;
-    readonly end: (page: Page | undefined, revision: Revision) => Promise<void>;
-  }> {
+  async read(reads: readonly Get[]): Promise<Pick<TxnResult, 'gets' | 'revision'>> {
     await this.#load();
     // This is taken before the read, because an event that arrives meanwhile may be newer than the
     // answer.
     const floor = this.#known?.revision ?? 0;
-    const { keys } = this.#options;
-    return {
-      get: get(oneKey(keys.cluster)),
-      end: async (page, revision) => {
-        const interruptions = this.#countInterruptions();
-        await this.#evaluate(page?.keys[0] ?? null, revision, floor);
-        this.#interruptions = interruptions;
-      },
-    };
+    const { store, keys } = this.#options;
+    const { gets, revision } = await store.txn({ success: [get(oneKey(keys.cluster)), ...reads] });
+    const interruptions = this.#countInterruptions();
+    await this.#evaluate(gets[0]?.keys[0] ?? null, revision, floor);
+    this.#interruptions = interruptions;
+    return { gets: gets.slice(1), revision };
   }
 
   /**
@@ -247,7 +239,7 @@ export class StoreIdentityCheck {
     const value = encodeCluster(newId(), format);
     const { succeeded } = await store.txn({
       compare: [{ target: 'create', key: keys.cluster, equals: 0 }],
-      success: [{ type: 'put', key: keys.cluster, value, lease: null }],
+      success: [put(keys.cluster, value)],
     });
     if (succeeded) log.info({ key: keys.cluster }, 'made the cluster record of a new store');
     const { gets, revision } = await store.txn({ success: [get(oneKey(keys.cluster))] });
