@@ -2,9 +2,10 @@ import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { connect } from 'node:net';
-import type { Socket } from 'node:net';
+import { connect, createServer } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { EtcdStore } from './etcd/etcd-store.ts';
+import { MemberStore } from './etcd/member-store.ts';
 
 jest.setTimeout(60_000);
 
@@ -75,5 +76,41 @@ test('if a connection attempt gets no answer, a new one is made', async () => {
     isOver = true;
     await asking;
     await store.close();
+  }
+});
+
+test.each<[string, (member: MemberStore) => Promise<unknown>]>([
+  ['transaction', (member) => member.txn({ success: [] })],
+  ['renewal', (member) => member.renewLease('1', 2000)],
+  [
+    'watch',
+    (member) =>
+      new Promise((opened, failed) => {
+        member.watch([{ range: { key: '/a', end: null }, from: 1 }], {
+          opened,
+          failed,
+          events: opened,
+        });
+      }),
+  ],
+])('after a refused connection, the next %s connects without a backoff', async (_, ask) => {
+  let accepted = 0;
+  const server = createServer((socket) => {
+    accepted += 1;
+    socket.destroy();
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const address = server.address() as AddressInfo;
+  await once(server.close(), 'close');
+  const endpoint = `http://127.0.0.1:${address.port}`;
+  const member = new MemberStore({ endpoint, tls: undefined, title: endpoint });
+  try {
+    await expect(ask(member)).rejects.toThrow('ECONNREFUSED');
+    await once(server.listen(address.port, '127.0.0.1'), 'listening');
+    await expect(ask(member)).rejects.not.toThrow('ECONNREFUSED');
+    expect(accepted).toBeGreaterThan(0);
+  } finally {
+    await member.close();
+    server.close();
   }
 });

@@ -83,3 +83,8 @@ function isOfAuthentication(text: string): boolean {
 export function isOutdatedUser(error: unknown): boolean {
   return error instanceof Error && error.message.includes('revision of auth store is old');
 }
+
+/** gRPC passes on the code of the socket's error only in its message. */
+export function isConnectionRefused(error: unknown): boolean {
+  return error instanceof Error && error.message.includes('ECONNREFUSED');
+}

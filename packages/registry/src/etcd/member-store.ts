@@ -1,7 +1,8 @@
+import type { MusterError } from '@muster/core';
 import type { Etcd3 } from 'etcd3';
 import { callDeadlineMs, connect } from './connect.ts';
 import type { EtcdTls } from './connect.ts';
-import { translateEtcdError } from './etcd-errors.ts';
+import { isConnectionRefused, translateEtcdError } from './etcd-errors.ts';
 import { bounds } from './etcd-messages.ts';
 import { openEtcdWatch } from './etcd-watch.ts';
 import { KeepaliveStreams } from './keepalive-streams.ts';
@@ -37,6 +38,8 @@ interface Connection {
    * answered.
    */
   unansweredSince: number | null;
+  /** The member has refused to connect. gRPC then fails all calls until its backoff is over. */
+  isRefused: boolean;
 }
 
 /**
@@ -125,7 +128,7 @@ export class MemberStore implements Member {
         fragment: withBefore,
       })),
       openWithinMs: watchOpenMs,
-      translate: (error) => translateEtcdError(error, this.#options.title, 'keep a watch open'),
+      translate: (error) => this.#translate(connection, error, 'keep a watch open'),
       // gRPC does not notice a connection that was accepted but never answers.
       onOpenTimeout: () => this.#drop(connection),
       onOpenChange: (isOpen) => {
@@ -143,19 +146,27 @@ export class MemberStore implements Member {
   }
 
   /**
-   * Returns the connection, or a new one after `maxSilenceMs` without an answer. The kernel retries
-   * at growing intervals: after 30 s without a network it would notice the network up to 30 s late.
+   * Returns the connection, or a new one after a refusal or `maxSilenceMs` without an answer. The
+   * kernel retries at growing intervals: after 30 s without a network it would notice the network up
+   * to 30 s late.
    */
   #connect(): Connection {
     const old = this.#connection;
     // While a watch is open the connection works, and etcd itself does not answer.
-    const since = old?.openWatches === 0 ? old.unansweredSince : null;
-    if (old !== null && since !== null && performance.now() - since >= maxSilenceMs)
-      this.#drop(old);
+    if (old?.openWatches === 0) {
+      const now = performance.now();
+      if (old.isRefused || now - (old.unansweredSince ?? now) >= maxSilenceMs) this.#drop(old);
+    }
     if (this.#connection !== null) return this.#connection;
     const client = connect(this.endpoint, this.#options.tls, this.#generation);
     const keepalives = new KeepaliveStreams(client);
-    this.#connection = { client, keepalives, openWatches: 0, unansweredSince: null };
+    this.#connection = {
+      client,
+      keepalives,
+      openWatches: 0,
+      unansweredSince: null,
+      isRefused: false,
+    };
     if (this.#isClosed) disconnect(this.#connection);
     return this.#connection;
   }
@@ -179,11 +190,16 @@ export class MemberStore implements Member {
       connection.unansweredSince = null;
       return answer;
     } catch (cause) {
-      const error = translateEtcdError(cause, this.#options.title, doing);
+      const error = this.#translate(connection, cause, doing);
       const isSilent = error instanceof NoAnswerError;
       connection.unansweredSince = isSilent ? (connection.unansweredSince ?? began) : null;
       throw error;
     }
+  }
+
+  #translate(connection: Connection, cause: unknown, doing: string): MusterError {
+    connection.isRefused ||= isConnectionRefused(cause);
+    return translateEtcdError(cause, this.#options.title, doing);
   }
 }
 
