@@ -50,6 +50,9 @@ export type {
   CachedAssignments,
 } from './interfaces/local-state.ts';
 export { groupBy } from './runtime/group-by.ts';
+export { parseRecord } from './text/json-fields.ts';
+export type { Fields, Parsed } from './text/json-fields.ts';
+export { Listeners } from './runtime/listeners.ts';
 export { linkSignals } from './runtime/linked-signal.ts';
 export type {
   InitRequest,

@@ -1,7 +1,6 @@
 import { ConflictError, StoreUnavailableError } from '@muster/core';
-import type { AccessRegistry, Authorities, Holder, HolderView, Token } from '@muster/core';
+import type { AccessRegistry, Authorities, Holder, HolderView, Parsed, Token } from '@muster/core';
 import { encodeHolder, parseAuthorities, parseHolder, parseToken } from './records/access-codec.ts';
-import type { Parsed } from './records/fields.ts';
 import { newNonce } from './store/nonce.ts';
 import { get, oneKey, put, remove } from './store/store.ts';
 import type { KeyRange, StoredKey } from './store/store.ts';

@@ -1,4 +1,4 @@
-import { isHeld, StoreUnavailableError } from '@muster/core';
+import { isHeld, Listeners, StoreUnavailableError } from '@muster/core';
 import type {
   AgentRegistry,
   AgentSnapshot,
@@ -15,7 +15,6 @@ import type { ConnectivityTracker } from './store/connectivity.ts';
 import { Informer } from './view/informer.ts';
 import { RecentFiles } from './view/recent-files.ts';
 import type { Change } from './view/diff.ts';
-import { Listeners } from './store/listeners.ts';
 import type { Presence } from './presence/presence.ts';
 import { StateWriter } from './presence/state-writer.ts';
 import { get, inParts, oneKey } from './store/store.ts';

@@ -7,6 +7,7 @@ import type {
   Machine,
   MachineSettings,
   Maintenance,
+  Parsed,
   Policy,
   ProjectRegistry,
   Rebalance,
@@ -39,7 +40,6 @@ import { encodeMoves, encodeRebalance } from './records/move-codec.ts';
 import { fileChanges, switchChange } from './records/project-writes.ts';
 import { unitChange } from './records/unit-writes.ts';
 import { encodeUpdateGroup } from './records/update-codec.ts';
-import type { Parsed } from './records/fields.ts';
 import type { Keys } from './records/keys.ts';
 import { newNonce } from './store/nonce.ts';
 import { CompactedError, get, inParts, oneKey, put } from './store/store.ts';

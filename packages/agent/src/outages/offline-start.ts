@@ -1,4 +1,4 @@
-import { StoreUnavailableError, lastOption, parseUnitFile } from '@muster/core';
+import { Listeners, StoreUnavailableError, lastOption, parseUnitFile } from '@muster/core';
 import type {
   AgentRegistry,
   AgentSnapshot,
@@ -92,7 +92,7 @@ export class OfflineStart {
   #reader: AssignmentReader | null | undefined;
   #units = 0;
   #wasDue = false;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Listeners();
 
   constructor(options: OfflineStartOptions) {
     this.#options = options;
@@ -121,8 +121,7 @@ export class OfflineStart {
 
   /** Calls back when `reader` or `units` may return something else. */
   onChange(listener: () => void): Unsubscribe {
-    this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   /** Watches the connection to etcd until starts are forbidden or the signal aborts. */
@@ -132,7 +131,7 @@ export class OfflineStart {
       if (this.#isDue() !== this.#wasDue) {
         this.#wasDue = !this.#wasDue;
         if (!this.#wasDue) log.info({}, 'etcd answers again: no more units are started without it');
-        this.#changed();
+        this.#listeners.call();
       }
       await clock.sleep(checkEveryMs, signal);
     }
@@ -147,13 +146,9 @@ export class OfflineStart {
     if (!this.#wasDue || !this.#isDue()) return null;
     if (this.#reader === undefined) {
       this.#reader = await this.#read();
-      this.#changed();
+      this.#listeners.call();
     }
     return this.#reader;
-  }
-
-  #changed(): void {
-    for (const listener of this.#listeners) listener();
   }
 
   #isDue(): boolean {

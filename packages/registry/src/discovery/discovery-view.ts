@@ -1,9 +1,7 @@
-import { StoreUnavailableError } from '@muster/core';
-import type { Address, Credential, WatchedRecords, WatchedSnapshot } from '@muster/core';
+import { Listeners, StoreUnavailableError } from '@muster/core';
+import type { Address, Credential, Parsed, WatchedRecords, WatchedSnapshot } from '@muster/core';
 import { parseAddress, parseCredential } from '../records/discovery-codec.ts';
-import type { Parsed } from '../records/fields.ts';
 import type { Keys } from '../records/keys.ts';
-import { Listeners } from '../store/listeners.ts';
 import { oneKey } from '../store/store.ts';
 import type { Change } from '../view/diff.ts';
 import { Informer } from '../view/informer.ts';

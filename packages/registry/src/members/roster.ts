@@ -1,6 +1,5 @@
-import { ConflictError, InvalidInputError } from '@muster/core';
+import { ConflictError, InvalidInputError, parseRecord } from '@muster/core';
 import type { Revision } from '@muster/core';
-import { parseRecord } from '../records/fields.ts';
 import { keysOf } from '../records/keys.ts';
 import { get, keysUnder, oneKey, put, remove } from '../store/store.ts';
 import type { Store, StoredKey, Watch } from '../store/store.ts';

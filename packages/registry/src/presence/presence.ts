@@ -1,13 +1,13 @@
 import {
   backoffMs,
   DuplicateMachineError,
+  Listeners,
   StoreUnavailableError,
   StoreUntrustedError,
 } from '@muster/core';
 import type { LeaseTerm, Revision, Unsubscribe } from '@muster/core';
 import { LeaseExchange } from './lease-exchange.ts';
 import { LeaseListeners } from './lease-listeners.ts';
-import { Listeners } from '../store/listeners.ts';
 import type { PresenceOptions, RegisterOptions, Session } from './presence-options.ts';
 import { OwnRecord } from './presence-record.ts';
 import { moveRecordsToLease } from './move-records.ts';

@@ -1,9 +1,7 @@
-import { accessRoles } from '@muster/core';
-import type { Authorities, Authority, Holder, Token } from '@muster/core';
+import { accessRoles, parseRecord } from '@muster/core';
+import type { Authorities, Authority, Fields, Holder, Parsed, Token } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import { readOrigin } from './codec.ts';
-import { parseRecord } from './fields.ts';
-import type { Fields, Parsed } from './fields.ts';
 
 export function parseAuthorities(stored: StoredKey): Parsed<Authorities> {
   const read = (f: Fields): Authority => ({ cert: f.text('cert'), key: f.text('key') });
@@ -30,20 +28,17 @@ export function encodeHolder(holder: Holder, nonce: string): string {
 }
 
 export function parseHolder(stored: StoredKey): Parsed<Holder> {
-  return parseRecord(stored.value, (f) => {
-    const revoked = f.optionalObject('revoked');
-    return {
-      name: f.text('name'),
-      role: f.oneOf('role', accessRoles),
-      generation: f.count('generation'),
-      keyHash: f.text('keyHash'),
-      hostname: f.textOrNull('hostname'),
-      address: f.textOrNull('address'),
-      expiresAt: f.count('expiresAt'),
-      origin: readOrigin(f.object('origin')),
-      token: f.textOrNull('token'),
-      ...(revoked === undefined ? {} : { revoked: readOrigin(revoked) }),
-      modRevision: stored.modRevision,
-    };
-  });
+  return parseRecord(stored.value, (f) => ({
+    name: f.text('name'),
+    role: f.oneOf('role', accessRoles),
+    generation: f.count('generation'),
+    keyHash: f.text('keyHash'),
+    hostname: f.textOrNull('hostname'),
+    address: f.textOrNull('address'),
+    expiresAt: f.count('expiresAt'),
+    origin: readOrigin(f.object('origin')),
+    token: f.textOrNull('token'),
+    ...f.optionalPart('revoked', readOrigin),
+    modRevision: stored.modRevision,
+  }));
 }

@@ -1,21 +1,30 @@
-import { desiredStates, packings, rebootNeeds, recordVersion, roles } from '@muster/core';
+import {
+  desiredStates,
+  packings,
+  parseRecord,
+  rebootNeeds,
+  recordVersion,
+  roles,
+} from '@muster/core';
 import type {
   Assignment,
   AuditEntry,
   Brake,
   Capacity,
+  Fields,
   Loss,
   Machine,
+  MachineCounts,
   MachineSettings,
+  MachineSystem,
   Origin,
+  Parsed,
   Placement,
   Policy,
   Revision,
   Unit,
   UnitWrite,
 } from '@muster/core';
-import { parseRecord } from './fields.ts';
-import type { Fields, Parsed } from './fields.ts';
 import type { StoredKey } from '../store/store.ts';
 
 /*
@@ -77,43 +86,18 @@ export function parseUnit(name: string, stored: StoredKey): Parsed<Unit> {
     origin: readOrigin(f.object('origin')),
     createRevision: stored.createRevision,
     modRevision: stored.modRevision,
-    ...readPerMachine(f.optionalObjects('perMachine')),
-    ...readRolling(f.optionalObject('rolling')),
-    ...readOwner(f.optionalObject('project')),
+    ...f.optionalPart('perMachine', (all) => Object.fromEntries(all.each(readMachineCounts))),
+    ...f.optionalPart('rolling', (rolling) => ({ id: rolling.text('id') })),
+    ...f.optionalPart('project', (p) => ({ name: p.text('name'), revision: p.count('revision') })),
   }));
 }
 
-function readRolling(f: Fields | undefined): Pick<Unit, 'rolling'> {
-  return f === undefined ? {} : { rolling: { id: f.text('id') } };
-}
-
-function readOwner(f: Fields | undefined): Pick<Unit, 'project'> {
-  return f === undefined
-    ? {}
-    : { project: { name: f.text('name'), revision: f.count('revision') } };
-}
-
-function readPerMachine(counts: ReadonlyMap<string, Fields> | undefined): Pick<Unit, 'perMachine'> {
-  if (counts === undefined) return {};
-  const read = [...counts].map(([machine, f]) => {
-    return [machine, { restarts: f.count('restarts'), starts: f.count('starts') }];
-  });
-  return { perMachine: Object.fromEntries(read) };
+function readMachineCounts(f: Fields): MachineCounts {
+  return { restarts: f.count('restarts'), starts: f.count('starts') };
 }
 
 export function readOrigin(f: Fields): Origin {
-  const commit = f.optionalText('commit');
-  return { by: f.text('by'), ...(commit === undefined ? {} : { commit }), ...timeOf(f) };
-}
-
-export function readRecordVersion(f: Fields): Pick<Machine, 'recordVersion'> {
-  const version = f.optionalCount('recordVersion');
-  return version === undefined ? {} : { recordVersion: version };
-}
-
-export function timeOf(f: Fields): { at?: number } {
-  const at = f.optionalCount('at');
-  return at === undefined ? {} : { at };
+  return { by: f.text('by'), ...f.optionalTexts('commit'), ...f.optionalCounts('at') };
 }
 
 export function encodeAudit(entries: readonly AuditEntry[]): string {
@@ -133,17 +117,14 @@ export function parseAudit(stored: StoredKey): Parsed<readonly AuditEntry[]> {
     ...f.objects('destroyed').map((entry): AuditEntry => {
       return { type: 'destroyed', unit: entry.text('unit'), origin: readOrigin(entry) };
     }),
-    ...f.objects('withdrawn').map((entry): AuditEntry => {
-      const fence = entry.optionalCount('fence');
-      return {
-        type: 'withdrawn',
-        unit: entry.text('unit'),
-        machine: entry.text('machine'),
-        reason: entry.text('reason'),
-        at: entry.count('at'),
-        ...(fence === undefined ? {} : { fence }),
-      };
-    }),
+    ...f.objects('withdrawn').map((entry): AuditEntry => ({
+      type: 'withdrawn',
+      unit: entry.text('unit'),
+      machine: entry.text('machine'),
+      reason: entry.text('reason'),
+      at: entry.count('at'),
+      ...entry.optionalCounts('fence'),
+    })),
   ]);
 }
 
@@ -188,7 +169,7 @@ export function parseAssignment(
       // A later version may write other words. They count as absent.
       ...(f.optionalText('onPartition') === 'stop' ? { onPartition: 'stop' } : {}),
       ...(f.isMarked('isLeaving') ? { isLeaving: true } : {}),
-      ...timeOf(f),
+      ...f.optionalCounts('at'),
     };
   });
 }
@@ -199,28 +180,19 @@ export function encodePlacement(p: Omit<Placement, 'modRevision'>, nonce: string
 }
 
 export function parsePlacement(unit: string, stored: StoredKey): Parsed<Placement> {
-  return parseRecord(stored.value, (f) => {
-    const kept = f.optionalText('hash');
-    return {
-      unit,
-      machines: f
-        .objects('machines')
-        .map((m) => ({ machine: m.text('machine'), role: m.oneOf('role', roles) })),
-      modRevision: stored.modRevision,
-      ...readFailures(f.optionalObject('failures')),
-      ...(kept === undefined ? {} : { hash: kept }),
-    };
-  });
-}
-
-function readFailures(f: Fields | undefined): Pick<Placement, 'failures'> {
-  if (f === undefined) return {};
-  const failures = {
-    attempts: f.count('attempts'),
-    machines: f.listOfTexts('machines'),
-    unitRevision: f.count('unitRevision'),
-  };
-  return { failures };
+  return parseRecord(stored.value, (f) => ({
+    unit,
+    machines: f
+      .objects('machines')
+      .map((m) => ({ machine: m.text('machine'), role: m.oneOf('role', roles) })),
+    modRevision: stored.modRevision,
+    ...f.optionalPart('failures', (failures) => ({
+      attempts: failures.count('attempts'),
+      machines: failures.listOfTexts('machines'),
+      unitRevision: failures.count('unitRevision'),
+    })),
+    ...f.optionalTexts('hash'),
+  }));
 }
 
 export function encodePresence(m: Omit<Machine, 'modRevision'>, token: string): string {
@@ -255,15 +227,14 @@ export function parsePresence(id: string, stored: StoredKey): Parsed<PresenceRec
       address: f.textOrNull('address'),
       apiUrl: f.textOrNull('apiUrl'),
       metadata: f.texts('metadata'),
-      capacity: parseCapacity(f.object('capacity')),
+      capacity: readCapacity(f.object('capacity')),
       version: f.text('version'),
-      ...readRecordVersion(f),
+      ...f.optionalCounts('recordVersion'),
       awaySince: f.countOrNull('awaySince'),
-      ...(f.isMarked('isShuttingDown') ? { isShuttingDown: true as const } : {}),
-      ...(f.isMarked('isRetiring') ? { isRetiring: true as const } : {}),
+      ...f.marks('isShuttingDown', 'isRetiring'),
       ...f.optionalTexts('podman', 'hostsProblem'),
-      ...readSystem(f.optionalObject('system')),
-      ...timeOf(f),
+      ...f.optionalPart('system', readSystem),
+      ...f.optionalCounts('at'),
       modRevision: stored.modRevision,
     };
     return { machine, token: f.text('token') };
@@ -275,41 +246,28 @@ export function parseMachine(id: string, stored: StoredKey): Parsed<Machine> {
   return parsed.type === 'malformed' ? parsed : { type: 'parsed', record: parsed.record.machine };
 }
 
-function readSystem(f: Fields | undefined): Pick<Machine, 'system'> {
-  if (f === undefined) return {};
-  const since = f.optionalCount('since');
+function readSystem(f: Fields): MachineSystem {
   return {
-    system: {
-      // A later version may write other words.
-      rebootNeed: rebootNeeds.find((word) => word === f.text('rebootNeed')) ?? 'unknown',
-      ...(since === undefined ? {} : { since }),
-      ...f.optionalTexts('version', 'source', 'nextVersion', 'staysUp'),
-      ...f.optionalLists('etcdMembers', 'failedUnits'),
-      ...f.marks('goesDown'),
-    },
+    // A later version may write other words.
+    rebootNeed: rebootNeeds.find((word) => word === f.text('rebootNeed')) ?? 'unknown',
+    ...f.optionalCounts('since'),
+    ...f.optionalTexts('version', 'source', 'nextVersion', 'staysUp'),
+    ...f.optionalLists('etcdMembers', 'failedUnits'),
+    ...f.marks('goesDown'),
   };
 }
 
-function parseCapacity(f: Fields): Capacity {
-  const disk = f.optionalCount('diskBytes');
-  const tasks = f.optionalCount('tasks');
-  const cpuList = f.optionalText('cpuList');
-  const reserved = f.optionalObject('reserved');
+function readCapacity(f: Fields): Capacity {
   return {
     cpus: f.amount('cpus'),
     memoryBytes: f.amount('memoryBytes'),
-    ...(disk === undefined ? {} : { diskBytes: disk }),
-    ...(tasks === undefined ? {} : { tasks }),
-    ...(cpuList === undefined ? {} : { cpuList }),
-    ...(reserved === undefined
-      ? {}
-      : {
-          reserved: {
-            cpus: reserved.amount('cpus'),
-            memoryBytes: reserved.amount('memoryBytes'),
-            diskBytes: reserved.amount('diskBytes'),
-          },
-        }),
+    ...f.optionalCounts('diskBytes', 'tasks'),
+    ...f.optionalTexts('cpuList'),
+    ...f.optionalPart('reserved', (reserved) => ({
+      cpus: reserved.amount('cpus'),
+      memoryBytes: reserved.amount('memoryBytes'),
+      diskBytes: reserved.amount('diskBytes'),
+    })),
   };
 }
 
@@ -322,15 +280,12 @@ export function encodeSettings(
 }
 
 export function parseSettings(machine: string, stored: StoredKey): Parsed<MachineSettings> {
-  return parseRecord(stored.value, (f) => {
-    const origin = f.optionalObject('origin');
-    return {
-      machine,
-      metadata: f.textsOrNulls('metadata'),
-      ...(origin === undefined ? {} : { origin: readOrigin(origin) }),
-      modRevision: stored.modRevision,
-    };
-  });
+  return parseRecord(stored.value, (f) => ({
+    machine,
+    metadata: f.textsOrNulls('metadata'),
+    ...f.optionalPart('origin', readOrigin),
+    modRevision: stored.modRevision,
+  }));
 }
 
 export function encodeBrake(
@@ -378,7 +333,7 @@ export function parseLoss(machine: string, stored: StoredKey): Parsed<Loss> {
   return parseRecord(stored.value, (f) => ({
     machine,
     isForgotten: f.flag('isForgotten'),
-    ...(f.isMarked('hasShutDown') ? { hasShutDown: true as const } : {}),
+    ...f.marks('hasShutDown'),
     origin: readOrigin(f.object('origin')),
     modRevision: stored.modRevision,
   }));

@@ -1,9 +1,8 @@
-import type { Address, Credential, CredentialWrite, Home, HomeContent } from '@muster/core';
+import { parseRecord } from '@muster/core';
+import type { Address, Credential, CredentialWrite, Home, HomeContent, Parsed } from '@muster/core';
 import { put, remove } from '../store/store.ts';
 import type { Delete, Put, StoredKey } from '../store/store.ts';
 import { readOrigin } from './codec.ts';
-import { parseRecord } from './fields.ts';
-import type { Parsed } from './fields.ts';
 
 export function encodeAddress({ ip, hostname, ports, isUp }: Omit<Address, 'modRevision'>): string {
   return JSON.stringify({ ip, hostname, ports, isUp });
@@ -33,16 +32,13 @@ export function homeOperation(key: string, home: HomeContent | null, nonce: stri
 }
 
 export function parseHome(unit: string, stored: StoredKey): Parsed<Home> {
-  return parseRecord(stored.value, (f) => {
-    const origin = f.optionalObject('origin');
-    return {
-      unit,
-      machine: f.matching('machine', /./, 'an id'),
-      ...f.optionalTexts('hostname'),
-      ...(origin === undefined ? {} : { origin: readOrigin(origin) }),
-      modRevision: stored.modRevision,
-    };
-  });
+  return parseRecord(stored.value, (f) => ({
+    unit,
+    machine: f.matching('machine', /./, 'an id'),
+    ...f.optionalTexts('hostname'),
+    ...f.optionalPart('origin', readOrigin),
+    modRevision: stored.modRevision,
+  }));
 }
 
 /** A write cannot know its own revision. An absent `restartRevision` stands for it. */

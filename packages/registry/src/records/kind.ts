@@ -1,6 +1,5 @@
-import type { ChangedRecords, ClusterSnapshot } from '@muster/core';
+import type { ChangedRecords, ClusterSnapshot, Parsed } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
-import type { Parsed } from './fields.ts';
 
 /** The parts of a key after its first one, by name. The part `number` is a whole number from 1. */
 export type KeyParts<Name extends string = string> = {

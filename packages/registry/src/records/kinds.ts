@@ -1,9 +1,8 @@
-import type { RecordChange } from '@muster/core';
+import type { Parsed, RecordChange } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import { parseHolder } from './access-codec.ts';
 import * as codec from './codec.ts';
 import { parseAddress, parseCredential, parseHome } from './discovery-codec.ts';
-import type { Parsed } from './fields.ts';
 import { named, paired, single } from './kind.ts';
 import type { Kind } from './kind.ts';
 import { parseLeader } from './leader-codec.ts';

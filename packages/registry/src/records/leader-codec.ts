@@ -1,9 +1,6 @@
-import { recordVersion } from '@muster/core';
-import type { Leader } from '@muster/core';
+import { parseRecord, recordVersion } from '@muster/core';
+import type { Leader, Parsed } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
-import { readRecordVersion, timeOf } from './codec.ts';
-import { parseRecord } from './fields.ts';
-import type { Parsed } from './fields.ts';
 
 export function encodeLeader(
   { machine, apiUrl, at }: Omit<Leader, 'createRevision' | 'recordVersion'>,
@@ -16,8 +13,7 @@ export function parseLeader(stored: StoredKey): Parsed<Leader> {
   return parseRecord(stored.value, (f) => ({
     machine: f.text('machine'),
     apiUrl: f.textOrNull('apiUrl'),
-    ...readRecordVersion(f),
-    ...timeOf(f),
+    ...f.optionalCounts('recordVersion', 'at'),
     createRevision: stored.createRevision,
   }));
 }

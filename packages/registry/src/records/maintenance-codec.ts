@@ -1,9 +1,7 @@
-import { drainStates, rebootStates } from '@muster/core';
-import type { Cordon, MachineTask, Maintenance } from '@muster/core';
+import { drainStates, parseRecord, rebootStates } from '@muster/core';
+import type { Fields, MachineTask, Maintenance, Parsed } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import { readOrigin } from './codec.ts';
-import { parseRecord } from './fields.ts';
-import type { Fields, Parsed } from './fields.ts';
 
 /** @param nonce - as for `encodeUnit` */
 export function encodeMaintenance(
@@ -14,27 +12,19 @@ export function encodeMaintenance(
 }
 
 export function parseMaintenance(machine: string, stored: StoredKey): Parsed<Maintenance> {
-  return parseRecord(stored.value, (f) => {
-    const cordon = f.optionalObject('cordon');
-    const task = f.optionalObject('task');
-    const accepted = f.optionalObject('accepted');
-    return {
-      machine,
-      ...(cordon === undefined ? {} : { cordon: readCordon(cordon) }),
-      ...(task === undefined ? {} : { task: readTask(task) }),
-      ...(accepted === undefined
-        ? {}
-        : {
-            accepted: { bootId: accepted.text('bootId'), ...accepted.optionalTexts('nextVersion') },
-          }),
-      modRevision: stored.modRevision,
-    };
-  });
-}
-
-function readCordon(f: Fields): Cordon {
-  const reason = f.optionalText('reason');
-  return { origin: readOrigin(f.object('origin')), ...(reason === undefined ? {} : { reason }) };
+  return parseRecord(stored.value, (f) => ({
+    machine,
+    ...f.optionalPart('cordon', (c) => ({
+      origin: readOrigin(c.object('origin')),
+      ...c.optionalTexts('reason'),
+    })),
+    ...f.optionalPart('task', readTask),
+    ...f.optionalPart('accepted', (a) => ({
+      bootId: a.text('bootId'),
+      ...a.optionalTexts('nextVersion'),
+    })),
+    modRevision: stored.modRevision,
+  }));
 }
 
 function readTask(f: Fields): MachineTask {
@@ -47,7 +37,6 @@ function readTask(f: Fields): MachineTask {
     ...(f.optionalObject('failed') === undefined ? {} : { failed: f.texts('failed') }),
   };
   if (type === 'drain') return { type, state: f.oneOf('state', drainStates), ...common };
-  const window = f.optionalObject('window');
   return {
     type,
     state: f.oneOf('state', rebootStates),
@@ -57,8 +46,6 @@ function readTask(f: Fields): MachineTask {
     ...f.marks('isUpdate', 'isRepeated', 'wasNeeded'),
     ...f.optionalTexts('hostname', 'zone', 'version', 'nextVersion', 'problem', 'ailment'),
     ...f.optionalLists('etcdMembers', 'failedBefore'),
-    ...(window === undefined
-      ? {}
-      : { window: { start: window.count('start'), end: window.count('end') } }),
+    ...f.optionalPart('window', (w) => ({ start: w.count('start'), end: w.count('end') })),
   };
 }

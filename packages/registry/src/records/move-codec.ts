@@ -1,14 +1,14 @@
-import { moveOrders, rebalanceEnds } from '@muster/core';
+import { moveOrders, parseRecord, rebalanceEnds } from '@muster/core';
 import type {
+  Fields,
   MoveAsker,
+  Parsed,
   Rebalance,
   RequestedMove,
   RequestedMoves,
   StartedMove,
 } from '@muster/core';
 import { readOrigin } from './codec.ts';
-import { parseRecord } from './fields.ts';
-import type { Fields, Parsed } from './fields.ts';
 import type { StoredKey } from '../store/store.ts';
 
 export function encodeRebalance(

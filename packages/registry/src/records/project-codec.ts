@@ -1,9 +1,7 @@
-import { desiredStates, removals } from '@muster/core';
-import type { Project, ProjectRevision, ProjectUnit } from '@muster/core';
+import { desiredStates, parseRecord, removals } from '@muster/core';
+import type { Fields, Parsed, Project, ProjectRevision, ProjectUnit } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import { readOrigin } from './codec.ts';
-import { parseRecord } from './fields.ts';
-import type { Fields, Parsed } from './fields.ts';
 
 /** @param nonce - as for `encodeUnit` */
 export function encodeProject(project: Project, nonce: string): string {
@@ -12,19 +10,16 @@ export function encodeProject(project: Project, nonce: string): string {
 }
 
 export function parseProject(name: string, stored: StoredKey): Parsed<Project> {
-  return parseRecord(stored.value, (f) => {
-    const doneAt = f.optionalCount('doneAt');
-    return {
-      name,
-      revision: f.count('revision'),
-      written: f.count('written'),
-      unwritten: f.listOfTexts('unwritten'),
-      done: f.listOfCounts('done'),
-      ...(doneAt === undefined ? {} : { doneAt }),
-      ...f.optionalTexts('synced'),
-      modRevision: stored.modRevision,
-    };
-  });
+  return parseRecord(stored.value, (f) => ({
+    name,
+    revision: f.count('revision'),
+    written: f.count('written'),
+    unwritten: f.listOfTexts('unwritten'),
+    done: f.listOfCounts('done'),
+    ...f.optionalCounts('doneAt'),
+    ...f.optionalTexts('synced'),
+    modRevision: stored.modRevision,
+  }));
 }
 
 /** To keep the record small, `desiredState` is left out for launched units. */
@@ -45,22 +40,18 @@ export function parseRevision(
   { project, number }: Pick<ProjectRevision, 'project' | 'number'>,
   stored: StoredKey,
 ): Parsed<ProjectRevision> {
-  return parseRecord(stored.value, (f) => {
-    const subject = f.optionalText('subject');
-    const restores = f.optionalCount('restores');
-    return {
-      project,
-      number,
-      origin: readOrigin(f.object('origin')),
-      ...(subject === undefined ? {} : { subject }),
-      ...(restores === undefined ? {} : { restores }),
-      units: f.map('units', readUnit),
-      dropped: f.map('dropped', (each) => each.oneOf('removal', removals)),
-      adopted: f.map('adopted', (each) => each.count('incarnation')),
-      needRoom: f.listOfTexts('needRoom'),
-      createRevision: stored.createRevision,
-    };
-  });
+  return parseRecord(stored.value, (f) => ({
+    project,
+    number,
+    origin: readOrigin(f.object('origin')),
+    ...f.optionalTexts('subject'),
+    ...f.optionalCounts('restores'),
+    units: f.map('units', readUnit),
+    dropped: f.map('dropped', (each) => each.oneOf('removal', removals)),
+    adopted: f.map('adopted', (each) => each.count('incarnation')),
+    needRoom: f.listOfTexts('needRoom'),
+    createRevision: stored.createRevision,
+  }));
 }
 
 function readUnit(f: Fields): ProjectUnit {
@@ -69,7 +60,7 @@ function readUnit(f: Fields): ProjectUnit {
     hash: f.text('hash'),
     desiredState: isLaunched ? 'launched' : f.oneOf('desiredState', desiredStates),
     since: f.count('since'),
-    ...(f.isMarked('isCounted') ? { isCounted: true } : {}),
+    ...f.marks('isCounted'),
   };
 }
 

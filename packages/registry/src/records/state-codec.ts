@@ -1,7 +1,5 @@
-import { exitCodes } from '@muster/core';
-import type { StateReport, UnitState } from '@muster/core';
-import { parseRecord } from './fields.ts';
-import type { Fields, Parsed } from './fields.ts';
+import { exitCodes, parseRecord } from '@muster/core';
+import type { Fields, Parsed, StateReport, UnitState } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 
 export function encodeState(s: StateReport): string {

@@ -1,8 +1,7 @@
-import type { UpdateGroup } from '@muster/core';
+import { parseRecord } from '@muster/core';
+import type { Parsed, UpdateGroup } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import { readOrigin } from './codec.ts';
-import { parseRecord } from './fields.ts';
-import type { Parsed } from './fields.ts';
 
 /** @param nonce - as for `encodeUnit` */
 export function encodeUpdateGroup(
@@ -13,16 +12,13 @@ export function encodeUpdateGroup(
 }
 
 export function parseUpdateGroup(name: string, stored: StoredKey): Parsed<UpdateGroup> {
-  return parseRecord(stored.value, (f) => {
-    const paused = f.optionalObject('paused');
-    return {
-      name,
-      slots: f.count('slots'),
-      ...f.optionalTexts('zone', 'window'),
-      settleMs: f.count('settleMs'),
-      ...(paused === undefined ? {} : { paused: readOrigin(paused) }),
-      origin: readOrigin(f.object('origin')),
-      modRevision: stored.modRevision,
-    };
-  });
+  return parseRecord(stored.value, (f) => ({
+    name,
+    slots: f.count('slots'),
+    ...f.optionalTexts('zone', 'window'),
+    settleMs: f.count('settleMs'),
+    ...f.optionalPart('paused', readOrigin),
+    origin: readOrigin(f.object('origin')),
+    modRevision: stored.modRevision,
+  }));
 }

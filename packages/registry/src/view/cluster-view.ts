@@ -1,11 +1,10 @@
-import { StoreUnavailableError } from '@muster/core';
+import { Listeners, StoreUnavailableError } from '@muster/core';
 import type { ClusterSnapshot, ClusterView, Revision, Unsubscribe } from '@muster/core';
 import { ChangedKeys } from './changed-keys.ts';
 import { ClusterModel } from './cluster-model.ts';
 import type { ConnectivityTracker } from '../store/connectivity.ts';
 import type { KeyPath } from '../records/keys.ts';
 import { Informer } from './informer.ts';
-import { Listeners } from '../store/listeners.ts';
 import type { StoreContext } from './store-context.ts';
 
 export interface SharedViewOptions extends StoreContext {

@@ -1,11 +1,10 @@
-import { backoffMs, StoreUnavailableError, StoreUntrustedError } from '@muster/core';
+import { backoffMs, Listeners, StoreUnavailableError, StoreUntrustedError } from '@muster/core';
 import type { Clock, Log, Revision } from '@muster/core';
 import type { ConnectivityTracker } from '../store/connectivity.ts';
 import { changesIn, difference } from './diff.ts';
 import type { Change, Revisions } from './diff.ts';
 import { readAllPages } from './read-pages.ts';
 import type { StoreIdentityCheck } from './store-identity.ts';
-import { Listeners } from '../store/listeners.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
 import {
   AnswerTooLargeError,

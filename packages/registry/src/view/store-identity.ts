@@ -1,4 +1,4 @@
-import { StoreUntrustedError } from '@muster/core';
+import { Listeners, StoreUntrustedError } from '@muster/core';
 import type {
   Clock,
   StoreIdentityStore,
@@ -9,7 +9,6 @@ import type {
 } from '@muster/core';
 import { encodeCluster, parseCluster } from '../records/codec.ts';
 import type { Keys } from '../records/keys.ts';
-import { Listeners } from '../store/listeners.ts';
 import { get, oneKey, put } from '../store/store.ts';
 import type { Compare, Get, Store, StoredKey, TxnResult } from '../store/store.ts';
 import type { LogPosition } from '../store/store.ts';

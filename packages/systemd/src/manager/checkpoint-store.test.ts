@@ -35,8 +35,8 @@ test('file names fit in 255 bytes and are never hidden', () => {
 });
 
 test.each([
-  ['cut off', '{"unit":"a.serv', 'it is not JSON'],
-  ['another thing', '[1]', 'unit is missing'],
+  ['cut off', '{"unit":"a.serv', 'is not JSON'],
+  ['another thing', '{"a":1}', 'unit must be a text, is missing'],
   ['null', 'null', 'it is not an object'],
   ['with a wrong number', JSON.stringify(checkpoint('a.service', { answers: -1 })), 'answers'],
   ['with a wrong count', JSON.stringify(checkpoint('a.service', { starts: 0.5 })), 'starts'],

@@ -43,11 +43,17 @@ export class FileCheckpointStore implements CheckpointStore {
       if (file.startsWith(temporaryPrefix)) rmSync(path, { force: true });
       if (!file.endsWith(suffix)) continue;
       const parsed = parseCheckpoint(readFileSync(path, 'utf8'));
-      if (typeof parsed === 'string') {
-        log.warn({ path, problem: parsed }, 'a checkpoint of a unit is not valid and is ignored');
-      } else if (checkpointFileName(parsed.unit) !== file) {
-        log.warn({ path, unit: parsed.unit }, 'a checkpoint has the file name of another unit');
-      } else if (parsed.bootId === bootId) checkpoints.set(parsed.unit, parsed);
+      if (parsed.type === 'malformed') {
+        log.warn(
+          { path, problem: parsed.problem },
+          'a checkpoint of a unit is not valid and is ignored',
+        );
+        continue;
+      }
+      const { record } = parsed;
+      if (checkpointFileName(record.unit) !== file)
+        log.warn({ path, unit: record.unit }, 'a checkpoint has the file name of another unit');
+      else if (record.bootId === bootId) checkpoints.set(record.unit, record);
       else rmSync(path, { force: true });
     }
     return checkpoints;

@@ -12,7 +12,7 @@ import type {
   UnitRun,
   Unsubscribe,
 } from '@muster/core';
-import { HostUnitError, SystemdRefusedError } from '@muster/core';
+import { HostUnitError, Listeners, SystemdRefusedError } from '@muster/core';
 import { asArray, asString } from '../dbus/dbus-values.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import { LeaseBoundUnits } from '../lease-guard/lease-bound-units.ts';
@@ -25,7 +25,6 @@ import { foreignDirectories, hostUnitConflict } from '../files/host-units.ts';
 import { isBeforeExec } from './before-exec.ts';
 import { ExecWaits } from './exec-waits.ts';
 import { JobTable } from './job-table.ts';
-import { Listeners } from './listeners.ts';
 import {
   defaultBusAddress,
   defaultRuntimeDirectory,

@@ -5,5 +5,5 @@ test('the revisions of credentials outlive musterd, so that the next one restart
   const revisions = { credentialRevision: 8, providedRevision: 9 };
   const begins = { hash: 'h', restarts: 0, ...revisions };
   const saved = checkpoint('a.service', { ...revisions, pending: 'start', begins });
-  expect(parseCheckpoint(JSON.stringify(saved))).toEqual(saved);
+  expect(parseCheckpoint(JSON.stringify(saved))).toEqual({ type: 'parsed', record: saved });
 });

@@ -48,7 +48,7 @@ export class Fields {
   }
 
   textOrNull(name: string): string | null {
-    return this.#values[name] === null ? null : this.text(name);
+    return this.isNull(name) ? null : this.text(name);
   }
 
   optionalText(name: string): string | undefined {
@@ -58,6 +58,15 @@ export class Fields {
   /** Returns those of the fields that are there. */
   optionalTexts<Name extends string>(...names: Name[]): { [Key in Name]?: string } {
     return this.#optional(names, (name) => this.text(name));
+  }
+
+  optionalCounts<Name extends string>(...names: Name[]): { [Key in Name]?: number } {
+    return this.#optional(names, (name) => this.count(name));
+  }
+
+  /** Returns the field if it is there, as `read` makes it of the object in it. */
+  optionalPart<Name extends string, T>(name: Name, read: (f: Fields) => T): { [Key in Name]?: T } {
+    return this.#optional([name], () => read(this.object(name)));
   }
 
   optionalLists<Name extends string>(...names: Name[]): { [Key in Name]?: string[] } {
@@ -116,11 +125,15 @@ export class Fields {
     return value;
   }
 
-  countOrNull(name: string): number | null {
-    return this.#values[name] === null ? null : this.count(name);
+  isNull(name: string): boolean {
+    return this.#values[name] === null;
   }
 
-  oneOf<T extends string>(name: string, allowed: readonly T[]): T {
+  countOrNull(name: string): number | null {
+    return this.isNull(name) ? null : this.count(name);
+  }
+
+  oneOf<const T extends string>(name: string, allowed: readonly T[]): T {
     const value = this.#values[name];
     const found = allowed.find((word) => word === value);
     if (found === undefined) throw this.#wrong(name, `one of ${allowed.join(', ')}`);
@@ -151,8 +164,7 @@ export class Fields {
 
   /** An object whose values are objects, each of which is given to `read`. */
   map<T>(name: string, read: (fields: Fields) => T): ReadonlyMap<string, T> {
-    const fields = this.object(name);
-    return new Map(fields.#names().map((key) => [key, read(fields.object(key))]));
+    return new Map(this.object(name).each(read));
   }
 
   objects(name: string): Fields[] {
@@ -161,9 +173,9 @@ export class Fields {
     return value.map((item: unknown, i) => new Fields(item, `${this.#at(name)}[${i}]`));
   }
 
-  /** An object whose values are objects. */
-  optionalObjects(name: string): ReadonlyMap<string, Fields> | undefined {
-    return this.#values[name] === undefined ? undefined : this.map(name, (fields) => fields);
+  /** Reads each field of this object, which has to be an object itself. */
+  each<T>(read: (fields: Fields) => T): [string, T][] {
+    return this.#names().map((key) => [key, read(this.object(key))]);
   }
 
   texts(name: string): Readonly<Record<string, string>> {
