@@ -5,6 +5,9 @@ export type Parsed<T> =
   | { readonly type: 'parsed'; readonly record: T }
   | { readonly type: 'malformed'; readonly problem: string };
 
+/** Optional fields, to be spread into a record. undefined: none is there, which spreads faster. */
+type Some<Name extends string, T> = { [Key in Name]?: T } | undefined;
+
 /** Parses a record. Anything that `read` refuses becomes a result of type `malformed`. */
 export function parseRecord<T>(json: string, read: (fields: Fields) => T): Parsed<T> {
   try {
@@ -56,34 +59,40 @@ export class Fields {
   }
 
   /** Returns those of the fields that are there. */
-  optionalTexts<Name extends string>(...names: Name[]): { [Key in Name]?: string } {
+  optionalTexts<Name extends string>(...names: Name[]): Some<Name, string> {
     return this.#optional(names, (name) => this.text(name));
   }
 
-  optionalCounts<Name extends string>(...names: Name[]): { [Key in Name]?: number } {
+  optionalCounts<Name extends string>(...names: Name[]): Some<Name, number> {
     return this.#optional(names, (name) => this.count(name));
   }
 
   /** Returns the field if it is there, as `read` makes it of the object in it. */
-  optionalPart<Name extends string, T>(name: Name, read: (f: Fields) => T): { [Key in Name]?: T } {
+  optionalPart<Name extends string, T>(name: Name, read: (f: Fields) => T): Some<Name, T> {
+    if (this.#values[name] === undefined) return undefined;
     return this.#optional([name], () => read(this.object(name)));
   }
 
-  optionalLists<Name extends string>(...names: Name[]): { [Key in Name]?: string[] } {
+  optionalLists<Name extends string>(...names: Name[]): Some<Name, string[]> {
     return this.#optional(names, (name) => this.listOfTexts(name));
   }
 
   /** As `isMarked`, for several fields. */
-  marks<Name extends string>(...names: Name[]): { [Key in Name]?: true } {
+  marks<Name extends string>(...names: Name[]): Some<Name, true> {
     return this.#optional(
       names.filter((name) => this.isMarked(name)),
       () => true as const,
     );
   }
 
-  #optional<Name extends string, T>(names: Name[], read: (name: Name) => T): { [Key in Name]?: T } {
-    const found: { [Key in Name]?: T } = {};
-    for (const name of names) if (this.#values[name] !== undefined) found[name] = read(name);
+  #optional<Name extends string, T>(names: Name[], read: (name: Name) => T): Some<Name, T> {
+    let found: Some<Name, T>;
+    for (const name of names) {
+      if (this.#values[name] === undefined) continue;
+      const all: { [Key in Name]?: T } = found ?? {};
+      all[name] = read(name);
+      found = all;
+    }
     return found;
   }
 

@@ -97,7 +97,13 @@ function readMachineCounts(f: Fields): MachineCounts {
 }
 
 export function readOrigin(f: Fields): Origin {
-  return { by: f.text('by'), ...f.optionalTexts('commit'), ...f.optionalCounts('at') };
+  return { by: f.text('by'), ...f.optionalTexts('commit'), ...timeOf(f) };
+}
+
+/** Nearly every unit and assignment has a time, and a literal is faster than `optionalCounts`. */
+function timeOf(f: Fields): { at?: number } {
+  const at = f.optionalCount('at');
+  return at === undefined ? {} : { at };
 }
 
 export function encodeAudit(entries: readonly AuditEntry[]): string {
@@ -169,7 +175,7 @@ export function parseAssignment(
       // A later version may write other words. They count as absent.
       ...(f.optionalText('onPartition') === 'stop' ? { onPartition: 'stop' } : {}),
       ...(f.isMarked('isLeaving') ? { isLeaving: true } : {}),
-      ...f.optionalCounts('at'),
+      ...timeOf(f),
     };
   });
 }
@@ -234,7 +240,7 @@ export function parsePresence(id: string, stored: StoredKey): Parsed<PresenceRec
       ...f.marks('isShuttingDown', 'isRetiring'),
       ...f.optionalTexts('podman', 'hostsProblem'),
       ...f.optionalPart('system', readSystem),
-      ...f.optionalCounts('at'),
+      ...timeOf(f),
       modRevision: stored.modRevision,
     };
     return { machine, token: f.text('token') };
