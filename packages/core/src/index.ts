@@ -246,6 +246,7 @@ export { heldUnits } from './projects/rollout-order.ts';
 export { factsOf, forgetFacts, storedFacts } from './unit-facts/unit-facts.ts';
 export { causeCodes, causesOf } from './status/causes.ts';
 export { explainedFailure } from './status/explained-failure.ts';
+export { conditionNotMet } from './interfaces/systemd.ts';
 export { activityOf, isActive, isDown } from './status/activity.ts';
 export type { SystemdState } from './status/activity.ts';
 export { conditionOf, conditions, isWrong, outcomeOf, refusalOf } from './status/condition.ts';

@@ -1,4 +1,4 @@
-import { waitsForRestart } from '@muster/core';
+import { conditionNotMet, waitsForRestart } from '@muster/core';
 import type { ProblemDetails, ProcessExit, StateReport, UnitRun } from '@muster/core';
 import { isUp } from './plan.ts';
 import type { UnitInput } from './plan.ts';
@@ -60,6 +60,7 @@ export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
     hash: checkpoint?.hash ?? assignment?.hash ?? '',
     answers: deriveAnswers(input, evidence),
     ...(problemDetails === undefined ? {} : { problemDetails }),
+    ...(isSkipped(input, evidence) ? { isSkipped: true } : {}),
     ...(exit === null ? {} : { exit }),
     ...(flaps ? { flapping: evidence.flapping } : {}),
     // Further attempts after a failure are not reported, because each would cost two writes.
@@ -107,6 +108,13 @@ function deriveExit(loaded: UnitInput['loaded'], { run, previous }: Evidence): P
   return run.exit ?? (isSameWait ? known : null);
 }
 
+/** A unit that somebody else has started since its skipped start does not count as skipped. */
+function isSkipped({ checkpoint, loaded }: UnitInput, { previous, awaitsJob }: Evidence): boolean {
+  if (checkpoint?.jobResult !== conditionNotMet || awaitsJob || isUp(loaded)) return false;
+  const isSameStart = previous?.answers === checkpoint.answers && previous.result !== null;
+  return !isSameStart || previous.isSkipped === true;
+}
+
 /** Unit types for which systemd has no `Result`. */
 const resultless = /\.(?:target|slice)$/;
 
@@ -121,7 +129,7 @@ function deriveResult({ unit, checkpoint, loaded }: UnitInput, evidence: Evidenc
   if (isUp(loaded) && resultless.test(unit)) return null;
   const job = checkpoint.jobResult ?? 'done';
   const isDown = !isUp(loaded) && loaded?.activeState !== 'failed';
-  if (isDown && job !== 'done') return job;
+  if (isDown && job !== 'done' && job !== conditionNotMet) return job;
   if (run !== null) return run.result ?? 'success';
   // systemd has unloaded the unit. If the checkpoint has no result, the job ended while musterd was
   // down.
@@ -139,6 +147,7 @@ export function sameReport(a: StateReport, b: StateReport): boolean {
     a.activeState === b.activeState &&
     a.subState === b.subState &&
     a.result === b.result &&
+    a.isSkipped === b.isSkipped &&
     a.exit?.code === b.exit?.code &&
     a.exit?.status === b.exit?.status &&
     (a.flapping === undefined) === (b.flapping === undefined) &&

@@ -36,13 +36,16 @@ export interface UnitDetails extends UnitRun {
 
 /**
  * The end of a systemd job. `result` is as in JobRemoved: `done`, `canceled`, `timeout`,
- * `dependency`, …
+ * `dependency`, … or `conditionNotMet`.
  */
 export interface JobEnd {
   readonly unit: string;
   readonly type: 'start' | 'stop' | 'restart';
   readonly result: string;
 }
+
+/** The result of a start that an unmet condition has skipped. systemd itself says `done`. */
+export const conditionNotMet = 'condition';
 
 /**
  * `refused`: the machine already has a unit of this name that is not muster's. `reason` is a

@@ -21,6 +21,11 @@ export interface UnitState {
    *   slice that is up, because these types have no result.
    */
   readonly result: string | null;
+  /**
+   * An unmet condition has skipped the last start. `result` does not show this: it is `success`.
+   * Older agents never set it.
+   */
+  readonly isSkipped?: true;
   /** How the main process of a service failed. Absent if it did not fail or that is not known. */
   readonly exit?: ProcessExit;
   /**

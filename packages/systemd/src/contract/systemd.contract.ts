@@ -226,10 +226,25 @@ export function describeSystemdContract(name: string, make: () => Promise<System
       expect(await seen.find('above.service')).toBeUndefined();
     });
 
-    test('a condition that does not hold ends the job with done and runs nothing', async () => {
+    test('a condition that does not hold runs nothing, and the end of the job says so', async () => {
       const text = `[Unit]\nConditionPathExists=/nonexistent/path\n${sleeper}`;
-      expect(await start('cond.service', text)).toBe('done');
+      expect(await start('cond.service', text)).toBe('condition');
       await seen.becomes('cond.service', 'unloaded');
+    });
+
+    test('a program that ends at once behind a condition that holds was not skipped', async () => {
+      const text = `[Unit]\nConditionPathExists=/\n${service('ExecStart=/bin/true')}`;
+      expect(await start('met.service', text)).toBe('done');
+      await seen.becomes('met.service', 'unloaded');
+    });
+
+    test('a restart that ExecCondition= declines ends the old process, and says so', async () => {
+      expect(await start('ask.service', `${sleeper}ExecCondition=/bin/true\n`)).toBe('done');
+      await seen.write('ask.service', `${sleeper}ExecCondition=/bin/false\n`);
+      await systemd.reload();
+      await systemd.restart('ask.service');
+      expect(await seen.endOf('ask.service', 'restart')).toBe('condition');
+      await seen.becomes('ask.service', 'unloaded');
     });
 
     test('a crash shows as failed with its signal', async () => {

@@ -1,3 +1,4 @@
+import { conditionNotMet } from '@muster/core';
 import type { Clock, JobEnd, LoadedUnit, ProcessExit, UnitRun } from '@muster/core';
 import { resultInterface, unitType } from '../dbus/unit-names.ts';
 import { scriptOf } from './unit-script.ts';
@@ -183,7 +184,7 @@ export class FakeUnits {
     if (!this.#options.admits(unit)) return 'dependency';
     if (!(await this.#startRequired(required, signal))) return 'dependency';
     for (const name of unit.linked.wants) await this.#startRequired([name], signal);
-    if (!script.isConditionMet) return 'done';
+    if (!script.isConditionMet) return conditionNotMet;
     unit.invocationId = this.#newInvocationId();
     unit.result = 'success';
     unit.exit = null;
@@ -213,7 +214,8 @@ export class FakeUnits {
   async #startRequired(names: readonly string[], signal: AbortSignal): Promise<boolean> {
     for (const name of names) {
       const unit = this.find(name);
-      if (unit === null || (await this.start(unit, signal)) !== 'done') return false;
+      const result = unit && (await this.start(unit, signal));
+      if (result !== 'done' && result !== conditionNotMet) return false;
     }
     return true;
   }

@@ -31,6 +31,7 @@ const execFailed = 203;
  * ConditionPathExists= (met only for `/`), Restart= (only after failures), RestartSec= in seconds,
  * StartLimitBurst= (without an interval) and StartLimitIntervalSec=0.
  *
+ * ExecCondition= can be true or false.
  * ExecStop= can be `sleep N`. ExecStart= can be true, false, `sleep N` or a path below
  * /nonexistent. Any other program runs forever, or succeeds in a oneshot.
  */
@@ -50,7 +51,9 @@ export function scriptOf(text: string): Required<UnitScript> {
     exitCode: exitCode ?? (isOneshot ? 0 : null),
     isOneshot: isOneshot || (type === 'exec' && exitCode === execFailed),
     remainsAfterExit: ['yes', 'true', '1', 'on'].includes(last('RemainAfterExit')),
-    isConditionMet: values('ConditionPathExists').every((path) => path === '/'),
+    isConditionMet:
+      values('ConditionPathExists').every((path) => path === '/') &&
+      exitOf(last('ExecCondition')) !== 1,
     requires: values('Requires').flatMap((names) => names.split(/\s+/).filter(Boolean)),
     restart: ['always', 'on-failure'].includes(last('Restart'))
       ? {

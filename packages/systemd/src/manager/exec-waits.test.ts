@@ -11,6 +11,7 @@ function setUp(execAtMs: number, options: Partial<ExecWaitsOptions> = {}) {
   const clock = new VirtualClock();
   const reports: string[] = [];
   const waits = new ExecWaits({
+    skips: { holds: () => false, wasSkipped: async () => false, release: () => undefined },
     mainPid: async () => 42,
     isBeforeExec: () => clock.monotonic() < execAtMs,
     report: ({ type, unit }) => reports.push(`${type} ${unit} at ${clock.monotonic()}`),

@@ -1,9 +1,12 @@
+import { conditionNotMet } from '@muster/core';
 import type { Clock, JobEnd, LoadedUnit, Log } from '@muster/core';
+import type { SkippedStarts } from './skipped-starts.ts';
 
 export interface ExecWaitsOptions {
   /** Returns 0 if the service has no main process. */
   readonly mainPid: (unit: string) => Promise<number>;
   readonly isBeforeExec: (pid: number) => boolean;
+  readonly skips: Pick<SkippedStarts, 'holds' | 'wasSkipped' | 'release'>;
   readonly report: (end: JobEnd) => void;
   readonly clock: Clock;
   readonly log: Log;
@@ -17,7 +20,8 @@ const limitMs = 2_000;
 /**
  * Makes the start job of a service appear to last until its program has been executed, or until
  * systemd has noticed that it cannot be. With `Type=simple` the real job ends earlier, and a service
- * whose program is missing is active for some milliseconds.
+ * whose program is missing is active for some milliseconds. The job of a unit with a condition
+ * lasts until it is known whether that has skipped it.
  */
 export class ExecWaits {
   readonly #options: ExecWaitsOptions;
@@ -49,6 +53,7 @@ export class ExecWaits {
 
   /** Call this if no end will come: the request was refused, or the unit is removed. */
   forget(unit: string): void {
+    this.#options.skips.release(unit);
     this.#expected.delete(unit);
   }
 
@@ -66,8 +71,11 @@ export class ExecWaits {
       return;
     }
     // A job is canceled when the next one replaces it, and that one is still expected.
-    const isExpected = type !== 'stop' && result !== 'canceled' && this.#expected.delete(unit);
+    const isStart = type !== 'stop' && result !== 'canceled';
+    const { skips } = this.#options;
+    const isExpected = isStart && (this.#expected.delete(unit) || skips.holds(unit));
     if (!isExpected || result !== 'done') {
+      if (isStart) skips.release(unit);
       this.#options.report(end);
       return;
     }
@@ -99,12 +107,15 @@ export class ExecWaits {
     for (const end of ends) if (end.type !== droppedType) this.#options.report(end);
   }
 
-  async #wait(unit: string, ends: readonly JobEnd[]): Promise<void> {
-    const { mainPid, isBeforeExec, clock, log } = this.#options;
+  async #wait(unit: string, ends: JobEnd[]): Promise<void> {
+    const { mainPid, isBeforeExec, skips, clock, log } = this.#options;
     const isHeld = (): boolean => this.#held.get(unit) === ends;
     const began = clock.monotonic();
     try {
-      const pid = await mainPid(unit);
+      if (skips.holds(unit) && (await skips.wasSkipped(unit))) {
+        for (const [i, end] of ends.entries()) ends[i] = { ...end, result: conditionNotMet };
+      }
+      const pid = unit.endsWith('.service') ? await mainPid(unit) : 0;
       while (pid > 0 && isHeld() && isBeforeExec(pid)) {
         const waitedMs = clock.monotonic() - began;
         if (waitedMs >= limitMs) break;

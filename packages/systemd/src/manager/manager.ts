@@ -33,6 +33,7 @@ import {
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { ManagerCalls, managerInterface, managerPath, service } from '../dbus/manager-calls.ts';
 import { outlastGuard, startGuard } from '../lease-guard/start-guard.ts';
+import { SkippedStarts } from './skipped-starts.ts';
 import { UnitList } from './unit-list.ts';
 import { UnitReader } from './unit-reader.ts';
 
@@ -92,6 +93,7 @@ class LocalSystemd implements Systemd {
   readonly #list: UnitList;
   readonly #reader: UnitReader;
   readonly #execWaits: ExecWaits;
+  readonly #skips: SkippedStarts;
   readonly #jobListeners: Listeners<JobEnd>;
   readonly #changeListeners: Listeners<void>;
   #hostDirectories: Promise<readonly string[]> | null = null;
@@ -128,6 +130,7 @@ class LocalSystemd implements Systemd {
       expectedSignals: () => this.#jobs.size,
       onConnected: () => {
         this.#list.invalidate();
+        this.#skips.forgetAll();
         this.#onNewPeer();
       },
       onLost: () => this.#jobPermits.releaseAll(),
@@ -135,7 +138,9 @@ class LocalSystemd implements Systemd {
     });
     this.#calls = new ManagerCalls(this.#bus);
     this.#reader = new UnitReader({ calls: this.#calls, exportDirectory, log });
+    this.#skips = new SkippedStarts({ calls: this.#calls, unitDirectory, log });
     this.#execWaits = new ExecWaits({
+      skips: this.#skips,
       mainPid: (unit) => this.#reader.mainPid(unit),
       isBeforeExec,
       report: (end) => {
@@ -311,6 +316,8 @@ class LocalSystemd implements Systemd {
     const permit = await this.#jobPermits.acquire();
     this.#jobs.requesting();
     this.#list.invalidate();
+    if (type === 'stop') this.#skips.release(name);
+    else this.#skips.hold(name);
     try {
       const [path] = await this.#calls.job(verbs[type], name);
       const request = { unit: name, type, onGone: () => permit.release() };
