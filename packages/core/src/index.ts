@@ -246,12 +246,19 @@ export { heldUnits } from './projects/rollout-order.ts';
 export { factsOf, forgetFacts, storedFacts } from './unit-facts/unit-facts.ts';
 export { causeCodes, causesOf } from './status/causes.ts';
 export { explainedFailure } from './status/explained-failure.ts';
+export type { UnitFacts } from './unit-facts/unit-facts.ts';
 export { conditionNotMet } from './interfaces/systemd.ts';
 export { activityOf, isActive, isDown } from './status/activity.ts';
 export type { SystemdState } from './status/activity.ts';
 export { conditionOf, conditions, isWrong, outcomeOf, refusalOf } from './status/condition.ts';
 export type { Condition, Outcome } from './status/condition.ts';
-export { failureOf, failurePhrase, failureStatus, flapsPhrase } from './status/failure-phrases.ts';
+export {
+  failedChangePhrase,
+  failureOf,
+  failurePhrase,
+  failureStatus,
+  flapsPhrase,
+} from './status/failure-phrases.ts';
 export {
   anyOtherVersion,
   defaultUpdateGroup,

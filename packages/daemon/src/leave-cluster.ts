@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { untilUnitsEnded } from '@muster/agent';
 import type { Agent, ShutdownEnd } from '@muster/agent';
+import { isDown } from '@muster/core';
 import type { CheckpointStore, Systemd } from '@muster/core';
 import type { Registry } from '@muster/registry';
 import type { Config } from './config/config-model.ts';
@@ -100,9 +101,7 @@ async function removeEndedCheckpoints(
 ): Promise<void> {
   try {
     const listed = await systemd.listUnits();
-    const active = new Set(
-      listed.filter(({ activeState }) => isUp(activeState)).map(({ name }) => name),
-    );
+    const active = new Set(listed.filter((unit) => !isDown(unit)).map(({ name }) => name));
     for (const unit of activeBefore) if (!active.has(unit)) await checkpoints.remove(unit);
   } catch (err) {
     log.warn(
@@ -111,8 +110,6 @@ async function removeEndedCheckpoints(
     );
   }
 }
-
-const isUp = (activeState: string): boolean => !['inactive', 'failed'].includes(activeState);
 
 /** Tells the cluster whether the units run on or have ended. Never rejects. */
 export async function leaveCluster(

@@ -1,5 +1,22 @@
-import { failureOf, failureStatus, storedFacts, waitsForRestart } from '@muster/core';
-import type { Assignment, ClusterSnapshot, Credential, Explainer, UnitState } from '@muster/core';
+import {
+  activityOf,
+  conditionOf,
+  failedChangePhrase,
+  failureOf,
+  failureStatus,
+  isActive,
+  isDown,
+  outcomeOf,
+  storedFacts,
+} from '@muster/core';
+import type {
+  Assignment,
+  ClusterSnapshot,
+  Credential,
+  Explainer,
+  UnitFacts,
+  UnitState,
+} from '@muster/core';
 import type { CredentialListBody, RestartsBody } from '@muster/protocol';
 import { doesAnswer } from '../render/current-state.ts';
 import { copiesThatName, unitsByCredential } from './credential-uses.ts';
@@ -35,8 +52,7 @@ export function renderRestarts(
     if (snapshot.machines.get(copy.machine)?.awaySince !== null) {
       return { state: 'skipped', reason: 'its machine is absent or away' };
     }
-    if (!isDue(copy))
-      return afterTurn(copy, snapshot.states.get(copy.unit)?.get(copy.machine), name);
+    if (!isDue(copy)) return afterTurn(snapshot, copy, name);
     const turn = turns?.get(copy.unit);
     return { state: turn?.isStuck === true ? 'stuck' : 'waiting', reason: turn?.reason ?? null };
   };
@@ -47,19 +63,25 @@ export function renderRestarts(
   return { revision: snapshot.revision, copies };
 }
 
-function afterTurn(copy: Assignment, state: UnitState | undefined, credential: string): Progress {
+function afterTurn(snapshot: ClusterSnapshot, copy: Assignment, credential: string): Progress {
+  const state = snapshot.states.get(copy.unit)?.get(copy.machine);
   const problem = state?.problem ?? null;
   if (!doesAnswer(state, copy)) return { state: 'restarting', reason: problem };
-  const { activeState, subState } = state;
   // A unit that needs several credentials waits until all are set, which is no fault of this one.
   const details = state.problemDetails;
   if (details?.code === 'credential-not-set')
     return { state: details.credential === credential ? 'restarting' : 'skipped', reason: problem };
-  const failure = waitsForRestart(subState)
-    ? `it ended (${failureStatus(state) ?? subState})`
-    : failureOf(state);
+  const failure = failureAfterRestart(copy, state, storedFacts(snapshot, copy.unit, copy.hash));
   if (failure !== null)
     return { state: copy.desiredState === 'launched' ? 'failed' : 'skipped', reason: failure };
-  if (activeState === 'inactive') return { state: 'skipped', reason: 'it does not run' };
-  return { state: activeState === 'active' ? 'up' : 'restarting', reason: null };
+  if (isDown(state)) return { state: 'skipped', reason: 'it does not run' };
+  return { state: isActive(state) ? 'up' : 'restarting', reason: null };
+}
+
+/** One crash is enough here, because the operator has just given the unit a value to try. */
+function failureAfterRestart(copy: Assignment, state: UnitState, facts: UnitFacts): string | null {
+  if (activityOf(state) === 'restarting')
+    return `it ended (${failureStatus(state) ?? state.subState})`;
+  if (conditionOf(state, copy.desiredState) === 'failed') return failureOf(state);
+  return outcomeOf(state, copy, facts) === 'failed' ? failedChangePhrase(state) : null;
 }

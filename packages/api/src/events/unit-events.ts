@@ -1,4 +1,4 @@
-import { failureStatus, flapsPhrase } from '@muster/core';
+import { activityOf, failureStatus, flapsPhrase } from '@muster/core';
 import type { Assignment, AuditEntry, RecordChange, Unit, UnitState } from '@muster/core';
 import { shortHash, shortId, transition } from '@muster/protocol';
 import type { AssignmentFacts, EventContent, StateFacts, UnitFacts } from '@muster/protocol';
@@ -198,9 +198,7 @@ function stateFacts(state: UnitState): StateFacts {
  */
 function isUnitChange(before: UnitState, after: UnitState): boolean {
   return (
-    before.loadState !== after.loadState ||
-    before.activeState !== after.activeState ||
-    before.subState !== after.subState ||
+    describeState(before) !== describeState(after) ||
     before.problem !== after.problem ||
     before.hash !== after.hash ||
     failureStatus(before) !== failureStatus(after) ||
@@ -218,7 +216,7 @@ function describeStateChange(before: UnitState | null, after: UnitState): string
   const now = describeState(after);
   if (before === null) return now;
   const was = describeState(before) === now ? '' : `, was ${describeState(before)}`;
-  const again = ranAgain(before, after) && before.activeState === after.activeState;
+  const again = ranAgain(before, after) && activityOf(before) === activityOf(after);
   const content = contentPhrase(before, after).map((phrase) => `, ${phrase}`);
   return `${now}${was}${again ? ', ran again' : ''}${content.join('')}`;
 }

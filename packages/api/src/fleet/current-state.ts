@@ -1,3 +1,4 @@
+import { isDown } from '@muster/core';
 import type { DesiredState } from '@muster/core';
 import { doesAnswer, holders } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
@@ -11,12 +12,8 @@ export function fleetCurrentState(records: UnitRecords): DesiredState {
   for (const assignment of holders(records)) {
     const state = records.states.get(assignment.machine);
     if (state === undefined || state.answers < records.unit.createRevision) continue;
-    const isDown = downStates.has(state.activeState);
     if (doesAnswer(state, assignment)) return assignment.desiredState;
-    return isDown ? 'loaded' : 'launched';
+    return isDown(state) ? 'loaded' : 'launched';
   }
   return 'inactive';
 }
-
-/** The active states of systemd in which a unit has no processes. */
-const downStates: ReadonlySet<string> = new Set(['inactive', 'failed']);

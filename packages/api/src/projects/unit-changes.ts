@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import {
   changedOptions,
+  isActive,
   needsRestart,
   ownerPhrase,
   parseRequirements,
@@ -99,12 +100,10 @@ function written(draft: Draft, due: DueUnit, sizes: ReadonlyMap<string, number>)
   const restarting = older.find((file) => needsRestart(file, after));
   const options = changedOptions(restarting ?? older[0] ?? after, after);
   const staysLaunched = current.desiredState === 'launched' && desiredState === 'launched';
-  const isActive = [...(snapshot.states.get(name)?.values() ?? [])].some(
-    (state) => state.activeState === 'active',
-  );
+  const runs = [...(snapshot.states.get(name)?.values() ?? [])].some(isActive);
   if (
     restarting !== undefined &&
-    isActive &&
+    runs &&
     current.desiredState === 'loaded' &&
     desiredState === 'loaded'
   ) {

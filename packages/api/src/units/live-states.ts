@@ -1,4 +1,4 @@
-import type { Inspector, UnitRegistry, UnitState } from '@muster/core';
+import type { Inspector, SystemdState, UnitRegistry, UnitState } from '@muster/core';
 import type { Forwarder } from '../http/forwarder.ts';
 import { findApi } from '../http/find-api.ts';
 
@@ -11,9 +11,6 @@ export interface LiveStateOptions {
 
 /** A unit on one of its machines. */
 export type Copy = Pick<UnitState, 'unit' | 'machine'>;
-
-/** The state of a unit as the systemd of its machine reports it now. */
-export type LiveState = Pick<UnitState, 'activeState' | 'subState'>;
 
 /** For more copies than this, no machine is asked. */
 export const maxLiveReads = 10;
@@ -28,21 +25,21 @@ const limitMs = 1000;
 export async function readLiveStates(
   copies: readonly Copy[],
   options: LiveStateOptions,
-): Promise<ReadonlyMap<string, ReadonlyMap<string, LiveState>>> {
-  const found = new Map<string, Map<string, LiveState>>();
+): Promise<ReadonlyMap<string, ReadonlyMap<string, SystemdState>>> {
+  const found = new Map<string, Map<string, SystemdState>>();
   if (copies.length > maxLiveReads) return found;
   await Promise.all(
     copies.map(async (copy) => {
       const state = await readState(copy, options);
       if (state === null) return;
-      const ofUnit = found.get(copy.unit) ?? new Map<string, LiveState>();
+      const ofUnit = found.get(copy.unit) ?? new Map<string, SystemdState>();
       found.set(copy.unit, ofUnit.set(copy.machine, state));
     }),
   );
   return found;
 }
 
-async function readState(copy: Copy, options: LiveStateOptions): Promise<LiveState | null> {
+async function readState(copy: Copy, options: LiveStateOptions): Promise<SystemdState | null> {
   const text = await Promise.race([
     readStatus(copy, options).catch(() => null),
     new Promise<null>((resolve) => setTimeout(() => resolve(null), limitMs).unref()),

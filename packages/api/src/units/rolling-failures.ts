@@ -1,4 +1,4 @@
-import { templateOf } from '@muster/core';
+import { templateOf, unitProgress } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { waitOutcome } from './wait-outcome.ts';
 import type { WaitOutcome, WaitSubject } from './wait-outcome.ts';
@@ -40,8 +40,10 @@ export class RollingFailures {
       });
       if (isOfChange) return failure ?? null;
     }
-    for (const { name, rolling, desiredState } of units.values()) {
+    for (const unit of units.values()) {
+      const { name, rolling, desiredState } = unit;
       if (rolling?.id !== id || desiredState !== 'launched' || !isInGroup(name)) continue;
+      if (unitProgress(this.#snapshot, unit).state !== 'failed') continue;
       const outcome = waitOutcome(this.#subjectOf(name), launched);
       if (outcome.type === 'failed') return `${name} has failed (${outcome.reason})`;
     }

@@ -1,7 +1,6 @@
 import { failureOf } from '@muster/core';
-import type { Assignment, Unit, UnitState } from '@muster/core';
+import type { Assignment, SystemdState, Unit, UnitState } from '@muster/core';
 import { state as up } from '../testing/active-unit.ts';
-import type { LiveState } from './live-states.ts';
 import { placementsOf } from './unit-placements.ts';
 
 const unit: Unit = {
@@ -31,7 +30,7 @@ const state: UnitState = { ...up, activeState: 'failed', subState: 'failed', res
 interface Row {
   assignment?: Partial<Assignment>;
   state?: Partial<UnitState> | null;
-  live?: LiveState;
+  live?: SystemdState;
 }
 
 function summarize(row: Row): string {

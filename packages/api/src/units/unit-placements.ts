@@ -1,9 +1,9 @@
-import { failureOf, hasCountersOf, waitsForRestart, waitsForTurn } from '@muster/core';
-import type { Unit, UnitRegistry, UnitState } from '@muster/core';
+import { activityOf, failureOf, hasCountersOf, waitsForTurn } from '@muster/core';
+import type { SystemdState, Unit, UnitRegistry, UnitState } from '@muster/core';
 import { doesAnswer, holders } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
 import { maxLiveReads, readLiveStates } from './live-states.ts';
-import type { Copy, LiveState, LiveStateOptions } from './live-states.ts';
+import type { Copy, LiveStateOptions } from './live-states.ts';
 
 /** The machines of a stored unit, and those of them on which it is down. */
 export interface UnitPlacements {
@@ -47,7 +47,7 @@ interface Holder {
  */
 export function placementsOf(
   records: UnitRecords,
-  live: ReadonlyMap<string, LiveState> = none,
+  live: ReadonlyMap<string, SystemdState> = none,
 ): UnitPlacements {
   const down = { failed: new Set<string>(), ended: new Set<string>() };
   for (const { machine, report } of upToDateHolders(records)) {
@@ -71,22 +71,16 @@ function upToDateHolders(records: UnitRecords): Holder[] {
 }
 
 /** Returns null if the unit is up or starting on the machine, or if nothing is known. */
-function howDown(report: UnitState | null, live?: LiveState): 'failed' | 'ended' | null {
-  if (report === null) {
-    // The failure may be older than the assignment, whose start is then still to come. A oneshot
-    // must not get a second one, so this does not count as `failed`.
-    const hasFailed = live?.activeState === 'failed' || waitsForRestart(live?.subState ?? '');
-    return hasFailed ? 'ended' : null;
-  }
-  if (failureOf(report) !== null || live?.activeState === 'failed') return 'failed';
-  if (live !== undefined) return isDown(live) ? 'ended' : null;
+function howDown(report: UnitState | null, live?: SystemdState): 'failed' | 'ended' | null {
+  const now = live && activityOf(live);
+  // The failure may be older than the assignment, whose start is then still to come. A oneshot
+  // must not get a second one, so this does not count as `failed`.
+  if (report === null) return now === 'failed' || now === 'restarting' ? 'ended' : null;
+  if (failureOf(report) !== null || now === 'failed') return 'failed';
+  const activity = now ?? activityOf(report);
   // Without a result it is not known yet whether the unit ever ran.
-  const mayNotHaveRun = report.activeState === 'inactive' && report.result === null;
-  return isDown(report) && !mayNotHaveRun ? 'ended' : null;
-}
-
-function isDown({ activeState, subState }: LiveState): boolean {
-  return activeState === 'inactive' || activeState === 'deactivating' || waitsForRestart(subState);
+  if (activity === 'stopped') return now === undefined && report.result === null ? null : 'ended';
+  return activity === 'stopping' || activity === 'restarting' ? 'ended' : null;
 }
 
 /** Returns the copies that may have gone down since their last report, or that have none. */
@@ -96,7 +90,10 @@ function copiesToAsk(units: readonly UnitRecords[]): readonly Copy[] {
     .flatMap((records) =>
       upToDateHolders(records).map((each) => ({ unit: records.unit.name, ...each })),
     )
-    .filter(({ report }) => report?.activeState === 'activating' || howDown(report) === null);
+    .filter(
+      ({ report }) =>
+        report === null || activityOf(report) === 'restarting' || howDown(report) === null,
+    );
   // A global unit has copies without a report on absent machines. They must not crowd out the others.
   return copies.length > maxLiveReads ? copies.filter(({ report }) => report !== null) : copies;
 }

@@ -1,4 +1,12 @@
-import { failureOf, hasCountersOf, refusalOf, waitsForTurn } from '@muster/core';
+import {
+  activityOf,
+  failureOf,
+  hasCountersOf,
+  isActive,
+  isDown,
+  refusalOf,
+  waitsForTurn,
+} from '@muster/core';
 import type { Assignment, Machine, UnitState } from '@muster/core';
 import type { WaitRequest } from '@muster/protocol';
 import { doesAnswer, holders } from '../render/current-state.ts';
@@ -121,8 +129,7 @@ function onMachines(
   if (waiting !== null) return waiting;
   const machines = assignments.map(({ machine }) => machine).sort();
   const hasEnded =
-    until === 'launched' &&
-    machines.every((machine) => records.states.get(machine)?.activeState === 'inactive');
+    until === 'launched' && machines.every((machine) => isDown(records.states.get(machine)));
   return { type: 'done', machines, hasEnded, note: null };
 }
 
@@ -158,33 +165,19 @@ function onMachine(
   }
   const failure = until === 'launched' ? failureOf(state) : refusalOf(state);
   if (failure !== null) return failed(state.machine, failure);
-  return until === 'launched' ? launchedOutcome(state) : loadedOutcome(state);
+  if (hasReached(state, until)) return null;
+  return pending(`${state.activeState} (${state.subState}) on ${state.machine}`);
 }
 
-function launchedOutcome({
-  activeState,
-  subState,
-  result,
-  machine,
-}: UnitState): WaitOutcome | null {
-  switch (activeState) {
-    case 'active':
-    case 'reloading':
-    case 'refreshing':
-      return null;
-    case 'inactive':
-      // With a result, the unit has run and finished, as a oneshot does. Otherwise this is unknown.
-      return result === null ? pending(`inactive (${subState}) on ${machine}`) : null;
-    default:
-      return pending(`${activeState} (${subState}) on ${machine}`);
-  }
-}
-
-function loadedOutcome({ activeState, subState, machine }: UnitState): WaitOutcome | null {
+/**
+ * Like `systemctl start`, a wait asks only whether the start has succeeded. Unlike `outcomeOf`, it
+ * is thus content with a service that flaps, was skipped or has ended again.
+ */
+function hasReached(state: UnitState, until: 'loaded' | 'launched'): boolean {
   // A loaded unit may be active: its timer, its socket or another unit can start it.
-  return activeState === 'deactivating'
-    ? pending(`${activeState} (${subState}) on ${machine}`)
-    : null;
+  if (until === 'loaded') return activityOf(state) !== 'stopping';
+  // Without a result it is not known yet whether the unit has run.
+  return isActive(state) || (isDown(state) && state.result !== null);
 }
 
 function failed(machine: string | null, reason: string): WaitOutcome {

@@ -1,4 +1,4 @@
-import { accessRoles, desiredStates, parseUnitName } from '@muster/core';
+import { accessRoles, desiredStates, isDown, parseUnitName } from '@muster/core';
 import { eventTypes } from '@muster/protocol';
 import type {
   AbsentMachineBody,
@@ -163,11 +163,7 @@ function isPlaced({ machines: places }: UnitBody): boolean {
 /** Returns the units that `start` can change. These include launched units that are down. */
 async function stoppedUnits(cluster: Cluster): Promise<readonly Candidate[]> {
   const [all, states] = await Promise.all([cluster.units(), cluster.states()]);
-  const down = new Set(
-    states
-      .filter(({ activeState }) => /^(?:inactive|failed)$/.test(activeState))
-      .map(({ unit }) => unit),
-  );
+  const down = new Set(states.filter(isDown).map(({ unit }) => unit));
   const isStopped = (unit: UnitBody): boolean =>
     isIdle(unit) || unit.desiredState === 'loaded' || down.has(unit.name);
   return all.filter(isStopped).map(unitCandidate);

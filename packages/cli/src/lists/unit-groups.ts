@@ -1,4 +1,4 @@
-import { parseUnitName, templateOf } from '@muster/core';
+import { activityOf, isActive, parseUnitName, templateOf } from '@muster/core';
 import type { StatesBody, UnitBody } from '@muster/protocol';
 import type { Columns } from './list.ts';
 import type { Cell } from '../output/table.ts';
@@ -76,9 +76,9 @@ function summary(group: string, members: Members | undefined): UnitGroup {
     units.filter(({ desiredState }) => desiredState !== 'inactive').map(({ name }) => name),
   );
   const own = states.filter(({ unit, isCurrent }) => isCurrent && wanted.has(unit));
-  const broken = own.filter(({ activeState }) => activeState === 'failed');
+  const broken = own.filter((state) => activityOf(state) === 'failed');
   const failed = namesOf(broken);
-  const down = namesOf(own.filter(({ activeState }) => activeState !== 'active'));
+  const down = namesOf(own.filter((state) => !isActive(state)));
   const up = own.filter(({ unit }) => !down.has(unit));
   const active = namesOf(up).size;
   const waiting = pending.filter(({ unit }) => wanted.has(unit));

@@ -1,3 +1,4 @@
+import { activityOf, isActive, isDown } from '@muster/core';
 import type { StatesBody, UnitBody, UnitStateBody } from '@muster/protocol';
 import type { Columns, ListOptions } from './list.ts';
 import { filterByUnit } from '../units/select-units.ts';
@@ -119,8 +120,7 @@ export function unitColumns(
       unit: ({ unit }) => unit,
       machine: ({ machine }) => (machine === null ? '-' : machineOf(machine)),
       load: ({ loadState }) => loadState ?? '-',
-      active: ({ activeState, pending }) =>
-        activeCell(activeState ?? (pending === undefined ? '-' : 'pending')),
+      active: activeCell,
       sub: ({ subState }) => subState ?? '-',
       hash: ({ hash }) => (full === true ? hash : hash?.slice(0, 7)) ?? '-',
       result: ({ result }) => result ?? '-',
@@ -135,18 +135,11 @@ export function unitColumns(
   };
 }
 
-function activeCell(activeState: string): Cell {
-  switch (activeState) {
-    case 'active':
-      return { text: activeState, colour: 'green' };
-    case 'failed':
-      return { text: activeState, colour: 'red' };
-    case 'activating':
-    case 'deactivating':
-    case 'reloading':
-    case 'pending':
-      return { text: activeState, colour: 'yellow' };
-    default:
-      return activeState;
-  }
+function activeCell({ activeState, subState, pending }: UnitRow): Cell {
+  if (activeState === null)
+    return pending === undefined ? '-' : { text: 'pending', colour: 'yellow' };
+  const state = { activeState, subState: subState ?? '' };
+  if (isActive(state)) return { text: activeState, colour: 'green' };
+  if (activityOf(state) === 'stopped') return activeState;
+  return { text: activeState, colour: isDown(state) ? 'red' : 'yellow' };
 }

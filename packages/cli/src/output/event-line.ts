@@ -1,3 +1,4 @@
+import { conditionOf, isActive } from '@muster/core';
 import type { EventBody } from '@muster/protocol';
 import { paintCell } from './table.ts';
 import type { Cell } from './table.ts';
@@ -25,9 +26,9 @@ function typeCell(event: EventBody): Cell {
     const colour = colours[event.type];
     return colour === undefined ? text : { text, colour };
   }
-  const { activeState, problem } = event.details.to ?? {};
-  if (activeState === 'failed' || problem != null) return { text, colour: 'red' };
-  return activeState === 'active' ? { text, colour: 'green' } : text;
+  const { to } = event.details;
+  if (to !== null && conditionOf(to, null) === 'failed') return { text, colour: 'red' };
+  return isActive(to) ? { text, colour: 'green' } : text;
 }
 
 /** Formats a time as ISO 8601, with milliseconds and the offset of the local time zone. */

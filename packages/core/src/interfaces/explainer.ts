@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from './cluster-view.ts';
 import type { Unit } from '../model/unit.ts';
 import type { EtcdMember } from '../model/update.ts';
-import type { MoveOrder, RebalancePlan, StartedMove } from '../model/move.ts';
+import type { MoveOrder, RebalancePlan, RequestedMove } from '../model/move.ts';
 
 /**
  * How a machine relates to a unit:
@@ -186,5 +186,5 @@ export interface Explainer {
     snapshot: ClusterSnapshot,
     unit: string,
     machine: string,
-  ): Omit<StartedMove, 'reason'> | string;
+  ): Omit<RequestedMove, 'reason' | 'asker' | 'failedOn'> | string;
 }

@@ -46,6 +46,8 @@ export interface RequestedMove extends StartedMove {
   readonly failedOn: readonly string[];
   /** The units were down before, so that a failure on the new machine says nothing about it. */
   readonly wasDown?: true;
+  /** The units that were not up before the move, as for `Assignment.wasUp`. Absent: all were. */
+  readonly down?: readonly string[];
   /** Why the units did not run on the new machine. Set until they are back on the old one. */
   readonly failure?: string;
   /** No other machine is tried. Only a rolling change is kept like this, until it is replaced. */

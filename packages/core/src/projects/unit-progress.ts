@@ -1,12 +1,11 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Assignment } from '../model/assignment.ts';
-import { execFailed, failureText } from '../model/exit-status.ts';
 import { hasCountersOf } from '../model/restart-counters.ts';
 import { waitsForTurn } from '../model/rolling.ts';
 import type { Unit } from '../model/unit.ts';
-import { waitsForRestart } from '../model/unit-state.ts';
-import type { UnitState } from '../model/unit-state.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
+import { outcomeOf } from '../status/condition.ts';
+import { failedChangePhrase } from '../status/failure-phrases.ts';
 
 /** How far the machines have carried out the record of a unit. */
 export interface UnitProgress {
@@ -19,9 +18,6 @@ export interface UnitProgress {
   /** One phrase for people. */
   readonly reason: string | null;
 }
-
-/** Results with which a unit that is down has not failed: its conditions are not met, say. */
-const harmlessResults = new Set(['skipped', 'condition', 'exec-condition', 'unknown']);
 
 export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgress {
   if (unit.desiredState === 'inactive') return removalProgress(snapshot, unit.name);
@@ -79,35 +75,16 @@ function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
     state.bootId === snapshot.machines.get(copy.machine)?.bootId;
   if (state?.pulling !== undefined) return progress('changing', here, `pulling ${state.pulling}`);
   if (!isAssigned || !isAnswered) return progress('changing', here, 'its machine is at work');
-  if (state.problem !== null) return progress('failed', here, state.problem);
-  if (['error', 'bad-setting', 'masked'].includes(state.loadState)) {
-    return progress('failed', here, `systemd says of its file: ${state.loadState}`);
-  }
-  if (unit.desiredState === 'launched') return runProgress(snapshot, unit, state);
-  return progress(state.activeState === 'deactivating' ? 'changing' : 'done', here);
-}
-
-function runProgress(snapshot: ClusterSnapshot, unit: Unit, state: UnitState): UnitProgress {
-  const { activeState, subState, result, exit = null, flapping } = state;
-  const here = [state.machine];
-  if (flapping !== undefined) {
-    const how = exit === null ? '' : `${failureText(unit.name, 'exit-code', exit)}, `;
-    return progress('failed', here, `${how}restarted ${flapping} times in 10 min`);
-  }
-  if (['active', 'reloading', 'refreshing'].includes(activeState)) return progress('done', here);
-  const hasEnded = activeState === 'inactive' && result !== null;
-  if (hasEnded && harmlessResults.has(result)) return progress('done', here);
-  if (hasEnded && result === 'success') {
-    if (storedFacts(snapshot, unit.name, unit.hash).endsWhenDone) return progress('done', here);
-    return progress('failed', here, 'it has ended, which only Type=oneshot should');
-  }
-  if (waitsForRestart(subState) && exit?.status === execFailed) {
-    return progress('failed', here, failureText(unit.name, 'exit-code', exit));
-  }
-  if (hasEnded || activeState === 'failed') {
-    return progress('failed', here, failureText(unit.name, result ?? subState, exit));
-  }
-  return progress('changing', here, `it is ${activeState} (${subState})`);
+  const facts = storedFacts(snapshot, unit.name, unit.hash);
+  const outcome = outcomeOf(state, copy, facts);
+  if (outcome === 'done') return progress('done', here);
+  if (outcome === 'failed') return progress('failed', here, failedChangePhrase(state));
+  const isLaunched = unit.desiredState === 'launched';
+  return progress(
+    'changing',
+    here,
+    isLaunched ? `it is ${state.activeState} (${state.subState})` : null,
+  );
 }
 
 function progress(

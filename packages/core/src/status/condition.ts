@@ -37,7 +37,7 @@ export type Condition = (typeof conditions)[number];
 
 /** The fields that states in etcd, in the API and in events have in common. */
 export interface ReportedState
-  extends SystemdState, Pick<UnitState, 'loadState' | 'result' | 'problem'> {
+  extends SystemdState, Pick<UnitState, 'loadState' | 'result' | 'problem' | 'isSkipped'> {
   readonly exit?: UnitState['exit'] | null;
   readonly flapping?: number | null;
 }
@@ -75,6 +75,7 @@ export function conditionOf(
     case 'stopped':
       if (desiredState === 'loaded') return 'idle';
       if (desiredState === null || state.result === null) return 'changing';
+      if (state.isSkipped === true) return 'skipped';
       if (state.result === 'success') return facts?.endsWhenDone === true ? 'finished' : 'ended';
       if (state.result === 'unknown') return 'unknown';
       return skipResults.includes(state.result) ? 'skipped' : 'failed';

@@ -1,7 +1,7 @@
 import { exitText, failureText } from '../model/exit-status.ts';
 import type { UnitState } from '../model/unit-state.ts';
-import { isActive } from './activity.ts';
-import { refusalOf } from './condition.ts';
+import { activityOf, isActive } from './activity.ts';
+import { conditionOf, refusalOf } from './condition.ts';
 
 /** How often `Reschedule=` has tried another machine, and whether it has given up. */
 interface Attempts {
@@ -46,4 +46,22 @@ export function failurePhrase(state: UnitState, failures: Attempts | null): stri
 
 export function flapsPhrase({ flapping }: UnitState): string | null {
   return flapping === undefined ? null : `flapping, ${flapping} restarts in 10 min`;
+}
+
+/** Says why `outcomeOf` calls the change of a copy failed. */
+export function failedChangePhrase(state: UnitState): string {
+  const { unit, subState, result, exit = null, flapping } = state;
+  const condition = conditionOf(state, 'launched');
+  if (condition === 'ended') return 'it has ended, which only Type=oneshot should';
+  if (condition === 'unknown')
+    return `it ended while musterd was not running, so its result is not known; musterctl start ${unit} runs it again`;
+  if (condition === 'skipped') {
+    return `it was up before, and an unmet condition skips it now; if that is meant, musterctl restart ${unit} goes on`;
+  }
+  if (condition === 'flapping') {
+    const how = exit === null ? '' : `${failureText(unit, 'exit-code', exit)}, `;
+    return `${how}restarted ${flapping} times in 10 min`;
+  }
+  const lastResult = activityOf(state) === 'restarting' ? 'exit-code' : (result ?? subState);
+  return refusalOf(state) ?? failureText(unit, lastResult, exit);
 }

@@ -1,5 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { activityOf, isDown } from '@muster/core';
 import { FileCheckpointStore, openSystemd } from '@muster/systemd';
 import { openCredentialFiles } from '../credentials/credential-files.ts';
 import { StoreIdentityFile } from '../state-files/store-identity-file.ts';
@@ -39,10 +40,8 @@ export async function removeUnits(setup: Setup): Promise<void> {
   const own = await systemd.files();
   const hint = 'see systemctl list-jobs, and run this command again';
   await waitFor(setup, { what: 'the units here to stop', hint, limitMs: 600_000 }, async () => {
-    const up = (await systemd.listUnits()).filter(
-      ({ name, activeState }) => own.has(name) && !['inactive', 'failed'].includes(activeState),
-    );
-    const running = up.filter(({ activeState }) => activeState !== 'deactivating');
+    const up = (await systemd.listUnits()).filter((unit) => own.has(unit.name) && !isDown(unit));
+    const running = up.filter((unit) => activityOf(unit) !== 'stopping');
     await Promise.all(running.map(({ name }) => systemd.stop(name)));
     return up.length === 0;
   });

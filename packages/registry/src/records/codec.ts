@@ -146,6 +146,7 @@ export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: stri
     role,
     onPartition,
     isLeaving,
+    wasUp: a.wasUp,
     reason: a.reason,
     at: a.at,
     nonce,
@@ -175,6 +176,7 @@ export function parseAssignment(
       // A later version may write other words. They count as absent.
       ...(f.optionalText('onPartition') === 'stop' ? { onPartition: 'stop' } : {}),
       ...(f.isMarked('isLeaving') ? { isLeaving: true } : {}),
+      ...(f.isMarked('wasUp') ? { wasUp: true } : {}),
       ...timeOf(f),
     };
   });

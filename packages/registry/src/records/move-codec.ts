@@ -61,6 +61,7 @@ function readRequestedMove(f: Fields): RequestedMove {
     asker: readAsker(f.object('asker')),
     failedOn: f.listOfTexts('failedOn'),
     ...(f.isMarked('wasDown') ? { wasDown: true } : {}),
+    ...f.optionalLists('down'),
     ...(failure === undefined ? {} : { failure }),
     ...(f.isMarked('isOver') ? { isOver: true } : {}),
   };

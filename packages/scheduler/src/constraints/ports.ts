@@ -1,3 +1,4 @@
+import { isDown } from '@muster/core';
 import type { PortClaim } from '@muster/core';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -40,7 +41,7 @@ export function isUpWith(
 ): boolean | null {
   const state = presentState(model, name, host.id);
   if (state === null) return null;
-  if (['inactive', 'failed'].includes(state.activeState)) return false;
+  if (isDown(state)) return false;
   const ran = readResourceUser(name, model.snapshot.files.get(state.hash));
   return ran === null ? null : hasPort(ran.requirements.resources, claim);
 }

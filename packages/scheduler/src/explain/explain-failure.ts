@@ -1,7 +1,7 @@
-import { failureText, formatTimeSpan, rescheduleDelayMs } from '@muster/core';
+import { failureText, formatTimeSpan, isDown, rescheduleDelayMs } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
-import { answeringState, hasFailed } from '../hosts/unit-status.ts';
+import { answeringState, conditionOn, hasFailedOn } from '../hosts/unit-status.ts';
 import { failuresOf } from '../placement/failures.ts';
 
 /**
@@ -13,7 +13,10 @@ export function failureNote(
   machine: string,
 ): string | null {
   const state = answeringState(model, name, machine);
-  if (state === null || !hasFailed(model, name, machine)) return null;
+  // systemd is still trying, or `Reschedule=` does not apply because there was no error.
+  if (state === null || (state.problem === null && !isDown(state))) return null;
+  if (!hasFailedOn(model, name, machine) || conditionOn(model, name, machine) === 'ended')
+    return null;
   const why =
     state.problem ?? failureText(state.unit, state.result ?? state.subState, state.exit ?? null);
   const failed = `it has failed on ${machine} (${why})`;

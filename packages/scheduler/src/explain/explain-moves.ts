@@ -5,6 +5,7 @@ import type { Model } from '../model/model.ts';
 import { depart, groupOf, groupsOn } from '../moves/departure.ts';
 import type { Departure } from '../moves/departure.ts';
 import { DownBudget } from '../moves/down-budget.ts';
+import { startOfMove } from '../moves/move-group.ts';
 
 /**
  * Says how the units of a machine leave it when it is drained; sorted by unit. The model is
@@ -97,9 +98,7 @@ export function explainMove(
     from: from.id,
     to: machine,
     order: departure.order,
-    revisions: units.map((each) => {
-      return snapshot.assignments.get(each)?.get(from.id)?.modRevision ?? 0;
-    }),
+    ...startOfMove(model, { units, from: from.id }),
   };
 }
 

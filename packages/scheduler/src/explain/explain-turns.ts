@@ -1,13 +1,15 @@
 import { movesUnderWay } from '@muster/core';
 import type { Explainer } from '@muster/core';
-import { hasArrived } from '../hosts/unit-status.ts';
+import { hasArrived, hasFailedOn } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { depart, renewedGroupOf } from '../moves/departure.ts';
 import { DownBudget } from '../moves/down-budget.ts';
-import { hasFailedOn, holdersOf } from '../turns/turn-context.ts';
+import { holdersOf } from '../turns/turn-context.ts';
 import type { Obstacle } from '../turns/turn-context.ts';
 import { findObstacles } from '../turns/turns.ts';
 import type { DryRun } from './dry-run.ts';
+import { copyKey } from '../hosts/copy-key.ts';
+import type { CopyKey } from '../hosts/copy-key.ts';
 
 type Answers = ReturnType<Explainer['waiting']>;
 type Answer = NonNullable<ReturnType<Answers['get']>>;
@@ -19,7 +21,7 @@ interface Situation {
   /** Units whose move has begun. */
   readonly moving: ReadonlySet<string>;
   /** The turns that the leader is about to give. */
-  readonly turns: ReadonlySet<string>;
+  readonly turns: ReadonlySet<CopyKey>;
 }
 
 /**
@@ -36,7 +38,7 @@ export function explainWaiting(
   );
   if (waiting.length === 0) return new Map();
   const moving = unitsBetweenMachines(model);
-  const turns = new Set<string>();
+  const turns = new Set<CopyKey>();
   // Only the leader knows for how long a unit has been up. That time passes by itself.
   const isProven = (name: string, machine: string): boolean => hasArrived(model, name, machine);
   const obstacles = findObstacles({ model, activeMoves: moving, turns, isProven });
@@ -83,11 +85,11 @@ function judgeDown(situation: Situation, units: ReadonlySet<string>): Answer | n
 
 /** Why the unit will not come up by itself; null: it may. */
 function staysDown({ model, outcome, moving, turns }: Situation, name: string): string | null {
-  if (moving.has(name) || turns.has(name)) return null;
+  if (moving.has(name) || turns.has(copyKey(name, null))) return null;
   const [holder] = holdersOf(model, name);
   if (holder !== undefined && model.hosts.has(holder.machine)) {
     const { machine } = holder;
-    if (turns.has(`${name} on ${machine}`) || !hasFailedOn(model, name, machine)) return null;
+    if (turns.has(copyKey(name, machine)) || !hasFailedOn(model, name, machine)) return null;
     const { changes, plan } = outcome();
     const isRescheduled =
       model.failing.has(name) && !plan.exhausted.some(({ unit }) => unit === name);

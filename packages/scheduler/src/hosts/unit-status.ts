@@ -1,5 +1,12 @@
-import { parseUnitName } from '@muster/core';
-import type { Assignment, ClusterSnapshot, Unit, UnitState } from '@muster/core';
+import { conditionOf, isActive, isWrong, outcomeOf, parseUnitName } from '@muster/core';
+import type {
+  Assignment,
+  ClusterSnapshot,
+  Condition,
+  Outcome,
+  Unit,
+  UnitState,
+} from '@muster/core';
 import type { UnitSpec } from './unit-spec.ts';
 
 interface WithSnapshot {
@@ -55,22 +62,41 @@ export function answeringState(
   return state.answers < assignment.modRevision ? null : state;
 }
 
-/**
- * The active states of systemd in which a unit runs. In the last two it reloads its configuration.
- */
-const runningStates = ['active', 'reloading', 'refreshing'];
-
-/**
- * Whether a unit has done what its assignment says: it is loaded, it runs, or it has finished its
- * work. A service that should stay up and has exited with status 0 has not arrived.
- */
-export function hasArrived(model: WithSpecs, name: string, machine: string): boolean {
+/** The condition of a copy since its machine carried out the current assignment. */
+export function conditionOn(model: WithSpecs, name: string, machine: string): Condition {
   const state = answeringState(model, name, machine);
-  if (state === null || state.problem !== null) return false;
-  if (model.snapshot.assignments.get(name)?.get(machine)?.role === 'successor') return false;
-  const desired = model.snapshot.assignments.get(name)?.get(machine)?.desiredState;
-  if (desired === 'loaded' || runningStates.includes(state.activeState)) return true;
-  return hasEndedWell(model, name, machine);
+  const copy = model.snapshot.assignments.get(name)?.get(machine);
+  if (state === null || copy === undefined) return 'changing';
+  return conditionOf(state, copy.desiredState, model.specs.get(name));
+}
+
+function outcomeOn(model: WithSpecs, name: string, machine: string): Outcome {
+  const state = answeringState(model, name, machine);
+  const copy = model.snapshot.assignments.get(name)?.get(machine);
+  if (state === null || copy === undefined) return 'open';
+  return outcomeOf(state, copy, model.specs.get(name));
+}
+
+/** Whether a copy has done what its assignment says. A successor is not where it belongs yet. */
+export function hasArrived(model: WithSpecs, name: string, machine: string): boolean {
+  const role = model.snapshot.assignments.get(name)?.get(machine)?.role;
+  return role !== 'successor' && outcomeOn(model, name, machine) === 'done';
+}
+
+/** Whether a copy will not arrive by itself, or it is only loaded and its last run has failed. */
+export function hasFailedOn(model: WithSpecs, name: string, machine: string): boolean {
+  return isWrong(conditionOn(model, name, machine)) || outcomeOn(model, name, machine) === 'failed';
+}
+
+/** The verb for a sentence about a copy that has failed. */
+export function failureVerb(model: WithSpecs, name: string, machine: string): 'ended' | 'failed' {
+  return conditionOn(model, name, machine) === 'ended' ? 'ended' : 'failed';
+}
+
+/** Whether a launched copy is down and should be: it has finished, or is not meant to run there. */
+export function isAtRest(model: WithSpecs, name: string, machine: string): boolean {
+  const condition = conditionOn(model, name, machine);
+  return condition === 'finished' || (condition === 'skipped' && hasArrived(model, name, machine));
 }
 
 /**
@@ -78,51 +104,8 @@ export function hasArrived(model: WithSpecs, name: string, machine: string): boo
  */
 export function isRunning(model: WithSnapshot, name: string, machine: string): boolean {
   const state = presentState(model, name, machine);
-  if (state === null || !runningStates.includes(state.activeState)) return false;
+  if (state === null || !isActive(state)) return false;
   const assignment = model.snapshot.assignments.get(name)?.get(machine);
   if (assignment === undefined || assignment.isLeaving === true) return false;
   return assignment.role === 'released' || state.answers >= assignment.modRevision;
-}
-
-/** Whether the machine reports that the copy runs, whatever its assignment says by now. */
-export function isActive(model: WithSnapshot, name: string, machine: string): boolean {
-  return runningStates.includes(presentState(model, name, machine)?.activeState ?? '');
-}
-
-/** Whether the unit has finished its work on this machine, like a oneshot. */
-export function hasEndedWell(model: WithSpecs, name: string, machine: string): boolean {
-  const state = answeringState(model, name, machine);
-  return state !== null && hasSucceeded(state) && model.specs.get(name)?.endsWhenDone === true;
-}
-
-/**
- * Why a unit will not come up on a machine by itself. `ended`: it should stay up, but has ended
- * successfully. null: it is up, or may still come up.
- */
-export function arrivalFailure(
-  model: WithSpecs,
-  name: string,
-  machine: string,
-): 'failed' | 'ended' | null {
-  if (hasFailed(model, name, machine)) return 'failed';
-  const state = answeringState(model, name, machine);
-  if (state === null || !hasSucceeded(state)) return null;
-  return hasArrived(model, name, machine) ? null : 'ended';
-}
-
-/**
- * Whether the agent could not carry out the assignment, or a launched unit is down and did not end
- * successfully.
- */
-export function hasFailed(model: WithSnapshot, name: string, machine: string): boolean {
-  const state = answeringState(model, name, machine);
-  if (state === null) return false;
-  if (state.problem !== null || state.activeState === 'failed') return true;
-  const isEnded = state.activeState === 'inactive' && state.result !== null;
-  const desired = model.snapshot.assignments.get(name)?.get(machine)?.desiredState;
-  return isEnded && desired !== 'loaded' && !hasSucceeded(state);
-}
-
-function hasSucceeded({ activeState, result }: UnitState): boolean {
-  return activeState === 'inactive' && result === 'success';
 }

@@ -8,8 +8,8 @@ import type {
   RolloutStep,
 } from '@muster/core';
 import { nextStep } from '../rollouts/next-step.ts';
-import type { UpSince } from '../rollouts/next-step.ts';
 import { catchUpMs, untilSeen } from './until-seen.ts';
+import type { Arrivals } from '../placement/up-timer.ts';
 
 interface RolloutsOptions {
   readonly view: Pick<ClusterView, 'snapshot' | 'refresh'>;
@@ -28,7 +28,7 @@ const restMsPerUnit = 0.25;
 export class Rollouts {
   readonly #options: RolloutsOptions;
   /** By project. */
-  readonly #upSince = new Map<string, UpSince>();
+  readonly #arrivals = new Map<string, Arrivals>();
   /** Project → its last failure, and when it is tried again, in boot-clock ms. */
   readonly #failures = new Map<string, { readonly why: string; readonly retryAt: number }>();
 
@@ -76,7 +76,7 @@ export class Rollouts {
       const snapshot = view.snapshot();
       const project = snapshot.projects.get(name);
       if (project === undefined || isRolledOut(project)) {
-        this.#upSince.delete(name);
+        this.#arrivals.delete(name);
         this.#resting.delete(name);
         forgetFacts();
         return Infinity;
@@ -84,9 +84,9 @@ export class Rollouts {
       const now = clock.monotonic();
       const rest = this.#resting.get(name);
       if (rest?.modRevision === project.modRevision && now < rest.until) return rest.until;
-      const options = { now, at: clock.now(), upSince: this.#upSince.get(name) ?? new Map() };
-      const { step, upSince, unproven, wakeAt } = nextStep(snapshot, project, options);
-      this.#upSince.set(name, upSince);
+      const options = { now, at: clock.now(), arrivals: this.#arrivals.get(name) ?? new Map() };
+      const { step, arrivals, unproven, wakeAt } = nextStep(snapshot, project, options);
+      this.#arrivals.set(name, arrivals);
       if (step === null) {
         const until = now + Math.floor(unproven.size * restMsPerUnit);
         this.#resting.set(name, { modRevision: project.modRevision, until });

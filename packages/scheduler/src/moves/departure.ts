@@ -1,10 +1,10 @@
-import { summarizeRefusals, updateGroupOf, waitsForRestart } from '@muster/core';
+import { activityOf, isActive, summarizeRefusals, updateGroupOf } from '@muster/core';
 import type { MoveOrder } from '@muster/core';
 import { evictionReason, rejectionReason } from '../constraints/filter.ts';
 import { missingResources } from '../constraints/resources.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
-import { hasEndedWell, isHolder, isRunning, presentState } from '../hosts/unit-status.ts';
+import { isAtRest, isHolder, isRunning, presentState } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import { hostsFor } from '../selection/feasible-hosts.ts';
@@ -164,28 +164,27 @@ function standingOf(
   }
   const state = presentState(model, name, host.id);
   if (state?.pulling !== undefined) {
-    if (state.activeState === 'inactive') return { type: 'down' };
+    if (activityOf(state) === 'stopped') return { type: 'down' };
     return { type: 'waits', reason: `${name} is pulling ${state.pulling}` };
   }
   if (state === null || state.answers < holder.modRevision) {
     return { type: 'waits', reason: `${name} is being changed or moved` };
   }
-  const { activeState, subState } = state;
-  if ((state.problem !== null && activeState !== 'active') || activeState === 'failed')
+  const activity = activityOf(state);
+  if (activity === 'failed' || (state.problem !== null && !isActive(state)))
     return { type: 'down' };
-  if (activeState === 'active' && subState === 'exited') return { type: 'finished' };
-  if (hasEndedWell(model, name, host.id) && holder.desiredState === 'launched') {
-    return { type: 'finished' };
-  }
+  // A job that was skipped may have left a mark of its work, which another machine does not have.
+  const isOver = specs.get(name)?.endsWhenDone === true && isAtRest(model, name, host.id);
+  if (activity === 'exited' || isOver) return { type: 'finished' };
   if (isRunning(model, name, host.id)) {
     // If a timer or a person has started the unit, it would not be started on the other machine.
     const isStarted = holder.desiredState === 'loaded' && !isForSocket;
     const isJob = (specs.get(name)?.endsWhenDone === true || isStarted) && isService(name);
     return isJob ? { type: 'job', reason: `${name} runs now` } : { type: 'up' };
   }
-  if (activeState === 'inactive' || waitsForRestart(subState)) return { type: 'down' };
+  if (activity === 'stopped' || activity === 'restarting') return { type: 'down' };
   // It starts, or it is a oneshot that runs. `deactivating` and others end soon as well.
-  return { type: 'job', reason: `${name} runs now (${activeState})` };
+  return { type: 'job', reason: `${name} runs now (${state.activeState})` };
 }
 
 /** Why the group cannot leave now; null: nothing of its own prevents it. */

@@ -1,25 +1,28 @@
 import {
+  activityOf,
   countersFor,
+  isActive,
+  isDown,
   templateOf,
   unitsThatMayBeDown,
-  waitsForRestart,
   waitsForTurn,
 } from '@muster/core';
-import {
-  answeringState,
-  hasEndedWell,
-  isActive,
-  isHolder,
-  isRunning,
-} from '../hosts/unit-status.ts';
+import { answeringState, isAtRest, isHolder, isRunning } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
+import { copyKey } from '../hosts/copy-key.ts';
 
 /** Why units may not go down now. */
 export interface BudgetRefusal {
   readonly reason: string;
   /** `MaxUnavailable=0`: waiting does not help. */
   readonly isFinal: boolean;
+}
+
+interface Group {
+  readonly size: number;
+  /** Its units, or the keys of its copies, that are down or about to be stopped. */
+  readonly down: Set<string>;
 }
 
 /** A group as one machine sees it: how many of it run there, and which others are down. */
@@ -32,15 +35,14 @@ interface Around {
 /**
  * Answers whether units may go down now, by `MaxUnavailable=`. Every unit of the group that is down
  * counts, whatever the reason. The group is all launched instances of a template, or the unit
- * alone.
+ * alone. A global unit is changed copy by copy, and its copies are then the group.
  */
 export class DownBudget {
   readonly #model: Model;
   readonly #stopping: ReadonlySet<string>;
-  /** Group → its size, and its units that are down or about to be stopped. */
-  readonly #groups = new Map<string, { readonly size: number; readonly down: Set<string> }>();
+  readonly #groups = new Map<string, Group>();
 
-  /** @param stopping - units that are about to be stopped by moves under way */
+  /** @param stopping - units, or keys of copies, that count as down although they may be up */
   constructor(model: Model, stopping: ReadonlySet<string>) {
     this.#model = model;
     this.#stopping = stopping;
@@ -53,7 +55,7 @@ export class DownBudget {
     const allowed = unitsThatMayBeDown(maxUnavailable, size);
     // A oneshot that has finished is not needed now, but a faulty file should not reach all at once.
     const most = isRunningAnywhere(this.#model, name) ? allowed : Math.max(1, allowed);
-    if (isDown(this.#model, name)) return null;
+    if (isDownEverywhere(this.#model, name)) return null;
     if (down.has(name)) return { reason: `${name} is being changed`, isFinal: false };
     if (down.size < most) return null;
     if (most === 0) return { reason: 'MaxUnavailable=0 does not let it be down', isFinal: true };
@@ -111,7 +113,38 @@ export class DownBudget {
     this.#groupOf(name).down.add(name);
   }
 
-  #groupOf(name: string): { readonly size: number; readonly down: Set<string> } {
+  /** Counts a copy of a global unit as down from now on. @returns false: it may not go down */
+  spendCopy({ name, requirements }: UnitSpec, machine: string): boolean {
+    const { size, down } = this.#copiesOf(name);
+    if (isDownOn(this.#model, name, machine)) return true;
+    const most = unitsThatMayBeDown(requirements.availability.maxUnavailable, size);
+    if (!isUpOn(this.#model, name, machine) || down.size >= most) return false;
+    down.add(copyKey(name, machine));
+    return true;
+  }
+
+  hasCopyDown(name: string): boolean {
+    return this.#copiesOf(name).down.size > 0;
+  }
+
+  /** Copies on machines without an agent get no turn, and so do not hold the others up. */
+  #copiesOf(name: string): Group {
+    const known = this.#groups.get(copyKey(name, null));
+    if (known !== undefined) return known;
+    const model = this.#model;
+    const copies = [...(model.snapshot.assignments.get(name)?.values() ?? [])].filter(
+      (copy) => isHolder(copy) && (model.hosts.get(copy.machine)?.rank ?? -1) >= 0,
+    );
+    const down = copies.flatMap(({ machine, desiredState }) => {
+      const isMissing = desiredState === 'launched' && !isUpOn(model, name, machine);
+      return isMissing || this.#stopping.has(copyKey(name, machine)) ? copyKey(name, machine) : [];
+    });
+    const group = { size: copies.length, down: new Set(down) };
+    this.#groups.set(copyKey(name, null), group);
+    return group;
+  }
+
+  #groupOf(name: string): Group {
     const template = templateOf(name);
     const known = this.#groups.get(template ?? name);
     if (known !== undefined) return known;
@@ -126,7 +159,7 @@ export class DownBudget {
 }
 
 /** Whether the unit is certainly down, so that stopping it makes nothing worse. */
-function isDown(model: Model, name: string): boolean {
+function isDownEverywhere(model: Model, name: string): boolean {
   const machines = [...(model.snapshot.assignments.get(name)?.keys() ?? [])];
   return machines.every((id) => !model.hosts.has(id) || isDownOn(model, name, id));
 }
@@ -137,16 +170,13 @@ function isDown(model: Model, name: string): boolean {
  */
 export function isDownOn(model: Model, name: string, machine: string): boolean {
   const state = answeringState(model, name, machine);
-  if (state === null || hasEndedWell(model, name, machine)) return false;
-  const { activeState, subState, problem } = state;
-  const isOver = activeState === 'inactive' || activeState === 'failed';
+  if (state === null || isAtRest(model, name, machine)) return false;
   // After a failed pull there is a problem, but the old container runs on.
-  return (
-    isOver || (problem !== null && !isActive(model, name, machine)) || waitsForRestart(subState)
-  );
+  if (state.problem !== null) return !isActive(state);
+  return isDown(state) || activityOf(state) === 'restarting';
 }
 
-/** Whether any copy of the unit runs, or the unit has finished its work. */
+/** Whether any copy of the unit runs, or is at rest. */
 function isUp(model: Model, name: string): boolean {
   const machines = [...(model.snapshot.states.get(name)?.keys() ?? [])];
   return machines.some((id) => isUpOn(model, name, id) && !hasToRestart(model, name, id));
@@ -168,10 +198,10 @@ function hasToRestart({ snapshot }: Model, name: string, machine: string): boole
 }
 
 /**
- * Whether the unit runs on this machine, or has finished its work there. A machine that may reboot
+ * Whether the unit runs on this machine, or is at rest there. A machine that may reboot
  * can be down at any moment.
  */
 export function isUpOn(model: Model, name: string, machine: string): boolean {
   if (model.snapshot.maintenance.get(machine)?.task?.state === 'rebooting') return false;
-  return isRunning(model, name, machine) || hasEndedWell(model, name, machine);
+  return isRunning(model, name, machine) || isAtRest(model, name, machine);
 }

@@ -1,8 +1,8 @@
-import { parseUnitName } from '@muster/core';
-import type { MoveOrder } from '@muster/core';
+import { activityOf, isActive, isWrong, parseUnitName } from '@muster/core';
+import type { MoveOrder, PlannedMove, RequestedMove } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { answeringState, isHolder } from '../hosts/unit-status.ts';
+import { answeringState, conditionOn, isHolder, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { DownBudget } from './down-budget.ts';
 
@@ -64,10 +64,9 @@ function mayBeMoved(model: Model, name: string): boolean {
   const reporting = [...(snapshot.states.get(name)?.keys() ?? [])];
   if (machine === null || reporting.some((each) => each !== machine)) return false;
   const state = answeringState(model, name, machine);
-  if (state === null || state.problem !== null || state.flapping !== undefined) return false;
-  if (snapshot.units.get(name)?.desiredState !== 'launched')
-    return state.activeState === 'inactive';
-  return state.activeState === 'active' && state.subState !== 'exited';
+  if (state === null || isWrong(conditionOn(model, name, machine))) return false;
+  const isLaunched = snapshot.units.get(name)?.desiredState === 'launched';
+  return activityOf(state) === (isLaunched ? 'running' : 'stopped');
 }
 
 /** The machine on which the unit belongs; null: none. */
@@ -86,4 +85,18 @@ export function orderFor(group: MoveGroup): MoveOrder {
     return parseUnitName(name).type === 'service' && onPartition === 'keep' && !isSticky;
   });
   return mayOverlap ? 'successor-first' : 'stop-first';
+}
+
+/** Notes in a move how its units are on their old machine when it is decided. */
+export function startOfMove(
+  model: Model,
+  { units, from }: Pick<PlannedMove, 'units' | 'from'>,
+): Pick<RequestedMove, 'revisions' | 'down'> {
+  const copyOf = (unit: string) => model.snapshot.assignments.get(unit)?.get(from);
+  const revisions = units.map((unit) => copyOf(unit)?.modRevision ?? 0);
+  // A unit that an earlier attempt has taken down still has to come up.
+  const down = units.filter(
+    (unit) => !isActive(presentState(model, unit, from)) && copyOf(unit)?.wasUp !== true,
+  );
+  return down.length === 0 ? { revisions } : { revisions, down };
 }

@@ -1,4 +1,4 @@
-import { movesUnderWay } from '@muster/core';
+import { isActive, movesUnderWay } from '@muster/core';
 import type { Assignment, RequestedMove, StartedMove } from '@muster/core';
 import { DownBudget } from './down-budget.ts';
 import type { BudgetRefusal } from './down-budget.ts';
@@ -9,10 +9,10 @@ import { startTermination, addUnit, removeUnit } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import {
-  answeringState,
+  failureVerb,
   hasArrived,
+  hasFailedOn,
   isHolder,
-  arrivalFailure,
   presentState,
 } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -21,6 +21,7 @@ import { groupRejectionReason } from '../selection/group-filter.ts';
 import type { MoveProgress, MoveState, Plan } from '../placement/plan.ts';
 import { keepSuccessors, prepareSuccessors } from './successors.ts';
 import { changeRevision } from '../model/credential-index.ts';
+import { copyKey } from '../hosts/copy-key.ts';
 
 /** Continues the moves that are stored. It has to run before their units are decided. */
 export function continueMoves(plan: PlanState): Pick<Plan, 'moves' | 'requestedMoves'> {
@@ -70,8 +71,7 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   }
   const [failed] = at('failed');
   if (failed !== undefined) {
-    const how = arrivalFailure(model, failed, move.to) ?? 'failed';
-    const reason = `${failed} ${how} on ${move.to}`;
+    const reason = `${failed} ${failureVerb(model, failed, move.to)} on ${move.to}`;
     return {
       type: 'fails',
       reason,
@@ -111,11 +111,7 @@ function stepOf(
   if (holder === undefined) return 'leaves';
   if (holder.machine === from && holder.modRevision === revisions[i]) return 'waits';
   if (holder.machine !== to) return 'gone';
-  if (
-    arrivalFailure(model, unit, to) !== null ||
-    answeringState(model, unit, to)?.flapping !== undefined
-  )
-    return 'failed';
+  if (hasFailedOn(model, unit, to)) return 'failed';
   const reporting = [...(snapshot.states.get(unit)?.keys() ?? [])];
   const isAlone = assignments.length === 1 && reporting.every((machine) => machine === to);
   return isAlone && hasArrived(model, unit, to) ? 'there' : 'arrives';
@@ -224,7 +220,7 @@ function handOver(
   const wanted = withAbsentCopies(plan, name, { machine: to, role: 'holder', reason });
   if (plan.model.snapshot.units.get(name)?.desiredState === 'launched') {
     wanted.set(from.id, { machine: from.id, role: 'released', reason });
-  } else plan.withdrawalReasons.set(`${name} on ${from.id}`, reason);
+  } else plan.withdrawalReasons.set(copyKey(name, from.id), reason);
   return wanted;
 }
 
@@ -257,7 +253,7 @@ function revertMove(
   const [origin, target] = [hosts.get(from), hosts.get(to)];
   const areUp = names.every((name) => {
     const isReleased = snapshot.assignments.get(name)?.get(from)?.role === 'released';
-    return isReleased && presentState(plan.model, name, from)?.activeState === 'active';
+    return isReleased && isActive(presentState(plan.model, name, from));
   });
   if (origin === undefined || origin.rank < 0 || target === undefined || !areUp) return false;
   const units = names.flatMap((name) => specOn(plan.model, name, from) ?? []);
@@ -280,7 +276,7 @@ function revertMove(
         reason: `it runs there and ${reason}`,
       }),
     );
-    plan.withdrawalReasons.set(`${unit.name} on ${to}`, `${reason}, and it runs on ${from}`);
+    plan.withdrawalReasons.set(copyKey(unit.name, to), `${reason}, and it runs on ${from}`);
   }
   return true;
 }

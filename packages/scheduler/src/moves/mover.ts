@@ -11,6 +11,7 @@ import { DownBudget } from './down-budget.ts';
 import type { MoveGroup } from './move-group.ts';
 import { isForPresentChange, presentAssignments } from './move-progress.ts';
 import { changeRevision } from '../model/credential-index.ts';
+import { startOfMove } from './move-group.ts';
 
 /** Records that have to be written before the plan. */
 export interface MoverStep {
@@ -257,11 +258,7 @@ class Mover {
   }
 
   #add(move: Omit<RequestedMove, 'revisions'>): void {
-    const { assignments } = this.#model.snapshot;
-    const revisions = move.units.map((unit) => {
-      return assignments.get(unit)?.get(move.from)?.modRevision ?? 0;
-    });
-    this.#moves.push({ ...move, revisions });
+    this.#moves.push({ ...move, ...startOfMove(this.#model, move) });
     for (const unit of move.units) this.#busy.add(unit);
   }
 

@@ -15,6 +15,8 @@ import type { Model } from '../model/model.ts';
 import { presentContent } from '../model/rolling-units.ts';
 import { credentialRevisionFor } from './credential-revision.ts';
 import { homeChange } from './home.ts';
+import { copyKey } from '../hosts/copy-key.ts';
+import { wasUp } from './was-up.ts';
 
 /**
  * Adds the difference between the stored records and the desired placements to the plan, if there
@@ -30,14 +32,15 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
     const stored = current?.get(place.machine);
     const isRenewed =
       (stored === undefined || stored.role === 'successor') && plan.renewing.has(name);
-    const copy = `${name} on ${place.machine}`;
+    const copy = copyKey(name, place.machine);
     const hasTurn = isRenewed || plan.turns.has(copy);
     const hasCredentialTurn = plan.credentialTurns.has(copy);
     const next =
       unit === undefined
         ? stored
         : assignmentFor(plan.model, unit, { place, stored, hasTurn, hasCredentialTurn });
-    if (next !== undefined && !sameAssignment(stored, next)) assign.push(next);
+    if (next === undefined || sameAssignment(stored, next)) continue;
+    assign.push(wasUp(plan, next) ? { ...next, wasUp: true } : next);
   }
   const unwanted = assignmentsOf(plan, name).filter(({ machine }) => !wanted.has(machine));
   const leaving = unwanted.filter((stored) => hasToEndFirst(plan, stored));
@@ -139,7 +142,8 @@ interface PlacementContent {
 
 /** The file that a unit without a machine comes back with; undefined: the latest one. */
 function keptContent({ model, turns }: PlanState, unit: Unit | undefined): string | undefined {
-  if (unit === undefined || !isWanted(unit) || turns.has(unit.name)) return undefined;
+  if (unit === undefined || !isWanted(unit) || turns.has(copyKey(unit.name, null)))
+    return undefined;
   const { hash } = presentContent(unit, model.snapshot);
   return hash === unit.hash ? undefined : hash;
 }
@@ -152,7 +156,7 @@ function withdrawalReason(
   const unit = model.snapshot.units.get(stored.unit);
   if (unit === undefined) return 'the unit was destroyed';
   if (unit.desiredState === 'inactive') return 'the unit is to be inactive';
-  const why = withdrawalReasons.get(`${stored.unit} on ${stored.machine}`);
+  const why = withdrawalReasons.get(copyKey(stored.unit, stored.machine));
   if (why !== undefined) return why;
   if (stored.isLeaving === true) return stored.reason;
   if (stored.role === 'successor') return 'it does not move there after all';

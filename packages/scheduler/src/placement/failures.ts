@@ -1,6 +1,10 @@
 import {
+  activityOf,
+  conditionOf,
   failureText,
   hasCountersOf,
+  isActive,
+  isDown,
   parseUnitName,
   rescheduleDelayMs,
   waitsForTurn,
@@ -31,7 +35,7 @@ export function planReschedules(
     const copy = currentCopy(model, name);
     if (reschedule === null || copy === null) continue;
     const { assignment, state } = copy;
-    const condition = conditionOf(state);
+    const condition = observedIn(state);
     const failures = failuresOf(model, name);
     if (condition === null || (condition === 'up' && failures === null)) continue;
     const of = `${assignment.machine} ${assignment.modRevision} ${state.invocationId ?? ''}`;
@@ -55,7 +59,7 @@ export function planReschedules(
 export function hasFailureToHandle(model: Model, name: string): boolean {
   if (model.specs.get(name)?.requirements.reschedule == null) return false;
   const copy = currentCopy(model, name);
-  const condition = copy && conditionOf(copy.state);
+  const condition = copy && observedIn(copy.state);
   return condition === 'failed' || (condition === 'up' && failuresOf(model, name) !== null);
 }
 
@@ -115,13 +119,12 @@ function currentCopy(model: Model, name: string): Copy | null {
 const failedJobs = ['dependency', 'failed', 'timeout', 'assert', 'unsupported'];
 
 /** null: neither up nor failed, or not known yet. */
-function conditionOf(state: UnitState): ObservedCondition['condition'] | null {
-  const { activeState, result, problem, flapping } = state;
-  // The old copy runs on, as after a failed pull. Another machine might not start it at all.
-  if (problem !== null && activeState === 'active') return null;
-  if (problem !== null || activeState === 'failed') return 'failed';
-  if (activeState === 'active') return flapping === undefined ? 'up' : null;
-  if (activeState !== 'inactive' || result === null) return null;
+function observedIn(state: UnitState): ObservedCondition['condition'] | null {
+  const { result, problem } = state;
+  // After a failed pull the old copy runs on. Another machine might not start it at all.
+  if (isActive(state)) return conditionOf(state, 'launched') === 'up' ? 'up' : null;
+  if (problem !== null || activityOf(state) === 'failed') return 'failed';
+  if (!isDown(state) || result === null) return null;
   if (failedJobs.includes(result)) return 'failed';
   return result === 'success' ? 'up' : null;
 }

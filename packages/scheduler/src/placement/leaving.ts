@@ -1,3 +1,4 @@
+import { isDown } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { assignmentsOf } from './plan-state.ts';
 import type { PlanState } from './plan-state.ts';
@@ -22,8 +23,7 @@ export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
   if (isLeaving === true) {
     // If the agent reports a problem, it cannot stop the unit like this. The assignment is removed
     // instead.
-    const isDown = state !== null && ['inactive', 'failed'].includes(state.activeState);
-    return !isDown && state?.problem == null;
+    return !isDown(state) && state?.problem == null;
   }
   if (isBound) return true;
   return state === null && present.awaySince === null;

@@ -12,6 +12,7 @@ import { chooseHost } from './choose-host.ts';
 import type { UnplacedUnit } from './choose-host.ts';
 import { dataPhrase, homeOf } from '../constraints/sticky.ts';
 import type { Unplaced } from './plan.ts';
+import { copyKey } from '../hosts/copy-key.ts';
 
 /** Finds a machine for a unit, or records why there is none. */
 export function placeUnit(plan: PlanState, unplacedUnit: UnplacedUnit): void {
@@ -49,7 +50,7 @@ export function placeUnit(plan: PlanState, unplacedUnit: UnplacedUnit): void {
   if (absentHolder !== null && isBound(unit, absentHolder)) {
     // The unit has ended there, so that no released copy remains.
     wanted.delete(absentHolder.machine);
-    plan.withdrawalReasons.set(`${unit.name} on ${absentHolder.machine}`, 'its machine is gone');
+    plan.withdrawalReasons.set(copyKey(unit.name, absentHolder.machine), 'its machine is gone');
   } else if (absentHolder !== null && wanted.has(absentHolder.machine)) {
     wanted.set(absentHolder.machine, {
       ...absentHolder,
@@ -92,7 +93,7 @@ function abandonMachine(
 ): string {
   if (!isForgotten(plan, machine)) return `machine ${machine} is gone`;
   wanted.delete(machine);
-  plan.withdrawalReasons.set(`${unit} on ${machine}`, 'its machine was forgotten');
+  plan.withdrawalReasons.set(copyKey(unit, machine), 'its machine was forgotten');
   return `machine ${machine} was forgotten`;
 }
 

@@ -5,6 +5,9 @@ import type { Host } from '../hosts/host.ts';
 import type { Model } from '../model/model.ts';
 import { failuresOf } from './failures.ts';
 import type { PlanOptions, ReschedulePlan, Relocation, Unplaced } from './plan.ts';
+import { copyKey } from '../hosts/copy-key.ts';
+import type { CopyKey } from '../hosts/copy-key.ts';
+import type { UpTimer } from './up-timer.ts';
 
 /** Where a unit should be, by machine. */
 export type DesiredPlacements = Map<string, Pick<Assignment, 'machine' | 'role' | 'reason'>>;
@@ -17,8 +20,8 @@ export interface PlanState {
   readonly unplaced: Unplaced[];
   /** Units that have left their machine, or wait until others have left the new one. */
   readonly relocations: Map<string, Relocation>;
-  /** `unit on machine` → why this plan withdraws the unit from that machine. */
-  readonly withdrawalReasons: Map<string, string>;
+  /** copy → why this plan withdraws it. */
+  readonly withdrawalReasons: Map<CopyKey, string>;
   /**
    * unit that is evicted for another one → the absent machine from which that other unit comes. If
    * this machine is back, the eviction is not written.
@@ -36,19 +39,15 @@ export interface PlanState {
   readonly successors: Map<string, StartedMove>;
   /** Units whose old copy may not end yet, because their move is not complete. */
   readonly retainedCopies: Set<string>;
-  /**
-   * Copies that get their new content in this plan, as their turn has come: `unit on machine`, or
-   * the name of a unit that has no machine.
-   */
-  readonly turns: Set<string>;
-  /** Copies that get the latest values of their credentials in this plan: `unit on machine`. */
-  readonly credentialTurns: Set<string>;
+  /** Copies whose turn has come, so that they get their new content in this plan. */
+  readonly turns: Set<CopyKey>;
+  /** Copies that get the latest values of their credentials in this plan. */
+  readonly credentialTurns: Set<CopyKey>;
   /** unit → the unit with its new content, which it gets on the next machine that it comes to. */
   readonly renewing: Map<string, UnitSpec>;
   /** Units that are decided: nothing moves them any more in this plan. */
   readonly decided: Set<string>;
-  /** For the next plan: see `Arrivals`. */
-  readonly arrivals: Map<string, number>;
+  readonly upTimer: UpTimer;
   readonly failing: ReschedulePlan;
   /** Times in boot-clock ms at which the same model leads to another plan. */
   readonly deadlines: number[];
@@ -73,7 +72,7 @@ export function evict(
 ): void {
   startTermination(host, unit.name, unit);
   plan.relocations.set(unit.name, { reason, to: null });
-  plan.withdrawalReasons.set(`${unit.name} on ${host.id}`, reason);
+  plan.withdrawalReasons.set(copyKey(unit.name, host.id), reason);
 }
 
 /** How many reasons of machines are reported for a unit that cannot be placed. */

@@ -1,4 +1,5 @@
 import type { PlacementChange, PlacementFailures, RequestedMove, StartedMove } from '@muster/core';
+import type { Arrivals } from './up-timer.ts';
 
 /**
  * machine → when this leader first saw that it has assignments but no presence (boot-clock ms).
@@ -148,9 +149,3 @@ export interface MoveState<Move = StartedMove> {
   readonly move: Move;
   readonly progress: MoveProgress;
 }
-
-/**
- * `unit on machine` → when this leader first saw the unit up there, in boot-clock ms. It has only
- * units with an older copy elsewhere.
- */
-type Arrivals = ReadonlyMap<string, number>;

@@ -1,3 +1,4 @@
+import { isActive, isDown } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { isProven } from './arrivals.ts';
 import { isForgotten } from './plan-state.ts';
@@ -6,9 +7,10 @@ import { addUnit, removeUnit } from '../hosts/host.ts';
 import { missingResources } from '../constraints/resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { arrivalFailure, presentState } from '../hosts/unit-status.ts';
+import { failureVerb, hasFailedOn, presentState } from '../hosts/unit-status.ts';
 import { specOn } from '../model/rolling-units.ts';
 import { rejectionReason } from '../constraints/filter.ts';
+import { copyKey } from '../hosts/copy-key.ts';
 
 /**
  * Keeps the record of a released copy as long as the copy may run: until its machine reports that
@@ -21,10 +23,10 @@ export function keepReleased(
 ): void {
   const { unit, machine } = assignment;
   const leaves = (reason: string): void =>
-    void plan.withdrawalReasons.set(`${unit} on ${machine}`, reason);
+    void plan.withdrawalReasons.set(copyKey(unit, machine), reason);
   if (!plan.model.hosts.has(machine)) {
     if (isForgotten(plan, machine)) return leaves('its machine was forgotten');
-  } else if (isDown(plan, unit, machine) && !mayBeTriggered(plan, assignment)) {
+  } else if (isDown(presentState(plan.model, unit, machine)) && !mayBeTriggered(plan, assignment)) {
     return leaves('it does not run there any more');
   }
   wanted.set(machine, assignment);
@@ -38,13 +40,8 @@ function mayBeTriggered(plan: PlanState, { unit, machine, desiredState }: Assign
     (peer) =>
       /\.(?:timer|socket|path)$/.test(peer) &&
       snapshot.assignments.get(peer)?.get(machine)?.role === 'released' &&
-      !isDown(plan, peer, machine),
+      !isDown(presentState(plan.model, peer, machine)),
   );
-}
-
-function isDown({ model }: PlanState, unit: string, machine: string): boolean {
-  const state = presentState(model, unit, machine);
-  return state !== null && ['inactive', 'failed'].includes(state.activeState);
 }
 
 /**
@@ -63,8 +60,8 @@ export function decideReleased(
     for (const { machine } of released) wanted.delete(machine);
     return;
   }
-  const how = arrivalFailure(plan.model, unit.name, holder);
-  if (how === null) return;
+  if (!hasFailedOn(plan.model, unit.name, holder)) return;
+  const how = failureVerb(plan.model, unit.name, holder);
   const running = released.find(({ machine }) => canBecomeHolder(plan, unit, machine));
   if (running !== undefined)
     restoreHolder(plan, { unit, wanted, how, from: holder, to: running.machine });
@@ -73,7 +70,7 @@ export function decideReleased(
 function canBecomeHolder(plan: PlanState, unit: UnitSpec, machine: string): boolean {
   const host = schedulableHost(plan, machine);
   const state = presentState(plan.model, unit.name, machine);
-  if (host === null || state?.activeState !== 'active') return false;
+  if (host === null || !isActive(state)) return false;
   const copy = specOn(plan.model, unit.name, machine) ?? unit;
   return rejectionReason(plan, copy, host) === null && missingResources(copy, host) === null;
 }
@@ -106,5 +103,5 @@ function restoreHolder(
   if (running !== undefined) addUnit(running, unit);
   wanted.delete(from);
   wanted.set(to, { machine: to, role: 'holder', reason: `it runs there and ${how} on ${from}` });
-  plan.withdrawalReasons.set(`${unit.name} on ${from}`, `it ${how} there and runs on ${to}`);
+  plan.withdrawalReasons.set(copyKey(unit.name, from), `it ${how} there and runs on ${to}`);
 }

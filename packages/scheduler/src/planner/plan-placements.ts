@@ -18,6 +18,8 @@ import { keepReleased, decideReleased } from '../placement/released.ts';
 import { planReschedules } from '../placement/failures.ts';
 import { applyTurns, decideTurns } from '../turns/turns.ts';
 import { continueMoves } from '../moves/move-progress.ts';
+import { copyKey, copyOf } from '../hosts/copy-key.ts';
+import { UpTimer } from '../placement/up-timer.ts';
 
 /**
  * Decides where every unit of the cluster belongs. Pure: the same model gives the same plan. The
@@ -48,7 +50,7 @@ export function planPlacements(model: Model, options: PlanOptions): Plan {
     credentialTurns: new Set(),
     renewing: new Map(),
     decided: new Set(),
-    arrivals: new Map(),
+    upTimer: new UpTimer(options),
     failing,
     deadlines: [...failing.deadlines],
   };
@@ -62,7 +64,8 @@ export function planPlacements(model: Model, options: PlanOptions): Plan {
   applyTurns(plan);
   for (const unit of toDecide) decideUnit(plan, unit);
   plan.unplaced.sort((a, b) => (a.unit < b.unit ? -1 : 1));
-  const { changes, unplaced, deadlines } = plan;
+  const { changes, unplaced } = plan;
+  const deadlines = [...plan.deadlines, ...plan.upTimer.deadlines];
   const wakeAt = deadlines.length === 0 ? null : deadlines.reduce((a, b) => Math.min(a, b));
   const { cycles } = model.replacements;
   return {
@@ -75,7 +78,7 @@ export function planPlacements(model: Model, options: PlanOptions): Plan {
     exhausted: failing.exhausted,
     ...moves,
     rolling,
-    arrivals: plan.arrivals,
+    arrivals: plan.upTimer.arrivals,
   };
 }
 
@@ -123,7 +126,7 @@ function unitsToDecide({ model, failing, turns, credentialTurns }: PlanState): U
     ...failing.moves.keys(),
     ...failing.recovered,
     ...moved,
-    ...[...turns, ...credentialTurns].map((turn) => turn.split(' on ')[0] ?? turn),
+    ...[...turns, ...credentialTurns].map((turn) => copyOf(turn).unit),
   ]);
   // The loop also visits names that are added to the set meanwhile.
   for (const name of names) {
@@ -164,7 +167,7 @@ function decideGlobal(plan: PlanState, unit: UnitSpec): void {
     const host = model.hosts.get(assignment.machine);
     if (host === undefined && isForgotten(plan, assignment.machine)) {
       plan.withdrawalReasons.set(
-        `${unit.name} on ${assignment.machine}`,
+        copyKey(unit.name, assignment.machine),
         'its machine was forgotten',
       );
       continue;

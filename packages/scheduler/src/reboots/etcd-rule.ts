@@ -1,3 +1,4 @@
+import { isDown } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { Reboot, RebootContext } from './context.ts';
 
@@ -47,8 +48,8 @@ function leaseBoundElsewhere({ assignments, states }: ClusterSnapshot, id: strin
   for (const byMachine of assignments.values()) {
     for (const { unit, machine, onPartition, desiredState } of byMachine.values()) {
       if (onPartition !== 'stop' || machine === id) continue;
-      const state = states.get(unit)?.get(machine)?.activeState ?? desiredState;
-      if (!['inactive', 'failed', 'loaded'].includes(state)) return unit;
+      const state = states.get(unit)?.get(machine);
+      if (state === undefined ? desiredState === 'launched' : !isDown(state)) return unit;
     }
   }
   return null;

@@ -1,6 +1,6 @@
-import { anyOtherVersion, waitsForRestart } from '@muster/core';
+import { anyOtherVersion } from '@muster/core';
 import type { MachineSystem, RebootTask } from '@muster/core';
-import { arrivalFailure, hasArrived, presentState } from '../hosts/unit-status.ts';
+import { conditionOn, hasArrived, hasFailedOn } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { Reboot, RebootContext } from './context.ts';
 import { membersUnknown } from './etcd-rule.ts';
@@ -73,8 +73,12 @@ function unitsOn({ hosts }: Model, id: string): string[] {
   return [...(hosts.get(id)?.placed.keys() ?? [])].sort();
 }
 
+/**
+ * The assignments stay as they are during a reboot, and do not say which units were up before it.
+ * So a service that is skipped counts as failing. If it was skipped before too, it is not blamed.
+ */
 function isFailing(model: Model, name: string, id: string): boolean {
-  const state = presentState(model, name, id);
-  if (state?.flapping !== undefined || waitsForRestart(state?.subState ?? '')) return true;
-  return arrivalFailure(model, name, id) !== null;
+  const condition = conditionOn(model, name, id);
+  if (condition === 'skipped') return model.specs.get(name)?.endsWhenDone !== true;
+  return condition === 'restarting' || hasFailedOn(model, name, id);
 }

@@ -1,4 +1,4 @@
-import { movesUnderWay, waitsForRestart } from '@muster/core';
+import { activityOf, movesUnderWay } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import { presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -53,8 +53,7 @@ function stayingObstacle(
     if (departure.type !== 'stays') return `${group[0].name}: ${departure.reason}`;
     for (const unit of isForced ? [] : group) {
       const state = presentState(model, unit.name, host.id);
-      const isAtWork = state?.activeState === 'activating' && !waitsForRestart(state.subState);
-      if (isAtWork) return `${unit.name}: it runs now`;
+      if (state !== null && activityOf(state) === 'starting') return `${unit.name}: it runs now`;
       const refusal = budget.rebootRefusal(unit, host.id);
       if (refusal !== null) return `${unit.name}: ${refusal}, and ${departure.reason}`;
     }

@@ -11,21 +11,20 @@ import {
 } from '@muster/core';
 import type { ClusterSnapshot, Project, ProjectRevision, RolloutStep, Unit } from '@muster/core';
 import { writeOf } from './unit-writes.ts';
-
-/** A run of a unit → when this leader first saw it up, in boot-clock ms. */
-export type UpSince = ReadonlyMap<string, number>;
+import { UpTimer } from '../placement/up-timer.ts';
+import type { Arrivals } from '../placement/up-timer.ts';
 
 export interface StepOptions {
   /** Boot-clock ms. */
   readonly now: number;
   /** ms since the epoch. */
   readonly at: number;
-  /** From the previous decision about this project. A new leader has none, and only waits longer. */
-  readonly upSince: UpSince;
+  /** From the previous decision about this project. */
+  readonly arrivals: Arrivals;
 }
 
 interface Readiness {
-  readonly upSince: UpSince;
+  readonly arrivals: Arrivals;
   /** Changed units that have not been up for `MinReadySec=`. */
   readonly unproven: ReadonlySet<string>;
   /** When the next of them will have been, in boot-clock ms. Infinity: none of them is up. */
@@ -99,29 +98,22 @@ function writingStep(
 function readinessOf(
   snapshot: ClusterSnapshot,
   units: readonly Unit[],
-  { now, upSince: before }: StepOptions,
+  options: StepOptions,
 ): Readiness {
-  const upSince = new Map<string, number>();
-  const unproven = new Set<string>();
-  let wakeAt = Infinity;
-  for (const unit of units) {
+  const timer = new UpTimer(options);
+  const isProven = (unit: Unit): boolean => {
+    const { name, hash, desiredState } = unit;
     const { state, machines } = unitProgress(snapshot, unit);
-    if (state !== 'done' && state !== 'skipped') {
-      unproven.add(unit.name);
-      continue;
-    }
-    if (state === 'done' && unit.desiredState !== 'launched') continue;
-    const runs = machines.map((id) => snapshot.states.get(unit.name)?.get(id)?.invocationId);
-    const run = `${unit.name} ${unit.hash} ${state} ${runs.join()}`;
-    const since = before.get(run) ?? now;
-    upSince.set(run, since);
-    const waitMs =
-      state === 'done'
-        ? storedFacts(snapshot, unit.name, unit.hash).requirements.availability.minReadyMs
-        : placementMs;
-    if (since + waitMs <= now) continue;
-    unproven.add(unit.name);
-    wakeAt = Math.min(wakeAt, since + waitMs);
-  }
-  return { upSince, unproven, wakeAt };
+    if (state === 'skipped')
+      return timer.hasLasted(snapshot, { unit: `${name} ${hash}`, machine: null }, placementMs);
+    if (state !== 'done' || desiredState !== 'launched') return state === 'done';
+    const { minReadyMs } = storedFacts(snapshot, name, hash).requirements.availability;
+    // The timer has to hear of every copy, so that their times run side by side.
+    return machines
+      .map((machine) => timer.hasLasted(snapshot, { unit: name, machine }, minReadyMs))
+      .every(Boolean);
+  };
+  const unproven = new Set(units.filter((unit) => !isProven(unit)).map(({ name }) => name));
+  const wakeAt = timer.deadlines.reduce((first, at) => Math.min(first, at), Infinity);
+  return { arrivals: timer.arrivals, unproven, wakeAt };
 }

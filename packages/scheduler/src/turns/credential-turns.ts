@@ -1,23 +1,19 @@
-import { movesUnderWay } from '@muster/core';
+import { activityOf, movesUnderWay } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { answeringState, hasEndedWell, isRunning } from '../hosts/unit-status.ts';
+import { answeringState, isAtRest, hasFailedOn, isRunning } from '../hosts/unit-status.ts';
 import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
 import type { Model } from '../model/model.ts';
 import { DownBudget, isDownOn, isUpOn } from '../moves/down-budget.ts';
 import { orderFor } from '../moves/move-group.ts';
-import {
-  awayObstacle,
-  failedMoveOf,
-  hasFailedOn,
-  holdersOf,
-  isStartingOn,
-} from './turn-context.ts';
+import { awayObstacle, failedMoveOf, holdersOf, isStartingOn } from './turn-context.ts';
 import type { Obstacle, TurnContext } from './turn-context.ts';
+import { copyKey, copyOf } from '../hosts/copy-key.ts';
+import type { CopyKey } from '../hosts/copy-key.ts';
 
 export interface CredentialTurns {
-  /** Copies that get the latest values now, as `unit on machine`. */
-  readonly turns: ReadonlySet<string>;
+  /** Copies that get the latest values now. */
+  readonly turns: ReadonlySet<CopyKey>;
   /** Units that may not be down, and get the values by a move. */
   readonly toMove: readonly string[];
   /** Units that count as down, because they have not proven a change yet. */
@@ -41,24 +37,25 @@ export function decideCredentialTurns(
 }
 
 /**
+ * Whether a copy can be restarted for a new value:
  * - `away`: no agent could restart the copy.
  * - `changing`: its machine has not carried out the assignment, or may reboot.
- * - `idle`: it is down or has finished, and gets the values at its next start.
+ * - `idle`: it is down or at rest, and gets the values at its next start.
  * - `working`: it is a oneshot at work, which is not interrupted.
  * - `troubled`: it hangs in its start or is flapping, perhaps because of the value before.
  */
-type Condition = 'away' | 'changing' | 'idle' | 'working' | 'troubled' | 'up';
+type Readiness = 'away' | 'changing' | 'idle' | 'working' | 'troubled' | 'up';
 
-function conditionOf(model: Model, { unit, machine }: Assignment): Condition {
+function readinessOf(model: Model, { unit, machine }: Assignment): Readiness {
   if ((model.hosts.get(machine)?.rank ?? -1) < 0) return 'away';
   const state = answeringState(model, unit, machine);
   if (state === null) return 'changing';
-  if (isDownOn(model, unit, machine) || hasEndedWell(model, unit, machine)) return 'idle';
+  if (isDownOn(model, unit, machine) || isAtRest(model, unit, machine)) return 'idle';
   // A copy can serve in spite of a problem, as after a failed pull. Its restart needs the budget.
   if (isRunning(model, unit, machine) && state.flapping === undefined)
     return isUpOn(model, unit, machine) ? 'up' : 'changing';
   if (isStartingOn(model, unit, machine) || hasFailedOn(model, unit, machine)) return 'troubled';
-  return state.activeState === 'activating' ? 'working' : 'changing';
+  return activityOf(state) === 'starting' ? 'working' : 'changing';
 }
 
 /** The reasons for which the copies that name one credential wait. */
@@ -73,7 +70,7 @@ class Decision {
   readonly #context: TurnContext;
   readonly #model: Model;
   readonly #queues = new Map<string, Queue>();
-  readonly #turns = new Set<string>();
+  readonly #turns = new Set<CopyKey>();
   readonly #toMove: string[] = [];
   readonly #settling: Set<string>;
   readonly #obstacles = new Map<string, Obstacle>();
@@ -90,7 +87,7 @@ class Decision {
     this.#settling = new Set(settling);
     this.#busy = new Set([
       ...moving.flatMap(({ units }) => units),
-      ...[...turns].map((turn) => turn.split(' on ')[0] ?? turn),
+      ...[...turns].map((turn) => copyOf(turn).unit),
     ]);
     this.#budget = new DownBudget(model, new Set([...this.#busy, ...settling]));
   }
@@ -102,9 +99,9 @@ class Decision {
       .sort()
       .flatMap((name) => holdersOf(model, name))
       .filter((copy) => newerCredentials(model, copy).length > 0)
-      .map((copy) => ({ copy, condition: conditionOf(model, copy) }));
-    const copies = (...conditions: readonly Condition[]): Assignment[] =>
-      waiting.filter(({ condition }) => conditions.includes(condition)).map(({ copy }) => copy);
+      .map((copy) => ({ copy, readiness: readinessOf(model, copy) }));
+    const copies = (...kinds: readonly Readiness[]): Assignment[] =>
+      waiting.filter(({ readiness }) => kinds.includes(readiness)).map(({ copy }) => copy);
     // Of a global unit's obstacles, the last one is shown.
     for (const { unit, machine } of copies('away'))
       this.#obstacles.set(unit, awayObstacle(model, machine));
@@ -133,14 +130,14 @@ class Decision {
   #decideIdle(copy: Assignment, awaited: ReadonlySet<string>): void {
     const model = this.#model;
     const { unit, machine, desiredState } = copy;
-    if (desiredState === 'launched' && !hasEndedWell(model, unit, machine)) {
+    if (desiredState === 'launched' && !isAtRest(model, unit, machine)) {
       return this.#decideCopy(copy, null);
     }
     // Nothing starts this copy, so an old failure would be blamed on the new value. It comes last.
     const isLast =
       hasFailedOn(model, unit, machine) &&
       newerCredentials(model, copy).some((name) => awaited.has(name));
-    if (!isLast) this.#turns.add(`${unit} on ${machine}`);
+    if (!isLast) this.#turns.add(copyKey(unit, machine));
     else
       this.#obstacles.set(
         unit,
@@ -157,7 +154,7 @@ class Decision {
   #decideCopy(copy: Assignment, obstacle: Obstacle | null): void {
     const { unit, machine } = copy;
     if (obstacle === null) {
-      this.#turns.add(`${unit} on ${machine}`);
+      this.#turns.add(copyKey(unit, machine));
       this.#budget.spend({ name: unit });
     } else {
       this.#obstacles.set(unit, obstacle);
@@ -214,7 +211,7 @@ class Decision {
     );
     const unsteady =
       users.find((name) => this.#busy.has(name) || isBetweenMachines(model, name)) ??
-      copies.find((copy) => conditionOf(model, copy) === 'changing')?.unit;
+      copies.find((copy) => readinessOf(model, copy) === 'changing')?.unit;
     const waiting = users.filter((name) => model.credentials.outdated.has(name));
     return {
       trial:
@@ -235,10 +232,10 @@ class Decision {
     let isAnyProven = false;
     for (const copy of restarted) {
       const { unit, machine, desiredState } = copy;
-      const condition = conditionOf(model, copy);
-      const rests = desiredState === 'loaded' || hasEndedWell(model, unit, machine);
-      if (condition === 'working' || (condition === 'idle' && rests)) continue;
-      if (condition === 'away') away ??= awayObstacle(model, machine);
+      const readiness = readinessOf(model, copy);
+      const rests = desiredState === 'loaded' || isAtRest(model, unit, machine);
+      if (readiness === 'working' || (readiness === 'idle' && rests)) continue;
+      if (readiness === 'away') away ??= awayObstacle(model, machine);
       else if (isRunning(model, unit, machine) && this.#context.isProven(unit, machine))
         isAnyProven = true;
       else {

@@ -1,11 +1,13 @@
-import { unitsThatMayBeDown, waitsForTurn } from '@muster/core';
+import { waitsForTurn } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { restartsCopy } from './content-change.ts';
-import { isDownOn, isUpOn } from '../moves/down-budget.ts';
-import { awayObstacle, hasFailedOn, holdersOf, isStartingOn } from './turn-context.ts';
+import { DownBudget, isUpOn } from '../moves/down-budget.ts';
+import { awayObstacle, holdersOf, isStartingOn } from './turn-context.ts';
 import type { Obstacle, TurnContext } from './turn-context.ts';
+import { hasFailedOn } from '../hosts/unit-status.ts';
+import { copyKey } from '../hosts/copy-key.ts';
 
 /**
  * Gives copies of a global unit their turn. They count as its group for `MaxUnavailable=`.
@@ -17,7 +19,7 @@ export function decideCopies(context: TurnContext, next: UnitSpec): Obstacle | n
   const unit = model.snapshot.units.get(name);
   if (unit === undefined) return null;
   const all = holdersOf(model, name);
-  if (all.length === 0) turns.add(name);
+  if (all.length === 0) turns.add(copyKey(name, null));
   const copies = all.filter(({ machine }) => (model.hosts.get(machine)?.rank ?? -1) >= 0);
   const updated = copies.filter((copy) => !waitsForTurn(unit, copy));
   const waiting = copies.filter((copy) => waitsForTurn(unit, copy));
@@ -30,7 +32,7 @@ export function decideCopies(context: TurnContext, next: UnitSpec): Obstacle | n
     return { type: 'held', reason: 'no machine matches its new content' };
   }
   const withoutRestart = waiting.filter((copy) => !restartsCopy(model, next, copy));
-  for (const { machine } of withoutRestart) turns.add(`${name} on ${machine}`);
+  for (const { machine } of withoutRestart) turns.add(copyKey(name, machine));
   // The others are decided by the next plan, in which these count as having the new content.
   if (withoutRestart.length > 0) return machineByMachine;
   const failed = updated.find(({ machine }) => hasFailedOn(model, name, machine));
@@ -42,24 +44,22 @@ const machineByMachine: Obstacle = { type: 'busy', reason: 'it is changed machin
 
 function restartCopies(
   { model, turns, isProven }: TurnContext,
-  { name, requirements }: UnitSpec,
+  next: UnitSpec,
   { updated, waiting }: Readonly<Record<'updated' | 'waiting', readonly Assignment[]>>,
 ): Obstacle {
-  const { maxUnavailable } = requirements.availability;
-  const most = unitsThatMayBeDown(maxUnavailable, updated.length + waiting.length);
+  const { name } = next;
   const settling = updated.filter(({ machine }) => !isProven(name, machine));
-  const notUp = waiting.filter(({ machine }) => !isUpOn(model, name, machine));
+  const budget = new DownBudget(
+    model,
+    new Set(settling.map(({ machine }) => copyKey(name, machine))),
+  );
   // A copy that hangs in its start must not hold up the change that corrects it.
-  const starting = notUp.find(({ machine }) => isStartingOn(model, name, machine));
-  if (starting !== undefined && settling.length === 0) turns.add(`${name} on ${starting.machine}`);
-  let down = settling.length + notUp.length;
+  const starting = waiting.find(({ machine }) => isStartingOn(model, name, machine));
+  if (starting !== undefined && settling.length === 0) turns.add(copyKey(name, starting.machine));
   for (const { machine } of waiting) {
-    if (!isDownOn(model, name, machine)) {
-      if (!isUpOn(model, name, machine) || down >= most) continue;
-      down += 1;
-    }
-    turns.add(`${name} on ${machine}`);
+    if (budget.spendCopy(next, machine)) turns.add(copyKey(name, machine));
   }
-  if (down > 0) return machineByMachine;
+  const areUp = waiting.every(({ machine }) => isUpOn(model, name, machine));
+  if (!areUp || budget.hasCopyDown(name)) return machineByMachine;
   return { type: 'held', reason: 'MaxUnavailable=0 does not let it be down, and it is global' };
 }

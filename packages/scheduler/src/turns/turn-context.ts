@@ -1,8 +1,9 @@
-import { execFailed, waitsForRestart } from '@muster/core';
+import { activityOf } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import { answeringState, arrivalFailure, isHolder } from '../hosts/unit-status.ts';
+import { answeringState, isHolder } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { isForPresentChange } from '../moves/move-progress.ts';
+import type { CopyKey } from '../hosts/copy-key.ts';
 
 /**
  * The obstacle that keeps a unit from its turn in a rolling change:
@@ -27,7 +28,7 @@ export interface TurnContext {
   /** Whether the copy has been up for long enough. */
   readonly isProven: (name: string, machine: string) => boolean;
   /** Gets the copies whose turn has come, as in `PlanState`. */
-  readonly turns: Set<string>;
+  readonly turns: Set<CopyKey>;
 }
 
 /** Sorted by machine. */
@@ -36,19 +37,14 @@ export function holdersOf({ snapshot }: Model, name: string): Assignment[] {
   return stored.filter(isHolder).sort((a, b) => (a.machine < b.machine ? -1 : 1));
 }
 
-/** Whether the copy is down for good, or systemd restarts it in vain. */
-export function hasFailedOn(model: Model, name: string, machine: string): boolean {
-  const state = answeringState(model, name, machine);
-  if (state === null) return false;
-  // With a long `RestartSec=` such a unit neither flaps nor reaches its start limit.
-  const cannotRun = waitsForRestart(state.subState) && state.exit?.status === execFailed;
-  return cannotRun || state.flapping !== undefined || arrivalFailure(model, name, machine) !== null;
-}
-
 /** Whether a service is still starting. A oneshot in the same state is at work instead. */
 export function isStartingOn(model: Model, name: string, machine: string): boolean {
-  const isActivating = answeringState(model, name, machine)?.activeState === 'activating';
-  return isActivating && model.specs.get(name)?.isOneshot !== true;
+  const state = answeringState(model, name, machine);
+  const activity = state && activityOf(state);
+  return (
+    (activity === 'starting' || activity === 'restarting') &&
+    model.specs.get(name)?.isOneshot !== true
+  );
 }
 
 export function awayObstacle({ hosts }: Model, machine: string): Obstacle {

@@ -15,15 +15,11 @@ import {
 import { groupOf } from '../moves/departure.ts';
 import { DownBudget, isDownOn, isUpOn } from '../moves/down-budget.ts';
 import { decideCopies } from './global-turns.ts';
-import {
-  awayObstacle,
-  failedMoveOf,
-  hasFailedOn,
-  holdersOf,
-  isStartingOn,
-} from './turn-context.ts';
+import { awayObstacle, failedMoveOf, holdersOf, isStartingOn } from './turn-context.ts';
 import type { Obstacle, TurnContext } from './turn-context.ts';
 import { decideCredentialTurns } from './credential-turns.ts';
+import { hasFailedOn } from '../hosts/unit-status.ts';
+import { copyKey, copyOf } from '../hosts/copy-key.ts';
 
 /** Units of one template that were changed with one request. */
 interface Group {
@@ -62,11 +58,7 @@ export function decideTurns(plan: PlanState): RollingChanges {
   };
   const rolling = new Turns(context).decide();
   const credentials = decideCredentialTurns(context, rolling.settling);
-  for (const turn of credentials.turns) {
-    plan.credentialTurns.add(turn);
-    // The next plan may see the copy up again already. Its time has to begin anew.
-    plan.arrivals.delete(turn);
-  }
+  for (const turn of credentials.turns) plan.credentialTurns.add(turn);
   return { settling: credentials.settling, toMove: [...rolling.toMove, ...credentials.toMove] };
 }
 
@@ -85,7 +77,7 @@ export function findObstacles(context: TurnContext): ReadonlyMap<string, Obstacl
 export function applyTurns({ model, turns }: PlanState): void {
   const { pending, hosts, specs } = model;
   for (const turn of turns) {
-    const [name = '', machine = ''] = turn.split(' on ');
+    const { unit: name, machine } = copyOf(turn);
     // The demands of a global unit change when all its copies have the new content.
     if (specs.get(name)?.requirements.isGlobal === true) continue;
     const [unit, host] = [pending.get(name), hosts.get(machine)];
@@ -149,7 +141,7 @@ class Turns {
     const [holder] = holdersOf(model, name);
     if (holder === undefined) {
       if (moved.has(name)) return movingObstacle(name);
-      if (group.failure === null) this.#context.turns.add(name);
+      if (group.failure === null) this.#context.turns.add(copyKey(name, null));
       return group.failure;
     }
     const host = model.hosts.get(holder.machine);
@@ -278,7 +270,7 @@ class Turns {
   }
 
   #giveTurn({ next, host, group }: Waiting): void {
-    this.#context.turns.add(`${next.name} on ${host.id}`);
+    this.#context.turns.add(copyKey(next.name, host.id));
     this.#waiting.delete(next.name);
     this.#obstacles.delete(next.name);
     group.busy.add(next.name);

@@ -1,0 +1,50 @@
+import { isActive } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core';
+import { copyKey } from '../hosts/copy-key.ts';
+
+/** A run of a copy → when this leader first saw it, in boot-clock ms. */
+export type Arrivals = ReadonlyMap<string, number>;
+
+/**
+ * Times `MinReadySec=` for one decision of the leader. The time of a copy begins when the first
+ * decision asks for it, and anew after one that has not. A new leader thus only waits longer.
+ */
+export class UpTimer {
+  /** The input for the timer of the next decision. */
+  readonly arrivals = new Map<string, number>();
+  /** When the copies that have to wait will have been up for long enough, in boot-clock ms. */
+  readonly deadlines: number[] = [];
+  readonly #now: number;
+  readonly #before: Arrivals | undefined;
+
+  constructor({
+    now,
+    arrivals,
+  }: {
+    readonly now: number;
+    readonly arrivals?: Arrivals | undefined;
+  }) {
+    this.#now = now;
+    this.#before = arrivals;
+  }
+
+  /**
+   * Whether a copy has been as it is for so long. A restart begins the time anew, even if no
+   * decision has seen the copy down.
+   */
+  hasLasted(
+    { assignments, states }: ClusterSnapshot,
+    { unit, machine }: { readonly unit: string; readonly machine: string | null },
+    ms: number,
+  ): boolean {
+    const state = states.get(unit)?.get(machine ?? '');
+    const isLaunched = assignments.get(unit)?.get(machine ?? '')?.desiredState === 'launched';
+    const run = isLaunched && isActive(state) ? state?.invocationId : null;
+    const key = `${copyKey(unit, machine)} ${state?.hash} ${run}`;
+    const since = this.#before?.get(key) ?? this.#now;
+    this.arrivals.set(key, since);
+    if (this.#now >= since + ms) return true;
+    this.deadlines.push(since + ms);
+    return false;
+  }
+}
