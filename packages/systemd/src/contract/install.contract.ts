@@ -1,5 +1,6 @@
 import type { Systemd } from '@muster/core';
-import { observe, sha1, sleeper } from './systemd.contract.ts';
+import { observe, sha1 } from './observe.ts';
+import { sleeper } from './systemd.contract.ts';
 import type { SystemdContract } from './systemd.contract.ts';
 
 /** Tests the effect of `[Install]` sections. The real systemd and the fake have to pass. */

@@ -1,6 +1,7 @@
 import type { Systemd } from '@muster/core';
 import { eventually } from '../testing/fixture.ts';
-import { observe, service, sleeper } from './systemd.contract.ts';
+import { observe } from './observe.ts';
+import { service, sleeper } from './systemd.contract.ts';
 import type { SystemdContract } from './systemd.contract.ts';
 
 /** Tests jobs. The real systemd and the fake have to pass. */

@@ -1,5 +1,6 @@
 import type { Systemd } from '@muster/core';
-import { observe, service, sha1 } from './systemd.contract.ts';
+import { observe, sha1 } from './observe.ts';
+import { service } from './systemd.contract.ts';
 import type { SystemdContract } from './systemd.contract.ts';
 
 const fleet = '[X-Fleet]\nOnPartition=stop\n';

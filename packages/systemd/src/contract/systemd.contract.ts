@@ -1,6 +1,6 @@
-import { createHash } from 'node:crypto';
-import type { Clock, JobEnd, LoadedUnit, Systemd, UnitRun } from '@muster/core';
+import type { Clock, Systemd, UnitRun } from '@muster/core';
 import { eventually } from '../testing/fixture.ts';
+import { observe, sha1 } from './observe.ts';
 
 /** The systemd under test, and what a test can do to it. It is made once for the suite. */
 export interface SystemdContract {
@@ -18,45 +18,8 @@ export interface SystemdContract {
   close(): Promise<void>;
 }
 
-export const sha1 = (text: string): string => createHash('sha1').update(text).digest('hex');
-
 export const service = (...lines: string[]): string => `[Service]\n${lines.join('\n')}\n`;
 export const sleeper = service('ExecStart=/bin/sleep infinity');
-
-/** Returns functions that wait for events of a unit. */
-export function observe(systemd: Systemd) {
-  const ends: JobEnd[] = [];
-  systemd.onJobEnd((end) => ends.push(end));
-  let last: unknown = null;
-  const find = async (name: string): Promise<LoadedUnit | undefined> =>
-    (await systemd.listUnits()).find((unit) => unit.name === name);
-  return {
-    ends,
-    write: async (name: string, text: string): Promise<void> => {
-      const result = await systemd.writeFile(name, { hash: sha1(text), text });
-      if (result.type === 'refused') throw new Error(result.reason);
-    },
-    endOf: (unit: string, type: JobEnd['type']): Promise<string> =>
-      eventually(
-        () => {
-          const at = ends.findIndex((end) => end.unit === unit && end.type === type);
-          return at < 0 ? null : (ends.splice(at, 1)[0]?.result ?? null);
-        },
-        () => ({ unit, type, ends }),
-      ),
-    /** Waits for a state such as `active/running`. `unloaded`: systemd has unloaded the unit. */
-    becomes: (name: string, state: string): Promise<string> =>
-      eventually(
-        async () => {
-          const unit = await find(name);
-          last = unit === undefined ? 'unloaded' : `${unit.activeState}/${unit.subState}`;
-          return last === state ? state : null;
-        },
-        () => ({ name, wanted: state, last }),
-      ),
-    find,
-  };
-}
 
 export function describeSystemdContract(name: string, make: () => Promise<SystemdContract>): void {
   describe(name, () => {

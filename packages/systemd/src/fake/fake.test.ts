@@ -4,7 +4,8 @@ import { FakeSystemd } from './fake.ts';
 import { describeInstallContract } from '../contract/install.contract.ts';
 import { describeJobContract } from '../contract/job.contract.ts';
 import { describeLeaseContract } from '../contract/lease.contract.ts';
-import { describeSystemdContract, sha1, sleeper } from '../contract/systemd.contract.ts';
+import { sha1 } from '../contract/observe.ts';
+import { describeSystemdContract, sleeper } from '../contract/systemd.contract.ts';
 import type { SystemdContract } from '../contract/systemd.contract.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 

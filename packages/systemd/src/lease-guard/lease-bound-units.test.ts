@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LeaseBoundUnits } from './lease-bound-units.ts';
-import { sha1 } from '../contract/systemd.contract.ts';
+import { sha1 } from '../contract/observe.ts';
 
 const free = '[Service]\nExecStart=/bin/sleep infinity\n';
 const bound = `${free}[X-Fleet]\nOnPartition=stop\n`;

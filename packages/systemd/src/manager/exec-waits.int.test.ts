@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { observe, service } from '../contract/systemd.contract.ts';
+import { observe } from '../contract/observe.ts';
+import { service } from '../contract/systemd.contract.ts';
 import { memoryLog } from '../testing/fixture.ts';
 import { uptimeClock } from '../testing/uptime-clock.ts';
 import { noUserManagerReason, startUserManager } from '../testing/user-manager.ts';

@@ -1,6 +1,7 @@
 import { openInspector } from './inspector.ts';
 import { openSystemd } from './manager.ts';
-import { observe, sleeper } from '../contract/systemd.contract.ts';
+import { observe } from '../contract/observe.ts';
+import { sleeper } from '../contract/systemd.contract.ts';
 import { memoryLog } from '../testing/fixture.ts';
 import { uptimeClock } from '../testing/uptime-clock.ts';
 import { startUserManager, noUserManagerReason } from '../testing/user-manager.ts';
