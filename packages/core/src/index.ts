@@ -25,6 +25,7 @@ export type {
   PendingUnit,
   PlaceStatus,
   Preview,
+  Refusal,
   SideEffect,
   UnitDeparture,
   Verdict,

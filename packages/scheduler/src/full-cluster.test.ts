@@ -160,6 +160,7 @@ test('units with the same needs share one list of reasons', () => {
   expect(new Set(unplaced.map((each) => each.machines)).size).toBeLessThanOrEqual(2);
   expect(unplaced[7]?.machines).toHaveLength(machines.length);
   expect(unplaced[7]?.machines[2]).toEqual({
+    scarce: 'MemoryReservation=1G',
     machine: 'm12',
     reason: 'MemoryReservation=1G wants 1G of memory, the machine has 0 of 1G left',
   });

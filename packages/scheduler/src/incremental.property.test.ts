@@ -372,7 +372,7 @@ function misplaced(cluster: PlannedCluster, { changes, unplaced }: Plan, was: Pl
       const missing = model.affinity
         .of(name)
         .find((peer) => !host.placed.has(peer) && !isEnding(peer));
-      const why = machineMismatch(spec, host) ?? conflictOn(spec, host) ?? missing ?? null;
+      const why = machineMismatch(spec, host) ?? conflictOn(spec, host)?.reason ?? missing ?? null;
       if (why !== null) wrong.push(`${name} to ${id}: ${why}`);
     }
   }

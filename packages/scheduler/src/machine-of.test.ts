@@ -37,8 +37,16 @@ describe('MachineOf= with a pattern', () => {
       unit: 'web.service',
       reason: 'no machine can take it',
       machines: [
-        { machine: 'm1', reason: 'db-2.service of MachineOf=db-*.service is not on it' },
-        { machine: 'm2', reason: 'db-1.service of MachineOf=db-*.service is not on it' },
+        {
+          machine: 'm1',
+          reason: 'db-2.service of MachineOf=db-*.service is not on it',
+          blockedBy: 'db-2.service',
+        },
+        {
+          machine: 'm2',
+          reason: 'db-1.service of MachineOf=db-*.service is not on it',
+          blockedBy: 'db-1.service',
+        },
       ],
     });
   });

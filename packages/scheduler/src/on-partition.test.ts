@@ -49,6 +49,7 @@ describe('a unit whose machine is absent', () => {
         unit: 'a.service',
         reason:
           'its machine m1 is absent and has to be for longer before OnPartition=stop allows another',
+        namesAbsence: true,
         machines: [],
       },
     ]);

@@ -32,7 +32,11 @@ describe('a unit with Replaces= and the one it replaces', () => {
         unit: 'old.service',
         reason: 'no machine can take it',
         machines: [
-          { machine: 'm1', reason: 'new.service is there and has Replaces=old.service' },
+          {
+            machine: 'm1',
+            reason: 'new.service is there and has Replaces=old.service',
+            blockedBy: 'new.service',
+          },
           { machine: 'm2', reason: 'it is still being stopped on m1' },
         ],
       },
@@ -208,7 +212,7 @@ describe('a machine cannot take the new unit if the old one cannot leave, becaus
       unit: 'pinned.service',
       reason: 'no machine can take it',
       machines: [
-        { machine: 'm1', reason },
+        { machine: 'm1', reason, blockedBy: 'old.service' },
         { machine: 'm2', reason: 'MachineMetadata wants here=yes, the machine has here=no' },
       ],
     });
@@ -239,7 +243,11 @@ describe('a machine cannot take the new unit if the old one cannot leave, becaus
     found.unit('new.service', 'Replaces=old.service\nMachineMetadata=a=b');
     const reason =
       'old.service runs there until it runs elsewhere, and matches Replaces=old.service';
-    expect(unplaced(found.plan(), 'new.service')?.machines[0]).toEqual({ machine: 'm1', reason });
+    expect(unplaced(found.plan(), 'new.service')?.machines[0]).toEqual({
+      machine: 'm1',
+      reason,
+      blockedBy: 'old.service',
+    });
     found.state('old.service', 'm2', 'active').settle();
     expect(found.where()).toMatchObject({ 'old.service': ['m2'], 'new.service': ['m1'] });
   });

@@ -70,11 +70,7 @@ export function placementOf({
   machines,
 }: Explanation): UnitChangeBody['placement'] {
   if (status === 'pending') {
-    const refusals = machines.filter(({ verdict }) => verdict === 'refuses');
-    // The rarest reason is often the one that matters: it is that of the only suitable machine.
-    const reasons = groupReasons(refusals)
-      .slice(-maxReasons)
-      .map(({ items }) => summarizeRefusals(items));
+    const reasons = shownRefusals(machines).map(summarizeRefusals);
     return { machines: [], reason: reasons.length === 0 ? reason : reasons.join('; ') };
   }
   const taking = machines.filter(({ verdict }) => verdict === 'takes');
@@ -83,8 +79,15 @@ export function placementOf({
   return { machines: taking.map(({ machine }) => machine), reason: first.reason };
 }
 
-/** Adds the remedy if a unit has no machine because of one that the project does not want any more. */
-export function withPruneHint(reason: string, { dropped }: RevisionContent): string {
-  const left = reason.split(/[\s,;]+/).find((word) => dropped.get(word) === 'never');
-  return left === undefined ? reason : `${reason} (--prune destroys ${left})`;
+/** The rarest reason is often the one that matters: it is that of the only suitable machine. */
+function shownRefusals(machines: Explanation['machines']): Explanation['machines'][] {
+  const groups = groupReasons(machines.filter(({ verdict }) => verdict === 'refuses'));
+  return groups.slice(-maxReasons).map(({ items }) => items);
+}
+
+/** Returns the remedy if a unit that the project does not want any more is in the way, else ''. */
+export function pruneHint({ machines }: Explanation, revision?: RevisionContent): string {
+  const inTheWay = shownRefusals(machines).flatMap(([first]) => first?.blockedBy ?? []);
+  const left = inTheWay.find((name) => revision?.dropped.get(name) === 'never');
+  return left === undefined ? '' : ` (--prune destroys ${left})`;
 }

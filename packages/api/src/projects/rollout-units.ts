@@ -11,7 +11,7 @@ import {
 } from '@muster/core';
 import type { ClusterSnapshot, Explainer, Project, ProjectRevision, Unit } from '@muster/core';
 import type { RolloutBody } from '@muster/protocol';
-import { placementOf, withPruneHint } from './placements.ts';
+import { placementOf, pruneHint } from './placements.ts';
 
 export type RolloutUnit = RolloutBody['units'][number] & {
   /** It gets further without a person. */
@@ -27,7 +27,9 @@ export function rolloutUnits(
 ): RolloutUnit[] {
   const scope = rolloutScope(snapshot, project, revision);
   const { changed, toDestroy, destroyed } = scope;
-  const rows = new Map(changedUnits(snapshot, explainer, changed).map((row) => [row.unit, row]));
+  const rows = new Map(
+    changedUnits(snapshot, explainer, changed, revision).map((row) => [row.unit, row]),
+  );
   const set = (
     unit: string,
     state: RolloutUnit['state'],
@@ -63,17 +65,14 @@ export function rolloutUnits(
       set(name, 'blocked', `it ${why}`, revision.units.get(name)?.desiredState ?? 'launched');
     }
   }
-  return [...rows.values()]
-    .map((row) =>
-      row.state === 'blocked' ? { ...row, reason: withPruneHint(row.reason ?? '', revision) } : row,
-    )
-    .sort((a, b) => (a.unit < b.unit ? -1 : 1));
+  return [...rows.values()].sort((a, b) => (a.unit < b.unit ? -1 : 1));
 }
 
 export function changedUnits(
   snapshot: ClusterSnapshot,
   explainer: Explainer,
   units: readonly Unit[],
+  revision?: ProjectRevision,
 ): RolloutUnit[] {
   const moves = [...movesUnderWay(snapshot.moves), ...(snapshot.rebalance?.moves ?? [])];
   const moving = new Set(moves.flatMap((move) => move.units));
@@ -88,7 +87,7 @@ export function changedUnits(
   // While others change, they may make room, or arrive where a unit has to follow.
   const isBusy = rows.some(({ state }) => state === 'changing');
   const unplaced = isBusy ? [] : units.filter((_, i) => rows[i]?.state === 'unplaced');
-  const refused = refusedEverywhere(snapshot, explainer, unplaced);
+  const refused = refusedEverywhere(snapshot, explainer, unplaced, revision);
   return rows.map(({ state, ...row }): RolloutUnit => {
     if (state === 'waiting') {
       const { reason, isStuck } = waiting?.get(row.unit) ?? { ...row, isStuck: false };
@@ -106,6 +105,7 @@ function refusedEverywhere(
   snapshot: ClusterSnapshot,
   explainer: Explainer,
   units: readonly Unit[],
+  revision: ProjectRevision | undefined,
 ): ReadonlyMap<string, string> {
   if (units.length === 0) return new Map();
   const preview = explainer.preview(snapshot, { units, files: new Map(), destroyed: [] });
@@ -113,7 +113,7 @@ function refusedEverywhere(
   return new Map(
     refused.map((each) => [
       each.unit,
-      `no machine can take it: ${placementOf(each)?.reason ?? each.reason}`,
+      `no machine can take it: ${placementOf(each)?.reason ?? each.reason}${pruneHint(each, revision)}`,
     ]),
   );
 }

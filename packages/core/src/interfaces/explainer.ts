@@ -28,11 +28,19 @@ export const verdicts = [
 ] as const;
 export type Verdict = (typeof verdicts)[number];
 
-export interface MachineVerdict {
-  readonly machine: string;
-  readonly verdict: Verdict;
+/** Why a machine cannot take a unit. */
+export interface Refusal {
   /** One phrase for people. */
   readonly reason: string;
+  /** The other unit that is in the way. */
+  readonly blockedBy?: string;
+  /** The option that wants more of a resource than the other units have left. */
+  readonly scarce?: string;
+}
+
+export interface MachineVerdict extends Refusal {
+  readonly machine: string;
+  readonly verdict: Verdict;
 }
 
 /**

@@ -232,6 +232,12 @@ const explanation = Type.Object(
         machine,
         verdict: words(verdicts, { description: 'How the machine relates to the unit.' }),
         reason,
+        blockedBy: Type.Optional(
+          Type.String({ description: 'The unit that is in the way there.' }),
+        ),
+        scarce: Type.Optional(
+          Type.String({ description: 'The option that wants more than other units have left.' }),
+        ),
       }),
       { description: 'Present machines, and absent ones that have the unit. Sorted by id.' },
     ),

@@ -1,7 +1,8 @@
-import type { Glob } from '@muster/core';
+import type { Glob, Refusal } from '@muster/core';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
+import { blockedBy } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
 
 /**
@@ -12,7 +13,7 @@ export function conflictOn(
   unit: UnitSpec,
   host: Host,
   counts: (other: UnitSpec) => boolean = () => true,
-): string | null {
+): Refusal | null {
   const conflictingGlob = ({ name }: UnitSpec, by: UnitSpec): Glob | undefined =>
     by.conflicts.find((glob) => glob.matches(name));
   const owner = firstByName(host.withConflicts.keys(), (name) => {
@@ -26,7 +27,8 @@ export function conflictOn(
   });
   const other = owner === undefined ? undefined : host.withConflicts.get(owner);
   if (other !== undefined) {
-    return `${other.name} is there and has Conflicts=${conflictingGlob(unit, other)?.pattern ?? ''}`;
+    const pattern = conflictingGlob(unit, other)?.pattern ?? '';
+    return blockedBy(other.name, `is there and has Conflicts=${pattern}`);
   }
   for (const glob of unit.conflicts) {
     // Only a pattern with wildcards has to be compared with every unit.
@@ -37,7 +39,8 @@ export function conflictOn(
         placedUnit !== undefined && name !== unit.name && counts(placedUnit) && glob.matches(name)
       );
     });
-    if (matching !== undefined) return `${matching} is there and matches Conflicts=${glob.pattern}`;
+    if (matching !== undefined)
+      return blockedBy(matching, `is there and matches Conflicts=${glob.pattern}`);
   }
   return null;
 }
@@ -61,7 +64,7 @@ export function firstByName(
  * Describes a conflict with a unit that does not belong on the machine but may still run there;
  * null: there is none.
  */
-function conflictEndingOn(unit: UnitSpec, host: Host): string | null {
+function conflictEndingOn(unit: UnitSpec, host: Host): Refusal | null {
   const conflictingGlob = (by: UnitSpec | undefined): Glob | undefined =>
     by?.conflicts.find((glob) => glob.matches(unit.name));
   const owner = firstByName(host.terminatingWithConflicts.keys(), (name) => {
@@ -70,11 +73,12 @@ function conflictEndingOn(unit: UnitSpec, host: Host): string | null {
   });
   if (owner !== undefined) {
     const pattern = conflictingGlob(host.terminatingWithConflicts.get(owner))?.pattern ?? '';
-    return `${owner} runs there still and has Conflicts=${pattern}`;
+    return blockedBy(owner, `runs there still and has Conflicts=${pattern}`);
   }
   for (const glob of unit.conflicts) {
     const name = firstByName(terminatingMatches(host, glob), (each) => each !== unit.name);
-    if (name !== undefined) return `${name} runs there still and matches Conflicts=${glob.pattern}`;
+    if (name !== undefined)
+      return blockedBy(name, `runs there still and matches Conflicts=${glob.pattern}`);
   }
   return null;
 }
@@ -100,5 +104,5 @@ export const conflicts: Constraint = {
     const isAnyThere = index.conflicts.hasAny(unit, host);
     return (isAnyThere ? conflictOn(unit, host) : null) ?? conflictEndingOn(unit, host);
   },
-  evict: (unit, host) => conflictOn(unit, host, (other) => isOlder(other, unit)),
+  evict: (unit, host) => conflictOn(unit, host, (other) => isOlder(other, unit))?.reason ?? null,
 };

@@ -1,4 +1,4 @@
-import type { Requirements } from '@muster/core';
+import type { Refusal, Requirements } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { ConstraintContext } from './context.ts';
@@ -6,7 +6,7 @@ import type { ConstraintContext } from './context.ts';
 /** One reason for which a unit cannot be on a machine. `filter.ts` lists all of them. */
 export interface Constraint {
   /**
-   * Why the machine cannot take the unit now, as a phrase for people; null: it can.
+   * Why the machine cannot take the unit now; null: it can.
    * @param together - names of units that are placed on the machine in the same step
    */
   readonly reject: (
@@ -14,11 +14,20 @@ export interface Constraint {
     host: Host,
     context: ConstraintContext,
     together: ReadonlySet<string>,
-  ) => string | null;
+  ) => Refusal | null;
   /**
    * Why a unit on the machine has to leave; null: it may stay. Absent: the constraint never evicts.
    */
   readonly evict?: (unit: UnitSpec, host: Host, context: ConstraintContext) => string | null;
+}
+
+export function refusalFor(reason: string | null): Refusal | null {
+  return reason === null ? null : { reason };
+}
+
+/** @param what - the rest of a phrase that begins with the unit's name */
+export function blockedBy(unit: string, what: string): Refusal {
+  return { reason: `${unit} ${what}`, blockedBy: unit };
 }
 
 /** What a machine constraint may read: nothing that changes when units come and go. */

@@ -13,11 +13,13 @@ export const cordon: Constraint = {
     if (hasPlace(snapshot, name, id) || isGoingBack(snapshot, name, id)) return null;
     if (!isDrained && hasJustFailed(snapshot, name, id)) return null;
     if (by !== undefined) {
-      return `it is cordoned by ${by.origin.by}${by.reason === undefined ? '' : `: ${by.reason}`}`;
+      const why = by.reason === undefined ? '' : `: ${by.reason}`;
+      return { reason: `it is cordoned by ${by.origin.by}${why}` };
     }
     if (task === undefined) return null;
-    if (task.type === 'reboot') return `it is being rebooted for ${task.origin.by}`;
-    return `it is ${task.state === 'drained' ? '' : 'being '}drained for ${task.origin.by}`;
+    if (task.type === 'reboot') return { reason: `it is being rebooted for ${task.origin.by}` };
+    const being = task.state === 'drained' ? '' : 'being ';
+    return { reason: `it is ${being}drained for ${task.origin.by}` };
   },
 };
 

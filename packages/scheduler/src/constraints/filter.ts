@@ -1,3 +1,4 @@
+import type { Refusal } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { conflicts } from './conflicts.ts';
@@ -36,10 +37,10 @@ export function rejectionReason(
   unit: UnitSpec,
   host: Host,
   together: ReadonlySet<string> = none,
-): string | null {
+): Refusal | null {
   for (const { reject } of constraints) {
-    const reason = reject(unit, host, model, together);
-    if (reason !== null) return reason;
+    const refusal = reject(unit, host, model, together);
+    if (refusal !== null) return refusal;
   }
   return null;
 }

@@ -1,3 +1,4 @@
+import type { Refusal } from '@muster/core';
 import { compileGlob } from '@muster/core';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -11,16 +12,20 @@ function missingPeerReason(
   host: Host,
   { affinity }: ConstraintContext,
   together: ReadonlySet<string>,
-): string | null {
+): Refusal | null {
   // Fast path: most units have no `MachineOf=`.
   if (unit.requirements.machineOf.length === 0) return null;
   for (const peer of affinity.of(unit.name)) {
-    if (together.has(peer)) continue;
-    if (!host.placed.has(peer)) return `${affinityPhrase(unit, peer)} is not on it`;
-    if (host.incoming.has(peer)) return `${affinityPhrase(unit, peer)} is not on it yet`;
+    const isPlaced = host.placed.has(peer);
+    if (together.has(peer) || (isPlaced && !host.incoming.has(peer))) continue;
+    const reason = `${affinityPhrase(unit, peer)} is not on it${isPlaced ? ' yet' : ''}`;
+    // A peer that only matches a pattern is not needed any more once it is destroyed.
+    return unit.requirements.machineOf.includes(peer) ? { reason } : { reason, blockedBy: peer };
   }
   const unmatched = affinity.unmatched(unit);
-  return unmatched === null ? null : `MachineOf=${unmatched} matches no unit that is to run`;
+  return unmatched === null
+    ? null
+    : { reason: `MachineOf=${unmatched} matches no unit that is to run` };
 }
 
 /** Why the unit has to leave: a unit that it follows is on another machine. null: it may stay. */

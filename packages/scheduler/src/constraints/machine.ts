@@ -2,6 +2,7 @@ import { noQuadlet } from '@muster/core';
 import type { Requirements } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
+import { refusalFor } from './constraint.ts';
 import type { Constraint, MachineConstraint } from './constraint.ts';
 import { machineId } from './machine-id.ts';
 import { metadata } from './metadata.ts';
@@ -30,7 +31,7 @@ export function machineKeyOf(requirements: Requirements): string {
 }
 
 export const machine: Constraint = {
-  reject: machineMismatch,
+  reject: (unit, host) => refusalFor(machineMismatch(unit, host)),
   // A running unit is not stopped for a missing generator. The agent reports that as its problem.
   evict: (unit, host) => {
     const reason = machineMismatch(unit, host);

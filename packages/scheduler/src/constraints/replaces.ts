@@ -1,3 +1,4 @@
+import { blockedBy } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
 import type { ReplacementGraph } from './replacement-graph.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -26,6 +27,6 @@ export function replacedOn(
 export const replaces: Constraint = {
   reject: (unit, host, { replacements }) => {
     const replaced = replacedOn(unit, host, replacements);
-    return replaced && `${replaced.by} is there and has Replaces=${replaced.pattern}`;
+    return replaced && blockedBy(replaced.by, `is there and has Replaces=${replaced.pattern}`);
   },
 };

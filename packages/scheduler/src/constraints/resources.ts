@@ -1,3 +1,4 @@
+import type { Refusal } from '@muster/core';
 import {
   lacksResources,
   portPhrase,
@@ -20,13 +21,14 @@ export function missingResources(
   unit: UnitSpec,
   host: Host,
   without: ReadonlySet<string> = noUnits,
-): string | null {
+): Refusal | null {
   if (unit.requirements.resources === null) return null;
   const missing = resourceShortage(host.hostResources, unit, without);
   if (missing !== null) return missing;
   const taken = findPortConflict(host.hostResources, unit, { without });
   if (taken === null) return null;
-  return portPhrase(taken.claim, taken.by, !host.placed.has(taken.by));
+  const reason = portPhrase(taken.claim, taken.by, !host.placed.has(taken.by));
+  return { reason, blockedBy: taken.by };
 }
 
 /**

@@ -9,7 +9,7 @@ export const sticky: Constraint = {
     const home = homeOf(snapshot, unit);
     if (home === null || home === id || chosenMachine(snapshot, unit.name, home) === id)
       return null;
-    return dataPhrase(snapshot, unit.name, home);
+    return { reason: dataPhrase(snapshot, unit.name, home) };
   },
   // A user has given the unit another home while this machine was absent.
   evict: ({ name, requirements }, { id }, { snapshot }) => {

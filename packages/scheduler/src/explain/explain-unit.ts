@@ -89,9 +89,9 @@ export function pendingReason(
     const reason = `${gone} and the brake is on (${brake?.reason ?? ''}): it stays there until it is back or its loss is accepted`;
     return { code: 'brake', reason };
   }
-  const why = unplaced.get(name)?.reason;
+  const { reason: why, namesAbsence = false } = unplaced.get(name) ?? {};
   if (why !== undefined) {
-    const reason = gone === '' || why.includes(gone) ? why : `${gone}; ${why}`;
+    const reason = gone === '' || namesAbsence ? why : `${gone}; ${why}`;
     // It may only wait until it has ended on its old machine, or others have on its new one.
     const waits = taker !== undefined || places.some(({ verdict }) => verdict === 'leaves');
     return { code: waits ? 'placing' : 'refused', reason };
@@ -167,7 +167,7 @@ function otherPlaces(
 ): MachineVerdict[] {
   const known = new Set(places.map(({ machine }) => machine));
   const knownReasons = new Map(
-    (unplaced.get(unit.name)?.machines ?? []).map(({ machine, reason }) => [machine, reason]),
+    (unplaced.get(unit.name)?.machines ?? []).map((each) => [each.machine, each]),
   );
   const others: MachineVerdict[] = [...model.unreadableMachines]
     .filter((machine) => !known.has(machine))
@@ -181,11 +181,11 @@ function otherPlaces(
       others.push({ machine: host.id, verdict: 'away', reason: 'musterd was stopped there' });
       continue;
     }
-    const reason = knownReasons.get(host.id) ?? rejectionReason({ model }, unit, host);
+    const refusal = knownReasons.get(host.id) ?? rejectionReason({ model }, unit, host);
     others.push(
-      reason === null
+      refusal === null
         ? { machine: host.id, verdict: 'able', reason: ableReason(host) }
-        : { machine: host.id, verdict: 'refuses', reason },
+        : { machine: host.id, verdict: 'refuses', ...refusal },
     );
   }
   return others;

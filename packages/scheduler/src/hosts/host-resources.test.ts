@@ -65,6 +65,7 @@ describe('a unit that needs more than any machine has', () => {
       {
         machine: 'm1',
         reason: 'TasksMax=300 wants 300 tasks, the machine has 200 of 500 left',
+        scarce: 'TasksMax=300',
       },
     ]);
   });

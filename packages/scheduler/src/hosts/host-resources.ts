@@ -13,6 +13,7 @@ import type {
   Capacity,
   Need,
   PortClaim,
+  Refusal,
   Requirements,
   ResourceKind,
   Resources,
@@ -152,7 +153,7 @@ export function resourceShortage(
   hostResources: HostResources,
   { name, requirements: { resources } }: ResourceUser,
   without: ReadonlySet<string> = noUnits,
-): string | null {
+): Refusal | null {
   if (resources === null) return null;
   for (const need of resources.needs) {
     const wanted = amountOn(hostResources.total, need);
@@ -209,24 +210,25 @@ function isPortTaken(
 function describeShortage(
   { allocatable }: HostResources,
   { need, wanted, free }: { need: Need; wanted: number; free: number },
-): string {
+): Refusal {
   const { kind, option } = need;
   const show = (amount: number, round: 'up' | 'down'): string => {
     if (kind === 'cpu') return String(amount / 1000);
     return kind === 'tasks' ? String(amount) : formatBytes(amount, round);
   };
   const all = show(allocatable[kind], 'down');
-  const has =
-    wanted > allocatable[kind] ? all : `${show(Math.max(0, free), 'down')} of ${all} left`;
   const what = { memory: 'of memory', cpu: 'CPUs', disk: 'of disk', tasks: 'tasks' }[kind];
-  return `${option} wants ${show(wanted, 'up')} ${what}, the machine has ${has}`;
+  const wants = `${option} wants ${show(wanted, 'up')} ${what}, the machine has`;
+  if (wanted > allocatable[kind]) return { reason: `${wants} ${all}` };
+  return { reason: `${wants} ${show(Math.max(0, free), 'down')} of ${all} left`, scarce: option };
 }
 
-function missingCpu(hostResources: HostResources, resources: Resources): string | null {
+function missingCpu(hostResources: HostResources, resources: Resources): Refusal | null {
   const missing = firstMissingCpu(hostResources, resources);
   if (missing === undefined) return null;
   const option = resources.allowedCpus?.option ?? '';
-  return `${option} wants CPU ${missing}, the machine has ${hostResources.cpus?.list ?? ''}`;
+  const list = hostResources.cpus?.list ?? '';
+  return { reason: `${option} wants CPU ${missing}, the machine has ${list}` };
 }
 
 function firstMissingCpu({ cpus }: HostResources, { allowedCpus }: Resources): number | undefined {

@@ -1,4 +1,4 @@
-import type { Log } from '@muster/core';
+import type { Log, Refusal } from '@muster/core';
 import type { Unplaced } from '../placement/plan.ts';
 import { PlanReport } from './plan-report.ts';
 
@@ -11,36 +11,40 @@ function reported() {
   const silent = (): void => {};
   const log: Log = { debug: silent, info: silent, warn: write, error: silent };
   const report = new PlanReport(log);
-  const logReasons = (...reasons: string[]): void => {
-    const machines = reasons.map((reason, i) => ({ machine: `m${i}`, reason }));
+  const logReasons = (...refusals: Refusal[]): void => {
+    const machines = refusals.map((refusal, i) => ({ machine: `m${i}`, ...refusal }));
     const unplaced = [{ unit: 'a.service', reason: 'no machine can take it', machines }];
     report.log({ unplaced, cycles: [], exhausted: [] });
   };
   return { lines, report, logReasons };
 }
 
-const lacks = (left: string, wanted = '4G'): string =>
-  `MemoryMax=${wanted} wants ${wanted} of memory, the machine has ${left} of 8G left`;
+const lacks = (left: string, wanted = '4G'): Refusal => ({
+  reason: `MemoryMax=${wanted} wants ${wanted} of memory, the machine has ${left} of 8G left`,
+  scarce: `MemoryMax=${wanted}`,
+});
 
 test('does not log again if only amounts or machines have changed', () => {
   const { lines, logReasons } = reported();
   logReasons(lacks('1.5G'), lacks('512M'));
   logReasons(lacks('0'), lacks('512M'));
   logReasons(lacks('0'));
-  expect(lines).toEqual([{ unit: 'a.service', reasons: [lacks('1.5G'), lacks('512M')] }]);
+  expect(lines).toEqual([
+    { unit: 'a.service', reasons: [lacks('1.5G').reason, lacks('512M').reason] },
+  ]);
 });
 
 test('logs again if the kind of reason has changed, or the unit waits again', () => {
   const { lines, report, logReasons } = reported();
   logReasons(lacks('1.5G'));
-  logReasons('it failed there and has still to end');
+  logReasons({ reason: 'it failed there and has still to end' });
   logReasons(lacks('1.5G', '2G'));
   report.log({ unplaced: [], cycles: [], exhausted: [] });
   logReasons(lacks('1.5G'));
   expect(lines.map(({ reasons }) => reasons[0])).toEqual([
-    lacks('1.5G'),
+    lacks('1.5G').reason,
     'it failed there and has still to end',
-    lacks('1.5G', '2G'),
-    lacks('1.5G'),
+    lacks('1.5G', '2G').reason,
+    lacks('1.5G').reason,
   ]);
 });

@@ -55,9 +55,6 @@ function isSame(a: Unplaced, b: Unplaced): boolean {
  * every unit that comes or goes.
  */
 function summaryOf({ reason, machines }: Unplaced): string {
-  const kinds = new Set(machines.map((each) => each.reason.replace(remainingAmount, '')));
+  const kinds = new Set(machines.map((each) => each.scarce ?? each.reason));
   return JSON.stringify([reason, ...[...kinds].sort()]);
 }
-
-/** The end of the sentence about a missing resource: see `describeShortage` in host-resources.ts. */
-const remainingAmount = /\S+ of \S+ left$/;

@@ -1,3 +1,4 @@
+import type { Refusal } from '@muster/core';
 import { metadataValue } from '@muster/core';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -8,7 +9,7 @@ import { NameList } from '../collections/name-list.ts';
 import { resourceShortage } from '../hosts/host-resources.ts';
 import { CapacityIndex } from '../constraints/capacity-index.ts';
 
-type Mismatches = readonly { readonly machine: string; readonly reason: string }[];
+type Mismatches = readonly (Refusal & { readonly machine: string })[];
 
 /** The caches are cleared at this size. An entry may cost a byte for each machine. */
 const maxKinds = 1024;
@@ -163,9 +164,9 @@ export class HostIndex implements HostChanges {
       return null;
     return fullHosts.reasons(max, () =>
       this.#schedulable.slice(0, max).map((host) => {
-        const reason =
-          machineMismatch(unit, host) ?? resourceShortage(host.hostResources, unit) ?? '';
-        return { machine: host.id, reason };
+        const reason = machineMismatch(unit, host);
+        const shortage = reason === null ? resourceShortage(host.hostResources, unit) : null;
+        return { machine: host.id, reason: reason ?? '', ...shortage };
       }),
     );
   }

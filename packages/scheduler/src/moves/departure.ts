@@ -268,11 +268,11 @@ function noTargetReason(
     .filter((host) => host !== from && isTarget(host.id))
     .slice(0, maxReasons);
   const refusals = others.flatMap((host) => {
-    const reason =
+    const refusal =
       group.length === 1
         ? rejectionReason({ model }, group[0], host)
         : groupRejectionReason({ model }, group, host);
-    return reason === null ? [] : [{ reason }];
+    return refusal ?? [];
   });
   const why = summarizeRefusals(refusals);
   return why === '' ? 'there is no other machine' : `no machine can take it (${why})`;

@@ -147,7 +147,7 @@ function violations(cluster: PlannedCluster, { units: moved, to }: PlannedMove):
     const unit = model.specs.get(name);
     if (unit === undefined) return [`${name} cannot be read`];
     const missing = model.affinity.of(name).find((peer) => !host.placed.has(peer));
-    const why = machineMismatch(unit, host) ?? conflictOn(unit, host) ?? missing ?? null;
+    const why = machineMismatch(unit, host) ?? conflictOn(unit, host)?.reason ?? missing ?? null;
     if (why !== null) wrong.push(`${name} to ${to}: ${why}`);
   }
   return wrong;

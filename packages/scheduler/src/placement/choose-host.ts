@@ -1,7 +1,8 @@
-import type { Assignment } from '@muster/core';
+import type { Assignment, Refusal } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { terminatingMatches } from '../constraints/conflicts.ts';
+import { refusalFor } from '../constraints/constraint.ts';
 import { rejectionReason } from '../constraints/filter.ts';
 import { hostsFor, hostsWith } from '../selection/feasible-hosts.ts';
 import { groupRejectionReason, fittingUnits, canTakeAll } from '../selection/group-filter.ts';
@@ -56,11 +57,11 @@ export function chooseHost(
   const justFailedOn = endingOn.filter((machine) => failedOn.includes(machine));
   const move = plan.activeMoves.get(unit.name);
   const isLeft = (host: Host): boolean => host.id === move?.from && endingOn.includes(host.id);
-  const blockReason = (host: Host): string | null =>
-    endingElsewhereReason(plan, endingOn, host) ??
-    (isLeft(host) ? 'it ends there to go elsewhere' : null) ??
-    (justFailedOn.includes(host.id) ? 'it failed there and has still to end' : null);
-  const refuse = (host: Host): string | null =>
+  const blockReason: Refuse = (host) =>
+    refusalFor(endingElsewhereReason(plan, endingOn, host)) ??
+    (isLeft(host) ? { reason: 'it ends there to go elsewhere' } : null) ??
+    (justFailedOn.includes(host.id) ? { reason: 'it failed there and has still to end' } : null);
+  const refuse: Refuse = (host) =>
     blockReason(host) ??
     (together.length === 1
       ? rejectionReason(plan, unit, host)
@@ -147,7 +148,7 @@ function commonRefusals(plan: PlanState, unit: UnitSpec): Unplaced['machines'] |
   return model.index.resourceShortages(unit, max);
 }
 
-type Refuse = (host: Host) => string | null;
+type Refuse = (host: Host) => Refusal | null;
 
 /** Computes `Score.existingCopy`. */
 function existingCopyScorer(
@@ -170,8 +171,8 @@ export function refusalsOf(plan: PlanState, name: string, refuse: Refuse): Unpla
   const refusals: Unplaced['machines'][number][] = [];
   for (const host of plan.model.schedulable) {
     if (refusals.length === max) break;
-    const reason = refuse(host);
-    if (reason !== null) refusals.push({ machine: host.id, reason });
+    const refusal = refuse(host);
+    if (refusal !== null) refusals.push({ machine: host.id, ...refusal });
   }
   return refusals;
 }
@@ -229,11 +230,11 @@ function chooseWithPreemption(
   { refuse, scorer }: { refuse: Refuse; scorer: Scorer },
 ): Choice {
   const hosts = plan.model.schedulable.filter((host) => refuse(host) === null);
-  const preemptionRefusals = new Map<Host, string>();
+  const preemptionRefusals = new Map<Host, Refusal>();
   for (const { host } of hosts.map(scorer.of).sort(compareScores)) {
     const availability = checkPreemption(plan, unit, host);
     if (availability.type !== 'refused') return { best: { host, availability }, refusals: [] };
-    preemptionRefusals.set(host, availability.reason);
+    preemptionRefusals.set(host, availability.refusal);
   }
   const refusals = refusalsOf(
     plan,

@@ -59,7 +59,7 @@ export function preemptInPlace(plan: PlanState, { name }: Unit): void {
     const check = checkPlacedUnits(plan, unit, host);
     if (check.type === 'occupied')
       preempt(plan, { to: unit, host, moves: check.moves, absent: null });
-    if (check.type === 'refused') evict(plan, { unit, host, reason: check.reason });
+    if (check.type === 'refused') evict(plan, { unit, host, reason: check.refusal.reason });
   }
 }
 

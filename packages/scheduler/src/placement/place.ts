@@ -152,12 +152,12 @@ function mayReplaceHolder(plan: PlanState, unit: UnitSpec, holder: Assignment): 
   if (!plan.options.absentSince.has(machine)) return false;
   if (isBound(unit, holder) && !isCertainlyGone(plan, machine)) {
     const reason = `its machine ${machine} is absent and has to be for longer before OnPartition=stop allows another`;
-    plan.unplaced.push({ unit: unit.name, reason, machines: [] });
+    plan.unplaced.push({ unit: unit.name, reason, namesAbsence: true, machines: [] });
     return false;
   }
   if (unit.requirements.machineId === null || isForgotten(plan, machine)) return true;
   const reason = `its machine ${machine} is absent and MachineID allows no other`;
-  plan.unplaced.push({ unit: unit.name, reason, machines: [] });
+  plan.unplaced.push({ unit: unit.name, reason, namesAbsence: true, machines: [] });
   return false;
 }
 

@@ -1,4 +1,10 @@
-import type { PlacementChange, PlacementFailures, RequestedMove, StartedMove } from '@muster/core';
+import type {
+  PlacementChange,
+  PlacementFailures,
+  Refusal,
+  RequestedMove,
+  StartedMove,
+} from '@muster/core';
 import type { Arrivals } from './up-timer.ts';
 
 /**
@@ -12,7 +18,9 @@ export type Absences = ReadonlyMap<string, number>;
 export interface Unplaced {
   readonly unit: string;
   readonly reason: string;
-  readonly machines: readonly { readonly machine: string; readonly reason: string }[];
+  /** `reason` already says that the unit's machine is absent. */
+  readonly namesAbsence?: true;
+  readonly machines: readonly (Refusal & { readonly machine: string })[];
 }
 
 export interface PlanOptions {

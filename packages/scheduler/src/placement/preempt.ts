@@ -1,4 +1,6 @@
+import type { Refusal } from '@muster/core';
 import { terminatingMatches } from '../constraints/conflicts.ts';
+import { blockedBy } from '../constraints/constraint.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import { missingResources } from '../constraints/resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -28,18 +30,18 @@ export type HostAvailability =
 
 /** `refused`: a unit would have to leave but cannot, or the machine lacks resources. */
 export type PreemptionCheck =
-  HostAvailability | { readonly type: 'refused'; readonly reason: string };
+  HostAvailability | { readonly type: 'refused'; readonly refusal: Refusal };
 
 /** Checks a machine that meets all other constraints. Changes nothing. */
 export function checkPreemption(plan: PlanState, unit: UnitSpec, host: Host): PreemptionCheck {
   const ending = endingOn(plan, unit, host);
-  if (typeof ending === 'string') return { type: 'refused', reason: ending };
+  if ('reason' in ending) return { type: 'refused', refusal: ending };
   const check = checkPlacedUnits(plan, unit, host);
   if (check.type === 'refused') return check;
   const evicted = check.type === 'occupied' ? check.moves.map((move) => move.unit.name) : [];
   const arriving = check.type === 'pending' ? check.units : [];
   const missing = missingResources(unit, host, new Set([...ending, ...evicted, ...arriving]));
-  if (missing !== null) return { type: 'refused', reason: missing };
+  if (missing !== null) return { type: 'refused', refusal: missing };
   return check.type === 'free' && ending.length > 0 ? { type: 'pending', units: ending } : check;
 }
 
@@ -58,8 +60,8 @@ export function checkPlacedUnits(plan: PlanState, unit: UnitSpec, host: Host): P
   const moves = immovableReason(plan, unit, leaving) ?? tryMoves(plan, { unit, host, leaving });
   if (typeof moves === 'string') {
     const pattern = replacements.patternFor(unit, first.name) ?? '';
-    const reason = `${first.name} is there, matches Replaces=${pattern}, and ${moves}`;
-    return { type: 'refused', reason };
+    const refusal = blockedBy(first.name, `is there, matches Replaces=${pattern}, and ${moves}`);
+    return { type: 'refused', refusal };
   }
   // Without a state of a unit, the leader could not see when it has ended.
   const arriving = leaving.filter(({ name }) => snapshot.states.get(name)?.has(host.id) !== true);
@@ -68,10 +70,10 @@ export function checkPlacedUnits(plan: PlanState, unit: UnitSpec, host: Host): P
 }
 
 /**
- * Replaced units that do not belong there but may still run. A string: why one of them may run for
+ * Replaced units that do not belong there but may still run. A refusal: why one of them may run for
  * long.
  */
-function endingOn(plan: PlanState, unit: UnitSpec, host: Host): string[] | string {
+function endingOn(plan: PlanState, unit: UnitSpec, host: Host): string[] | Refusal {
   const { replacements, snapshot, unreadableUnits } = plan.model;
   const ending = new Set<string>();
   for (const glob of unit.replaces) {
@@ -79,10 +81,11 @@ function endingOn(plan: PlanState, unit: UnitSpec, host: Host): string[] | strin
     for (const name of terminatingMatches(host, glob).sort()) {
       if (replacements.patternFor(unit, name) === null) continue;
       if (unreadableUnits.has(name)) {
-        return `${name} is there, matches Replaces=${glob.pattern}, and cannot be read`;
+        return blockedBy(name, `is there, matches Replaces=${glob.pattern}, and cannot be read`);
       }
       if (snapshot.assignments.get(name)?.get(host.id)?.role === 'released') {
-        return `${name} runs there until it runs elsewhere, and matches Replaces=${glob.pattern}`;
+        const what = `runs there until it runs elsewhere, and matches Replaces=${glob.pattern}`;
+        return blockedBy(name, what);
       }
       ending.add(name);
     }

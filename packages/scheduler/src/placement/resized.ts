@@ -111,7 +111,7 @@ export function shortageAfterGrowth(
     name: unit.name,
     requirements: { resources: { ...resources, needs, allowedCpus } },
   };
-  return resourceShortage(host.hostResources, needed, without);
+  return resourceShortage(host.hostResources, needed, without)?.reason ?? null;
 }
 
 function isChangedOn(plan: PlanState, name: string, host: Host): boolean {

@@ -151,7 +151,11 @@ test('a unit waits until a conflicting unit has ended, even a destroyed one', ()
       unit: 'c.service',
       reason: 'no machine can take it',
       machines: [
-        { machine: 'm1', reason: 'a.service runs there still and matches Conflicts=a.service' },
+        {
+          machine: 'm1',
+          reason: 'a.service runs there still and matches Conflicts=a.service',
+          blockedBy: 'a.service',
+        },
       ],
     },
   ]);

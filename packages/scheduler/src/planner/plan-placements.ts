@@ -1,4 +1,4 @@
-import type { Assignment, Unit } from '@muster/core';
+import type { Assignment, Refusal, Unit } from '@muster/core';
 import { recordChange } from '../placement/changes.ts';
 import { assignmentsOf, isForgotten } from '../placement/plan-state.ts';
 import type { PlanState, DesiredPlacements } from '../placement/plan-state.ts';
@@ -177,7 +177,7 @@ function decideGlobal(plan: PlanState, unit: UnitSpec): void {
       wanted.set(assignment.machine, { ...assignment, role: 'holder' });
     }
   }
-  const refuse = (host: Host): string | null => rejectionReason(plan, unit, host);
+  const refuse = (host: Host): Refusal | null => rejectionReason(plan, unit, host);
   for (const host of model.schedulable) {
     if (wanted.has(host.id)) continue;
     // A quick check: as long as another machine takes the unit, the reason is not needed.

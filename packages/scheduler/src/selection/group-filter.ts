@@ -1,5 +1,7 @@
+import type { Refusal } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import { firstByName, terminatingMatches } from '../constraints/conflicts.ts';
+import { blockedBy } from '../constraints/constraint.ts';
 import { machineMismatch } from '../constraints/machine.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import { isFull, missingResources } from '../constraints/resources.ts';
@@ -12,9 +14,9 @@ export function groupRejectionReason(
   context: { readonly model: Model },
   group: readonly UnitSpec[],
   host: Host,
-): string | null {
+): Refusal | null {
   const placed = placeGroup(context, group, host);
-  if (typeof placed === 'string') return placed;
+  if ('reason' in placed) return placed;
   for (const name of placed) removeUnit(host, name);
   return null;
 }
@@ -38,7 +40,7 @@ export function fittingUnits(
       continue;
     }
     const names = placeGroup(context, group, host);
-    if (typeof names !== 'string') {
+    if (!('reason' in names)) {
       fitting.push(...group);
       placed.push(...names);
     } else if (fitting.length === 0) break;
@@ -61,7 +63,7 @@ export function canTakeAll(
   const placed: string[] = [];
   const fits = groups.every((group) => {
     const names = placeGroup(context, group, host);
-    if (typeof names === 'string') return false;
+    if ('reason' in names) return false;
     placed.push(...names);
     return true;
   });
@@ -71,22 +73,22 @@ export function canTakeAll(
 
 /**
  * Places a group on the host.
- * @returns the names of the units that were placed. A string is the reason why the machine cannot
- *   take the group; then none was placed.
+ * @returns the names of the units that were placed. After a refusal none was placed.
  */
 function placeGroup(
   context: { readonly model: Model },
   group: readonly UnitSpec[],
   host: Host,
-): readonly string[] | string {
+): readonly string[] | Refusal {
   const together = new Set(group.map(({ name }) => name));
   const placed: string[] = [];
   for (const unit of group) {
-    const reason =
+    const refusal =
       rejectionReason(context, unit, host, together) ?? preemptionObstacle(context, unit, host);
-    if (reason !== null) {
+    if (refusal !== null) {
       for (const name of placed) removeUnit(host, name);
-      return unit === group[0] ? reason : `${unit.name} has to come along: ${reason}`;
+      if (unit === group[0]) return refusal;
+      return { ...refusal, reason: `${unit.name} has to come along: ${refusal.reason}` };
     }
     // A unit that was global until now may already be here.
     if (host.placed.has(unit.name)) continue;
@@ -101,12 +103,12 @@ function preemptionObstacle(
   context: { readonly model: Model },
   unit: UnitSpec,
   host: Host,
-): string | null {
+): Refusal | null {
   if (unit.replaces.length === 0) return null;
   const replaced = firstByName(
     [...host.placed.keys(), ...unit.replaces.flatMap((glob) => terminatingMatches(host, glob))],
     (name) => context.model.replacements.patternFor(unit, name) !== null,
   );
-  if (replaced !== undefined) return `${replaced} is there and would have to leave`;
+  if (replaced !== undefined) return blockedBy(replaced, 'is there and would have to leave');
   return missingResources(unit, host);
 }
