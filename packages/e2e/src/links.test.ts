@@ -46,16 +46,18 @@ test('every page that code, scripts or unit files name exists', () => {
   expect(named.filter(({ page }) => !manual.includes(page))).toEqual([]);
 });
 
-test.each(['docs/internals/architecture.md', 'docs/internals/benchmarks.md', 'CONTRIBUTING.md'])(
-  'every path in %s exists',
-  (page) => {
-    const paths = pathsIn(page);
-    expect(paths).not.toEqual([]);
-    const isThere = (name: string): boolean =>
-      ['', 'packages'].some((folder) => existsSync(path.join(repository, folder, name)));
-    expect(paths.filter((name) => !isThere(name))).toEqual([]);
-  },
-);
+test.each([
+  'docs/internals/architecture.md',
+  'docs/internals/records.md',
+  'docs/internals/benchmarks.md',
+  'CONTRIBUTING.md',
+])('every path in %s exists', (page) => {
+  const paths = pathsIn(page);
+  expect(paths).not.toEqual([]);
+  const isThere = (name: string): boolean =>
+    ['', 'packages'].some((folder) => existsSync(path.join(repository, folder, name)));
+  expect(paths.filter((name) => !isThere(name))).toEqual([]);
+});
 
 /**
  * Returns the paths in a page's inline code, below the repository or below `packages`. A name in

@@ -17,7 +17,7 @@ const asText = ({ value }: StoredKey): Parsed<string> => ({ type: 'parsed', reco
 
 /**
  * All kinds of records below the prefix. Keys, snapshots and the history follow from this table, and
- * the type checker compares it with the interfaces in core. docs/internals/architecture.md says who
+ * the type checker compares it with the interfaces in core. docs/internals/records.md says who
  * writes each kind.
  */
 export const kinds = {

@@ -1,6 +1,6 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { explainedFailure, factsOf, parseUnitName } from '@muster/core';
+import { explainedFailure, factsOf, isActive, parseUnitName } from '@muster/core';
 import type { FailuresBody, UnitBody, UnitStateBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { causeLines } from '../../output/cause-lines.ts';
@@ -256,5 +256,5 @@ async function statusOrNull(
 export function unitStatusOf(text: string): number {
   const active = /^ *Active: (\S+)/m.exec(text)?.[1];
   if (active === undefined || /^ *Loaded: not-found/m.test(text)) return noSuchUnit;
-  return ['active', 'reloading', 'refreshing'].includes(active) ? 0 : notActive;
+  return isActive({ activeState: active, subState: '' }) ? 0 : notActive;
 }
