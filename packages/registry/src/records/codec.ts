@@ -97,7 +97,8 @@ function readMachineCounts(f: Fields): MachineCounts {
 }
 
 export function readOrigin(f: Fields): Origin {
-  return { by: f.text('by'), ...f.optionalTexts('commit'), ...timeOf(f) };
+  const commit = f.optionalText('commit');
+  return { by: f.text('by'), ...(commit === undefined ? undefined : { commit }), ...timeOf(f) };
 }
 
 /** Nearly every unit and assignment has a time, and a literal is faster than `optionalCounts`. */
