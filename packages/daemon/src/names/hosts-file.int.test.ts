@@ -63,9 +63,13 @@ test('for a power cut, the content is on disk before it gets the name, and the n
 /** Kills a writer at seeded moments, and checks the file. @returns the counts of musterd's lines */
 async function killWriters(kills: number, setup: string): Promise<Set<number>> {
   const counts = new Set<number>();
-  for (const ms of fc.sample(fc.noBias(fc.nat(30)), { seed: 1, numRuns: kills })) {
+  const delays = fc.sample(fc.noBias(fc.nat(30)), { seed: 1, numRuns: kills });
+  for (const [i, ms] of delays.entries()) {
     const child = spawn('unshare', [...unshare, `${setup}; exec ${write} hosts 900 300`], { cwd });
-    await once(child.stdout, 'data');
+    // The delay begins with the first, second or third write, so that a slow machine gets to each.
+    let begun = 0;
+    child.stdout.on('data', (lines: Buffer) => (begun += lines.length));
+    while (begun <= i % 3) await once(child.stdout, 'data');
     await setTimeout(ms);
     child.kill('SIGKILL');
     expect(await once(child, 'close')).toEqual([null, 'SIGKILL']);
@@ -82,7 +86,7 @@ async function killWriters(kills: number, setup: string): Promise<Set<number>> {
 test("after each of 200 kills the operator's lines are the same bytes, and the names complete", async () => {
   expect(await killWriters(200, 'true')).toEqual(new Set([300, 900]));
   expect(sh(`${write} hosts 0; cat hosts; ls -A`)).toBe(`${operator}hosts\n`);
-}, 120_000);
+}, 240_000);
 
 test('kills damage no line of a bind mount', async () => {
   expect(await killWriters(30, 'mount --bind hosts hosts')).not.toContain(0);

@@ -3,13 +3,14 @@ import { writeNames } from '../names/write-names.ts';
 
 /**
  * A program for tests: `PATH COUNT` writes that many lines to a hosts file and prints the problem, if
- * any. With several counts it prints an empty line, and then writes them in turns until it is killed.
+ * any. With several counts it writes them in turns until it is killed, and prints an empty line before
+ * each write.
  */
 async function main(path: string, counts: readonly number[]): Promise<void> {
   const file = new HostsFile(path);
-  if (counts.length > 1) console.log();
   do {
     for (const length of counts) {
+      if (counts.length > 1) console.log();
       const lines = Array.from({ length }, (_, i) => `fd00::${i} of-${length}.muster`);
       const problem = await writeNames({ file, run: null }, lines);
       if (problem !== null) console.log(problem);
