@@ -14,24 +14,24 @@ import { connect } from 'node:net';
 import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { bundleMusterd, freePort, TestDaemon } from './testing/test-daemon.ts';
+import { freePort, TestDaemon } from './testing/test-daemon.ts';
 
 jest.setTimeout(60_000);
 
 const activator = 'systemd-socket-activate';
 /** With this configuration musterd needs neither etcd nor systemd. */
-const alone = 'agent: { enabled: false }\nscheduler: { enabled: false }';
+const alone = `agent: { enabled: false }
+scheduler: { enabled: false }
+etcd: { endpoints: ["unix:/nonexistent/etcd.sock"] }`;
 
 function suite(): void {
   let top: string;
-  let script: string;
   let directory: string;
   let daemon: TestDaemon;
   const sockets: Socket[] = [];
 
   beforeAll(() => {
     top = mkdtempSync(join(tmpdir(), 'muster-activation-'));
-    script = bundleMusterd(top);
   });
   afterAll(() => rmSync(top, { recursive: true }));
   beforeEach(() => {
@@ -54,9 +54,9 @@ function suite(): void {
       activator,
       ...sockets.map((address) => `--listen=${address}`),
       `--fdname=${sockets.map((address, i) => (address.endsWith('board.sock') ? 'read' : `socket-${i}`)).join(':')}`,
-      ...['NODE_PATH', 'PATH'].map((name) => `--setenv=${name}`),
+      '--setenv=PATH',
     ];
-    daemon = new TestDaemon({ script, directory, env: { PATH: path }, command });
+    daemon = new TestDaemon({ directory, env: { PATH: path }, command });
     daemon.configure(`${alone}\n${config}`);
     daemon.launch();
   }
@@ -196,7 +196,7 @@ function suite(): void {
     'musterd exits with one sentence if the descriptor is %s',
     async (_, redirect, count, sentence) => {
       const shell = `LISTEN_PID=$$ LISTEN_FDS=${count} exec "$@" ${redirect}`;
-      daemon = new TestDaemon({ script, directory, env: {}, command: ['sh', '-c', shell, 'sh'] });
+      daemon = new TestDaemon({ directory, env: {}, command: ['sh', '-c', shell, 'sh'] });
       daemon.configure(alone);
       daemon.launch();
       expect(await daemon.exit()).toBe(1);
@@ -208,8 +208,8 @@ function suite(): void {
   test('musterd exits with one sentence if it gets a datagram socket', async () => {
     const port = await freePort();
     const listen = `--listen=127.0.0.1:${port}`;
-    const command = [activator, '--datagram', listen, '--setenv=NODE_PATH'];
-    daemon = new TestDaemon({ script, directory, env: { PATH: process.env['PATH'] }, command });
+    const command = [activator, '--datagram', listen];
+    daemon = new TestDaemon({ directory, env: { PATH: process.env['PATH'] }, command });
     daemon.configure(alone);
     daemon.launch();
     const sender = createSocket('udp4');

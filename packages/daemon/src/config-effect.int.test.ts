@@ -9,7 +9,7 @@ import type { UserManager } from '@muster/systemd/testing';
 import { EtcdStore } from '../../registry/src/etcd/etcd-store.ts';
 import { startEtcd } from '../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../registry/src/testing/etcd.ts';
-import { bundleMusterd, TestDaemon } from './testing/test-daemon.ts';
+import { TestDaemon } from './testing/test-daemon.ts';
 
 jest.setTimeout(60_000);
 
@@ -37,13 +37,11 @@ function suite(): void {
   let manager: UserManager;
   let etcd: TestEtcd;
   let store: EtcdStore;
-  let script: string;
   let daemon: TestDaemon;
 
   beforeAll(async () => {
     [manager, etcd] = await Promise.all([startUserManager(), startEtcd()]);
     store = new EtcdStore({ endpoints: [etcd.endpoint] });
-    script = bundleMusterd(manager.scratch);
   });
   afterEach(() => daemon.stop());
   afterAll(async () => {
@@ -72,7 +70,7 @@ function suite(): void {
   ])('the settings in the %s take effect', async (where, prefix) => {
     const directory = mkdtempSync(join(manager.scratch, 'd-'));
     const env = where === 'file' ? {} : inEnvironment(etcd.endpoint);
-    daemon = new TestDaemon({ script, directory, env: { ...manager.env, ...env } });
+    daemon = new TestDaemon({ directory, env: { ...manager.env, ...env } });
     daemon.configure(where === 'file' ? inFile(etcd.endpoint) : '');
     await daemon.start();
     await daemon.says(({ msg }) => msg === 'registered this machine');

@@ -5,7 +5,7 @@ import { startUserManager, noUserManagerReason } from '@muster/systemd/testing';
 import type { UserManager } from '@muster/systemd/testing';
 import { startEtcd } from '../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../registry/src/testing/etcd.ts';
-import { bundleMusterd, TestDaemon } from './testing/test-daemon.ts';
+import { TestDaemon } from './testing/test-daemon.ts';
 
 jest.setTimeout(60_000);
 
@@ -17,8 +17,7 @@ function suite(): void {
   beforeAll(async () => {
     [manager, etcd] = await Promise.all([startUserManager(), startEtcd()]);
     const directory = mkdtempSync(join(manager.scratch, 'd-'));
-    const script = bundleMusterd(manager.scratch);
-    daemon = new TestDaemon({ script, directory, env: manager.env });
+    daemon = new TestDaemon({ directory, env: manager.env });
     daemon.configure(`etcd: { endpoints: ["${etcd.endpoint}"] }\nagent: { manager: user }`);
   });
   afterAll(async () => {

@@ -9,7 +9,7 @@ import type { UserManager } from '@muster/systemd/testing';
 import { startEtcd } from '../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../registry/src/testing/etcd.ts';
 import { until } from '../../registry/src/testing/fixture.ts';
-import { bundleMusterd, TestDaemon } from './testing/test-daemon.ts';
+import { TestDaemon } from './testing/test-daemon.ts';
 
 jest.setTimeout(120_000);
 
@@ -25,9 +25,8 @@ function suite(): void {
   beforeAll(async () => {
     [manager, etcd] = await Promise.all([startUserManager(), startEtcd({ listen: 'tcp' })]);
     const directory = mkdtempSync(join(manager.scratch, 'd-'));
-    const script = bundleMusterd(manager.scratch);
     launch = async (...args) => {
-      daemon = new TestDaemon({ script, directory, env: manager.env, args });
+      daemon = new TestDaemon({ directory, env: manager.env, args });
       daemon.configure(`etcd: { endpoints: ["${etcd.endpoint}"] }\nagent: { manager: user }`);
       await daemon.start();
       client = createApiClient({ endpoint: `unix:${daemon.socket}` });

@@ -3,15 +3,11 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { makeTls } from '../../../api/src/testing/make-tls.ts';
-import { bundleMusterd } from '../testing/test-daemon.ts';
-
-const repository = join(__dirname, '../../../..');
+import { musterd } from '../testing/test-daemon.ts';
 
 let directory: string;
-let script: string;
 beforeAll(() => {
   directory = mkdtempSync(join(tmpdir(), 'muster-check-'));
-  script = bundleMusterd(directory);
   mkdirSync(join(directory, 'pki'));
   makeTls(join(directory, 'pki'), 'ours');
   makeTls(join(directory, 'pki'), 'theirs');
@@ -27,8 +23,8 @@ function check(cert: string, address = '127.0.0.1') {
     config,
     `machine: { address: ${address} }\napi: { listen: ${listen}, tls: ${tls} }\n`,
   );
-  const env = { PATH: process.env['PATH'], NODE_PATH: join(repository, 'node_modules') };
-  const args = [script, '--check', '--config', config];
+  const env = { PATH: process.env['PATH'] };
+  const args = [musterd, '--check', '--config', config];
   const { status, stdout, stderr } = spawnSync(process.execPath, args, { env, encoding: 'utf8' });
   return { status, stdout, stderr };
 }

@@ -6,7 +6,7 @@ import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
 import type { UserManager } from '@muster/systemd/testing';
 import { startEtcd } from '../../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../../registry/src/testing/etcd.ts';
-import { bundleMusterd, TestDaemon } from '../testing/test-daemon.ts';
+import { TestDaemon } from '../testing/test-daemon.ts';
 
 jest.setTimeout(60_000);
 
@@ -36,7 +36,7 @@ function suite(): void {
     [manager, etcd] = await Promise.all([startUserManager(), startEtcd()]);
     directory = mkdtempSync(join(manager.scratch, 'd-'));
     const env = { ...manager.env, MUSTER_MACHINE_HOSTS: '' };
-    const options = { script: bundleMusterd(manager.scratch), directory, env };
+    const options = { directory, env };
     daemon = new TestDaemon({ ...options, args: ['--user'] });
     remover = new TestDaemon({ ...options, args: ['--user', '--remove-names'] });
     writeFileSync(join(directory, 'locked'), local, { mode: 0o444 });

@@ -11,7 +11,7 @@ import { startEtcd } from '../../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../../registry/src/testing/etcd.ts';
 import { createClock } from '../runtime/clock.ts';
 import { createLog } from '../telemetry/log.ts';
-import { bundleMusterd, TestDaemon } from '../testing/test-daemon.ts';
+import { TestDaemon } from '../testing/test-daemon.ts';
 
 jest.setTimeout(60_000);
 
@@ -21,7 +21,6 @@ const ttlSeconds = 4;
 function suite(): void {
   let manager: UserManager;
   let etcd: TestEtcd;
-  let script: string;
   let directory: string;
   let prefix: string;
   let daemon: TestDaemon;
@@ -31,7 +30,6 @@ function suite(): void {
 
   beforeAll(async () => {
     [manager, etcd] = await Promise.all([startUserManager(), startEtcd()]);
-    script = bundleMusterd(manager.scratch);
   });
   afterAll(async () => {
     await etcd.stop();
@@ -41,7 +39,7 @@ function suite(): void {
   beforeEach(() => {
     directory = mkdtempSync(join(manager.scratch, 'm-'));
     prefix = `/${directory.split('/').at(-1)}`;
-    daemon = new TestDaemon({ script, directory, env: manager.env, args: ['--user'] });
+    daemon = new TestDaemon({ directory, env: manager.env, args: ['--user'] });
     watcher = registryOf('f'.repeat(32));
   });
   afterEach(async () => {

@@ -13,7 +13,7 @@ import { makeTls } from '../../../api/src/testing/make-tls.ts';
 import { EtcdStore } from '../../../registry/src/etcd/etcd-store.ts';
 import { startEtcd } from '../../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../../registry/src/testing/etcd.ts';
-import { bundleMusterd, freePort, TestDaemon } from '../testing/test-daemon.ts';
+import { freePort, TestDaemon } from '../testing/test-daemon.ts';
 
 jest.setTimeout(60_000);
 
@@ -24,7 +24,6 @@ function suite(): void {
   let manager: UserManager;
   let etcd: TestEtcd;
   let store: EtcdStore;
-  let script: string;
   let directory: string;
   let daemon: TestDaemon;
   let prefix: string;
@@ -33,7 +32,6 @@ function suite(): void {
   beforeAll(async () => {
     [manager, etcd] = await Promise.all([startUserManager(), startEtcd()]);
     store = new EtcdStore({ endpoints: [etcd.endpoint] });
-    script = bundleMusterd(manager.scratch);
   });
   afterAll(async () => {
     await store.close();
@@ -45,7 +43,7 @@ function suite(): void {
   beforeEach(async () => {
     directory = mkdtempSync(join(manager.scratch, 'd-'));
     prefix = `/${directory.split('/').at(-1)}`;
-    daemon = new TestDaemon({ script, directory, env: manager.env, args: ['--user'] });
+    daemon = new TestDaemon({ directory, env: manager.env, args: ['--user'] });
   });
   afterEach(async () => {
     await daemon.stop();
@@ -312,7 +310,7 @@ case $1 in RELOADING=1) until [ -e ${go} ]; do sleep 0.02; done ;; esac
     writeFileSync(join(directory, 'systemd-notify'), notify, { mode: 0o755 });
     const PATH = `${directory}:${manager.env['PATH']}`;
     const env = { ...manager.env, PATH, NOTIFY_SOCKET: join(directory, 'notify') };
-    daemon = new TestDaemon({ script, directory, env, args: ['--user'] });
+    daemon = new TestDaemon({ directory, env, args: ['--user'] });
     configure('agent: { enabled: false }\nscheduler: { enabled: false }');
     await daemon.start();
     daemon.signal('SIGHUP');

@@ -8,7 +8,7 @@ import { startUserManager, noUserManagerReason } from '@muster/systemd/testing';
 import type { UserManager } from '@muster/systemd/testing';
 import { startEtcd } from '../../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../../registry/src/testing/etcd.ts';
-import { bundleMusterd, TestDaemon } from '../testing/test-daemon.ts';
+import { TestDaemon } from '../testing/test-daemon.ts';
 
 jest.setTimeout(60_000);
 
@@ -41,8 +41,7 @@ function suite(): void {
   beforeAll(async () => {
     [manager, etcd] = await Promise.all([startUserManager(), startEtcd()]);
     const directory = mkdtempSync(join(manager.scratch, 'd-'));
-    const script = bundleMusterd(manager.scratch);
-    daemon = new TestDaemon({ script, directory, env: manager.env, args: ['--user'] });
+    daemon = new TestDaemon({ directory, env: manager.env, args: ['--user'] });
     daemon.configure(`etcd: { endpoints: ["${etcd.endpoint}"] }\nmachine: { ttl: 4s }`);
     await daemon.start();
     start = await until('it is registered and leads', (page) => {

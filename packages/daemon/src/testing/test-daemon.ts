@@ -1,33 +1,18 @@
-import { execFileSync, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { createServer } from 'node:net';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { builtPrograms } from '../../../cli/src/testing/built-programs.ts';
 import type { Environment } from '../config/config-sources.ts';
 
-const repository = resolve(__dirname, '../../../..');
 const timeoutMs = 15_000;
 
-/**
- * Bundles musterd from the current sources.
- * @returns the path of the script, which needs the node_modules of this repository
- */
-export function bundleMusterd(directory: string): string {
-  const script = join(directory, 'musterd.cjs');
-  const esbuild = require.resolve('esbuild/bin/esbuild');
-  const external = ['etcd3', 'usocket', 'x11'].map((name) => `--external:${name}`);
-  const args = ['--bundle', '--platform=node', '--conditions=source', '--log-level=warning'];
-  execFileSync(esbuild, [
-    join(__dirname, '../main.ts'),
-    ...args,
-    ...external,
-    `--outfile=${script}`,
-  ]);
-  return script;
-}
+/** musterd as `npm run build` makes it of the current sources. */
+export const musterd = join(builtPrograms(), 'musterd.cjs');
 
 /** Returns a free port of 127.0.0.1. */
 export async function freePort(): Promise<number> {
@@ -40,8 +25,6 @@ export async function freePort(): Promise<number> {
 }
 
 export interface TestDaemonOptions {
-  /** The script that `bundleMusterd` has created. */
-  readonly script: string;
   /** An empty directory for the configuration file, the state and the runtime directory. */
   readonly directory: string;
   readonly env: Environment;
@@ -92,12 +75,12 @@ export class TestDaemon {
   }
 
   launch(): void {
-    const { script, directory, env, args = [], command = [] } = this.#options;
-    const [program, ...rest] = [...command, process.execPath, script];
+    const { directory, env, args = [], command = [] } = this.#options;
+    const [program, ...rest] = [...command, process.execPath, musterd];
     const config = ['--config', join(directory, 'musterd.yaml')];
     const child = spawn(program, [...rest, ...config, ...args], {
       // The hosts file of the computer that runs the tests must stay as it is.
-      env: { MUSTER_MACHINE_HOSTS: 'off', ...env, NODE_PATH: join(repository, 'node_modules') },
+      env: { MUSTER_MACHINE_HOSTS: 'off', ...env },
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     this.#child = child;
@@ -138,8 +121,11 @@ export class TestDaemon {
       ({ msg }) => /^the configuration was (not )?reloaded/.test(msg),
       from,
     );
-    // Other parts of the daemon may log lines during the reload.
-    return this.lines.slice(from, to).filter((line) => line['component'] === undefined);
+    // Other parts of the daemon may log lines during the reload, and an outage may begin or end.
+    const outage = /does not answer|answers again/;
+    return this.lines
+      .slice(from, to)
+      .filter((line) => line['component'] === undefined && !outage.test(line.msg));
   }
 
   signal(name: NodeJS.Signals): void {
