@@ -16,20 +16,50 @@ const maxCauses = 100;
 const maxNames = 20;
 const maxWhyLength = 2000;
 
+/** A halted rolling change takes a model of the cluster, so that a large one judges it less often. */
+const judgedMsPerThousandUnits = 500;
+
+interface Rendered {
+  readonly snapshot: ClusterSnapshot;
+  readonly silentSince: number | null;
+  readonly judged: Judged;
+  readonly text: Buffer;
+}
+
+interface Judged {
+  readonly snapshot: ClusterSnapshot;
+  /** Boot-clock ms. Until then, the result also stands for newer snapshots. */
+  readonly until: number;
+  readonly stuck: ReturnType<typeof stuckRollingChanges>;
+}
+
 export function causeHandlers(context: ApiContext): HandlersOf<typeof causeOperations> {
-  const rendered = new WeakMap<ClusterSnapshot, { silentSince: number | null; text: Buffer }>();
+  const { units, explainer, clock } = context;
+  // All snapshots of a view share the map of units. So all this is freed with an idle view.
+  const byView = new WeakMap<ClusterSnapshot['units'], Rendered>();
+  const textOf = (snapshot: ClusterSnapshot, silentSince: number | null): Buffer => {
+    const kept = byView.get(snapshot.units);
+    let judged = kept?.judged;
+    if (
+      judged === undefined ||
+      (judged.snapshot !== snapshot && judged.until <= clock.monotonic())
+    ) {
+      const until =
+        clock.monotonic() + Math.floor(snapshot.units.size / 1000) * judgedMsPerThousandUnits;
+      judged = { snapshot, until, stuck: stuckRollingChanges(snapshot, explainer) };
+    }
+    if (kept?.snapshot === snapshot && kept.silentSince === silentSince && kept.judged === judged)
+      return kept.text;
+    const text = toJson(renderCauses(snapshot, explainer, silentSince, judged));
+    byView.set(snapshot.units, { snapshot, silentSince, judged, text });
+    return text;
+  };
   return {
     '/v1/causes': {
       GET: async (exchange) => {
         await snapshotFor(exchange, context);
-        const view = await context.units.cluster();
-        const [snapshot, silentSince] = [view.snapshot(), view.silentSince()];
-        let kept = rendered.get(snapshot);
-        if (kept?.silentSince !== silentSince) {
-          const text = toJson(renderCauses(snapshot, context.explainer, silentSince));
-          rendered.set(snapshot, (kept = { silentSince, text }));
-        }
-        await sendList(exchange, kept.text);
+        const view = await units.cluster();
+        await sendList(exchange, textOf(view.snapshot(), view.silentSince()));
       },
     },
   };
@@ -39,6 +69,7 @@ function renderCauses(
   snapshot: ClusterSnapshot,
   explainer: Explainer,
   silentSince: number | null,
+  { stuck }: Judged,
 ): CausesBody {
   const { projects } = renderProjects(snapshot, explainer);
   const all = causesOf({
@@ -48,7 +79,7 @@ function renderCauses(
     pending: explainer.pending(snapshot),
     absent: renderAbsent(snapshot),
     stuckRollouts: projects.filter(({ state }) => state === 'stuck'),
-    stuckRollingChanges: stuckRollingChanges(snapshot, explainer),
+    stuckRollingChanges: stuck,
   });
   const causes = all.slice(0, maxCauses).map(({ units = [], machines = [], ...cause }) => ({
     ...cause,
