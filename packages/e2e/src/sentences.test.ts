@@ -41,9 +41,6 @@ const forDisplay: Exceptions = {
   'daemon/telemetry/log.ts': [1, 'does not log a cause that the message quotes'],
 };
 
-/** The page still shortens the texts of events by their wording. */
-const notYetChanged = ['web/model/events.ts'];
-
 const names = 'reason why problem failure refusal message note warning hint phrase sentence summary'
   .split(' ')
   .flatMap((name) => [`\\b${name}`, name.replace(/^./, (first) => first.toUpperCase())])
@@ -96,7 +93,7 @@ test('no product code parses text that is meant for people', () => {
   const allowed = { ...fallback, ...otherTexts, ...forDisplay };
   const found = productSources()
     .map(([file, source]) => ({ file, lines: parsingLines(source) }))
-    .filter(({ file, lines }) => lines.length > 0 && !notYetChanged.includes(file));
+    .filter(({ lines }) => lines.length > 0);
   expect(found.filter(({ file, lines }) => lines.length > (allowed[file]?.[0] ?? 0))).toEqual([]);
   const needless = Object.keys(allowed).filter((name) => !found.some(({ file }) => file === name));
   expect(needless).toEqual([]);

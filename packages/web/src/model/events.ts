@@ -23,21 +23,23 @@ const wrongTypes = ['brake-on', 'rebalance-failed', 'reboot-problem', 'record-co
 /** @param arrival - null for an event from the history */
 export function entryOf(event: EventBody, arrival: number | null): Entry {
   const { id, revision, time, unit, machine } = event;
-  // The id of a machine is shown as its name, which need not be repeated.
-  const text = event.text
-    .replace(/(machine [0-9a-f]{8}) \([^)]*\)/, '$1')
-    .replace('failed (failed)', 'failed');
   return {
     id,
     revision,
     time,
     unit,
     machine,
-    text,
+    text: textOf(event),
     kind: kindOf(event),
     what: whatOf(event),
     at: time ?? arrival,
   };
+}
+
+/** The id of a machine is shown as its name, which the text of these events would repeat. */
+function textOf({ type, machine, reason, text }: EventBody): string {
+  if (type === 'machine-joined') return `machine ${machine} joined`;
+  return type === 'machine-left' ? `machine ${machine} is gone: ${reason}` : text;
 }
 
 function kindOf(event: EventBody): Entry['kind'] {
@@ -56,12 +58,40 @@ function kindOf(event: EventBody): Entry['kind'] {
 
 function whatOf(event: EventBody): string {
   const why = event.reason === null ? '' : `: ${event.reason}`;
-  if (event.type === 'unit-state')
-    return `${event.details.to?.activeState ?? 'no longer there'}${why}`;
-  if (event.type === 'unit-assigned') return `placed${why.replace(/@[^ ]+(\.[a-z]+)/g, '@$1')}`;
-  if (event.type === 'unit-withdrawn') return `taken off their machines${why}`;
-  if (event.type === 'machine-joined') return 'joined';
-  return event.unit === null ? event.id : event.text.replace(/^\S+ (on \w+: |was )?/, '');
+  switch (event.type) {
+    case 'unit-state':
+      return `${event.details.to?.activeState ?? 'no longer there'}${why}`;
+    case 'unit-submitted':
+      return `submitted, to be ${event.details.to?.desiredState}, by ${event.by}`;
+    case 'unit-changed':
+      return `${changeOf(event.details)}, by ${event.by}`;
+    case 'unit-destroyed':
+      return event.by === null ? 'destroyed' : `destroyed by ${event.by}`;
+    // The reason for a machine can name other instances, and would keep the lines apart.
+    case 'unit-assigned':
+      return 'placed';
+    case 'unit-reassigned':
+      return event.reason ?? changeOf(event.details);
+    case 'unit-withdrawn':
+      return `taken off their machines${why}`;
+    case 'home-changed':
+      return 'the machine of their data has changed';
+    case 'machine-joined':
+      return 'joined';
+    default:
+      return event.id;
+  }
+}
+
+interface UnitChange {
+  readonly changed: readonly string[];
+  readonly to: { readonly desiredState: string } | null;
+}
+
+function changeOf({ changed, to }: UnitChange): string {
+  if (changed.includes('hash')) return 'other content';
+  const isRestart = to?.desiredState === 'launched' && changed.includes('restarts');
+  return isRestart ? 'to be restarted' : `to be ${to?.desiredState}`;
 }
 
 /** Gives each event without a time that of the next one, which is mostly its consequence. */
