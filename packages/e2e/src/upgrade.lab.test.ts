@@ -121,7 +121,7 @@ MinReadySec=1
   beforeAll(async () => {
     await buildRelease('--deb', 'd7c09b0', dists.old);
     await lab.package();
-    const options = { servers: servers.length, dist: dists.old, binds: Object.values(dists) };
+    const options = { servers: 3, dist: dists.old, binds: Object.values(dists) };
     cluster = await Cluster.up(machines.length, options, lab);
     log = await SharedFile.create(lab);
     await musterctl('old', 1, `credential set password ${writePassword()}`);
