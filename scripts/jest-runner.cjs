@@ -21,17 +21,19 @@ function describeLabFile(test) {
   return { test, seconds: Number(seconds), chain };
 }
 
+const longestFirst = (list) => list.toSorted((a, b) => b.seconds - a.seconds);
+
 /**
  * Returns lists of files that must run one after the other, the longest list first, so that no lane
  * ends much later than the others. The busy files are one list, and so are those that share a cluster.
  */
 function chainsOf(tests) {
   const chains = new Map();
-  for (const { test, seconds, chain } of tests.map(describeLabFile)) {
+  for (const { test, seconds, chain } of longestFirst(tests.map(describeLabFile))) {
     const before = chains.get(chain) ?? { tests: [], seconds: 0 };
     chains.set(chain, { tests: [...before.tests, test], seconds: before.seconds + seconds });
   }
-  return [...chains.values()].sort((a, b) => b.seconds - a.seconds).map((chain) => chain.tests);
+  return longestFirst([...chains.values()]).map((chain) => chain.tests);
 }
 
 /** Runs the tests without a lab in one lane, and lab files in the others and in that one afterwards. */

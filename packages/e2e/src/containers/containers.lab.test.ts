@@ -21,7 +21,7 @@ jest.setTimeout(90_000);
 const lab = new Lab(testLabName('pod'));
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await podmanCluster(2, lab, { MUSTER_MACHINE_TTL: '4s' });
+  cluster = await podmanCluster(2, lab);
 });
 afterAll(() => lab.down());
 

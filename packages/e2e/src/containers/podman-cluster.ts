@@ -6,12 +6,8 @@ import type { Lab } from '../lab/lab.ts';
 export const registry = 'registry.test:5000';
 
 /** Boots machines with podman. The registry has the images `web:1` and `web:2`. */
-export async function podmanCluster(
-  machines: number,
-  lab: Lab,
-  env: Readonly<Record<string, string>> = {},
-): Promise<Cluster> {
-  const cluster = await Cluster.up(machines, { system: 'podman', env }, lab);
+export async function podmanCluster(machines: number, lab: Lab): Promise<Cluster> {
+  const cluster = await Cluster.up(machines, { system: 'podman' }, lab);
   const { address } = await lab.machine(1);
   for (let machine = 1; machine <= machines; machine++) {
     await lab.sh(machine, `echo ${address} registry.test >>/etc/hosts`);

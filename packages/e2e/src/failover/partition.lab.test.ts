@@ -21,9 +21,12 @@ OnPartition=stop
 `,
 };
 
+/** The default. With a shorter lease, musterd would have too little time for its restart. */
+const ttlSeconds = 8;
+
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await Cluster.up(3, { env: { MUSTER_MACHINE_TTL: '4s' } });
+  cluster = await Cluster.up(3);
   await cluster.launch([stubborn, sleeper('everywhere.service', 'Global=true')]);
 });
 afterAll(() => cluster?.lab.down());
@@ -150,7 +153,7 @@ test('an upgrade or a short failure of musterd does not affect the process', asy
     'the unit to outlive that lease',
     async () => {
       const last = (await signs(machine)).at(-1)?.at ?? 0;
-      return last > at + 5 ? { done: true, value: last } : { done: false, saw: `${last} of ${at}` };
+      return last > at + ttlSeconds + 1 ? { done: true, value: last } : { done: false, saw: `${last} of ${at}` };
     },
     30_000,
   );
