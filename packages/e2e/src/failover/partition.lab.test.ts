@@ -153,7 +153,9 @@ test('an upgrade or a short failure of musterd does not affect the process', asy
     'the unit to outlive that lease',
     async () => {
       const last = (await signs(machine)).at(-1)?.at ?? 0;
-      return last > at + ttlSeconds + 1 ? { done: true, value: last } : { done: false, saw: `${last} of ${at}` };
+      return last > at + ttlSeconds + 1
+        ? { done: true, value: last }
+        : { done: false, saw: `${last} of ${at}` };
     },
     30_000,
   );
