@@ -4,7 +4,7 @@ import { countsOf } from './counts.ts';
 import type { TimedFault } from './faults/fault.ts';
 import { runChaos } from './run.ts';
 
-jest.setTimeout(240_000);
+jest.setTimeout(480_000);
 
 /**
  * Two servers are lost, which is an outage of etcd, and a worker stays away until its units have

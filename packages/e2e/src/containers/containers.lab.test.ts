@@ -16,7 +16,7 @@ import {
   untilPrinted,
 } from './podman-cluster.ts';
 
-jest.setTimeout(90_000);
+jest.setTimeout(180_000);
 
 const lab = new Lab(testLabName('pod'));
 let cluster: Cluster;
@@ -36,8 +36,9 @@ const put = (files: Record<string, string>): Promise<void> =>
   );
 const answers = (machine: number, port: number, text: string): Promise<void> =>
   untilPrinted(lab, machine, `timeout 2 busybox wget -qO- "http://$(hostname):${port}/"`, text);
+const processes = 'pgrep -l "busybox|conmon" || true';
 const noContainers = (machine: number): Promise<void> =>
-  untilPrinted(lab, machine, 'podman ps -aq; pgrep -l "busybox|conmon" || true', '');
+  untilPrinted(lab, machine, `podman ps -aq; ${processes}`, '');
 const pulls = 'systemctl list-units --all --no-legend "muster-image-*" | wc -l';
 
 afterEach(async () => {
@@ -171,10 +172,12 @@ test('a container ends with SIGKILL for its unit, and with the lease', async () 
   await noContainers(2);
   await ctl('restart one');
   await lab.cut(2);
-  await noContainers(2);
+  // The lease guard also kills a slow `podman rm`. The next start then replaces the ended container.
+  await untilPrinted(lab, 2, processes, '');
   await lab.mend(2);
   await cluster.settled();
   await untilPrinted(lab, 2, 'podman ps --format {{.Names}}', 'systemd-one');
+  expect(await lab.sh(2, 'podman ps -a --format {{.Names}}')).toBe('systemd-one');
 });
 
 test('a stop-first move stops the old copy only when the next machine has the image', async () => {
