@@ -1,3 +1,4 @@
+// lab: 180 s, busy
 // needs: commit:c0c6acb commit:d7c09b0
 import { execFile } from 'node:child_process';
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

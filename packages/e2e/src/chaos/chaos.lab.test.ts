@@ -1,4 +1,4 @@
-// lab: 120 s, busy
+// lab: 110 s, busy
 import { Lab, testLabName } from '../lab/lab.ts';
 import { countsOf } from './counts.ts';
 import type { TimedFault } from './faults/fault.ts';

@@ -1,3 +1,4 @@
+// lab: 160 s
 // needs: caddy
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';

@@ -1,3 +1,4 @@
+// lab: 110 s
 import { Cluster } from '../lab/cluster.ts';
 import { Lab, labSystems, untilText } from '../lab/lab.ts';
 import type { Ran } from '../lab/lab.ts';

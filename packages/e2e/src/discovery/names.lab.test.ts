@@ -1,3 +1,4 @@
+// lab: 70 s
 // needs: caddy nginx
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import { untilPrinted } from '../containers/podman-cluster.ts';

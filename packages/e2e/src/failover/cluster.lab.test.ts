@@ -1,3 +1,4 @@
+// lab: 130 s
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';

@@ -1,3 +1,4 @@
+// lab: 100 s
 import { checkAnswers, checkFence } from '../chaos/checks/check-store.ts';
 import { checkRequests, preparationUser } from '../chaos/checks/check-requests.ts';
 import { sendRequests } from '../chaos/client.ts';

@@ -1,4 +1,4 @@
-// lab: 120 s, busy
+// lab: 100 s
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';
 

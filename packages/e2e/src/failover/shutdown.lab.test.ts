@@ -1,3 +1,4 @@
+// lab: 90 s
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Cluster } from '../lab/cluster.ts';

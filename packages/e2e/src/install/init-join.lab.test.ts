@@ -1,3 +1,4 @@
+// lab: 240 s, busy
 // needs: etcdctl
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { X509Certificate } from 'node:crypto';

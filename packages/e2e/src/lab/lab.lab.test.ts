@@ -1,3 +1,4 @@
+// lab: 70 s
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, fstatSync, openSync } from 'node:fs';

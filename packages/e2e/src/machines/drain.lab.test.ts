@@ -1,4 +1,3 @@
-// lab: 120 s, busy
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Cluster } from '../lab/cluster.ts';

@@ -1,3 +1,4 @@
+// lab: 70 s
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import { untilText, waitFor } from '../lab/lab.ts';
 

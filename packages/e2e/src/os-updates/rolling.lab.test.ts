@@ -1,4 +1,4 @@
-// lab: 120 s, busy
+// lab: 100 s
 import { Lab } from '../lab/lab.ts';
 import { stageUpdate } from './fake-os.ts';
 import { ports, rackOf, services, turnOn } from './five-machines.ts';

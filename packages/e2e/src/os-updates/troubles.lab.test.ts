@@ -1,3 +1,4 @@
+// lab: 130 s
 import { Lab, labSystems, waitFor } from '../lab/lab.ts';
 import { downtimesOf, stageUpdate } from './fake-os.ts';
 import { server, UpdateLab } from './update-lab.ts';

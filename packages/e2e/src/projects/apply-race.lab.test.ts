@@ -1,3 +1,4 @@
+// lab: 70 s, busy
 // needs: git
 import type { ProjectRequest } from '@muster/protocol';
 import { Cluster } from '../lab/cluster.ts';

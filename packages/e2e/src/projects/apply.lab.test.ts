@@ -1,4 +1,4 @@
-// lab: 120 s, busy
+// lab: 130 s, busy
 // needs: git
 // needs: etcdctl
 import { spawn } from 'node:child_process';

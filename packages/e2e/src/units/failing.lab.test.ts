@@ -1,3 +1,4 @@
+// lab: 80 s
 import { sleeper } from '../lab/cluster.ts';
 import type { Cluster } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';

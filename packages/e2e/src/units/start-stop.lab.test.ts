@@ -1,3 +1,4 @@
+// lab: 70 s
 import { Cluster } from '../lab/cluster.ts';
 import { labSystems, waitFor } from '../lab/lab.ts';
 import type { Ran } from '../lab/lab.ts';

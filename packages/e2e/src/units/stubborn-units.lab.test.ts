@@ -1,3 +1,4 @@
+// lab: 80 s
 import { createHash } from 'node:crypto';
 import { fetchMetrics, total } from '../bench-scale/prometheus.ts';
 import { Cluster, sleeper } from '../lab/cluster.ts';

@@ -1,3 +1,4 @@
+// lab: 110 s
 import { resolve } from 'node:path';
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import { labSystems, waitFor } from '../lab/lab.ts';
