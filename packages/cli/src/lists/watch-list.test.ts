@@ -2,9 +2,6 @@ import { UnreachableError } from '@muster/client';
 import type { Context } from '../connection/context.ts';
 import { watchList } from './watch-list.ts';
 
-// The list pauses for a second after each answer.
-jest.mock('node:timers/promises', () => ({ setTimeout: () => Promise.resolve() }));
-
 /** Returns the contents of the terminal after each answer. */
 async function screens(looks: readonly ('known' | 'silent' | 'lost')[]): Promise<string[]> {
   const shown: string[] = [];
