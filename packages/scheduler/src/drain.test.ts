@@ -130,6 +130,18 @@ test('a job that runs is waited for, and one that has finished stays', () => {
   expect(cluster.where()).toEqual({ 'job.service': ['m1'], 'done.service': ['m1'] });
 });
 
+test.each([
+  ['has succeeded after many attempts', { flapping: 5 }],
+  ['was skipped', { isSkipped: true as const }],
+])('a job that %s is not run on another machine', (_, state) => {
+  const cluster = new PlannedCluster().machine('m1');
+  cluster.file('job.service', '[Service]\nType=oneshot\nExecStart=/bin/x\n').settle();
+  cluster.machine('m2').state('job.service', 'm1', 'inactive', { result: 'success', ...state });
+  const world = new MovingCluster(cluster.drain('m1'));
+  for (let i = 0; i < 5; i += 1) world.lead();
+  expect([taskOf(world)?.state, cluster.where()]).toEqual(['drained', { 'job.service': ['m1'] }]);
+});
+
 test('a drain goes on with another leader after each of its writes', () => {
   const units = { 'a.service': '', 'b.service': 'OnPartition=stop', 'c.timer': '' };
   for (let change = 0; change < 25; change += 1) {

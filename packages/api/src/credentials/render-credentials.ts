@@ -83,5 +83,7 @@ function failureAfterRestart(copy: Assignment, state: UnitState, facts: UnitFact
   if (activityOf(state) === 'restarting')
     return `it ended (${failureStatus(state) ?? state.subState})`;
   if (conditionOf(state, copy.desiredState) === 'failed') return failureOf(state);
+  // A unit that flapped with the old value is reported as flapping for some more minutes.
+  if (isActive(state)) return null;
   return outcomeOf(state, copy, facts) === 'failed' ? failedChangePhrase(state) : null;
 }

@@ -1,4 +1,4 @@
-import { amountOn, capacityOf, factsOf } from '@muster/core';
+import { amountOn, capacityOf, storedFacts } from '@muster/core';
 import type { ClusterSnapshot, Machine, Need } from '@muster/core';
 import type { MachineBody } from '@muster/protocol';
 
@@ -15,7 +15,7 @@ export function allocatedByMachine({
     for (const { machine, hash } of byMachine.values()) {
       const sum = sums.get(machine);
       if (sum === undefined) continue;
-      for (const need of factsOf(name, files.get(hash)).needs) sum.add(need);
+      for (const need of storedFacts({ files }, name, hash).needs) sum.add(need);
     }
   }
   return new Map([...sums].map(([id, sum]) => [id, sum.body()]));

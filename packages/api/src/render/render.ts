@@ -5,6 +5,7 @@ import {
   factsOf,
   failurePhrase,
   olderMachines,
+  storedFacts,
   takesNoUnits,
 } from '@muster/core';
 import type {
@@ -15,6 +16,7 @@ import type {
   Leader,
   Unit,
   UnitDetail,
+  UnitFacts,
   UnitFile,
   UnitState,
 } from '@muster/core';
@@ -44,7 +46,7 @@ export function renderUnits(snapshot: ClusterSnapshot): UnitBody[] {
     const assignments = snapshot.assignments.get(unit.name) ?? none;
     const states = snapshot.states.get(unit.name) ?? none;
     const text = snapshot.files.get(unit.hash) ?? null;
-    const isGlobal = factsOf(unit.name, text).isGlobal;
+    const { isGlobal } = storedFacts(snapshot, unit.name, unit.hash);
     const failures = failuresIn(snapshot, unit);
     const body = renderUnit({ unit, assignments, states }, { isGlobal, text, failures });
     const home = snapshot.homes.get(unit.name)?.machine;
@@ -107,17 +109,14 @@ function descriptionIn(text: string | null): string | null {
 }
 
 /** @param file - the parsed unit file; null when it is missing or cannot be parsed */
-export function renderDetail(
-  detail: UnitDetail,
-  file: UnitFile | null,
-  isGlobal: boolean,
-): UnitDetailBody {
+export function renderDetail(detail: UnitDetail, file: UnitFile | null): UnitDetailBody {
   const assignments = new Map(detail.assignments.map((a) => [a.machine, a]));
   const states = new Map(detail.states.map((state) => [state.machine, state]));
   const { unit, file: text } = detail;
   const failures = renderFailures(unit, text, detail.failures);
+  const facts = factsOf(unit.name, text);
   return {
-    ...renderUnit({ unit, assignments, states }, { isGlobal, text, failures }),
+    ...renderUnit({ unit, assignments, states }, { isGlobal: facts.isGlobal, text, failures }),
     file: detail.file,
     options: file?.options ?? [],
     assignments: [...assignments.values()]
@@ -126,7 +125,7 @@ export function renderDetail(
     states: [...states.values()]
       .sort((a, b) => compare(a.machine, b.machine))
       .map((state) => {
-        return renderState(state, assignments.get(state.machine), { unit, failures, text });
+        return renderState(state, assignments.get(state.machine), { unit, failures, facts });
       }),
   };
 }
@@ -156,7 +155,7 @@ export function renderStates(
         renderState(state, assignment, {
           unit: stored,
           failures,
-          text: snapshot.files.get(state.hash),
+          facts: storedFacts(snapshot, unit, state.hash),
         }),
       );
     }
@@ -167,14 +166,13 @@ export function renderStates(
 interface StateContext {
   readonly unit: Unit | null;
   readonly failures: FailuresBody | null;
-  /** The text of the unit file. */
-  readonly text: string | null | undefined;
+  readonly facts: UnitFacts;
 }
 
 function renderState(
   state: UnitState,
   assignment: Assignment | undefined,
-  { unit, failures, text }: StateContext,
+  { unit, failures, facts }: StateContext,
 ): RenderedState {
   const { machine, loadState, activeState, subState, result, exit } = state;
   const { flapping = null, problem, since, hash } = state;
@@ -186,11 +184,7 @@ function renderState(
   return {
     unit: state.unit,
     machine,
-    condition: conditionOf(
-      state,
-      isCurrent ? assignment.desiredState : null,
-      factsOf(state.unit, text),
-    ),
+    condition: conditionOf(state, isCurrent ? assignment.desiredState : null, facts),
     loadState,
     activeState,
     subState,

@@ -1,4 +1,4 @@
-import { factsOf, NotFoundError, parseUnitFile, UnitFileSyntaxError } from '@muster/core';
+import { NotFoundError, parseUnitFile, UnitFileSyntaxError } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 import { rowKeys } from '@muster/protocol';
 import type { StatesBody, UnitRequest, UnitResultBody, UnitsBody } from '@muster/protocol';
@@ -54,8 +54,7 @@ async function getUnit({ res, params }: Exchange, { units }: ApiContext): Promis
   const name = readUnitName(params['name'] ?? '');
   const detail = await units.detail(name);
   if (detail === null) throw new NotFoundError(`unit "${name}" does not exist`);
-  const isGlobal = factsOf(detail.unit.name, detail.file).isGlobal;
-  sendJson(res, 200, renderDetail(detail, parseStored(detail.file), isGlobal));
+  sendJson(res, 200, renderDetail(detail, parseStored(detail.file)));
 }
 
 function parseStored(text: string | null): UnitFile | null {

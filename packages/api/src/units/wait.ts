@@ -1,4 +1,4 @@
-import { factsOf, MusterError, ReconcileLoop } from '@muster/core';
+import { MusterError, ReconcileLoop, storedFacts } from '@muster/core';
 import type { ChangedRecords, Clock, ClusterSnapshot, ClusterView, Explainer } from '@muster/core';
 import type { WaitLine, WaitRequest } from '@muster/protocol';
 import { hasMatchingMachine } from './global-machines.ts';
@@ -213,7 +213,7 @@ class Wait {
 
   #subject(name: string, snapshot: ClusterSnapshot): WaitSubject {
     const unit = snapshot.units.get(name) ?? null;
-    const facts = factsOf(name, unit && snapshot.files.get(unit.hash));
+    const facts = storedFacts(snapshot, name, unit?.hash ?? '');
     return {
       unit,
       assignments: snapshot.assignments.get(name) ?? none,

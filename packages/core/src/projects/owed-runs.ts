@@ -25,7 +25,10 @@ export function owedRuns(
     if (since <= lastDone || since > project.written || desiredState !== 'launched') continue;
     const why = whyPassedOver(snapshot, name);
     if (why === null) continue;
-    const { isOneshot, before } = storedFacts(snapshot, name, hash);
+    const {
+      isOneshot,
+      order: { before },
+    } = storedFacts(snapshot, name, hash);
     predecessors ??= namedInAfter(snapshot, revision);
     if (
       isOneshot &&
@@ -48,5 +51,7 @@ function whyPassedOver(snapshot: ClusterSnapshot, name: string): string | null {
 }
 
 function namedInAfter(snapshot: ClusterSnapshot, { units }: ProjectRevision): ReadonlySet<string> {
-  return new Set([...units].flatMap(([name, { hash }]) => storedFacts(snapshot, name, hash).after));
+  return new Set(
+    [...units].flatMap(([name, { hash }]) => storedFacts(snapshot, name, hash).order.after),
+  );
 }

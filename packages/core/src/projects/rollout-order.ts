@@ -97,9 +97,10 @@ function earlierUnits(
   changing: ReadonlyMap<string, DueUnit>,
 ): ReadonlyMap<string, ReadonlySet<string>> {
   const earlier = new Map(
-    [...changing.keys()].map((name) => [name, new Set(facts.get(name)?.after)]),
+    [...changing.keys()].map((name) => [name, new Set(facts.get(name)?.order.after)]),
   );
-  for (const [name, { before }] of facts) for (const later of before) earlier.get(later)?.add(name);
+  for (const [name, { order }] of facts)
+    for (const later of order.before) earlier.get(later)?.add(name);
   for (const [name, others] of earlier) others.delete(name);
   for (const cycle of stronglyConnectedComponents(
     earlier.keys(),

@@ -50,13 +50,13 @@ export function flapsPhrase({ flapping }: UnitState): string | null {
 
 /** Says why `outcomeOf` calls the change of a copy failed. */
 export function failedChangePhrase(state: UnitState): string {
-  const { unit, subState, result, exit = null, flapping } = state;
+  const { unit, machine, subState, result, exit = null, flapping } = state;
   const condition = conditionOf(state, 'launched');
   if (condition === 'ended') return 'it has ended, which only Type=oneshot should';
   if (condition === 'unknown')
     return `it ended while musterd was not running, so its result is not known; musterctl start ${unit} runs it again`;
   if (condition === 'skipped') {
-    return `it was up before, and an unmet condition skips it now; if that is meant, musterctl restart ${unit} goes on`;
+    return `it was up before, and an unmet condition skips it now; if that is meant, musterctl restart --machine ${machine} ${unit} goes on`;
   }
   if (condition === 'flapping') {
     const how = exit === null ? '' : `${failureText(unit, 'exit-code', exit)}, `;

@@ -1,23 +1,22 @@
-import { factsOf, forgetFacts } from './unit-facts.ts';
-
-beforeEach(forgetFacts);
+import { factsOf, forgetFacts, storedFacts } from './unit-facts.ts';
 
 test.each(['[Service]\nMemoryMax=1G\n', '[X-Fleet]\nMemoryReservation=%iG\n'])(
   'an instance reserves the same whichever was read before it: %j',
   (text) => {
     const alone = factsOf('a@2.service', text).needs;
     expect(alone).toHaveLength(1);
-    forgetFacts();
-    expect(factsOf('a@1.service', text).needs).toHaveLength(1);
-    expect(factsOf('a@2.service', text).needs).toEqual(alone);
+    const view = { files: new Map([['hash', text]]) };
+    expect(storedFacts(view, 'a@1.service', 'hash').needs).toHaveLength(1);
+    expect(storedFacts(view, 'a@2.service', 'hash').needs).toEqual(alone);
   },
 );
 
 test('units that share a file get the facts for their own names', () => {
   const text = '[Unit]\nAfter=db@%i.service log.service\n[Service]\nLoadCredential=key-%i\n';
+  const view = { files: new Map([['hash', text]]) };
   const read = (name: string) => {
-    const { after, credentials, isOneshot } = factsOf(name, text);
-    return [after, credentials.map((each) => each.name), isOneshot];
+    const { order, credentials, isOneshot } = storedFacts(view, name, 'hash');
+    return [order.after, credentials.map((each) => each.name), isOneshot];
   };
   expect(read('a@1.service')).toEqual([['db@1.service', 'log.service'], ['key-1'], true]);
   expect(read('a@2.service')).toEqual([['db@2.service', 'log.service'], ['key-2'], true]);
@@ -41,12 +40,15 @@ test.each([undefined, null, '[X-Fleet\nGlobal=true\nSticky=yes\nMemoryReservatio
   },
 );
 
-test('a file is parsed once, until the cache is full', () => {
-  const text = '[X-Fleet]\nGlobal=true\n';
-  const first = factsOf('a.service', text).requirements;
-  expect(factsOf('a.service', text).requirements).toBe(first);
-  const large = '#'.repeat(1024 * 1024);
-  for (let i = 0; i < 33; i += 1) expect(factsOf('b.service', `${large}${i}`).isGlobal).toBe(false);
-  expect(factsOf('a.service', text).requirements).not.toBe(first);
-  expect(factsOf('a.service', text).requirements).toEqual(first);
+test('a stored file is parsed once, also if it was missing at first', () => {
+  const view = { files: new Map<string, string>() };
+  const read = () => storedFacts(view, 'a.service', 'hash').requirements;
+  expect(read().isGlobal).toBe(false);
+  view.files.set('hash', '[X-Fleet]\nGlobal=true\n');
+  const first = read();
+  expect(first.isGlobal).toBe(true);
+  expect(read()).toBe(first);
+  forgetFacts(view);
+  expect(read()).not.toBe(first);
+  expect(read()).toEqual(first);
 });

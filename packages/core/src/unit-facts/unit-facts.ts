@@ -10,148 +10,114 @@ import { optionValues, parseUnitFile } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
 
-/** The facts that depend on the name of the unit, through specifiers or its type. */
+/** The facts for which a file has to be parsed. */
 interface Reading {
   readonly requirements: Requirements;
   readonly credentials: readonly NamedCredential[];
+  readonly isOneshot: boolean;
+  readonly endsWhenDone: boolean;
   readonly after: readonly string[];
   readonly before: readonly string[];
 }
 
-/** A text, as far as it has been read. The first fields save parsing most files at all. */
-interface KnownText {
-  readonly mayBeGlobal: boolean;
-  readonly mayBeSticky: boolean;
-  readonly mayNameCredentials: boolean;
-  /** `alike`: all instances of a template reserve the same amounts. */
-  readonly reserves: 'nothing' | 'alike' | 'by-instance';
-  type?: { readonly isOneshot: boolean; readonly endsWhenDone: boolean };
-  byName?: Map<string, Reading>;
-}
+/** By hash and unit. It is emptied when it is full. */
+type Cache = Map<string, Reading>;
+const maxCached = 100_000;
 
-const cache = new Map<string, KnownText>();
-/** An estimate of the cache's memory, in bytes. The cache is emptied when it is full. */
-let cachedBytes = 0;
-const maxBytes = 32 * 1024 * 1024;
-const bytesPerReading = 1000;
-
-/** Frees the memory of the cache. */
-export function forgetFacts(): void {
-  cache.clear();
-  cachedBytes = 0;
-}
+/** All snapshots of a view share the map of files, so that a cache is freed with its view. */
+const caches = new WeakMap<ClusterSnapshot['files'], Cache>();
 
 /**
- * Returns what a unit file says about the unit `name`. Each fact is read when it is first needed,
- * and then cached. A file that is missing or does not parse counts as empty: the scheduler does not
- * place such a unit, and says why.
+ * Returns what a unit file says about the unit `name`. A file that is missing or does not parse
+ * counts as empty: the scheduler does not place such a unit, and says why.
  * @param text - normalised, as it is stored
  */
 export function factsOf(name: string, text: string | null | undefined): UnitFacts {
-  return new UnitFacts(name, text ?? '');
+  return new UnitFacts(name, { text: text ?? '', hash: '', cache: new Map() });
 }
 
-/** Returns the facts of a file of the cluster. */
+/** Like `factsOf` for a file of the cluster, which is parsed only once for each unit. */
 export function storedFacts(
   { files }: Pick<ClusterSnapshot, 'files'>,
   name: string,
   hash: string,
 ): UnitFacts {
-  return factsOf(name, files.get(hash));
+  const text = files.get(hash);
+  if (text === undefined) return factsOf(name, null);
+  const cache = caches.get(files) ?? new Map<string, Reading>();
+  caches.set(files, cache);
+  return new UnitFacts(name, { text, hash, cache });
 }
 
+/** Frees the memory of `storedFacts`, as after a rollout, which has read the files of all its units. */
+export function forgetFacts({ files }: Pick<ClusterSnapshot, 'files'>): void {
+  caches.delete(files);
+}
+
+interface Source {
+  readonly text: string;
+  readonly hash: string;
+  readonly cache: Cache;
+}
+
+/** Lists ask about every unit. So a search of the text saves parsing most files at all. */
 export class UnitFacts {
   readonly #name: string;
-  readonly #text: string;
+  readonly #source: Source;
 
-  constructor(name: string, text: string) {
+  constructor(name: string, source: Source) {
     this.#name = name;
-    this.#text = text;
+    this.#source = source;
   }
 
   get requirements(): Requirements {
-    return this.#reading().requirements;
+    return this.#read().requirements;
   }
 
   get isGlobal(): boolean {
-    return this.#known().mayBeGlobal && this.requirements.isGlobal;
+    return this.#source.text.includes('\nGlobal=') && this.requirements.isGlobal;
   }
 
   get isSticky(): boolean {
-    return this.#known().mayBeSticky && this.requirements.isSticky;
+    return this.#source.text.includes('\nSticky=') && this.requirements.isSticky;
   }
 
   /** The amounts that the unit reserves on its machine. */
   get needs(): readonly Need[] {
-    const { reserves } = this.#known();
-    if (reserves === 'nothing') return [];
-    const name = reserves === 'alike' ? this.#name.replace(/@.+\./, '@.') : this.#name;
-    return this.#reading(name).requirements.resources?.needs ?? [];
+    const { text } = this.#source;
+    if (!/^(?:Memory|CPU|Disk|Tasks)\w+=/m.test(text)) return [];
+    // Instances share a reading, unless an amount has a specifier or goes on in the next line.
+    const differs = /^[\w-]*(?:Memory|CPU|Disk|Tasks)\w*=.*(?:%[a-z]|\\$)/im.test(text);
+    const name = differs ? this.#name : this.#name.replace(/@.+\./, '@.');
+    return this.#read(name).requirements.resources?.needs ?? [];
   }
 
   get credentials(): readonly NamedCredential[] {
-    return this.#known().mayNameCredentials ? this.#reading().credentials : [];
+    return mayNameCredentials(this.#source.text) ? this.#read().credentials : [];
   }
 
   get isOneshot(): boolean {
-    return this.#name.endsWith('.service') && this.#type().isOneshot;
+    return this.#read().isOneshot;
   }
 
   /** Whether the unit is finished when it has ended successfully. Other units should stay up. */
   get endsWhenDone(): boolean {
-    return this.#type().endsWhenDone;
+    return this.#read().endsWhenDone;
   }
 
-  /** The units of `After=`. */
-  get after(): readonly string[] {
-    return this.#reading().after;
+  /** The units of `After=` and of `Before=`. */
+  get order(): Pick<Reading, 'after' | 'before'> {
+    return this.#read();
   }
 
-  /** The units of `Before=`. */
-  get before(): readonly string[] {
-    return this.#reading().before;
-  }
-
-  #known(): KnownText {
-    const text = this.#text;
-    if (cachedBytes > maxBytes) forgetFacts();
-    let known = cache.get(text);
-    if (known === undefined) {
-      cache.set(text, (known = scan(text)));
-      cachedBytes += text.length + 100;
-    }
-    return known;
-  }
-
-  #type(): NonNullable<KnownText['type']> {
-    const known = this.#known();
-    if (known.type !== undefined) return known.type;
-    const file = parseOrEmpty(this.#text);
-    return (known.type = { isOneshot: isOneshot(file), endsWhenDone: mayEnd(file) });
-  }
-
-  #reading(name = this.#name): Reading {
-    const byName = (this.#known().byName ??= new Map<string, Reading>());
-    let reading = byName.get(name);
-    if (reading === undefined) {
-      byName.set(name, (reading = read(name, parseOrEmpty(this.#text))));
-      cachedBytes += bytesPerReading;
-    }
+  #read(name = this.#name): Reading {
+    const { text, hash, cache } = this.#source;
+    const key = `${hash} ${name}`;
+    const reading = cache.get(key) ?? read(name, parseOrEmpty(text));
+    if (cache.size >= maxCached) cache.clear();
+    cache.set(key, reading);
     return reading;
   }
-}
-
-function scan(text: string): KnownText {
-  const reserves = /^(?:Memory|CPU|Disk|Tasks)\w+=/m.test(text);
-  // An amount has a specifier, or goes on in the next line.
-  const byInstance =
-    reserves && /^[\w-]*(?:Memory|CPU|Disk|Tasks)\w*=.*(?:%[a-z]|\\$)/im.test(text);
-  return {
-    mayBeGlobal: /^Global=/m.test(text),
-    mayBeSticky: /^Sticky=/m.test(text),
-    mayNameCredentials: mayNameCredentials(text),
-    reserves: reserves ? (byInstance ? 'by-instance' : 'alike') : 'nothing',
-  };
 }
 
 function read(name: string, file: UnitFile): Reading {
@@ -162,6 +128,8 @@ function read(name: string, file: UnitFile): Reading {
   return {
     requirements: parseRequirements(file, name).requirements,
     credentials: namedCredentials(file, name),
+    isOneshot: name.endsWith('.service') && isOneshot(file),
+    endsWhenDone: mayEnd(file),
     after: unitsIn('After'),
     before: unitsIn('Before'),
   };

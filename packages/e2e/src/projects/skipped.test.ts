@@ -78,6 +78,10 @@ test('a global unit is changed although some machines skip it, and stops at a ne
   skipOn('agent.service', 2, 3);
   expect(await cluster.apply({ units: global('v3') })).toMatchObject({ state: 'stuck' });
   expect(await cluster.where('agent.service')).toEqual([3]);
+  cluster.machine(3).systemd.script('agent.service', { isConditionMet: true });
+  await cluster.byHand({ name: 'agent.service', restart: { machines: [cluster.machine(2).id] } });
+  expect(await cluster.rollout()).toMatchObject({ state: 'done' });
+  expect(await cluster.programs()).toEqual({ agent: 'v3' });
 });
 
 test('a skipped unit does not hold up the restarts for a credential', async () => {
@@ -90,6 +94,40 @@ test('a skipped unit does not hold up the restarts for a credential', async () =
   const { assignments, credentials } = await cluster.snapshot();
   const [copy] = assignments.get('b.service')?.values() ?? [];
   expect(copy?.credentialRevision).toBe(credentials.get('key')?.restartRevision);
+});
+
+test('after a failover to a machine that skips the unit, the old copy is taken back', async () => {
+  await cluster.apply({ units: [service('api')] });
+  const [from = 0] = await cluster.where('api.service');
+  const others = [1, 2, 3].filter((number) => number !== from);
+  skipOn('api.service', ...others);
+  cluster.via = others[0] ?? 0;
+  cluster.store.outage(true, cluster.machine(from).id);
+  cluster.store.expireLease(cluster.machine(from).id);
+  await cluster.clock.advance(60_000);
+  const copies = async () => [
+    ...((await cluster.snapshot()).assignments.get('api.service')?.values() ?? []),
+  ];
+  expect((await copies()).map(({ role }) => role).sort()).toEqual(['holder', 'released']);
+  cluster.store.outage(false, cluster.machine(from).id);
+  await cluster.clock.advance(60_000);
+  expect(await cluster.where('api.service')).toEqual([from]);
+  expect(await copies()).toMatchObject([{ machine: cluster.machine(from).id, role: 'holder' }]);
+});
+
+test('a drain moves a skipped instance although another one is down', async () => {
+  skipOn('web@1.service', 1, 2, 3);
+  await cluster.apply({ units: template('web', 2) });
+  const [other = 0] = await cluster.where('web@2.service');
+  cluster.machine(other).systemd.script('web@2.service', { exitCode: 1 });
+  await cluster.byHand({ name: 'web@2.service', restart: true });
+  const machines = async () => [
+    ...((await cluster.snapshot()).assignments.get('web@1.service')?.keys() ?? []),
+  ];
+  const [from = ''] = await machines();
+  await writeDrain(writer(), from, {});
+  await cluster.clock.advance(60_000);
+  expect(await machines()).toEqual([expect.not.stringMatching(from)]);
 });
 
 describe.each(['', 'OnPartition=stop'])('a move of a unit with %j', (fleet) => {

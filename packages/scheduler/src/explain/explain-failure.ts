@@ -1,7 +1,7 @@
 import { failureText, formatTimeSpan, isDown, rescheduleDelayMs } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
-import { answeringState, conditionOn, hasFailedOn } from '../hosts/unit-status.ts';
+import { answeringState, conditionOn } from '../hosts/unit-status.ts';
 import { failuresOf } from '../placement/failures.ts';
 
 /**
@@ -15,8 +15,7 @@ export function failureNote(
   const state = answeringState(model, name, machine);
   // systemd is still trying, or `Reschedule=` does not apply because there was no error.
   if (state === null || (state.problem === null && !isDown(state))) return null;
-  if (!hasFailedOn(model, name, machine) || conditionOn(model, name, machine) === 'ended')
-    return null;
+  if (!['failed', 'unknown'].includes(conditionOn(model, name, machine))) return null;
   const why =
     state.problem ?? failureText(state.unit, state.result ?? state.subState, state.exit ?? null);
   const failed = `it has failed on ${machine} (${why})`;

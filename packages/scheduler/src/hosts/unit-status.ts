@@ -1,4 +1,4 @@
-import { conditionOf, isActive, isWrong, outcomeOf, parseUnitName } from '@muster/core';
+import { conditionOf, isActive, isDown, isWrong, outcomeOf, parseUnitName } from '@muster/core';
 import type {
   Assignment,
   ClusterSnapshot,
@@ -95,8 +95,19 @@ export function failureVerb(model: WithSpecs, name: string, machine: string): 'e
 
 /** Whether a launched copy is down and should be: it has finished, or is not meant to run there. */
 export function isAtRest(model: WithSpecs, name: string, machine: string): boolean {
-  const condition = conditionOn(model, name, machine);
-  return condition === 'finished' || (condition === 'skipped' && hasArrived(model, name, machine));
+  const state = answeringState(model, name, machine);
+  const copy = model.snapshot.assignments.get(name)?.get(machine);
+  if (state === null || copy?.desiredState !== 'launched' || !isDown(state)) return false;
+  // A job that has succeeded at last is not run again because its earlier attempts were many.
+  return outcomeOf({ ...state, flapping: null }, copy, model.specs.get(name)) === 'done';
+}
+
+/**
+ * Whether a job is over, so that it must not be started on another machine. A skipped one counts:
+ * with `ConditionPathExists=!/var/lib/done` it would run again there.
+ */
+export function hasFinished(model: WithSpecs, name: string, machine: string): boolean {
+  return model.specs.get(name)?.endsWhenDone === true && isAtRest(model, name, machine);
 }
 
 /**

@@ -78,7 +78,7 @@ export class Rollouts {
       if (project === undefined || isRolledOut(project)) {
         this.#arrivals.delete(name);
         this.#resting.delete(name);
-        forgetFacts();
+        forgetFacts(snapshot);
         return Infinity;
       }
       const now = clock.monotonic();

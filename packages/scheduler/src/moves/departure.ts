@@ -4,7 +4,7 @@ import { evictionReason, rejectionReason } from '../constraints/filter.ts';
 import { missingResources } from '../constraints/resources.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
-import { isAtRest, isHolder, isRunning, presentState } from '../hosts/unit-status.ts';
+import { hasFinished, isHolder, isRunning, presentState } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import { hostsFor } from '../selection/feasible-hosts.ts';
@@ -173,9 +173,7 @@ function standingOf(
   const activity = activityOf(state);
   if (activity === 'failed' || (state.problem !== null && !isActive(state)))
     return { type: 'down' };
-  // A job that was skipped may have left a mark of its work, which another machine does not have.
-  const isOver = specs.get(name)?.endsWhenDone === true && isAtRest(model, name, host.id);
-  if (activity === 'exited' || isOver) return { type: 'finished' };
+  if (activity === 'exited' || hasFinished(model, name, host.id)) return { type: 'finished' };
   if (isRunning(model, name, host.id)) {
     // If a timer or a person has started the unit, it would not be started on the other machine.
     const isStarted = holder.desiredState === 'loaded' && !isForSocket;

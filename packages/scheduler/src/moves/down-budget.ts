@@ -7,7 +7,13 @@ import {
   unitsThatMayBeDown,
   waitsForTurn,
 } from '@muster/core';
-import { answeringState, isAtRest, isHolder, isRunning } from '../hosts/unit-status.ts';
+import {
+  answeringState,
+  hasFinished,
+  isAtRest,
+  isHolder,
+  isRunning,
+} from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import { copyKey } from '../hosts/copy-key.ts';
@@ -170,7 +176,7 @@ function isDownEverywhere(model: Model, name: string): boolean {
  */
 export function isDownOn(model: Model, name: string, machine: string): boolean {
   const state = answeringState(model, name, machine);
-  if (state === null || isAtRest(model, name, machine)) return false;
+  if (state === null || hasFinished(model, name, machine)) return false;
   // After a failed pull there is a problem, but the old container runs on.
   if (state.problem !== null) return !isActive(state);
   return isDown(state) || activityOf(state) === 'restarting';

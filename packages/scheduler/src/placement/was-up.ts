@@ -2,28 +2,41 @@ import { isActive } from '@muster/core';
 import type { Assignment, RequestedMove } from '@muster/core';
 import { copyKey } from '../hosts/copy-key.ts';
 import { isHolder, presentState } from '../hosts/unit-status.ts';
+import { assignmentsOf } from './plan-state.ts';
 import type { PlanState } from './plan-state.ts';
 
 /**
- * Decides `Assignment.wasUp` for an assignment that is about to be written. A later change inherits
- * it, or each attempt would take down one more instance. A change that is not rolling drops it,
+ * Decides `Assignment.wasUp` for an assignment that is about to be written. Later ones inherit it,
+ * or each attempt would take down one more instance. A restart outside a rolling change drops it,
  * which is how an operator accepts that the unit is skipped.
  */
 export function wasUp(plan: PlanState, next: Omit<Assignment, 'modRevision'>): boolean {
   const { unit, machine, role, desiredState } = next;
   if (role !== 'holder' || desiredState !== 'launched') return false;
   const { model } = plan;
-  const { units, assignments, states } = model.snapshot;
-  const stored = assignments.get(unit)?.get(machine);
-  const isInPlace = stored !== undefined && isHolder(stored);
-  const isJudged =
-    units.get(unit)?.rolling !== undefined || plan.credentialTurns.has(copyKey(unit, machine));
-  if (isInPlace && !isJudged) return false;
-  if (stored?.wasUp === true && stored.incarnation === next.incarnation) return true;
+  const spec = model.specs.get(unit);
+  const earlier = assignmentsOf(plan, unit).filter(
+    (each) => each.machine === machine || spec?.requirements.isGlobal !== true,
+  );
+  const isMarked = earlier.some((each) => each.wasUp === true && each.desiredState === 'launched');
+  const stored = earlier.find((each) => each.machine === machine && isHolder(each));
+  if (stored !== undefined) {
+    const key = copyKey(unit, machine);
+    const hasTurn = plan.turns.has(key) || plan.credentialTurns.has(key);
+    if (hasTurn) return isMarked || isActive(presentState(model, unit, machine));
+    return isMarked && stored.restarts === next.restarts && stored.incarnation === next.incarnation;
+  }
   // In a move that stops the unit first, no machine reports it any more.
   const move: Partial<RequestedMove> | undefined = plan.activeMoves.get(unit);
-  if (move !== undefined && !isInPlace) return move.down?.includes(unit) !== true;
-  const isGlobal = model.specs.get(unit)?.requirements.isGlobal === true;
-  const places = isGlobal ? [machine] : [...(states.get(unit)?.keys() ?? [])];
-  return places.some((id) => isActive(presentState(model, unit, id)));
+  if (move !== undefined) return move.down?.includes(unit) !== true;
+  return (
+    isMarked ||
+    earlier.some((each) => {
+      const state = presentState(model, unit, each.machine);
+      // The states of a lost machine are gone. A service is taken to have been up there.
+      return state === null
+        ? each.desiredState === 'launched' && spec?.endsWhenDone !== true
+        : isActive(state);
+    })
+  );
 }

@@ -1,6 +1,6 @@
 import { anyOtherVersion } from '@muster/core';
 import type { MachineSystem, RebootTask } from '@muster/core';
-import { conditionOn, hasArrived, hasFailedOn } from '../hosts/unit-status.ts';
+import { conditionOn, hasArrived, hasFailedOn, hasFinished } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { Reboot, RebootContext } from './context.ts';
 import { membersUnknown } from './etcd-rule.ts';
@@ -79,6 +79,6 @@ function unitsOn({ hosts }: Model, id: string): string[] {
  */
 function isFailing(model: Model, name: string, id: string): boolean {
   const condition = conditionOn(model, name, id);
-  if (condition === 'skipped') return model.specs.get(name)?.endsWhenDone !== true;
+  if (condition === 'skipped') return !hasFinished(model, name, id);
   return condition === 'restarting' || hasFailedOn(model, name, id);
 }

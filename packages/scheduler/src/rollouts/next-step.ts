@@ -105,7 +105,7 @@ function readinessOf(
     const { name, hash, desiredState } = unit;
     const { state, machines } = unitProgress(snapshot, unit);
     if (state === 'skipped')
-      return timer.hasLasted(snapshot, { unit: `${name} ${hash}`, machine: null }, placementMs);
+      return timer.hasLasted(snapshot, { unit: name, machine: null }, placementMs);
     if (state !== 'done' || desiredState !== 'launched') return state === 'done';
     const { minReadyMs } = storedFacts(snapshot, name, hash).requirements.availability;
     // The timer has to hear of every copy, so that their times run side by side.

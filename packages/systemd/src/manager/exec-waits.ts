@@ -73,15 +73,15 @@ export class ExecWaits {
     // A job is canceled when the next one replaces it, and that one is still expected.
     const isStart = type !== 'stop' && result !== 'canceled';
     const { skips } = this.#options;
-    const isExpected = isStart && (this.#expected.delete(unit) || skips.holds(unit));
-    if (!isExpected || result !== 'done') {
+    const awaitsExec = isStart && this.#expected.delete(unit);
+    if (result !== 'done' || !(awaitsExec || (isStart && skips.holds(unit)))) {
       if (isStart) skips.release(unit);
       this.#options.report(end);
       return;
     }
     const ends = [end];
     for (const held of [this.#held, ...this.#heldDuringLists]) held.set(unit, ends);
-    void this.#wait(unit, ends);
+    void this.#wait(unit, ends, awaitsExec);
   }
 
   /** Returns the result of `fetch`, in which a unit keeps its job if it may be from before the exec. */
@@ -107,7 +107,7 @@ export class ExecWaits {
     for (const end of ends) if (end.type !== droppedType) this.#options.report(end);
   }
 
-  async #wait(unit: string, ends: JobEnd[]): Promise<void> {
+  async #wait(unit: string, ends: JobEnd[], awaitsExec: boolean): Promise<void> {
     const { mainPid, isBeforeExec, skips, clock, log } = this.#options;
     const isHeld = (): boolean => this.#held.get(unit) === ends;
     const began = clock.monotonic();
@@ -115,7 +115,7 @@ export class ExecWaits {
       if (skips.holds(unit) && (await skips.wasSkipped(unit))) {
         for (const [i, end] of ends.entries()) ends[i] = { ...end, result: conditionNotMet };
       }
-      const pid = unit.endsWith('.service') ? await mainPid(unit) : 0;
+      const pid = awaitsExec ? await mainPid(unit) : 0;
       while (pid > 0 && isHeld() && isBeforeExec(pid)) {
         const waitedMs = clock.monotonic() - began;
         if (waitedMs >= limitMs) break;
