@@ -5,6 +5,7 @@ export {
   DuplicateMachineError,
   HostUnitError,
   InvalidInputError,
+  messageOf,
   MusterError,
   NotFoundError,
   StoreFullError,
@@ -15,22 +16,18 @@ export {
   TextEncodingError,
   UnitFileSyntaxError,
 } from './runtime/errors.ts';
-export type { Retry } from './runtime/errors.ts';
 export { departures, pendingCodes, verdicts } from './interfaces/explainer.ts';
 export type {
   Explainer,
   Explanation,
   MachineVerdict,
-  PendingCode,
   PendingUnit,
-  PlaceStatus,
   Preview,
   Refusal,
   SideEffect,
   UnitDeparture,
-  Verdict,
 } from './interfaces/explainer.ts';
-export { execFailed, exitCodes, exitText, failureText } from './model/exit-status.ts';
+export { exitCodes, exitText, failureText } from './model/exit-status.ts';
 export type { ProcessExit } from './model/exit-status.ts';
 export { HistoryCompactedError } from './interfaces/history.ts';
 export type {
@@ -65,18 +62,12 @@ export type {
 export type { LeaseAge, MachineLeases } from './interfaces/machine-leases.ts';
 export { desiredStates } from './model/unit.ts';
 export { packings } from './model/cluster.ts';
-export { getsNoFile, roles } from './model/assignment.ts';
+export { getsNoFile, isHolder, roles } from './model/assignment.ts';
 export type { Assignment, Placement, PlacementFailures, Role } from './model/assignment.ts';
 export type { Brake, CorruptRecord, Packing, Policy } from './model/cluster.ts';
 export { recordVersion } from './model/machine.ts';
 export { drainStates, rebootStates, takesNoUnits } from './model/maintenance.ts';
-export type {
-  Cordon,
-  DrainTask,
-  MachineTask,
-  Maintenance,
-  RebootTask,
-} from './model/maintenance.ts';
+export type { DrainTask, MachineTask, Maintenance, RebootTask } from './model/maintenance.ts';
 export type { Capacity, Loss, Machine, MachineSettings, Metadata } from './model/machine.ts';
 export type { DesiredState, MachineCounts, Origin, Revision, Unit } from './model/unit.ts';
 export { waitsForRestart } from './model/unit-state.ts';
@@ -120,12 +111,10 @@ export type {
 } from './interfaces/systemd.ts';
 export type { CallObserver, CallResult, PassEnd } from './runtime/call-observer.ts';
 export { ReconcileLoop } from './runtime/reconcile-loop.ts';
-export type { Pass, ReconcileLoopOptions } from './runtime/reconcile-loop.ts';
 export { companionNames, companionWarnings } from './options/companions.ts';
 export type { KnownUnit } from './options/companions.ts';
 export { checkUnitFile } from './options/check-unit-file.ts';
 export { refusedManualJobs } from './unit-file/manual-jobs.ts';
-export type { UnitFileCheck } from './options/check-unit-file.ts';
 export { firstFewSentences } from './text/first-few.ts';
 export { groupReasons, groupText, summarizeRefusals } from './text/group-reasons.ts';
 export { compileGlob, escapeGlob, globMatches } from './text/glob.ts';
@@ -134,14 +123,12 @@ export type { Inspector, JournalQuery, UnitUse } from './interfaces/inspector.ts
 export { readSystemdFindings } from './unit-file/systemd-findings.ts';
 export type { SystemdFinding } from './unit-file/systemd-findings.ts';
 export { readInstallSection } from './unit-file/install-section.ts';
-export type { InstallLink, InstallSection, MachineNames } from './unit-file/install-section.ts';
+export type { InstallLink, MachineNames } from './unit-file/install-section.ts';
 export {
-  formatMetadataTest,
   meetsMetadataTest,
   metadataMismatch,
   metadataValue,
 } from './options/metadata-expression.ts';
-export type { MetadataTest } from './options/metadata-expression.ts';
 export { closestWord, closestWithin } from './text/suggestions.ts';
 export { earlier, isHeld, leaseDeadlines } from './model/lease-term.ts';
 export type { LeaseDeadlines, LeaseTerm } from './model/lease-term.ts';
@@ -152,7 +139,6 @@ export {
   parseMilliCpus,
 } from './text/quantities.ts';
 export type { Amount } from './text/quantities.ts';
-export type { OnPartition } from './model/assignment.ts';
 export type { Preferences, Spread } from './options/preferences.ts';
 export { amountOn, allocatableOf, capacityOf } from './options/capacity.ts';
 export type { Amounts } from './options/capacity.ts';
@@ -161,7 +147,6 @@ export type { PortClaim } from './options/ports.ts';
 export { resourceKinds } from './options/resources.ts';
 export type { Need, ResourceKind, Resources } from './options/resources.ts';
 export { defaultAvailability, unitsThatMayBeDown } from './options/availability.ts';
-export type { Availability } from './options/availability.ts';
 export { readPeer } from './options/machine-of.ts';
 export { maxMoves, moveOrders, movesUnderWay, rebalanceEnds } from './model/move.ts';
 export type {
@@ -175,13 +160,12 @@ export type {
   StartedMove,
 } from './model/move.ts';
 export { parseRequirements, unknownFleetOptions } from './options/requirements.ts';
-export type { ParsedRequirements, Requirements } from './options/requirements.ts';
+export type { Requirements } from './options/requirements.ts';
 export { rescheduleDelayMs } from './options/reschedule.ts';
 export type { Reschedule } from './options/reschedule.ts';
 export { endsWhenDone, mayEnd } from './options/service-type.ts';
 export { reservedNameProblem } from './unit-file/reserved-names.ts';
 export { changedOptions, needsRestart, runtimeHash } from './unit-file/compare.ts';
-export type { ChangedOption } from './unit-file/compare.ts';
 export { decodeLeniently, decodeText } from './text/decode-text.ts';
 export { formatTimeSpan, parseTimeSpan } from './text/time-span.ts';
 export {
@@ -196,8 +180,8 @@ export {
   hashUnitFile,
   lastOption,
   locateOptions,
-  optionProblem,
   optionValues,
+  parseIfValid,
   parseUnitFile,
   serializeUnitFile,
 } from './unit-file/parser.ts';
@@ -211,7 +195,6 @@ export {
   unitTypes,
   withDefaultSuffix,
 } from './unit-file/unit-name.ts';
-export type { UnitName, UnitType } from './unit-file/unit-name.ts';
 export { accessRoles, generationOf, isMachineRole, isRevoked, serialOf } from './model/access.ts';
 export type {
   AccessRole,
@@ -260,14 +243,8 @@ export {
   failureStatus,
   flapsPhrase,
 } from './status/failure-phrases.ts';
-export {
-  anyOtherVersion,
-  defaultUpdateGroup,
-  defaultUpdateSettings,
-  rebootNeeds,
-  updateGroupKey,
-} from './model/update.ts';
-export type { EtcdMember, MachineSystem, Period, UpdateGroup } from './model/update.ts';
+export { anyOtherVersion, defaultUpdateSettings, rebootNeeds } from './model/update.ts';
+export type { EtcdMember, MachineSystem, UpdateGroup } from './model/update.ts';
 export type { EtcdMembers } from './interfaces/etcd-members.ts';
 export { olderMachines } from './model/older-machines.ts';
 export type { Feature } from './model/older-machines.ts';
@@ -311,8 +288,6 @@ export type {
 } from './interfaces/discovery.ts';
 export { networkNames, reachablePorts } from './options/network-name.ts';
 export { nameTable } from './names/name-table.ts';
-export type { NameEntry } from './names/name-table.ts';
 export { hostsLines } from './names/hosts-lines.ts';
 export { mayNameCredentials, namedCredentials } from './unit-file/named-credentials.ts';
-export type { NamedCredential } from './unit-file/named-credentials.ts';
 export type { UnitLinter } from './interfaces/unit-linter.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { untilUnitsEnded } from '@muster/agent';
 import type { Agent, ShutdownEnd } from '@muster/agent';
-import { isDown } from '@muster/core';
+import { isDown, messageOf } from '@muster/core';
 import type { CheckpointStore, Systemd } from '@muster/core';
 import type { Registry } from '@muster/registry';
 import type { Config } from './config/config-model.ts';
@@ -128,7 +128,7 @@ export async function leaveCluster(
     log.info({}, 'all units have ended here and may be started elsewhere');
   } catch (err) {
     // With the error itself, the line would be left out while etcd is away.
-    const reason = err instanceof Error ? err.message : String(err);
+    const reason = messageOf(err);
     log.warn(
       { reason },
       end === 'cancelled'

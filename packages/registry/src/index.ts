@@ -1,4 +1,3 @@
-export type { Candidate } from './leader/campaign.ts';
 export { EtcdStore } from './etcd/etcd-store.ts';
 export type { EtcdOptions } from './etcd/etcd-store.ts';
 export {
@@ -17,7 +16,7 @@ export type { RegistryObserver } from './store/observed-store.ts';
 export type { MachineFacts } from './presence/presence-record.ts';
 export type { RegisterOptions } from './presence/presence-options.ts';
 export { openRegistry, openRegistryOn } from './registry.ts';
-export type { Registry, RegistryOptions } from './registry.ts';
+export type { Registry } from './registry.ts';
 export { FailoverStore } from './store/failover-store.ts';
 export type { Member } from './store/member-choice.ts';
 export { keyOf, NoAnswerError } from './store/store.ts';

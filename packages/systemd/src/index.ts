@@ -1,16 +1,10 @@
 export type { BusObserver } from './dbus/bus.ts';
 export { FakeSystemd } from './fake/fake.ts';
-export type { RequestedJob, FakeObserver } from './fake/fake-observer.ts';
 export { openInspector } from './manager/inspector.ts';
-export type { InspectorOptions } from './manager/inspector.ts';
 export { defaultUnitDirectory } from './files/locations.ts';
-export type { Environment, ManagerKind } from './files/locations.ts';
 export { openSystemd } from './manager/manager.ts';
-export type { SystemdOptions } from './manager/manager.ts';
 export { MemoryCheckpointStore } from './fake/memory-checkpoint-store.ts';
 export { FileCheckpointStore } from './manager/checkpoint-store.ts';
-export type { CheckpointStoreOptions } from './manager/checkpoint-store.ts';
-export type { UnitScript } from './fake/unit-script.ts';
 export { BusHostSystem } from './host/host-system.ts';
 export type { HostSystem, Inhibitor } from './host/host-system.ts';
 export { podmanVersionReader } from './podman/generator.ts';

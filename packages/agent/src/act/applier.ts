@@ -1,10 +1,11 @@
 import {
+  backoffMs,
   CredentialNotSetError,
   HostUnitError,
+  messageOf,
   MusterError,
-  SystemdUnavailableError,
   StoreUnavailableError,
-  backoffMs,
+  SystemdUnavailableError,
 } from '@muster/core';
 import type { Clock, Log, Systemd } from '@muster/core';
 import type { Checkpoints } from './checkpoints.ts';
@@ -339,7 +340,7 @@ export class Applier {
       error instanceof SystemdUnavailableError || error instanceof StoreUnavailableError;
     // An outage is not a problem of the unit.
     if (!isOutage) {
-      const text = error instanceof Error ? error.message : String(error);
+      const text = messageOf(error);
       const details =
         error instanceof CredentialNotSetError
           ? { code: error.code, credential: error.credential }

@@ -1,3 +1,4 @@
+import { messageOf } from '@muster/core';
 import type { CheckpointStore, Log, UnitCheckpoint } from '@muster/core';
 
 /**
@@ -78,7 +79,7 @@ export class Checkpoints {
     } catch (err) {
       if (!this.#unwritten.has(unit))
         this.#log.warn({ err, unit }, 'cannot write the checkpoint of a unit');
-      this.#unwritten.set(unit, err instanceof Error ? err.message : String(err));
+      this.#unwritten.set(unit, messageOf(err));
     }
   }
 }

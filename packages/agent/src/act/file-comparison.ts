@@ -1,4 +1,4 @@
-import { parseUnitFile, runtimeHash, UnitFileSyntaxError } from '@muster/core';
+import { parseIfValid, runtimeHash } from '@muster/core';
 import type { AgentRegistry, Log } from '@muster/core';
 import type { UnitInput } from '../decide/plan.ts';
 
@@ -61,10 +61,6 @@ function versionsOf({ assignment, checkpoint }: UnitInput): string[] {
 }
 
 function runtimeHashOf(text: string | undefined): string | null {
-  try {
-    return text === undefined ? null : runtimeHash(parseUnitFile(text));
-  } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return null;
-    throw error;
-  }
+  const file = parseIfValid(text);
+  return file && runtimeHash(file);
 }

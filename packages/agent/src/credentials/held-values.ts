@@ -1,4 +1,4 @@
-import { StoreUnavailableError } from '@muster/core';
+import { messageOf, StoreUnavailableError } from '@muster/core';
 import type { Clock, Credential, CredentialRegistry, Log, Revision } from '@muster/core';
 import type { CredentialFiles } from './credential-files.ts';
 
@@ -77,7 +77,7 @@ export class HeldValues {
   async #fetch(name: string): Promise<void> {
     const { files, fetch, log } = this.#options;
     const found = await fetch(name).catch((cause: unknown) => {
-      throw this.#fetchError(name, cause instanceof Error ? cause.message : String(cause));
+      throw this.#fetchError(name, messageOf(cause));
     });
     if (found === null) throw this.#fetchError(name, 'the server does not have it');
     this.#failures.delete(name);

@@ -6,6 +6,7 @@ import {
   failureStatus,
   isActive,
   isDown,
+  isHolder,
   outcomeOf,
   storedFacts,
 } from '@muster/core';
@@ -42,7 +43,7 @@ export function renderRestarts(
   { name, restartRevision }: Credential,
 ): RestartsBody {
   const holders = copiesThatName(snapshot, name)
-    .filter(({ role, isLeaving }) => role === 'holder' && isLeaving !== true)
+    .filter(isHolder)
     .sort((a, b) => ((a.unit === b.unit ? a.machine < b.machine : a.unit < b.unit) ? -1 : 1));
   const isDue = ({ credentialRevision = 0 }: Assignment): boolean =>
     credentialRevision < restartRevision;

@@ -2,7 +2,7 @@ import type { DesiredState, Metadata } from '@muster/core';
 
 /** The JSON bodies of fleet's API. Empty fields are omitted. */
 
-export interface FleetOption {
+interface FleetOption {
   readonly section: string;
   readonly name: string;
   readonly value: string;

@@ -1,4 +1,4 @@
-import { factsOf, parseUnitFile, UnitFileSyntaxError } from '@muster/core';
+import { factsOf, parseIfValid } from '@muster/core';
 import type {
   ClusterSnapshot,
   DesiredState,
@@ -12,7 +12,7 @@ import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { doesAnswer, holders } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
 import { fleetCurrentState } from './current-state.ts';
-import type { FleetMachine, FleetOption, FleetUnit, FleetUnitState } from './entities.ts';
+import type { FleetMachine, FleetUnit, FleetUnitState } from './entities.ts';
 import type { RowKey } from './page-token.ts';
 
 /**
@@ -141,7 +141,7 @@ export function renderRow(row: Row): FleetUnit | FleetUnitState | FleetMachine {
  * global unit, because it has one on each machine.
  */
 export function renderUnit({ unit, file, currentState, machine }: UnitRow): FleetUnit {
-  const options = optionsIn(file);
+  const options = parseIfValid(file)?.options ?? [];
   return {
     currentState,
     desiredState: unit.desiredState,
@@ -192,17 +192,6 @@ function unitRow(records: UnitRecords, file: string | null): UnitRow {
     currentState: isGlobal ? 'inactive' : fleetCurrentState(records),
     machine: machines.sort()[0] ?? null,
   };
-}
-
-/** Returns an empty list when the file is missing or cannot be parsed. */
-function optionsIn(file: string | null): readonly FleetOption[] {
-  if (file === null) return [];
-  try {
-    return parseUnitFile(file).options;
-  } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return [];
-    throw error;
-  }
 }
 
 function inOrder<T extends Row>(rows: T[]): T[] {

@@ -2,6 +2,7 @@ import { request as httpRequest } from 'node:http';
 import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import type { ConnectionOptions } from 'node:tls';
+import { messageOf } from '@muster/core';
 import { HttpError } from './http-error.ts';
 
 /** The PEM texts themselves, not file names. */
@@ -51,8 +52,7 @@ export function createForwarder(
         body: bodyOf(response),
       };
     } catch (cause) {
-      const why = cause instanceof Error ? cause.message : String(cause);
-      const message = `the machine at ${apiUrl} does not answer: ${why}`;
+      const message = `the machine at ${apiUrl} does not answer: ${messageOf(cause)}`;
       throw new HttpError(502, 'machine-unreachable', message, { cause });
     }
   };

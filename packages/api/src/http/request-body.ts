@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError, messageOf } from '@muster/core';
 import { HttpError } from './http-error.ts';
 
 /**
@@ -99,7 +99,7 @@ export function parseJson(bytes: Uint8Array): ParsedJson {
     const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes);
     return { type: 'parsed', value: JSON.parse(text) };
   } catch (error) {
-    return { type: 'malformed', why: error instanceof Error ? error.message : String(error) };
+    return { type: 'malformed', why: messageOf(error) };
   }
 }
 

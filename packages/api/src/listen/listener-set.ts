@@ -11,8 +11,7 @@ import { createServer as createHttpsServer } from 'node:https';
 import type { Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { createSecureContext } from 'node:tls';
-import { isNativeError } from 'node:util/types';
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError, messageOf } from '@muster/core';
 import type { Log } from '@muster/core';
 import { findGroup, Listener, removeStaleSocket } from './listener.ts';
 import type { InheritedSocket, SocketAccess } from './listener.ts';
@@ -173,8 +172,9 @@ export class ListenerSet {
         this.#handle,
       );
     } catch (cause) {
-      const why = isNativeError(cause) ? cause.message : String(cause);
-      throw new InvalidInputError(`the certificates cannot be used: ${why}`, { cause });
+      throw new InvalidInputError(`the certificates cannot be used: ${messageOf(cause)}`, {
+        cause,
+      });
     }
   }
 

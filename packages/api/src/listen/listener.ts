@@ -12,8 +12,7 @@ import type { Stats } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
 import path from 'node:path';
-import { isNativeError } from 'node:util/types';
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError, messageOf } from '@muster/core';
 import { showListenAddress } from './listen-address.ts';
 import type { ListenAddress } from './listen-address.ts';
 
@@ -166,8 +165,7 @@ export class Listener {
         end();
       };
       const fail = (cause: unknown): void => {
-        const why = isNativeError(cause) ? cause.message : String(cause);
-        reject(new InvalidInputError(`cannot listen on ${shown}: ${why}`, { cause }));
+        reject(new InvalidInputError(`cannot listen on ${shown}: ${messageOf(cause)}`, { cause }));
       };
       const onError = (cause: Error): void => settle(() => fail(cause));
       const onListening = (): void => settle(resolve);

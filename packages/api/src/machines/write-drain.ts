@@ -1,3 +1,4 @@
+import { isHolder } from '@muster/core';
 import type { ClusterSnapshot, DrainTask } from '@muster/core';
 import type { DrainBegunBody, DrainRequest } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
@@ -42,7 +43,7 @@ function unitsOn({ assignments }: ClusterSnapshot, machine: string): number {
   let count = 0;
   for (const byMachine of assignments.values()) {
     const stored = byMachine.get(machine);
-    if (stored?.role === 'holder' && stored.isLeaving !== true) count += 1;
+    if (stored !== undefined && isHolder(stored)) count += 1;
   }
   return count;
 }

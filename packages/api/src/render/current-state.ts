@@ -1,3 +1,4 @@
+import { isHolder } from '@muster/core';
 import type { Assignment, DesiredState, Unit, UnitState } from '@muster/core';
 
 /** A unit with its assignments and states at one revision. The keys are machine ids. */
@@ -23,15 +24,9 @@ export function doesAnswer(
  * unit was destroyed and created again do not count.
  */
 export function holders({ unit, assignments }: UnitRecords): Assignment[] {
-  const found: Assignment[] = [];
-  for (const assignment of assignments.values()) {
-    const { role, isLeaving, incarnation } = assignment;
-    const isHeld = role === 'holder' && isLeaving !== true;
-    if (isHeld && incarnation === unit.createRevision) {
-      found.push(assignment);
-    }
-  }
-  return found;
+  return [...assignments.values()].filter(
+    (each) => isHolder(each) && each.incarnation === unit.createRevision,
+  );
 }
 
 /**

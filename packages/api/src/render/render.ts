@@ -5,6 +5,7 @@ import {
   factsOf,
   failurePhrase,
   olderMachines,
+  parseIfValid,
   storedFacts,
   takesNoUnits,
 } from '@muster/core';
@@ -17,7 +18,6 @@ import type {
   Unit,
   UnitDetail,
   UnitFacts,
-  UnitFile,
   UnitState,
 } from '@muster/core';
 import type {
@@ -108,8 +108,7 @@ function descriptionIn(text: string | null): string | null {
   return line === '' ? null : line;
 }
 
-/** @param file - the parsed unit file; null when it is missing or cannot be parsed */
-export function renderDetail(detail: UnitDetail, file: UnitFile | null): UnitDetailBody {
+export function renderDetail(detail: UnitDetail): UnitDetailBody {
   const assignments = new Map(detail.assignments.map((a) => [a.machine, a]));
   const states = new Map(detail.states.map((state) => [state.machine, state]));
   const { unit, file: text } = detail;
@@ -118,7 +117,7 @@ export function renderDetail(detail: UnitDetail, file: UnitFile | null): UnitDet
   return {
     ...renderUnit({ unit, assignments, states }, { isGlobal: facts.isGlobal, text, failures }),
     file: detail.file,
-    options: file?.options ?? [],
+    options: parseIfValid(text)?.options ?? [],
     assignments: [...assignments.values()]
       .sort((a, b) => compare(a.machine, b.machine))
       .map(renderAssignment),

@@ -1,11 +1,4 @@
-import {
-  countOnMachines,
-  countRestart,
-  endsWhenDone,
-  factsOf,
-  parseUnitFile,
-  UnitFileSyntaxError,
-} from '@muster/core';
+import { countOnMachines, countRestart, endsWhenDone, factsOf, parseIfValid } from '@muster/core';
 import type { DesiredState, Origin, Unit, UnitCounts, UnitWrite } from '@muster/core';
 import type { UnitProblem } from '../http/http-error.ts';
 import type { UnitPlacements } from './unit-placements.ts';
@@ -205,14 +198,9 @@ function machinesToStart(
  * Whether a unit that is down has finished its work, as a oneshot has. Also true for a file that
  * cannot be parsed, so that no work is done twice.
  */
-function isDoneWhenDown(file: StoredUnit['file']): boolean {
-  if (file === null) return true;
-  try {
-    return endsWhenDone(parseUnitFile(file));
-  } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return true;
-    throw error;
-  }
+function isDoneWhenDown(text: StoredUnit['file']): boolean {
+  const file = parseIfValid(text);
+  return file === null || endsWhenDone(file);
 }
 
 function target(desiredState: DesiredState, { restarts, perMachine }: UnitCounts): Target {

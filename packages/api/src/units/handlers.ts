@@ -1,5 +1,4 @@
-import { NotFoundError, parseUnitFile, UnitFileSyntaxError } from '@muster/core';
-import type { UnitFile } from '@muster/core';
+import { NotFoundError } from '@muster/core';
 import { rowKeys } from '@muster/protocol';
 import type { StatesBody, UnitRequest, UnitResultBody, UnitsBody } from '@muster/protocol';
 import { noteUnits } from '../http/audit.ts';
@@ -54,18 +53,7 @@ async function getUnit({ res, params }: Exchange, { units }: ApiContext): Promis
   const name = readUnitName(params['name'] ?? '');
   const detail = await units.detail(name);
   if (detail === null) throw new NotFoundError(`unit "${name}" does not exist`);
-  sendJson(res, 200, renderDetail(detail, parseStored(detail.file)));
-}
-
-function parseStored(text: string | null): UnitFile | null {
-  if (text === null) return null;
-  try {
-    return parseUnitFile(text);
-  } catch (error) {
-    // The response still contains the text, only without its options.
-    if (error instanceof UnitFileSyntaxError) return null;
-    throw error;
-  }
+  sendJson(res, 200, renderDetail(detail));
 }
 
 async function putUnit(exchange: Exchange, context: ApiContext): Promise<void> {

@@ -1,9 +1,4 @@
-import {
-  companionNames,
-  companionWarnings,
-  parseUnitFile,
-  UnitFileSyntaxError,
-} from '@muster/core';
+import { companionNames, companionWarnings, parseIfValid } from '@muster/core';
 import type { Clock, KnownUnit, UnitFile, UnitLinter, UnitRegistry } from '@muster/core';
 import type { UnitRequest, UnitResultBody } from '@muster/protocol';
 
@@ -71,7 +66,7 @@ async function missingCompanions(
   const parsed = new Map<string, UnitFile>();
   for (const [name, text] of files) {
     if (!isNew.has(name) || !mayHaveCompanions.test(text)) continue;
-    const file = parseOrNull(text);
+    const file = parseIfValid(text);
     if (file !== null) parsed.set(name, file);
   }
   const names = new Set([...parsed].flatMap(([name, file]) => companionNames(file, name)));
@@ -81,18 +76,9 @@ async function missingCompanions(
   if (stored === null) return new Map();
   const find = (name: string): KnownUnit | null => {
     const found = stored.get(name);
-    const file = found?.file == null ? null : parseOrNull(found.file);
+    const file = found?.file == null ? null : parseIfValid(found.file);
     if (found === undefined || file === null) return null;
     return { file, isWanted: found.unit.desiredState !== 'inactive' };
   };
   return new Map([...parsed].map(([name, file]) => [name, companionWarnings(file, name, find)]));
-}
-
-function parseOrNull(text: string): UnitFile | null {
-  try {
-    return parseUnitFile(text);
-  } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return null;
-    throw error;
-  }
 }

@@ -1,4 +1,4 @@
-import { MusterError, ReconcileLoop, storedFacts } from '@muster/core';
+import { messageOf, MusterError, ReconcileLoop, storedFacts } from '@muster/core';
 import type { ChangedRecords, Clock, ClusterSnapshot, ClusterView, Explainer } from '@muster/core';
 import type { WaitLine, WaitRequest } from '@muster/protocol';
 import { hasMatchingMachine } from './global-machines.ts';
@@ -117,7 +117,7 @@ class Wait {
 
   /** Reports that the cluster cannot be read, as the reason why units are pending. */
   sendError(error: unknown): void {
-    this.#sendWaiting((some) => some.map(([unit]) => ({ unit, why: describe(error) })));
+    this.#sendWaiting((some) => some.map(([unit]) => ({ unit, why: messageOf(error) })));
   }
 
   /** Reports some of the pending units. */
@@ -223,8 +223,4 @@ class Wait {
       machines: snapshot.machines,
     };
   }
-}
-
-function describe(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,4 +1,4 @@
-import { templateOf } from '@muster/core';
+import { groupBy, templateOf } from '@muster/core';
 
 /**
  * Joins the instances of a template as a shell would expand them: `web@{1..5}.service` and
@@ -17,15 +17,8 @@ export function nameList(names: readonly string[], most = 3): string {
 }
 
 /** Groups items by a key, in the order in which the keys first appear. */
-export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): [T, ...T[]][] {
-  const groups = new Map<string, [T, ...T[]]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [item]);
-    else group.push(item);
-  }
-  return [...groups.values()];
+export function groupsOf<T>(items: readonly T[], keyOf: (item: T) => string): [T, ...T[]][] {
+  return [...groupBy(items, keyOf).values()];
 }
 
 interface Fold {
@@ -38,7 +31,7 @@ interface Fold {
 const mostWords = 6;
 
 function foldsOf(names: readonly string[]): Fold[] {
-  return groupBy(names, (name) => templateOf(name) ?? `/${name}`).flatMap((group) => {
+  return groupsOf(names, (name) => templateOf(name) ?? `/${name}`).flatMap((group) => {
     const [first] = group;
     if (group.length === 1) return [{ text: first, count: 1 }];
     const prefix = first.slice(0, first.indexOf('@') + 1);

@@ -1,5 +1,5 @@
 import { templateOf } from '@muster/core';
-import { foldNames, groupBy, nameList } from '../output/fold-names.ts';
+import { foldNames, groupsOf, nameList } from '../output/fold-names.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
 import { counted, printable } from '../output/plain-text.ts';
 import { paintCell } from '../output/table.ts';
@@ -51,7 +51,7 @@ export function planLines(plan: LocatedPlan, style: PlanStyle): string[] {
 /** Returns each warning once, with the units that it is about. */
 export function warningLines({ changes }: LocatedPlan): string[] {
   const all = changes.flatMap(({ unit, warnings }) => warnings.map((text) => ({ unit, text })));
-  return groupBy(all, ({ text }) => text).map((group) =>
+  return groupsOf(all, ({ text }) => text).map((group) =>
     printable(`warning: ${nameList(group.map(({ unit }) => unit))}: ${group[0].text}`),
   );
 }
@@ -83,13 +83,13 @@ function sectionLines({ kind, heading, colour, changes }: PlanSection, style: St
 /** Joins instances with the same change. In a long section it also joins unrelated units. */
 function entriesOf(changes: readonly LocatedChange[], { isFull }: PlanStyle): Entry[] {
   if (isFull) return changes.map((change) => [change]);
-  const byTemplate = groupBy(
+  const byTemplate = groupsOf(
     changes,
     (change) => `${templateOf(change.unit) ?? change.unit} ${signatureOf(change)}`,
   );
   if (byTemplate.length <= mostEntries) return byTemplate;
   const urgency = ([first]: Entry): number => Number(first.byHand !== null || isUnplaced(first));
-  return groupBy(changes, signatureOf).sort((a, b) => urgency(b) - urgency(a));
+  return groupsOf(changes, signatureOf).sort((a, b) => urgency(b) - urgency(a));
 }
 
 /** Is equal for changes that differ only in their units, files and machines. */

@@ -1,6 +1,6 @@
 import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/protocol';
 import { ageText } from '../output/age.ts';
-import { groupBy, nameList } from '../output/fold-names.ts';
+import { groupsOf, nameList } from '../output/fold-names.ts';
 import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
 import { printable, shorten } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
@@ -69,7 +69,7 @@ export function rolloutLines(
   const { machineOf } = style;
   const { units, origin } = rollout;
   const isGrouped = !style.isFull && units.length > mostRows;
-  const groups = groupBy(units, ({ unit, to, state, reason }) =>
+  const groups = groupsOf(units, ({ unit, to, state, reason }) =>
     isGrouped ? `${to} ${state} ${reason}` : unit,
   );
   const rows = groups.map((group) => [

@@ -1,5 +1,5 @@
 import type { Context } from '../connection/context.ts';
-import { groupBy, nameList } from '../output/fold-names.ts';
+import { groupsOf, nameList } from '../output/fold-names.ts';
 
 interface ChangedUnit {
   readonly name: string;
@@ -16,7 +16,7 @@ export function printProjectNotice(
     ({ project, result }) =>
       project !== undefined && !['unchanged', 'conflict', 'absent'].includes(result),
   );
-  for (const group of groupBy(changed, ({ project = '' }) => project)) {
+  for (const group of groupsOf(changed, ({ project = '' }) => project)) {
     const names = nameList(group.map(({ name }) => name));
     const [belong, them] = group.length === 1 ? ['belongs', 'it'] : ['belong', 'them'];
     terminal.printError(

@@ -3,6 +3,7 @@ import { text as readText } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
+import { messageOf } from '@muster/core';
 import { allowedRead, allowedWrite, fieldsOf } from './allowed-calls.ts';
 import { safetyHeaders } from './guards.ts';
 import type { Guard } from './guards.ts';
@@ -35,7 +36,7 @@ export async function answerRequest(
     if (res.headersSent) return void res.destroy();
     const { status, code } =
       error instanceof ApiError ? error : { status: 502, code: 'unreachable' };
-    const message = error instanceof Error ? error.message : String(error);
+    const message = messageOf(error);
     sendJson(res, { error: { code, message } }, status);
   }
 }

@@ -26,7 +26,7 @@ export const verdicts = [
   'away',
   'unreadable',
 ] as const;
-export type Verdict = (typeof verdicts)[number];
+type Verdict = (typeof verdicts)[number];
 
 /** Why a machine cannot take a unit. */
 export interface Refusal {
@@ -50,7 +50,7 @@ export interface MachineVerdict extends Refusal {
  * - `template`: a template does not run itself.
  * - `unreadable`: a record of the unit cannot be parsed. The scheduler leaves the unit as it is.
  */
-export type PlaceStatus = 'placed' | 'pending' | 'inactive' | 'template' | 'unreadable';
+type PlaceStatus = 'placed' | 'pending' | 'inactive' | 'template' | 'unreadable';
 
 /** Says why a unit is on its machines, or why it is on none. */
 export interface Explanation {

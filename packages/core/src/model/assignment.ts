@@ -100,3 +100,11 @@ export type OnPartition = (typeof onPartitions)[number];
 export function getsNoFile({ role, onPartition }: Assignment): boolean {
   return role === 'successor' && onPartition === 'stop';
 }
+
+/**
+ * Whether the unit belongs on the machine of this assignment. It does not if it is leaving, if only
+ * a released copy may run on there, or if the machine only prepares for it.
+ */
+export function isHolder({ role, isLeaving }: Pick<Assignment, 'role' | 'isLeaving'>): boolean {
+  return role === 'holder' && isLeaving !== true;
+}

@@ -17,7 +17,7 @@ export interface Maintenance {
   readonly modRevision: Revision;
 }
 
-export interface Cordon {
+interface Cordon {
   readonly origin: Origin;
   /** The words of the operator. Absent if there were none. */
   readonly reason?: string;

@@ -6,6 +6,7 @@ import type { Unit } from '../model/unit.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
 import { outcomeOf } from '../status/condition.ts';
 import { failedChangePhrase } from '../status/failure-phrases.ts';
+import { isHolder } from '../model/assignment.ts';
 
 /** How far the machines have carried out the record of a unit. */
 export interface UnitProgress {
@@ -59,9 +60,7 @@ function hasAgent({ machines }: ClusterSnapshot, id: string): boolean {
 
 function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): UnitProgress {
   const here = [copy.machine];
-  if (copy.role !== 'holder' || copy.isLeaving === true) {
-    return progress('changing', here, 'it moves to another machine');
-  }
+  if (!isHolder(copy)) return progress('changing', here, 'it moves to another machine');
   if (waitsForTurn(unit, copy)) return progress('waiting', here, 'it waits for its turn');
   const state = snapshot.states.get(unit.name)?.get(copy.machine);
   const isAssigned =

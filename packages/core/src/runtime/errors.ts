@@ -114,3 +114,9 @@ export class SystemdRefusedError extends MusterError {
     this.dbusName = dbusName;
   }
 }
+
+/** Returns the message of anything that was thrown. */
+export function messageOf(error: unknown): string {
+  const hasMessage = typeof error === 'object' && error !== null && 'message' in error;
+  return String(hasMessage ? error.message : error);
+}

@@ -3,7 +3,7 @@ import type { PassEnd } from './call-observer.ts';
 import type { Clock } from './clock.ts';
 
 /** Reads the present state, decides and acts. Throws if it could not read or act. */
-export type Pass = (signal: AbortSignal) => Promise<void>;
+type Pass = (signal: AbortSignal) => Promise<void>;
 
 export interface ReconcileLoopOptions {
   readonly clock: Clock;

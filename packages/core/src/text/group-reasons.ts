@@ -1,3 +1,5 @@
+import { groupBy } from '../runtime/group-by.ts';
+
 /** Items with the same reason. Numbers and machine ids in the reason may differ. */
 export interface ReasonGroup<T> {
   /** The reason of the first item. */
@@ -11,16 +13,10 @@ export interface ReasonGroup<T> {
 export function groupReasons<T extends { readonly reason: string }>(
   items: readonly T[],
 ): ReasonGroup<T>[] {
-  const groups = new Map<string, T[]>();
-  for (const item of items) {
-    const kind = item.reason.replace(/\b[0-9a-f]{32}\b|\d+/g, '#');
-    const group = groups.get(kind);
-    if (group === undefined) groups.set(kind, [item]);
-    else group.push(item);
-  }
+  const groups = groupBy(items, ({ reason }) => reason.replace(/\b[0-9a-f]{32}\b|\d+/g, '#'));
   return [...groups.values()]
     .map((members) => {
-      const [{ reason } = { reason: '' }] = members;
+      const [{ reason }] = members;
       return { reason, isMixed: members.some((each) => each.reason !== reason), items: members };
     })
     .sort((a, b) => b.items.length - a.items.length || (a.reason < b.reason ? -1 : 1));

@@ -3,10 +3,9 @@ import { parseRequirements } from '../options/requirements.ts';
 import type { Requirements } from '../options/requirements.ts';
 import type { Need } from '../options/resources.ts';
 import { isOneshot, mayEnd } from '../options/service-type.ts';
-import { UnitFileSyntaxError } from '../runtime/errors.ts';
 import { mayNameCredentials, namedCredentials } from '../unit-file/named-credentials.ts';
 import type { NamedCredential } from '../unit-file/named-credentials.ts';
-import { optionValues, parseUnitFile } from '../unit-file/parser.ts';
+import { optionValues, parseIfValid } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
 
@@ -113,7 +112,7 @@ export class UnitFacts {
   #read(name = this.#name): Reading {
     const { text, hash, cache } = this.#source;
     const key = `${hash} ${name}`;
-    const reading = cache.get(key) ?? read(name, parseOrEmpty(text));
+    const reading = cache.get(key) ?? read(name, parseIfValid(text) ?? { options: [] });
     if (cache.size >= maxCached) cache.clear();
     cache.set(key, reading);
     return reading;
@@ -133,13 +132,4 @@ function read(name: string, file: UnitFile): Reading {
     after: unitsIn('After'),
     before: unitsIn('Before'),
   };
-}
-
-function parseOrEmpty(text: string): UnitFile {
-  try {
-    return parseUnitFile(text);
-  } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return { options: [] };
-    throw error;
-  }
 }

@@ -246,3 +246,13 @@ function endBeforeBlanks(text: string, end: number): number {
 function excerpt(text: string): string {
   return JSON.stringify(text.length > 60 ? `${text.slice(0, 57)}...` : text);
 }
+
+/** Parses a stored file. null: it is missing or has a syntax error, which is reported elsewhere. */
+export function parseIfValid(text: string | null | undefined): UnitFile | null {
+  try {
+    return text == null ? null : parseUnitFile(text);
+  } catch (error) {
+    if (error instanceof UnitFileSyntaxError) return null;
+    throw error;
+  }
+}

@@ -2,6 +2,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
+import { messageOf } from '@muster/core';
 import type { ConfigKey } from './config-keys.ts';
 import type { Config } from './config-model.ts';
 
@@ -197,8 +198,4 @@ async function readText({ path }: PemFile): Promise<string | null> {
 
 function dateOf(time: string): string {
   return `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

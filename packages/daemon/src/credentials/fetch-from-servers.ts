@@ -1,5 +1,6 @@
 import type { FetchValue } from '@muster/agent';
 import { createApiClient } from '@muster/client';
+import { messageOf } from '@muster/core';
 import { serverName } from '@muster/trust';
 import { readMembership, tlsPaths, urlOf } from '../config/membership.ts';
 import { readApiTls } from '../config/tls-files.ts';
@@ -30,7 +31,7 @@ export function fetchFromServers(state: string, reachable: () => string | null):
         lastGood = address;
         return found;
       } catch (error) {
-        failures.add(error instanceof Error ? error.message : String(error));
+        failures.add(messageOf(error));
       }
     }
     throw new Error([...failures].join('; '));

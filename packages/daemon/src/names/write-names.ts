@@ -1,4 +1,4 @@
-import { isNativeError } from 'node:util/types';
+import { messageOf } from '@muster/core';
 import type { Config } from '../config/config-model.ts';
 import { findContainerHosts, ifGone } from './container-hosts.ts';
 import { HostsFile } from './hosts-file.ts';
@@ -58,6 +58,6 @@ export function podmanRunOf({ agent, dev }: Config): string | null {
 
 /** `EROFS: read-only file system, open '…'` → `read-only file system` */
 function reasonOf(error: unknown): string {
-  const message = isNativeError(error) ? error.message : String(error);
+  const message = messageOf(error);
   return /^E[A-Z]+: ([^,]+),/.exec(message)?.[1] ?? message;
 }

@@ -1,8 +1,9 @@
+import { messageOf } from '@muster/core';
 import { MemoryKnownStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 import type { EtcdLocation } from '../config/membership.ts';
 import { readEtcdOptions } from '../servers/etcd-options.ts';
-import { messageOf, SetupError } from './setup.ts';
+import { SetupError } from './setup.ts';
 import type { Setup } from './setup.ts';
 
 export interface Connection extends EtcdAdmin {

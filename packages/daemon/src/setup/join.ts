@@ -2,7 +2,7 @@ import { lookup } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiError, joinCluster, UnreachableError, urlOfAddress } from '@muster/client';
-import { isMachineRole } from '@muster/core';
+import { isMachineRole, messageOf } from '@muster/core';
 import type { JoinRequest } from '@muster/core';
 import { fingerprintOf, parseToken } from '@muster/trust';
 import { isEtcdLocation, ports, tlsPaths } from '../config/membership.ts';
@@ -17,7 +17,7 @@ import { chosenAddress, externalEtcd, portProblem, serverProblem } from './check
 import { connect } from './connection.ts';
 import { boundCluster, forgetOtherClusters, foundingFile, removeState } from './local-state.ts';
 import { startMember, stopMusterd } from './services.ts';
-import { messageOf, SetupError, waitFor } from './setup.ts';
+import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 
 /** How long a server that is busy is asked again, even without `--wait`. */

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { createApiClient, UnreachableError } from '@muster/client';
-import { StoreUnavailableError } from '@muster/core';
+import { messageOf, StoreUnavailableError } from '@muster/core';
 import type { LeaveRequest } from '@muster/core';
 import { isPermissionDenied } from '@muster/registry';
 import type { Roster } from '@muster/registry';
@@ -26,7 +26,7 @@ import {
   removeUnits,
 } from './local-state.ts';
 import { disableServices, stopMusterd } from './services.ts';
-import { messageOf, SetupError, waitFor } from './setup.ts';
+import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 
 const forcedDrainMs = 60_000;

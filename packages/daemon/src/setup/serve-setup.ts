@@ -1,7 +1,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join as joinPath } from 'node:path';
 import { ApiError, UnreachableError } from '@muster/client';
-import { InvalidInputError, StoreUnavailableError } from '@muster/core';
+import { InvalidInputError, messageOf, StoreUnavailableError } from '@muster/core';
 import type { SetupMessage, SetupRequest } from '@muster/core';
 import { ConfigError, loadOperatorConfig } from '../config/config.ts';
 import type { Config } from '../config/config-model.ts';
@@ -17,7 +17,7 @@ import { init } from './init.ts';
 import { join } from './join.ts';
 import { leave } from './leave.ts';
 import { assertOnlyService, musterdService, serviceProblem } from './services.ts';
-import { messageOf, SetupError } from './setup.ts';
+import { SetupError } from './setup.ts';
 import type { Setup } from './setup.ts';
 
 /** muster-etcd.service has this path, too. */

@@ -2,12 +2,13 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
+import { messageOf } from '@muster/core';
 import { roleKey } from '../config/membership.ts';
 import type { Membership } from '../config/membership.ts';
 import { etcdService } from '../servers/local-etcd.ts';
 import { runProgram, systemctl } from '../service-manager/run-program.ts';
 import { acquireInstanceLock, AlreadyRunningError } from '../state-files/instance-lock.ts';
-import { messageOf, SetupError, waitFor } from './setup.ts';
+import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 
 export const musterdService = 'musterd.service';

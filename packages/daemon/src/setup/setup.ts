@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { UnreachableError } from '@muster/client';
-import { MusterError } from '@muster/core';
+import { messageOf, MusterError } from '@muster/core';
 import type { Clock } from '@muster/core';
 import type { Config } from '../config/config-model.ts';
 import type { Membership } from '../config/membership.ts';
@@ -56,8 +56,4 @@ export async function waitFor(
     note(`waiting for ${what}`);
     notes += 1;
   }
-}
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,8 +1,9 @@
+import { messageOf } from '@muster/core';
 const maxLength = 200;
 
 /** Makes one short line of an error, or of the words of another program. */
 export function phrase(words: unknown): string {
-  const text = words instanceof Error ? words.message : String(words);
+  const text = messageOf(words);
   return text
     .slice(0, maxLength)
     .replaceAll(/[\p{C}\s]+/gu, ' ')

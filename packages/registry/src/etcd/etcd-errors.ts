@@ -1,4 +1,4 @@
-import { InvalidInputError, StoreFullError, StoreUnavailableError } from '@muster/core';
+import { InvalidInputError, messageOf, StoreFullError, StoreUnavailableError } from '@muster/core';
 import type { MusterError } from '@muster/core';
 import {
   EtcdError,
@@ -23,7 +23,7 @@ export class TransportError extends Error {}
  */
 export function translateEtcdError(error: unknown, endpoints: string, doing: string): MusterError {
   const cause = { cause: error };
-  const text = (error instanceof Error ? error.message : String(error))
+  const text = messageOf(error)
     // gRPC appends this even if it has nothing to add.
     .replace(/ ?Resolution note:\s*$/, '')
     .replace('No connection established. Last error: Error: ', '');

@@ -1,5 +1,6 @@
+import { isHolder } from '@muster/core';
 import type { Address, AddressChange, Assignment } from '@muster/core';
-import { isHolder, isWanted } from '../hosts/unit-status.ts';
+import { isWanted } from '../hosts/unit-status.ts';
 import { addressOf } from '../model/copy-address.ts';
 import type { AddressContent } from '../model/copy-address.ts';
 import type { Model } from '../model/model.ts';

@@ -1,8 +1,7 @@
 import type { Refusal } from '@muster/core';
-import { compileGlob } from '@muster/core';
+import { compileGlob, isHolder } from '@muster/core';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { isHolder } from '../hosts/unit-status.ts';
 import type { Constraint } from './constraint.ts';
 import type { Host } from '../hosts/host.ts';
 import type { ConstraintContext } from './context.ts';

@@ -1,6 +1,6 @@
-import { movesUnderWay } from '@muster/core';
+import { isHolder, movesUnderWay } from '@muster/core';
 import type { Explainer, UnitDeparture, RequestedMove } from '@muster/core';
-import { isHolder, isRunning } from '../hosts/unit-status.ts';
+import { isRunning } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { depart, groupOf, groupsOn } from '../moves/departure.ts';
 import type { Departure } from '../moves/departure.ts';

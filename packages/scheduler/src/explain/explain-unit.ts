@@ -1,4 +1,4 @@
-import { parseUnitName } from '@muster/core';
+import { isHolder, parseUnitName } from '@muster/core';
 import type {
   Assignment,
   ClusterSnapshot,
@@ -13,7 +13,7 @@ import type { Host } from '../hosts/host.ts';
 import { failureNote } from './explain-failure.ts';
 import type { DryRun } from './dry-run.ts';
 import { describeLoad } from '../hosts/load.ts';
-import { isHolder, isWanted } from '../hosts/unit-status.ts';
+import { isWanted } from '../hosts/unit-status.ts';
 import { rejectionReason } from '../constraints/filter.ts';
 import { dataPhrase, homeOf } from '../constraints/sticky.ts';
 

@@ -1,9 +1,9 @@
-import { summarizeRefusals } from '@muster/core';
+import { isHolder, summarizeRefusals } from '@muster/core';
 import type { ClusterSnapshot, PendingUnit, Unit } from '@muster/core';
 import { storedPlaces, pendingReason } from './explain-unit.ts';
 import { maxDryRunReasons } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
-import { isHolder, isWanted } from '../hosts/unit-status.ts';
+import { isWanted } from '../hosts/unit-status.ts';
 
 /** Units that should be on a machine, but are on none that is present. This needs no dry run. */
 export function unitsWithoutPlace(snapshot: ClusterSnapshot): Unit[] {

@@ -1,3 +1,4 @@
+import { isHolder } from '@muster/core';
 import type {
   Assignment,
   ClusterSnapshot,
@@ -12,7 +13,6 @@ import type {
 import { explainUnit } from './explain-unit.ts';
 import { dryRun } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
-import { isHolder } from '../hosts/unit-status.ts';
 import type { UnitSpecCache } from '../model/model.ts';
 
 /** The units as they would be stored, and those that would be destroyed. */

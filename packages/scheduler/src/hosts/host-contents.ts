@@ -1,8 +1,8 @@
+import { isHolder } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { markTerminated, markTerminating, addUnit, removeUnit } from './host.ts';
 import type { UnitSpec } from './unit-spec.ts';
 import type { Host } from './host.ts';
-import { isHolder } from './unit-status.ts';
 import { allocatePreviousContent } from './previous-content.ts';
 
 /**

@@ -1,5 +1,5 @@
 import type { ClusterSnapshot } from '@muster/core';
-import { parseRequirements, parseUnitFile, UnitFileSyntaxError } from '@muster/core';
+import { parseIfValid, parseRequirements } from '@muster/core';
 import { allocate, deallocate } from './host-resources.ts';
 import type { HostResources, ResourceUser } from './host-resources.ts';
 
@@ -13,12 +13,8 @@ export function readResourceUser(name: string, text: string | undefined): Resour
   if (text === undefined || !/^(?:Memory|CPU|Disk|Tasks|Allowed|Ports|Listen)\w*=/m.test(text)) {
     return text === undefined ? null : { name, requirements: { resources: null } };
   }
-  try {
-    return { name, requirements: parseRequirements(parseUnitFile(text), name).requirements };
-  } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return null;
-    throw error;
-  }
+  const file = parseIfValid(text);
+  return file && { name, requirements: parseRequirements(file, name).requirements };
 }
 
 /**

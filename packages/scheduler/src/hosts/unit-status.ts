@@ -1,12 +1,5 @@
 import { conditionOf, isActive, isDown, isWrong, outcomeOf, parseUnitName } from '@muster/core';
-import type {
-  Assignment,
-  ClusterSnapshot,
-  Condition,
-  Outcome,
-  Unit,
-  UnitState,
-} from '@muster/core';
+import type { ClusterSnapshot, Condition, Outcome, Unit, UnitState } from '@muster/core';
 import type { UnitSpec } from './unit-spec.ts';
 
 interface WithSnapshot {
@@ -24,14 +17,6 @@ interface WithSpecs extends WithSnapshot {
 export function isWanted({ name, desiredState }: Unit): boolean {
   if (desiredState === 'launched') return !parseUnitName(name).isTemplate;
   return desiredState === 'loaded';
-}
-
-/**
- * Whether the unit belongs on the machine of this assignment. It does not if it is leaving, if only
- * a released copy may run on there, or if the machine only prepares for it.
- */
-export function isHolder({ role, isLeaving }: Assignment): boolean {
-  return role === 'holder' && isLeaving !== true;
 }
 
 /**

@@ -171,32 +171,22 @@ export class Scheduler {
     this.#observedConditions = new Map();
     this.#arrivals = new Map();
     this.#refusals = new Map();
-    const failureDetector = new FailureDetector(this.#options);
-    const rebalancer = new Rebalancer();
-    const selfCheck = new SelfCheck(this.#options);
     if (isCurrent) {
-      const planner = new Planner(view, this.#specCache);
-      const readYourWrites = new ReadYourWrites(view, clock);
-      const rollouts = new Rollouts({ view, leadership, clock, log });
-      const reboots = new Reboots({ ...this.#options, view, leadership });
+      const parts = {
+        view,
+        leadership,
+        planner: new Planner(view, this.#specCache),
+        readYourWrites: new ReadYourWrites(view, clock),
+        selfCheck: new SelfCheck(this.#options),
+        failureDetector: new FailureDetector(this.#options),
+        rebalancer: new Rebalancer(),
+        rollouts: new Rollouts({ view, leadership, clock, log }),
+        reboots: new Reboots({ ...this.#options, view, leadership }),
+      };
       let failedBecause = '';
       const loop = new ReconcileLoop({
         clock,
-        pass: (s) =>
-          this.#pass({
-            view,
-            planner,
-            readYourWrites,
-            selfCheck,
-            failureDetector,
-            rebalancer,
-            rollouts,
-            reboots,
-            leadership,
-            signal: s,
-            planAgain: () => loop.kick(),
-            wakeTimer,
-          }),
+        pass: (s) => this.#pass({ ...parts, signal: s, planAgain: () => loop.kick(), wakeTimer }),
         resyncMs,
         restMs: (passMs) => Math.min(maxRestMs, Math.max(minRestMs, 4 * (passMs - this.#waitedMs))),
         savedRestMs,

@@ -1,6 +1,6 @@
+import { isHolder } from '@muster/core';
 import type { Brake, ClusterSnapshot, LeaseAge, Loss } from '@muster/core';
 import type { Absences } from '../placement/plan.ts';
-import { isHolder } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 
 /** Failover is never stopped if fewer machines than this are lost. */

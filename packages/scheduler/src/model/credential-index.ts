@@ -1,7 +1,7 @@
+import { isHolder } from '@muster/core';
 import type { Assignment, ClusterSnapshot, Revision } from '@muster/core';
 import { SetsByKey } from '../collections/sets-by-key.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { isHolder } from '../hosts/unit-status.ts';
 
 interface Contents {
   readonly snapshot: ClusterSnapshot;

@@ -4,6 +4,7 @@ import {
   lastOption,
   mayEnd,
   mayNameCredentials,
+  messageOf,
   namedCredentials,
   networkNames,
   parseRequirements,
@@ -90,6 +91,6 @@ function parseContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content 
       ...(named.length === 0 ? {} : { credentials: named.map(({ name }) => name) }),
     };
   } catch (error) {
-    return `its unit file ${unit.hash} does not parse: ${error instanceof Error ? error.message : String(error)}`;
+    return `its unit file ${unit.hash} does not parse: ${messageOf(error)}`;
   }
 }

@@ -1,6 +1,5 @@
-import { waitsForTurn, needsRestart, parseUnitFile, UnitFileSyntaxError } from '@muster/core';
+import { isHolder, needsRestart, parseIfValid, waitsForTurn } from '@muster/core';
 import type { Assignment, ClusterSnapshot, Unit } from '@muster/core';
-import { isHolder } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from './model.ts';
 import { readUnitSpec } from './read-unit-spec.ts';
@@ -68,10 +67,6 @@ export function specOn(
 }
 
 export function textNeedsRestart(before: string, after: string): boolean {
-  try {
-    return needsRestart(parseUnitFile(before), parseUnitFile(after));
-  } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return true;
-    throw error;
-  }
+  const [older, newer] = [parseIfValid(before), parseIfValid(after)];
+  return older === null || newer === null || needsRestart(older, newer);
 }

@@ -1,10 +1,10 @@
-import { activityOf, isActive, summarizeRefusals, updateGroupOf } from '@muster/core';
+import { activityOf, isActive, isHolder, summarizeRefusals, updateGroupOf } from '@muster/core';
 import type { MoveOrder } from '@muster/core';
 import { evictionReason, rejectionReason } from '../constraints/filter.ts';
 import { missingResources } from '../constraints/resources.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
-import { hasFinished, isHolder, isRunning, presentState } from '../hosts/unit-status.ts';
+import { hasFinished, isRunning, presentState } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import { hostsFor } from '../selection/feasible-hosts.ts';

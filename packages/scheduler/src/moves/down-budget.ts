@@ -3,17 +3,12 @@ import {
   countersFor,
   isActive,
   isDown,
+  isHolder,
   templateOf,
   unitsThatMayBeDown,
   waitsForTurn,
 } from '@muster/core';
-import {
-  answeringState,
-  hasFinished,
-  isAtRest,
-  isHolder,
-  isRunning,
-} from '../hosts/unit-status.ts';
+import { answeringState, hasFinished, isAtRest, isRunning } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import { copyKey } from '../hosts/copy-key.ts';

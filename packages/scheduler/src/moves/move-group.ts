@@ -1,8 +1,8 @@
-import { activityOf, isActive, isWrong, parseUnitName } from '@muster/core';
+import { activityOf, isActive, isHolder, isWrong, parseUnitName } from '@muster/core';
 import type { MoveOrder, PlannedMove, RequestedMove } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { answeringState, conditionOn, isHolder, presentState } from '../hosts/unit-status.ts';
+import { answeringState, conditionOn, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { DownBudget } from './down-budget.ts';
 

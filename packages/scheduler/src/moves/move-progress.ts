@@ -1,4 +1,4 @@
-import { isActive, movesUnderWay } from '@muster/core';
+import { isActive, isHolder, movesUnderWay } from '@muster/core';
 import type { Assignment, RequestedMove, StartedMove } from '@muster/core';
 import { DownBudget } from './down-budget.ts';
 import type { BudgetRefusal } from './down-budget.ts';
@@ -8,13 +8,7 @@ import type { PlanState, DesiredPlacements } from '../placement/plan-state.ts';
 import { startTermination, addUnit, removeUnit } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import {
-  failureVerb,
-  hasArrived,
-  hasFailedOn,
-  isHolder,
-  presentState,
-} from '../hosts/unit-status.ts';
+import { failureVerb, hasArrived, hasFailedOn, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { specOn } from '../model/rolling-units.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';

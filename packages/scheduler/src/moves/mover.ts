@@ -1,7 +1,6 @@
-import { maxMoves } from '@muster/core';
+import { isHolder, maxMoves } from '@muster/core';
 import type { MachineTask, Maintenance, RequestedMove, StartedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
-import { isHolder } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import type { MoveState, Plan } from '../placement/plan.ts';

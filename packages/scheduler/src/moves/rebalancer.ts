@@ -1,8 +1,7 @@
-import { maxMoves } from '@muster/core';
+import { isHolder, maxMoves } from '@muster/core';
 import type { PlannedMove, Rebalance, StartedMove } from '@muster/core';
 import { isBetter, move, createRebalanceState } from './better-place.ts';
 import type { RebalanceState } from './better-place.ts';
-import { isHolder } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { DownBudget } from './down-budget.ts';
 import { mayMoveNow, moveGroupOf, orderFor } from './move-group.ts';

@@ -1,6 +1,7 @@
+import { isHolder } from '@muster/core';
 import type { PlanState } from './plan-state.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { isHolder, isWanted } from '../hosts/unit-status.ts';
+import { isWanted } from '../hosts/unit-status.ts';
 
 /**
  * Unplaced units that follow this one and that it follows, directly or through others. Each would

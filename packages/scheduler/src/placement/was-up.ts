@@ -1,7 +1,7 @@
-import { isActive } from '@muster/core';
+import { isActive, isHolder } from '@muster/core';
 import type { Assignment, RequestedMove } from '@muster/core';
 import { copyKey } from '../hosts/copy-key.ts';
-import { isHolder, presentState } from '../hosts/unit-status.ts';
+import { presentState } from '../hosts/unit-status.ts';
 import { assignmentsOf } from './plan-state.ts';
 import type { PlanState } from './plan-state.ts';
 

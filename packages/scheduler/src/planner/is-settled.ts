@@ -1,9 +1,10 @@
+import { isHolder } from '@muster/core';
 import type { Assignment, Placement, Unit } from '@muster/core';
 import { assignmentFor, isSamePlacement, sameAssignment } from '../placement/changes.ts';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { unfitReason } from '../placement/evict.ts';
-import { isHolder, isWanted } from '../hosts/unit-status.ts';
+import { isWanted } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { failuresOf } from '../placement/failures.ts';
 

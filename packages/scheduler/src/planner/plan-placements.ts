@@ -1,3 +1,4 @@
+import { isHolder } from '@muster/core';
 import type { Assignment, Refusal, Unit } from '@muster/core';
 import { recordChange } from '../placement/changes.ts';
 import { assignmentsOf, isForgotten } from '../placement/plan-state.ts';
@@ -7,7 +8,7 @@ import { startTermination, addUnit } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { evictUnfit, preemptInPlace, evictFailed } from '../placement/evict.ts';
-import { hasArrived, isHolder, isWanted } from '../hosts/unit-status.ts';
+import { hasArrived, isWanted } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { refusalsOf } from '../placement/choose-host.ts';
 import { placeUnit } from '../placement/place.ts';

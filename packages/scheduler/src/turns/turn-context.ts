@@ -1,6 +1,6 @@
-import { activityOf } from '@muster/core';
+import { activityOf, isHolder } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import { answeringState, isHolder } from '../hosts/unit-status.ts';
+import { answeringState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { isForPresentChange } from '../moves/move-progress.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { UnitFileSyntaxError, parseRequirements, parseUnitFile } from '@muster/core';
+import { factsOf } from '@muster/core';
 import { unitType } from '../dbus/unit-names.ts';
 
 /** The unit that stops lease-bound units when this machine has lost its lease. See `LeaseGuard`. */
@@ -10,13 +10,7 @@ const additionBegins = '\n# Added by muster: it ends with the lease of this mach
 /** Whether the unit has `OnPartition=stop`: it must not run when its machine has lost the lease. */
 export function isLeaseBound(name: string, text: string): boolean {
   // Most units do not have this option and need not be parsed.
-  if (!text.includes('OnPartition')) return false;
-  try {
-    return parseRequirements(parseUnitFile(text), name).requirements.onPartition === 'stop';
-  } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return false;
-    throw error;
-  }
+  return text.includes('OnPartition') && factsOf(name, text).requirements.onPartition === 'stop';
 }
 
 /** Adds the lines that bind a unit to the lease, if it has `OnPartition=stop`. */

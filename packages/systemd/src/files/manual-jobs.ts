@@ -1,4 +1,4 @@
-import { UnitFileSyntaxError, parseUnitFile, refusedManualJobs } from '@muster/core';
+import { parseIfValid, refusedManualJobs } from '@muster/core';
 
 const additionBegins = '\n# Added by muster: it has to start and stop this unit itself.\n';
 
@@ -9,7 +9,9 @@ const additionBegins = '\n# Added by muster: it has to start and stop this unit 
 export function allowManualJobs(text: string): string {
   // Most units do not have these options and need not be parsed.
   if (!text.includes('RefuseManual')) return text;
-  const lines = refusalsOf(text).map((option) => `${option}=no\n`);
+  const lines = refusedManualJobs(parseIfValid(text) ?? { options: [] }).map(
+    (option) => `${option}=no\n`,
+  );
   return lines.length === 0 ? text : `${text}${additionBegins}[Unit]\n${lines.join('')}`;
 }
 
@@ -17,13 +19,4 @@ export function allowManualJobs(text: string): string {
 export function withoutManualJobs(composed: string): string {
   const end = composed.lastIndexOf(additionBegins);
   return end < 0 ? composed : composed.slice(0, end);
-}
-
-function refusalsOf(text: string): readonly string[] {
-  try {
-    return refusedManualJobs(parseUnitFile(text));
-  } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return [];
-    throw error;
-  }
 }

@@ -1,11 +1,6 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import {
-  parseUnitFile,
-  serializeUnitFile,
-  TextEncodingError,
-  UnitFileSyntaxError,
-} from '@muster/core';
+import { parseIfValid, serializeUnitFile, TextEncodingError } from '@muster/core';
 import type { KnownUnit, SystemdFinding } from '@muster/core';
 import { analyzeUnits } from '@muster/systemd/analyze';
 import type { Command } from 'commander';
@@ -148,13 +143,8 @@ async function verifySources(
 
 /** Units that are checked together count as wanted, as if all of them were submitted. */
 function readKnownUnit(text: string | undefined): KnownUnit | null {
-  try {
-    return text === undefined ? null : { file: parseUnitFile(text), isWanted: true };
-  } catch (error) {
-    // The check of that file reports the error.
-    if (error instanceof UnitFileSyntaxError) return null;
-    throw error;
-  }
+  const file = parseIfValid(text);
+  return file && { file, isWanted: true };
 }
 
 /**
