@@ -188,6 +188,7 @@ export class MemberStore implements Member {
     try {
       const answer = await within(deadlineMs + deadlineSlackMs, call(connection));
       connection.unansweredSince = null;
+      connection.isRefused = false;
       return answer;
     } catch (cause) {
       const error = this.#translate(connection, cause, doing);
