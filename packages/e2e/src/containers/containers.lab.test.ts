@@ -1,4 +1,4 @@
-// lab: 160 s
+// lab: 140 s
 // needs: caddy
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';

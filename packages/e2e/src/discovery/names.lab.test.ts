@@ -1,4 +1,4 @@
-// lab: 70 s
+// lab: 60 s, busy
 // needs: caddy nginx
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import { untilPrinted } from '../containers/podman-cluster.ts';

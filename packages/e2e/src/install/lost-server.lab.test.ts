@@ -1,4 +1,4 @@
-// lab: 100 s, busy
+// lab: 70 s, busy
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Cluster } from '../lab/cluster.ts';
 import { Lab, untilText } from '../lab/lab.ts';
