@@ -110,7 +110,11 @@ describe('units', () => {
   const segv = { result: 'signal', exit: { code: 'killed', status: 11 } } as const;
   test.each<[Partial<StateReport>, ...([] | [string, string])]>([
     [dead, 'unit-ended', 'it has ended without an error, but it should stay up'],
-    [{ ...dead, result: 'unknown' }, 'unit-unknown', 'it has ended while musterd was not running'],
+    [
+      { ...dead, result: 'unknown' },
+      'unit-unknown',
+      'it ended while musterd was not running; musterctl start runs it again',
+    ],
     [
       { ...dead, result: 'dependency' },
       'unit-failed',

@@ -9,7 +9,6 @@ const explainedAbove = new Set([
   'no-leader',
   'brake-on',
   'records-corrupt',
-  'unit-refused',
   'rebalance-failed',
   'rollout-stuck',
 ]);
@@ -33,7 +32,11 @@ function linesOf(cause: Cause): string[] {
 
 /** Names the command that says more, where the page has a link. */
 function hintOf({ code, units, example }: Cause): string {
-  if (code === 'unit-pending') return `See all reasons: musterctl explain ${units[0]}`;
+  if (code === 'unit-pending')
+    return `See all reasons: musterctl explain ${forShell(units[0] ?? '')}`;
   if (example === undefined || code === 'unit-refused') return '';
-  return `Read its log: musterctl journal --machine ${example.machine.slice(0, 8)} ${example.unit}`;
+  return `Read its log: musterctl journal --machine ${example.machine.slice(0, 8)} ${forShell(example.unit)}`;
 }
+
+/** The backslash is the only character of a unit's name that a shell would change. */
+const forShell = (unit: string): string => (unit.includes('\\') ? `'${unit}'` : unit);

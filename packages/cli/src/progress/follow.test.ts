@@ -100,6 +100,10 @@ test('answers from the cache are not judged, and use up no patience', async () =
   expect(warnings).toEqual(['warning: etcd does not answer; waiting on']);
 });
 
+test('a limit that ends during an outage of musterd can end with its error', async () => {
+  await expect(run([down], { timeout: 0.05, throwsAtLimit: true }).end).rejects.toBe(down);
+});
+
 test('a refusal is no outage', async () => {
   const { end, asked } = run([apiError(403), done]);
   await expect(end).rejects.toThrow('status 403');

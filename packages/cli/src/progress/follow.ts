@@ -29,6 +29,8 @@ export interface Operation<A extends Answer> {
   readonly timeout: number | undefined;
   /** For how long requests may fail in a row. Default: a minute. */
   readonly patienceMs?: number;
+  /** If the user's limit ends while requests fail, their error is thrown. */
+  readonly throwsAtLimit?: true;
   /** Returns the pause after an answer that took this long. Default: `politePauseMs`. */
   readonly pauseMs?: (tookMs: number) => number;
   readonly onOutage: (outage: Outage) => void;
@@ -63,7 +65,7 @@ export async function follow<A extends Answer>(operation: Operation<A>): Promise
   let end: End<A> = { result: 'timed-out', last: null };
   const isInterrupted = await untilInterrupted(async (interrupt) => {
     const signal = limit === null ? interrupt : AbortSignal.any([interrupt, limit]);
-    end = await askUntilOver(operation, signal);
+    end = await askUntilOver(operation, signal, interrupt);
   });
   return isInterrupted ? { ...end, result: 'interrupted' } : end;
 }
@@ -71,6 +73,7 @@ export async function follow<A extends Answer>(operation: Operation<A>): Promise
 async function askUntilOver<A extends Answer>(
   operation: Operation<A>,
   signal: AbortSignal,
+  interrupt: AbortSignal,
 ): Promise<End<A>> {
   const {
     revision,
@@ -83,7 +86,7 @@ async function askUntilOver<A extends Answer>(
   let known = revision - 1;
   let last: A | null = null;
   let isOutage = false;
-  let failingSince: number | null = null;
+  let failing: { readonly since: number; readonly error: unknown } | null = null;
   while (!signal.aborted) {
     const askedAt = performance.now();
     let outage: Omit<Outage, 'isNew'> | null = null;
@@ -91,7 +94,7 @@ async function askUntilOver<A extends Answer>(
       const answer = await ask(isOutage ? 0 : known, signal);
       known = answer.revision;
       // As long as musterd answers from its cache, the silence of etcd uses up no patience.
-      failingSince = null;
+      failing = null;
       if (answer.silentSince !== undefined)
         outage = { of: 'etcd', message: 'etcd does not answer' };
       else if (answer.revision >= revision) {
@@ -100,8 +103,8 @@ async function askUntilOver<A extends Answer>(
       }
     } catch (error) {
       if (signal.aborted && !(error instanceof OperationError)) break;
-      failingSince ??= performance.now();
-      if (!isUnavailable(error) || performance.now() - failingSince >= patienceMs) throw error;
+      failing ??= { since: performance.now(), error };
+      if (!isUnavailable(error) || performance.now() - failing.since >= patienceMs) throw error;
       outage = { of: 'musterd', message: error.message };
     }
     if (outage !== null) onOutage({ ...outage, isNew: !isOutage });
@@ -110,6 +113,7 @@ async function askUntilOver<A extends Answer>(
     // The pause rejects only when the signal aborts.
     await sleep(Math.max(0, restMs), undefined, { signal }).catch(() => {});
   }
+  if (failing !== null && operation.throwsAtLimit && !interrupt.aborted) throw failing.error;
   return { result: 'timed-out', last };
 }
 

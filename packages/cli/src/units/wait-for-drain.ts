@@ -26,6 +26,7 @@ export function waitForDrain(client: ApiClient, waiting: Waiting): Promise<Drain
   const { machine, revision, timeout, nameOf, terminal } = waiting;
   const show = waiting.isQuiet ? null : progressPrinter(waiting);
   return followToEnd({
+    throwsAtLimit: true,
     revision,
     timeout,
     terminal,

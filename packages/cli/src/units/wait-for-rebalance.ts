@@ -27,6 +27,7 @@ export async function waitForRebalance(client: ApiClient, waiting: Waiting): Pro
   const printed = new Set<string>();
   const seen: { revision: number; end: End } = { revision: waiting.revision, end: null };
   await followToEnd({
+    throwsAtLimit: true,
     ...waiting,
     ask: async (known, signal) => {
       const answer = await client.rebalanceAfter(known, signal);

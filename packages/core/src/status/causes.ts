@@ -32,7 +32,7 @@ const finders = {
   'unit-flapping': copiesThat('flapping', ['is flapping', 'are flapping']),
   'unit-restarting': copiesThat('restarting', ['waits for a restart', 'wait for a restart']),
   'unit-ended': copiesThat('ended', ['has ended', 'have ended']),
-  'unit-unknown': copiesThat('unknown', ['has ended', 'have ended']),
+  'unit-unknown': copiesThat('unknown', ['has an unknown result', 'have an unknown result']),
   'unit-pending': unitsWithoutMachine,
   'rebalance-failed': ({ snapshot: { rebalance } }) =>
     rebalance?.end?.type === 'failed'
@@ -53,6 +53,7 @@ const finders = {
       subject: group,
       title: `The rolling change of ${group} is stuck`,
       why: why ?? '',
+      remedy: 'Submit a corrected file: musterctl start --replace --rolling',
       causedBy: stuckAt?.unit ?? null,
     })),
 } satisfies Record<string, Finder>;

@@ -18,7 +18,8 @@ export function needsAttention({ condition, result, exit }: Omit<JudgedState, 'f
 export function explainedFailure(state: JudgedState): string | null {
   const { condition, failure, result, exit } = state;
   if (condition === 'ended') return 'it has ended without an error, but it should stay up';
-  if (condition === 'unknown') return 'it has ended while musterd was not running';
+  if (condition === 'unknown')
+    return 'it ended while musterd was not running; musterctl start runs it again';
   if (failure === null || refusalOf(state) !== null) return failure;
   const meaning = (exit && exitMeaning(exit, result)) ?? resultMeanings.get(result);
   return meaning === undefined ? failure : `${failure}: ${meaning}`;

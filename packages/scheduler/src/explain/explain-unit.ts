@@ -92,9 +92,9 @@ export function pendingReason(
   const { reason: why, namesAbsence = false } = unplaced.get(name) ?? {};
   if (why !== undefined) {
     const reason = gone === '' || namesAbsence ? why : `${gone}; ${why}`;
-    // It may only wait until it has ended on its old machine, or others have on its new one.
-    const waits = taker !== undefined || places.some(({ verdict }) => verdict === 'leaves');
-    return { code: waits ? 'placing' : 'refused', reason };
+    // Until it has ended on its old machine, no other may take it.
+    const isLeaving = places.some(({ verdict }) => verdict === 'leaves');
+    return { code: isLeaving ? 'placing' : 'refused', reason };
   }
   if (leader === null)
     return {

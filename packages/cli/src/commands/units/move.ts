@@ -77,6 +77,7 @@ async function move(
   if (!request.block) return print(`${name} goes to ${nameOf(machine)}${along}.`);
   let failure: string | undefined;
   await followToEnd({
+    throwsAtLimit: true,
     revision,
     timeout: request.timeout,
     terminal,
