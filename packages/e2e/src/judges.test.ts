@@ -1,4 +1,4 @@
-import { unitProgress } from '@muster/core';
+import { failedChangePhrase, unitProgress } from '@muster/core';
 import type { Condition, UnitState } from '@muster/core';
 import { renderStates } from '../../api/src/render/render.ts';
 import { waitOutcome } from '../../api/src/units/wait-outcome.ts';
@@ -77,6 +77,15 @@ test.each(rows.map(([what, ...rest]) => [what, rest] as const))(
     expect(judge(state, file)).toEqual({ page, start, apply: change, goesOn: change === 'done' });
   },
 );
+
+test('the command that accepts a skipped copy has a short id, which musterctl prints as it is', () => {
+  const machine = '0123456789abcdef0123456789abcdef';
+  const cluster = new PlannedCluster().machine(machine).state('a.service', machine, '', skipped);
+  const phrases = [...(cluster.states.get('a.service')?.values() ?? [])].map(failedChangePhrase);
+  expect(phrases).toEqual([
+    expect.stringContaining('`musterctl restart --machine 01234567 a.service`'),
+  ]);
+});
 
 test.each<[what: string, before: Partial<UnitState>]>([
   ['was skipped', skipped],

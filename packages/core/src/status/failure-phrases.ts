@@ -56,7 +56,8 @@ export function failedChangePhrase(state: UnitState): string {
   if (condition === 'unknown')
     return `it ended while musterd was not running, so its result is not known; musterctl start ${unit} runs it again`;
   if (condition === 'skipped') {
-    return `it was up before, and an unmet condition skips it now; if that is meant, musterctl restart --machine ${machine} ${unit} goes on`;
+    // musterctl would turn a full id into a label, which is no argument.
+    return `it was up before, and an unmet condition skips it now; if you meant that, run \`musterctl restart --machine ${machine.slice(0, 8)} ${unit}\``;
   }
   if (condition === 'flapping') {
     const how = exit === null ? '' : `${failureText(unit, 'exit-code', exit)}, `;
