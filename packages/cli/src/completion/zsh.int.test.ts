@@ -80,5 +80,5 @@ test('the program gets the completed words', async () => {
   });
   expect(readdirSync(dir)).not.toContain('pwned');
   await type('musterctl st\tart x');
-  expect(shown()).toMatch(/status +-- show what systemd says/);
+  expect(shown()).toMatch(/status +-- show the state of units/);
 });

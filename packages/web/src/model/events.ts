@@ -58,29 +58,20 @@ function kindOf(event: EventBody): Entry['kind'] {
 
 function whatOf(event: EventBody): string {
   const why = event.reason === null ? '' : `: ${event.reason}`;
-  switch (event.type) {
-    case 'unit-state':
-      return `${event.details.to?.activeState ?? 'no longer there'}${why}`;
-    case 'unit-submitted':
-      return `submitted, to be ${event.details.to?.desiredState}, by ${event.by}`;
-    case 'unit-changed':
-      return `${changeOf(event.details)}, by ${event.by}`;
-    case 'unit-destroyed':
-      return event.by === null ? 'destroyed' : `destroyed by ${event.by}`;
-    // The reason for a machine can name other instances, and would keep the lines apart.
-    case 'unit-assigned':
-      return 'placed';
-    case 'unit-reassigned':
-      return event.reason ?? changeOf(event.details);
-    case 'unit-withdrawn':
-      return `taken off their machines${why}`;
-    case 'home-changed':
-      return 'the machine of their data has changed';
-    case 'machine-joined':
-      return 'joined';
-    default:
-      return event.id;
-  }
+  if (event.type === 'unit-state')
+    return `${event.details.to?.activeState ?? 'no longer there'}${why}`;
+  if (event.type === 'unit-submitted')
+    return `submitted, to be ${event.details.to?.desiredState}, by ${event.by}`;
+  if (event.type === 'unit-changed') return `${changeOf(event.details)}, by ${event.by}`;
+  if (event.type === 'unit-destroyed')
+    return event.by === null ? 'destroyed' : `destroyed by ${event.by}`;
+  // The reason for a machine can name other instances, and would keep the lines apart.
+  if (event.type === 'unit-assigned') return 'placed';
+  if (event.type === 'unit-reassigned') return event.reason ?? changeOf(event.details);
+  if (event.type === 'unit-withdrawn') return `taken off their machines${why}`;
+  if (event.type === 'home-changed') return 'the machine of their data has changed';
+  if (event.type === 'machine-joined') return 'joined';
+  return event.id;
 }
 
 interface UnitChange {
