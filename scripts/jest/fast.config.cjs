@@ -8,5 +8,6 @@ module.exports = {
   // Many of these tests import etcd3, but none connects with it.
   transform: { ...jest.transform, '/node_modules/etcd3/': '<rootDir>/scripts/jest/load-once.cjs' },
   runner: 'jest-runner',
-  maxWorkers: 2,
+  // Some files wait for sockets and timers, so a third worker keeps two cores busy.
+  maxWorkers: 3,
 };
