@@ -40,6 +40,21 @@ test('a machine has only what its units name, from before their start until they
   expect(await machine.credentials.list()).toEqual(new Map());
 });
 
+test('a value that ends a crash loop goes on to the other units at once', async () => {
+  await launch(service('LoadCredential=db\nRestart=always\nRestartSec=1\nStartLimitIntervalSec=0'));
+  await cluster.write('b.service', service());
+  machine.systemd.script('a.service', { exitCode: 1 });
+  machine.systemd.exit('a.service');
+  await pass(60_000);
+  expect(await stateOf('a.service')).toHaveProperty('flapping');
+  machine.systemd.script('a.service', { exitCode: null });
+  jobs = [];
+  await cluster.setCredential('db', 'two');
+  await pass(20_000);
+  expect(await stateOf('a.service')).not.toHaveProperty('flapping');
+  expect(jobs).toEqual(['restart two', 'restart two']);
+});
+
 test('a start waits for a credential that is not set, and follows it at once', async () => {
   await cluster.write('a.service', service());
   await pass(35_000);

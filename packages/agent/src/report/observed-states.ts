@@ -116,11 +116,14 @@ export class ObservedStates {
     for (const unit of this.#flaps.keys()) if (!states.has(unit)) this.#flaps.delete(unit);
   }
 
-  /** A unit that was restarted with new content is not blamed for the restarts of the old one. */
+  /** A unit that was restarted with a new file or credential is not blamed for earlier restarts. */
   #forgetReplaced(inputs: readonly UnitInput[], { awaited, ended }: PassEvents): void {
     for (const { unit, checkpoint } of inputs) {
       const hasJob = awaited.has(unit) || ended.has(unit);
-      if (hasJob && this.#states.get(unit)?.report.hash !== checkpoint?.hash)
+      const before = this.#states.get(unit);
+      const hasNewValue =
+        before?.input.checkpoint?.credentialRevision !== checkpoint?.credentialRevision;
+      if (hasJob && (hasNewValue || before?.report.hash !== checkpoint?.hash))
         this.#flaps.delete(unit);
     }
   }

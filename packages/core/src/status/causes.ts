@@ -1,7 +1,7 @@
 import { some } from '../text/first-few.ts';
 import type { Evidence, Finder, Finding } from './finding.ts';
 import { absentMachines, stoppedUpdates } from './machine-causes.ts';
-import { copiesThat, unitsWithoutMachine } from './unit-causes.ts';
+import { copiesThat, skippedAfterBeingUp, unitsWithoutMachine } from './unit-causes.ts';
 
 /** All causes by their code, in the order in which they are shown. A code never changes. */
 const finders = {
@@ -33,6 +33,7 @@ const finders = {
   'unit-restarting': copiesThat('restarting', ['waits for a restart', 'wait for a restart']),
   'unit-ended': copiesThat('ended', ['has ended', 'have ended']),
   'unit-unknown': copiesThat('unknown', ['has an unknown result', 'have an unknown result']),
+  'unit-skipped': skippedAfterBeingUp,
   'unit-pending': unitsWithoutMachine,
   'rebalance-failed': ({ snapshot: { rebalance } }) =>
     rebalance?.end?.type === 'failed'
@@ -53,7 +54,6 @@ const finders = {
       subject: group,
       title: `The rolling change of ${group} is stuck`,
       why: why ?? '',
-      remedy: 'Submit a corrected file: musterctl start --replace --rolling',
       causedBy: stuckAt?.unit ?? null,
     })),
 } satisfies Record<string, Finder>;

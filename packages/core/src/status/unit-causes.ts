@@ -7,6 +7,7 @@ import { templateOf } from '../unit-file/unit-name.ts';
 import type { Condition } from './condition.ts';
 import { explainedFailure, needsAttention } from './explained-failure.ts';
 import type { Copy, Finder } from './finding.ts';
+import { failedChangePhrase } from './failure-phrases.ts';
 
 /**
  * Creates a finder for the copies in one condition. Instances that fail alike are one finding.
@@ -40,6 +41,14 @@ function failureKind({ unit, condition, problem, loadState, result, exit }: Copy
   if (condition === 'flapping') return '';
   return problem?.replaceAll(unit, '').slice(0, 500) ?? `${loadState} ${result} ${exit?.status}`;
 }
+
+export const skippedAfterBeingUp: Finder = ({ snapshot: { assignments, states }, copies }) =>
+  copies.flatMap(({ unit, machine, condition, since }) => {
+    const state = condition === 'skipped' && states.get(unit)?.get(machine);
+    if (!state || assignments.get(unit)?.get(machine)?.wasUp !== true) return [];
+    const [title, why] = [`${unit} is skipped on ${machine}`, failedChangePhrase(state)];
+    return { subject: `${unit} ${machine}`, title, why, units: [unit], machines: [machine], since };
+  });
 
 /** Units that wait for an absent machine, or for a leader, belong to that cause instead. */
 export const unitsWithoutMachine: Finder = ({ snapshot, pending }) => {

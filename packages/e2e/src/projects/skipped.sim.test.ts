@@ -1,5 +1,7 @@
 import { moveUnit, writeDrain } from '@muster/api';
+import { causesOf } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
+import { renderStates } from '../../../api/src/render/render.ts';
 import { fileOf, ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 
@@ -109,6 +111,10 @@ test('after a failover to a machine that skips the unit, the old copy is taken b
     ...((await cluster.snapshot()).assignments.get('api.service')?.values() ?? []),
   ];
   expect((await copies()).map(({ role }) => role).sort()).toEqual(['holder', 'released']);
+  const snapshot = await cluster.snapshot();
+  const none = { pending: [], absent: [], stuckRollouts: [], stuckRollingChanges: [] };
+  const evidence = { ...none, snapshot, silentSince: null, copies: renderStates(snapshot) };
+  expect(causesOf(evidence)).toMatchObject([{ code: 'unit-skipped', why: wasUp }]);
   cluster.store.outage(false, cluster.machine(from).id);
   await cluster.clock.advance(60_000);
   expect(await cluster.where('api.service')).toEqual([from]);

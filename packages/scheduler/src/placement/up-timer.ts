@@ -33,14 +33,14 @@ export class UpTimer {
    * decision has seen the copy down.
    */
   hasLasted(
-    { assignments, states }: ClusterSnapshot,
+    { units, assignments, states }: ClusterSnapshot,
     { unit, machine }: { readonly unit: string; readonly machine: string | null },
     ms: number,
   ): boolean {
     const state = states.get(unit)?.get(machine ?? '');
     const isLaunched = assignments.get(unit)?.get(machine ?? '')?.desiredState === 'launched';
     const run = isLaunched && isActive(state) ? state?.invocationId : null;
-    const key = `${copyKey(unit, machine)} ${state?.hash} ${run}`;
+    const key = `${copyKey(unit, machine)} ${(state ?? units.get(unit))?.hash} ${run}`;
     const since = this.#before?.get(key) ?? this.#now;
     this.arrivals.set(key, since);
     if (this.#now >= since + ms) return true;
