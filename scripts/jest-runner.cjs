@@ -4,8 +4,8 @@ const { default: TestRunner } = require('jest-runner');
 /** Lab tests mostly wait for their machines, so two cores are enough for this many files. */
 const lanes = 3;
 
-/** A worker gets slower with each file that it has run, several times after some hundred. */
-const filesPerWorker = 20;
+/** A worker keeps some memory of each file that it has run, so it is replaced after this many. */
+const filesPerWorker = 100;
 
 /** The duration of a lab file that does not state one. */
 const usualSeconds = 30;

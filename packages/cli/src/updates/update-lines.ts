@@ -78,14 +78,12 @@ export function hostnamesOf({ machines }: UpdatesBody): (id: string) => string {
 }
 
 export function whyText(
-  { state, why, problem, ailment, moved, of }: MachineUpdate,
+  { why, problem, ailment, moved, of }: MachineUpdate,
   nameOf: (id: string) => string,
 ): string {
   const progress =
     of === 0 ? null : `${moved} of ${of} ${of === 1 ? 'unit has' : 'units have'} moved`;
-  // An older leader does not name the ailment that its `problem` quotes.
-  const isQuoted = why === (ailment ?? (state === 'checking' && problem !== null ? why : null));
-  const parts = [problem, progress, isQuoted ? null : why];
+  const parts = [problem, progress, why === ailment ? null : why];
   return printable(withMachineLabels(parts.filter((part) => part !== null).join('; '), nameOf));
 }
 
