@@ -14,6 +14,7 @@ export function wasUp(plan: PlanState, next: Omit<Assignment, 'modRevision'>): b
   const { unit, machine, role, desiredState } = next;
   if (role !== 'holder' || desiredState !== 'launched') return false;
   const { model } = plan;
+  if (!model.snapshot.assignments.has(unit) && !plan.activeMoves.has(unit)) return false;
   const spec = model.specs.get(unit);
   const earlier = assignmentsOf(plan, unit).filter(
     (each) => each.machine === machine || spec?.requirements.isGlobal !== true,
