@@ -121,7 +121,7 @@ api:
   insecure: true
 EOT
   # Uses musterd.service as shipped. Only the paths of Node.js and musterd differ.
-  cp "$REPO/packaging/musterd.service" "$root/etc/systemd/system/musterd.service"
+  cp "$REPO"/packaging/{musterd.service,muster.slice} "$root/etc/systemd/system/"
   exec=$(sed -n "s|^ExecStart=/usr/bin/node \\(.*\\)/usr/local/lib/muster/|ExecStart=$NODE_INSIDE \\1/opt/muster/|p" \
     "$root/etc/systemd/system/musterd.service")
   [[ -n $exec ]] || die 'musterd.service has no ExecStart=/usr/bin/node … /usr/local/lib/muster/musterd.cjs'

@@ -29,7 +29,7 @@ put() { mkdir -p "${1%/*}" && cat >"$1"; }
 # executable takes options for Node.js only from the environment.
 add_units() {
   local unit
-  for unit in packaging/*.{service,socket}; do
+  for unit in packaging/*.{service,slice,socket}; do
     sed -E -e 's/^#(SocketGroup=)/\1/' \
       -e 's|^ExecStart=/usr/bin/node (.*) /usr/local/lib/muster/musterd\.cjs|Environment="NODE_OPTIONS=\1"\nExecStart=/usr/bin/musterd|' \
       "$unit" | put "$1/${unit##*/}"

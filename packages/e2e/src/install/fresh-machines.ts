@@ -98,7 +98,7 @@ function killer(command: string): string {
 }
 
 function installation(): string {
-  const units = ['musterd.service', 'muster-etcd.service'].map((name) => {
+  const units = ['musterd.service', 'muster-etcd.service', 'muster.slice'].map((name) => {
     const text = readFileSync(resolve(__dirname, '../../../../packaging', name), 'utf8');
     return `cat >/etc/systemd/system/${name} <<'END'\n${text}END`;
   });
