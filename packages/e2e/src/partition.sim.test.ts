@@ -118,6 +118,44 @@ test('a unit that is killed at once after a pause of its machine is started agai
   expect(await cluster.where('a.service')).toEqual([2]);
 });
 
+// The clocks of a paused virtual machine stand still, so it takes its lease for valid.
+describe('when etcd has ended a lease that is still valid by the clock of its machine', () => {
+  const restarting = stubborn.replace('[X-Fleet]', 'Restart=always\n[X-Fleet]');
+  const asked = (): readonly string[] =>
+    cluster
+      .machine(2)
+      .systemd.asked.filter(({ unit }) => unit === 'a.service')
+      .map(({ type }) => type);
+
+  test('the unit ends with the next renewal, also if the machine cannot register again', async () => {
+    await runOnSecond(restarting);
+    const { presence } = cluster.machine(2).registry;
+    presence.onChange(() => cluster.store.outage(true, 'm2'));
+    cluster.store.expireLease('m2');
+    await cluster.clock.advance(1_200);
+    expect(presence.session()).toBeNull();
+    expect(await upOn()).toEqual([]);
+  });
+
+  test('a new lease does not save the old process, and the unit starts again', async () => {
+    await runOnSecond(restarting);
+    cluster.store.expireLease('m2');
+    await watch(20_000);
+    expect(asked().slice(0, 2)).toEqual(['start', 'stop']);
+    expect(await cluster.where('a.service')).toEqual([2]);
+  });
+
+  test('the same holds if musterd starts only afterwards', async () => {
+    await runOnSecond(restarting);
+    await cluster.machine(2).kill(100);
+    cluster.store.expireLease('m2');
+    cluster.machine(2).start();
+    await watch(20_000);
+    expect(asked().slice(0, 2)).toEqual(['start', 'stop']);
+    expect(await cluster.where('a.service')).toEqual([2]);
+  });
+});
+
 test('a unit that is fenced again before its start is answered is started once more', async () => {
   await runOnSecond();
   const { systemd } = cluster.machine(2);
@@ -220,15 +258,6 @@ test('in an outage of the store for all machines the unit stops, and later start
   for (const { id } of cluster.machines) cluster.store.outage(false, id);
   await watch(20_000);
   expect(await cluster.where('a.service')).toEqual([2]);
-});
-
-test('a lease that ends in etcd without a fault does not affect the unit', async () => {
-  await runOnSecond();
-  cluster.store.expireLease('m2');
-  await watch(20_000);
-  expect(await cluster.where('a.service')).toEqual([2]);
-  const asked = cluster.machine(2).systemd.asked.filter(({ unit }) => unit === 'a.service');
-  expect(asked).toEqual([{ type: 'start', unit: 'a.service' }]);
 });
 
 test('MUSTER_EPOCH grows with each new holder', async () => {

@@ -34,10 +34,12 @@ export class SelfFencing {
         log.warn({ err }, 'cannot tell systemd how long this machine has its lease');
       });
     });
-    registry.beforeLease((term) => {
+    registry.beforeLease(async (term) => {
       const deadlines = leaseDeadlines(term);
       this.#deadlines = earlier(this.#deadlines ?? deadlines, deadlines);
-      return systemd.shortenLease(deadlines);
+      await systemd.shortenLease(deadlines);
+      // A new lease may follow before `run` or systemd have looked at the deadlines again.
+      if (this.#timeLeft('killAt') <= 0) await this.#endUnits();
     });
   }
 
@@ -82,7 +84,6 @@ export class SelfFencing {
     const up = (await systemd.listUnits()).filter((unit) => bound.has(unit.name) && isUp(unit));
     if (up.length === 0 || this.#timeLeft('stopAt') > 0) return false;
     const running = up.filter((unit) => !isEnding(unit)).map(({ name }) => name);
-    // After a pause of the machine both deadlines have passed, and units are killed without a stop.
     if (running.length > 0) {
       await systemd.markFenced(running).catch((err: unknown) => {
         log.warn(
@@ -97,8 +98,9 @@ export class SelfFencing {
       await Promise.all(units.map((name) => systemd.kill(name)));
     } else if (running.length > 0) {
       log.warn({ units: running }, 'the lease is lost: units with OnPartition=stop are stopped');
-      await Promise.all(running.map((name) => systemd.stop(name)));
     }
+    // A killed unit is stopped as well, or Restart= would bring it back.
+    await Promise.all(running.map((name) => systemd.stop(name)));
     return true;
   }
 }

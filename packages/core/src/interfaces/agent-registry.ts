@@ -56,6 +56,7 @@ export interface AgentRegistry {
    * Calls back before the machine's presence moves to a new lease or is removed, and waits for the
    * listener. From then on `term` limits how long the machine has a lease, even if etcd does not
    * answer. If the listener rejects, the presence stays as it is, and the caller tries again.
+   * When etcd says that the lease or the presence is gone, it calls back with a term that is over.
    */
   beforeLease(listener: (term: LeaseTerm) => Promise<void>): Unsubscribe;
   /**

@@ -19,6 +19,15 @@ export class LeaseListeners implements Pick<AgentRegistry, 'onLease' | 'beforeLe
     for (const listener of this.#after) listener(term);
   }
 
+  /**
+   * Announces a term that is over already, whatever the machine's own clock says of the last one.
+   * Units with `OnPartition=stop` end, and cannot start until there is a new term.
+   * @param now - boot-clock ms
+   */
+  notifyEnd(now: number, ttlMs: number): Promise<void> {
+    return this.notifyBefore({ sentAt: now - ttlMs, ttlMs });
+  }
+
   /** Waits for all listeners. Rejects if one of them does. */
   async notifyBefore(term: LeaseTerm): Promise<void> {
     await Promise.all([...this.#before].map((listener) => listener(term)));

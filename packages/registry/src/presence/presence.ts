@@ -178,13 +178,7 @@ export class Presence {
     await this.close();
     const session = this.#session;
     if (session === null) return;
-    const { clock } = this.#options;
-    // This term is already over, so systemd refuses from now on to start units with
-    // OnPartition=stop.
-    await this.#listeners.notifyBefore({
-      sentAt: clock.monotonic() - session.ttlMs,
-      ttlMs: session.ttlMs,
-    });
+    await this.#listeners.notifyEnd(this.#options.clock.monotonic(), session.ttlMs);
     const options = { ...this.#options, machine: this.#currentFacts(), lease: session.lease };
     await this.#retry(() => handOver(options));
     this.#setSession(null);
@@ -278,7 +272,7 @@ export class Presence {
       const { ttlSeconds, sentAfterMs } = renewal;
       const sentAt = beganAt + sentAfterMs;
       onRenewal?.(ttlSeconds === 0 ? 'gone' : 'renewed');
-      if (ttlSeconds === 0) this.#endSession(session, 'its lease is gone');
+      if (ttlSeconds === 0) await this.#loseLease(session);
       else if (this.#session === session) {
         this.#setTerm(session, this.#exchange.limit(sentAt));
         if (this.#exchange.isDueAfter(session, renewal)) this.doubt();
@@ -312,6 +306,19 @@ export class Presence {
     const term = { sentAt, ttlMs };
     this.#term = term;
     this.#listeners.notify(term);
+  }
+
+  /**
+   * The boot clock of a paused virtual machine stands still, so only etcd can say that the lease has
+   * ended. If the listeners fail here, the next registration calls them again.
+   */
+  async #loseLease(session: Session): Promise<void> {
+    if (this.#session !== session) return;
+    const { clock, log } = this.#options;
+    this.#endSession(session, 'its lease is gone');
+    await this.#listeners.notifyEnd(clock.monotonic(), session.ttlMs).catch((err: unknown) => {
+      log.warn({ err }, 'cannot end units with OnPartition=stop now');
+    });
   }
 
   #endSession(session: Session, reason: string): void {

@@ -54,6 +54,11 @@ export async function registerOnNewLease(
   const facts = parts.facts();
   const present = await parts.record.read();
   const { bootId } = facts;
+  // The machine has counted as absent, so its units may run elsewhere. The new lease must not save
+  // their old copies here.
+  if (present?.record?.machine.bootId !== bootId) {
+    await parts.listeners.notifyEnd(clock.monotonic(), ttlSeconds * 1000);
+  }
   await detectDuplicateMachine({
     store,
     clock,
