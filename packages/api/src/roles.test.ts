@@ -42,6 +42,7 @@ const forReaders = [
   'GET /v1/names',
   'GET /v1/targets',
   'GET /v1/events',
+  'GET /v1/machine-names',
   'GET /v1/machines',
   'GET /v1/machines/{id}/drain',
   'GET /v1/machines/{id}/use',

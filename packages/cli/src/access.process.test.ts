@@ -65,6 +65,26 @@ test('what a worker refuses goes to the selected cluster, only if that is its ow
   expect((await asRoot('certificate revoke -y host-bb')).out).toContain('(worker) are revoked');
 });
 
+test.each(['host-bb', 'bbbb', 'bbbbbbbb...'])(
+  'a lost machine that has only a certificate is forgotten as %s',
+  async (name) => {
+    await cluster.enrol('worker', workerId);
+    expect(await asRoot(`machine forget --yes ${name}`)).toEqual({
+      status: 0,
+      out: `Machine ${workerId} is forgotten.\n`,
+      err: '',
+    });
+  },
+);
+
+test('a machine with a new host name has both names, and its address', async () => {
+  await cluster.enrol('worker', workerId);
+  cluster.placed.addMachine(workerId, '10.0.0.9', { hostname: 'renamed' });
+  expect((await asRoot('cordon host-bb')).out).toBe('renamed takes no new units.\n');
+  expect(await asRoot('certificate revoke renamed')).toEqual(failure(2, '--yes'));
+  expect((await asRoot('certificate revoke -y 10.0.0.9')).out).toContain('(worker) are revoked');
+});
+
 test('using a login renews its certificate and its list of servers', async () => {
   cluster.aheadMs = -200 * dayMs;
   await run(`${await invite('reader board')} --directory files`);

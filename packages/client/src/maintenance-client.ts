@@ -9,6 +9,7 @@ import type {
   GroupPatch,
   GroupWrittenBody,
   LossesAcceptedBody,
+  MachineNamesBody,
   MachinesBody,
   MachineUseBody,
   MetadataBody,
@@ -23,6 +24,7 @@ import type {
   RebootBegunBody,
   UpdatesBody,
 } from '@muster/protocol';
+import { nullFor } from './api-error.ts';
 import type { Calls } from './calls.ts';
 
 /** The part of `ApiClient` that changes machines, and moves units between them. */
@@ -36,6 +38,9 @@ export function maintenanceClient({ json, longPoll }: Calls) {
     /** Removes everything that is stored about an absent machine. Waits up to about 10 s for it. */
     forgetMachine: (machine: string) => json<ForgottenBody>('DELETE', path(machine)),
     /** Returns the absent machines, and whether the brake stops failover because they are many. */
+    /** null: this musterd is too old to have them. */
+    machineNames: () =>
+      json<MachineNamesBody>('GET', '/v1/machine-names').catch(nullFor('no-such-path')),
     brake: () => json<BrakeBody & Pick<MachinesBody, 'absent'>>('GET', '/v1/brake'),
     /** Declares absent machines as lost: the brake no longer stops failover of their units. */
     acceptLosses: (machines: readonly string[]) =>

@@ -59,6 +59,7 @@ export type CausesBody = Body<typeof cluster.causesAnswer>;
 export type PolicyBody = Body<typeof cluster.policyAnswer>;
 
 export type MachineBody = Body<typeof machines.machineAnswer>;
+export type MachineNamesBody = Body<typeof machines.machineNamesAnswer>;
 export type MachinesBody = Body<typeof machines.machinesAnswer>;
 export type AbsentMachineBody = Body<typeof machines.absentMachine>;
 export type BrakeBody = Body<typeof machines.brakeAnswer>;

@@ -14,6 +14,7 @@ import { renderDrain, renderMoves } from '../render/drain.ts';
 import { renderMachines } from '../render/render.ts';
 import * as read from '../v1/read-request.ts';
 import { renderHomes } from './homes.ts';
+import { renderMachineNames } from './machine-names.ts';
 import { moveUnit } from './move-unit.ts';
 import type { machineOperations } from './operations.ts';
 import { writeCordon } from './write-cordon.ts';
@@ -33,6 +34,12 @@ export function machineHandlers(
         const { revision } = s;
         return { revision, machines: renderMachines(s), absent: renderAbsent(s) };
       }),
+    },
+    '/v1/machine-names': {
+      GET: async (exchange) => {
+        const holders = (await access?.registry.follow())?.holders().values() ?? [];
+        await list((s) => renderMachineNames(s, holders))(exchange);
+      },
     },
     '/v1/machines/{id}': { DELETE: (exchange) => deleteMachine(exchange, context, access) },
     '/v1/machines/{id}/metadata': {

@@ -15,6 +15,14 @@ export const machineOperations = {
       answers: { 200: machines.machinesAnswer },
     },
   },
+  '/v1/machine-names': {
+    GET: {
+      roles: ['reader'],
+      summary: 'The host names and addresses of all known machines, also of absent ones.',
+      query: listQuery,
+      answers: { 200: machines.machineNamesAnswer },
+    },
+  },
   '/v1/machines/{id}': {
     DELETE: {
       summary: 'Removes everything that is stored about an absent machine.',

@@ -1,7 +1,11 @@
 import type { ApiClient } from '@muster/client';
-import type { HomesBody, MachineBody, MachinesBody } from '@muster/protocol';
+import type { MachineBody, MachineNamesBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { OperationError } from '../args/errors.ts';
+
+type KnownMachine = MachineNamesBody['machines'][number];
+type NamedMachine = Pick<KnownMachine, 'id' | 'names'>;
+type PresentMachine = Pick<MachineBody, 'id' | 'hostname' | 'address'>;
 
 /** The help text for the ways to name a machine. */
 export const machineWords = 'host name, address, or the beginning of the id';
@@ -17,8 +21,9 @@ export function collect(value: string, before: readonly string[] | undefined): r
 }
 
 /**
- * Finds a machine by the beginning of its id, its host name or its address, and returns its id. A
- * complete id is returned as it is, even if no such machine is present.
+ * Finds a machine by any name that musterctl prints for it, and returns its id. A present machine
+ * comes before an absent one of the same name. A complete id is returned even if nothing is known
+ * of it.
  * @throws {OperationError} if no machine or more than one matches
  */
 export async function findMachine(client: ApiClient, text: string): Promise<string> {
@@ -27,13 +32,42 @@ export async function findMachine(client: ApiClient, text: string): Promise<stri
   return id;
 }
 
-/** Does the same for several machines, and returns each id once. @throws {OperationError} */
+/**
+ * Does the same for several machines, and returns each id once.
+ * @param present - the present machines, if the caller has read them already
+ * @throws {OperationError}
+ */
 export async function findMachines(
   client: ApiClient,
   texts: readonly string[],
+  present?: readonly PresentMachine[],
 ): Promise<readonly string[]> {
-  const machines = texts.every(isCompleteId) ? [] : await client.machines();
-  return chooseMachines(texts, machines);
+  const open = texts.filter((text) => !isCompleteId(idIn(text)));
+  const machines = open.length === 0 ? [] : (present ?? (await client.machines())).map(withNames);
+  const areFound = open.every((text) => machines.some((machine) => isNamed(machine, text)));
+  const known = areFound ? [] : await knownMachines(client);
+  return choose(texts, [machines, known.filter(({ state }) => state !== 'former'), known]);
+}
+
+/**
+ * Finds machines for a verb that gives absent ones up. A present machine does not come first here,
+ * so that a name that it shares with an absent one is refused.
+ * @throws {OperationError} if no machine or more than one matches a text
+ */
+export async function findAbsent(
+  client: ApiClient,
+  texts: readonly string[],
+): Promise<readonly string[]> {
+  const known = await knownMachines(client);
+  return choose(texts, [known.filter(({ state }) => state !== 'former'), known]);
+}
+
+/** Returns the present and absent machines that have this name, or once had it. */
+export async function machinesNamed(
+  client: ApiClient,
+  text: string,
+): Promise<readonly KnownMachine[]> {
+  return (await knownMachines(client)).filter((machine) => isNamed(machine, text));
 }
 
 /** Returns a function that gives the host name of a machine, or its id if it is not present. */
@@ -42,17 +76,34 @@ export async function readHostnames(client: ApiClient): Promise<(id: string) => 
   return (id) => hostnames.get(id) ?? id;
 }
 
-/**
- * @param machines - the machines that are present
- * @throws {OperationError} if no machine or more than one matches a text
- */
-export function chooseMachines(
+export function matchesMachine(machine: PresentMachine, text: string): boolean {
+  return isNamed(withNames(machine), text);
+}
+
+async function knownMachines(client: ApiClient): Promise<readonly KnownMachine[]> {
+  const known = await client.machineNames();
+  if (known !== null) return known.machines;
+  // An older musterd names absent machines only in the homes of sticky units.
+  const [{ machines, absent }, homes] = await Promise.all([client.allMachines(), client.homes()]);
+  const names = new Map<string, string[]>(absent.map(({ id }) => [id, []]));
+  for (const { machine, hostname } of homes)
+    names.set(machine, hostname === null ? [] : [hostname]);
+  for (const { id } of machines) names.delete(id);
+  return [
+    ...machines.map((machine) => ({ ...withNames(machine), state: 'present' as const })),
+    ...[...names].map(([id, each]) => ({ id, names: each, state: 'absent' as const })),
+  ];
+}
+
+/** @param groups - the first group in which a machine matches a text decides */
+function choose(
   texts: readonly string[],
-  machines: readonly Pick<MachineBody, 'id' | 'hostname' | 'address'>[],
+  groups: readonly (readonly NamedMachine[])[],
 ): readonly string[] {
   const ids = texts.map((text) => {
-    if (isCompleteId(text)) return text;
-    const found = machines.filter((machine) => matchesMachine(machine, text));
+    if (isCompleteId(idIn(text))) return idIn(text);
+    const matches = groups.map((group) => group.filter((machine) => isNamed(machine, text)));
+    const found = matches.find((group) => group.length > 0) ?? [];
     const [machine, ...others] = found;
     if (machine === undefined) throw new OperationError(`no machine is "${text}"`);
     if (others.length === 0) return machine.id;
@@ -63,34 +114,20 @@ export function chooseMachines(
   return [...new Set(ids)];
 }
 
-/** The help text for absent machines: their host names and addresses are not known any more. */
-export const machineIdWords = 'machine id, or its beginning';
+function withNames({ id, hostname, address }: PresentMachine): NamedMachine {
+  return { id, names: address === null ? [hostname] : [hostname, address] };
+}
 
-/**
- * Finds machines by the beginning of their ids, like `chooseMachines`, but absent ones too.
- * Machines that are present are also returned, so that the caller can explain why it refuses them.
- * @param homes - their machines are found as well, also by host name
- * @throws {OperationError} if no machine or more than one matches a text
- */
-export function chooseAbsent(
-  texts: readonly string[],
-  { machines, absent }: Pick<MachinesBody, 'machines' | 'absent'>,
-  homes: HomesBody['homes'] = [],
-): readonly string[] {
-  const names = new Map(absent.map(({ id }) => [id, '']));
-  for (const { machine, hostname } of homes) names.set(machine, hostname ?? '');
-  for (const { id } of machines) names.delete(id);
-  const gone = [...names].map(([id, hostname]) => ({ id, hostname, address: null }));
-  return chooseMachines(texts, [...machines, ...gone]);
+function isNamed({ id, names }: NamedMachine, text: string): boolean {
+  const start = idIn(text);
+  return (start.length >= 4 && id.startsWith(start)) || names.includes(text);
+}
+
+/** Returns the id in a label such as `1234abcd.../10.0.0.1`, and any other text as it is. */
+function idIn(text: string): string {
+  return /^([0-9a-f]+)(?:\.\.\.)?(?:\/.+)?$/.exec(text)?.[1] ?? text;
 }
 
 function isCompleteId(text: string): boolean {
   return /^[0-9a-f]{32}$/.test(text);
-}
-
-export function matchesMachine(
-  { id, hostname, address }: Pick<MachineBody, 'id' | 'hostname' | 'address'>,
-  text: string,
-): boolean {
-  return (text.length >= 4 && id.startsWith(text)) || hostname === text || address === text;
 }

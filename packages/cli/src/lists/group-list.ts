@@ -1,6 +1,6 @@
 import type { Context } from '../connection/context.ts';
 import { machineLabels } from '../output/machine-label.ts';
-import { chosenMachines, machinesFor, statesOf } from './list-filters.ts';
+import { machinesFor, statesOf } from './list-filters.ts';
 import { chooseColumns } from './list.ts';
 import { selectUnits } from '../units/select-units.ts';
 import { emptyGroup, groupColumns, groupNameOf, groupsOf } from './unit-groups.ts';
@@ -30,12 +30,12 @@ export function groupList(
         machinesFor(client, showsMachines, options),
         client.units(),
       ]);
-      return { machines, units };
+      return { ...machines, units };
     },
-    select: (states, { machines, units }) => {
+    select: (states, { machines, chosenIds, units }) => {
       const rows = unitRows(
         { ...states, units },
-        { args: [], machines: chosenMachines(options, machines), states: wantedStates },
+        { args: [], machines: chosenIds, states: wantedStates },
       );
       const chosen = chosenGroups(
         args,

@@ -2,7 +2,7 @@ import type { ApiClient } from '@muster/client';
 import type { MachineBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { UsageError } from '../args/errors.ts';
-import { chooseMachines, collect, withMachines } from '../connection/find-machine.ts';
+import { collect, findMachines, withMachines } from '../connection/find-machine.ts';
 
 export interface FilterOptions {
   /** The names of machines as the user typed them. */
@@ -38,19 +38,21 @@ export function statesOf(
   throw new UsageError(`--state "${invalid}" is no state${choice}`);
 }
 
-/** Requests the machines, if the list shows them or is filtered by them. */
-export function machinesFor(
+/** The machines that a list needs. */
+export interface ListMachines {
+  /** The present machines. Empty if the list neither shows machines nor is filtered by them. */
+  readonly machines: readonly MachineBody[];
+  /** The ids of the machines that --machine names; null for all. */
+  readonly chosenIds: ReadonlySet<string> | null;
+}
+
+/** @throws {OperationError} if --machine names no machine, or more than one */
+export async function machinesFor(
   client: ApiClient,
   isShown: boolean,
   { machine }: FilterOptions,
-): Promise<readonly MachineBody[]> {
-  return isShown || machine !== undefined ? client.machines() : Promise.resolve([]);
-}
-
-/** Returns the ids of the machines that --machine names; null for all. @throws {OperationError} */
-export function chosenMachines(
-  { machine }: FilterOptions,
-  machines: readonly MachineBody[],
-): ReadonlySet<string> | null {
-  return machine === undefined ? null : new Set(chooseMachines(machine, machines));
+): Promise<ListMachines> {
+  const machines = isShown || machine !== undefined ? await client.machines() : [];
+  if (machine === undefined) return { machines, chosenIds: null };
+  return { machines, chosenIds: new Set(await findMachines(client, machine, machines)) };
 }

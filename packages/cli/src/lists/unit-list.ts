@@ -1,9 +1,9 @@
 import type { ApiClient } from '@muster/client';
-import type { MachineBody, StatesBody, UnitBody } from '@muster/protocol';
+import type { StatesBody, UnitBody } from '@muster/protocol';
 import type { Context } from '../connection/context.ts';
 import { machineLabels } from '../output/machine-label.ts';
-import { chosenMachines, machinesFor, statesOf } from './list-filters.ts';
-import type { FilterOptions } from './list-filters.ts';
+import { machinesFor, statesOf } from './list-filters.ts';
+import type { FilterOptions, ListMachines } from './list-filters.ts';
 import { chooseColumns } from './list.ts';
 import type { Columns, ListOptions } from './list.ts';
 import { emptyRow, unitColumns, unitRows } from './unit-rows.ts';
@@ -15,8 +15,7 @@ export interface UnitListOptions extends ListOptions, FilterOptions {
 }
 
 /** The data that a list needs besides the states. */
-interface OtherBodies {
-  readonly machines: readonly MachineBody[];
+interface OtherBodies extends ListMachines {
   /** null if the list does not need them. */
   readonly units: readonly UnitBody[] | null;
 }
@@ -61,12 +60,12 @@ export function unitList(
         machinesFor(client, showsMachines, options),
         options.all === true ? client.units() : null,
       ]);
-      return { machines, units };
+      return { ...machines, units };
     },
-    select: ({ states, pending }, { machines, units }) => {
+    select: ({ states, pending }, { machines, chosenIds, units }) => {
       const items = unitRows(
         { states, units, pending: showsPending ? pending : [] },
-        { args, machines: chosenMachines(options, machines), states: wantedStates },
+        { args, machines: chosenIds, states: wantedStates },
       );
       const machineOf = machineLabels(machines, options.full === true);
       // With --watch the header is printed only once, so it has the column from the beginning.

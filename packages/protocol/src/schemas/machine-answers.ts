@@ -106,6 +106,26 @@ export const machinesAnswer = Type.Object(
   { title: 'Machines' },
 );
 
+export const machineNamesAnswer = Type.Object(
+  {
+    revision,
+    machines: Type.Array(
+      Type.Object({
+        id: machine,
+        state: words(['present', 'absent', 'former'], {
+          description: '`former`: it is absent, and has no records and no valid certificate.',
+        }),
+        names: Type.Array(Type.String(), {
+          description: 'Its host names and addresses, also earlier ones.',
+        }),
+      }),
+      { description: 'Sorted by id.' },
+    ),
+    silentSince,
+  },
+  { title: 'MachineNames' },
+);
+
 export const cordonAnswer = Type.Object(
   {
     machine,

@@ -1,9 +1,10 @@
+import type { ApiClient } from '@muster/client';
 import type { HolderBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { OperationError } from '../../args/errors.ts';
 import { explainOldVersion } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';
-import { matchesMachine } from '../../connection/find-machine.ts';
+import { machinesNamed, machineWords, matchesMachine } from '../../connection/find-machine.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import { localDay } from '../../output/local-time.ts';
@@ -26,13 +27,12 @@ export function addCertificate(program: Command, { terminal, connect }: Context)
   certificate
     .command('revoke')
     .description('revoke the access of a person, program or machine')
-    .argument('<name>', "a name, or a machine's host name or id (the beginning is enough)")
+    .argument('<name>', `a name, or a machine: ${machineWords}`)
     .addOption(yesOption())
     .addOption(dataOption())
     .action(async (text: string, options: ConfirmOptions & DataOptions) => {
       const client = connect();
-      const { certificates } = await client.certificates().catch(explainOldVersion);
-      const { name, role, hostname } = findHolder(text, certificates);
+      const { name, role, hostname } = await findHolder(client, text);
       if (hostname !== null) {
         await confirm(terminal, options, `Cut off ${hostname}, and place its units elsewhere?`);
       }
@@ -48,12 +48,15 @@ function cellsOf({ name, role, hostname, expiresAt, state }: HolderBody): string
   return [name, role, hostname ?? '-', localDay(expiresAt), state];
 }
 
-function findHolder(text: string, holders: readonly HolderBody[]): HolderBody {
-  const named = holders.find(({ name }) => name === text);
+async function findHolder(client: ApiClient, text: string): Promise<HolderBody> {
+  const { certificates } = await client.certificates().catch(explainOldVersion);
+  const named = certificates.find(({ name }) => name === text);
   if (named !== undefined) return named;
-  const machines = holders.filter(
+  const ids = (await machinesNamed(client, text)).map(({ id }) => id);
+  const machines = certificates.filter(
     ({ name: id, hostname }) =>
-      hostname !== null && matchesMachine({ id, hostname, address: null }, text),
+      hostname !== null &&
+      (ids.includes(id) || matchesMachine({ id, hostname, address: null }, text)),
   );
   const [only, ...others] = machines;
   if (only !== undefined && others.length === 0) return only;

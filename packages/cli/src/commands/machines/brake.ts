@@ -7,7 +7,7 @@ import type { ConfirmOptions } from '../../output/confirm.ts';
 import { assertCurrent } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';
 import { OperationError } from '../../args/errors.ts';
-import { chooseAbsent, machineIdWords } from '../../connection/find-machine.ts';
+import { findAbsent, machineWords } from '../../connection/find-machine.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 
@@ -31,18 +31,22 @@ export function addBrake(program: Command, context: Context): void {
   brake
     .command('release')
     .description('declare absent machines lost, so that their units start elsewhere')
-    .argument('[machine...]', `${machineIdWords} (default: all that are held back)`)
+    .argument('[machine...]', `${machineWords} (default: all that are held back)`)
     .addOption(yesOption())
     .addOption(dataOption())
-    .action((ids: string[], options: Options) => release(context, ids, options));
+    .action((names: string[], options: Options) => release(context, names, options));
 }
 
-async function release(context: Context, ids: readonly string[], options: Options): Promise<void> {
+async function release(
+  context: Context,
+  names: readonly string[],
+  options: Options,
+): Promise<void> {
   const { terminal } = context;
   const client = context.connect();
   const { absent } = await client.brake();
   const held = absent.filter(({ isHeldBack }) => isHeldBack).map(({ id }) => id);
-  const machines = ids.length === 0 ? held : chooseAbsent(ids, { machines: [], absent });
+  const machines = names.length === 0 ? held : await findAbsent(client, names);
   if (machines.length === 0) {
     if (options.output === 'text') terminal.print('The brake holds nothing back.');
     else await printData(terminal, options.output, []);

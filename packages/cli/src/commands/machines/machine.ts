@@ -4,7 +4,7 @@ import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import type { Context } from '../../connection/context.ts';
 import { OperationError } from '../../args/errors.ts';
-import { chooseAbsent, machineIdWords } from '../../connection/find-machine.ts';
+import { findAbsent, machineWords } from '../../connection/find-machine.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { showLosses, linePrinter } from './brake.ts';
@@ -17,17 +17,17 @@ export function addMachine(program: Command, context: Context): void {
   machine
     .command('forget')
     .description('remove the records, certificates and votes of machines that are absent for good')
-    .argument('<machine...>', machineIdWords)
+    .argument('<machine...>', machineWords)
     .addOption(yesOption())
     .addOption(dataOption())
-    .action((ids: string[], options: Options) => forget(context, ids, options));
+    .action((names: string[], options: Options) => forget(context, names, options));
 }
 
-async function forget(context: Context, ids: readonly string[], options: Options): Promise<void> {
+async function forget(context: Context, names: readonly string[], options: Options): Promise<void> {
   const { terminal } = context;
   const client = context.connect();
+  const machines = await findAbsent(client, names);
   const [all, homes] = await Promise.all([client.allMachines(), client.homes()]);
-  const machines = chooseAbsent(ids, all, homes);
   const present = all.machines.find(({ id }) => machines.includes(id));
   if (present !== undefined) throw new OperationError(refusalText(present));
   const known = machines.filter((id) => all.absent.some((absent) => absent.id === id));

@@ -4,6 +4,7 @@ import type { MachineBody, UnitDetailBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import type { Context } from '../../connection/context.ts';
 import { OperationError, UsageError } from '../../args/errors.ts';
+import { findMachine, machinesNamed, matchesMachine } from '../../connection/find-machine.ts';
 import { chooseMachine } from '../../connection/find-ssh-target.ts';
 import type { SshTarget } from '../../connection/find-ssh-target.ts';
 import { machineLabel } from '../../output/machine-label.ts';
@@ -73,7 +74,18 @@ async function findTarget(client: ApiClient, sshTarget: SshTarget): Promise<Mach
     client.machines(),
     sshTarget.as === 'machine' ? null : unitOf(client, sshTarget.text),
   ]);
-  return chooseMachine(sshTarget, machines, unit);
+  const { text, as } = sshTarget;
+  if (as === 'unit' || unit !== null || machines.some((each) => matchesMachine(each, text))) {
+    return chooseMachine(sshTarget, machines, unit);
+  }
+  const named = await machinesNamed(client, text);
+  if (named.length === 0) return chooseMachine(sshTarget, machines, null);
+  const id = await findMachine(client, text);
+  const machine = machines.find((each) => each.id === id);
+  if (machine !== undefined) return machine;
+  throw new OperationError(
+    `machine ${id} is absent, so muster has no address of it; use ssh itself`,
+  );
 }
 
 /** Returns null if there is no such unit, or if the text is not a valid unit name. */

@@ -4,12 +4,7 @@ import type { Command } from 'commander';
 import { assertCurrent } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';
 import { machineLabels } from '../../output/machine-label.ts';
-import {
-  chosenMachines,
-  machinesFor,
-  statesOf,
-  withUnitFilters,
-} from '../../lists/list-filters.ts';
+import { machinesFor, statesOf, withUnitFilters } from '../../lists/list-filters.ts';
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { chooseColumns, printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
@@ -34,11 +29,10 @@ export function addListUnitFiles(program: Command, context: Context): void {
       const states = statesOf(options, desiredStates);
       const client = context.connect();
       const showsMachines = shown.some((name) => name === 'target' || name === 'tmachine');
-      const [units, machines] = await Promise.all([
+      const [units, { machines, chosenIds }] = await Promise.all([
         client.units(),
         machinesFor(client, showsMachines, options),
       ]);
-      const chosenIds = chosenMachines(options, machines);
       const columns = columnsFor(machineLabels(machines, options.full === true), {
         ...options,
         isFleetctl,

@@ -1,0 +1,41 @@
+import type { ClusterSnapshot, Holder } from '@muster/core';
+import type { MachineNamesBody } from '@muster/protocol';
+import { isAbsent, renderAbsent } from '../render/absent-machines.ts';
+
+/**
+ * Collects every host name and address that any record has of a machine. An absent machine has no
+ * record of its own, and a certificate keeps the host name with which the machine has joined.
+ */
+export function renderMachineNames(
+  snapshot: ClusterSnapshot,
+  holders: Iterable<Holder>,
+): MachineNamesBody {
+  const names = new Map<string, Set<string>>();
+  const add = (id: string, ...more: readonly (string | null | undefined)[]): void => {
+    const known = names.get(id) ?? new Set();
+    names.set(id, known);
+    for (const name of more) if (name != null) known.add(name);
+  };
+  for (const { id, hostname, address } of snapshot.machines.values()) add(id, hostname, address);
+  for (const { id } of renderAbsent(snapshot)) add(id);
+  for (const id of snapshot.settings.keys()) add(id);
+  for (const { machine, hostname } of snapshot.homes.values()) add(machine, hostname);
+  for (const [id, { task }] of snapshot.maintenance) {
+    add(id, task?.type === 'reboot' ? task.hostname : null);
+  }
+  for (const byMachine of snapshot.addresses.values()) {
+    for (const { machine, hostname, ip } of byMachine.values()) add(machine, hostname, ip);
+  }
+  const members = new Set(names.keys());
+  for (const { name, hostname, address, revoked } of holders) {
+    if (hostname === null) continue;
+    add(name, hostname, address);
+    if (revoked === undefined) members.add(name);
+  }
+  for (const [id, hostname] of snapshot.hostnames ?? []) add(id, hostname);
+  const machines = [...names].map(([id, known]) => {
+    const state = !isAbsent(snapshot, id) ? 'present' : members.has(id) ? 'absent' : 'former';
+    return { id, state, names: [...known] } as const;
+  });
+  return { revision: snapshot.revision, machines: machines.sort((a, b) => (a.id < b.id ? -1 : 1)) };
+}
