@@ -1,5 +1,6 @@
 import type { Log } from '@muster/core';
 import type { EtcdAdmin, Roster } from '@muster/registry';
+import { isOwnAddress } from '../config/own-address.ts';
 import type { LocalEtcd } from './local-etcd.ts';
 import { memberOf } from './plan-members.ts';
 
@@ -19,6 +20,8 @@ export async function tendOwnMember(parts: OwnMemberParts, roster: Roster): Prom
   const { admin, etcd, machine, log } = parts;
   const own = roster.servers.find((server) => server.machine === machine);
   if (own === undefined) return true;
+  // A clone has another address. It would report its own missing data as those of its original.
+  if (!(await isOwnAddress(own.address))) return false;
   const members = await admin.members.list();
   const member = memberOf(own, members);
   const token = await etcd.token();

@@ -8,6 +8,7 @@ import { serverName } from '@muster/trust';
 import { readApiTls } from '../config/tls-files.ts';
 import { tlsPaths, urlOf } from '../config/membership.ts';
 import type { Membership } from '../config/membership.ts';
+import { isOwnAddress } from '../config/own-address.ts';
 import { removeNames } from '../names/write-names.ts';
 import { readEtcdOptions } from '../servers/etcd-options.ts';
 import { LocalEtcd } from '../servers/local-etcd.ts';
@@ -16,6 +17,7 @@ import { writeMembership } from '../state-files/membership-file.ts';
 import { connect } from './connection.ts';
 import type { Connection } from './connection.ts';
 import { drainSelf } from './drain-self.ts';
+import { etcdAddress, findOriginal, wasRefused } from './find-original.ts';
 import { judgeLeave } from './judge-leave.ts';
 import type { LeaveVerdict } from './judge-leave.ts';
 import {
@@ -86,6 +88,7 @@ async function signOff(
   step('asking the cluster');
   const found = await survey(setup, membership).catch(giveUp);
   if (typeof found === 'string') return found;
+  if ('original' in found) return leaveAsClone(setup, membership, found.original, isForced);
   const { connection, verdict, servers } = found;
   if (verdict.type === 'refused') throw new SetupError(verdict.reason);
   if (membership.leaving === undefined) {
@@ -118,6 +121,29 @@ async function signOff(
     if (!isForced) throw error;
     return giveUp(error);
   }
+}
+
+/** A clone has the keys of its original, so whatever it told the cluster would count for that. */
+async function leaveAsClone(
+  { note, ask }: Setup,
+  membership: Membership,
+  original: string,
+  isForced: boolean,
+): Promise<'alone'> {
+  const address = etcdAddress(membership);
+  if (!isForced && address !== null && (await isOwnAddress(address))) {
+    throw new SetupError(
+      'another machine uses the machine-id of this server, whose etcd may be needed; run leave on that one first, or --force leaves all the same',
+    );
+  }
+  note(
+    `${original} has the machine-id of this one, and stays in the cluster. Only this machine's units and files are removed.`,
+  );
+  if (!isForced) await ask('Leave?');
+  note(
+    'Before it joins, run "rm -f /etc/machine-id /var/lib/dbus/machine-id; systemd-machine-id-setup" and reboot.',
+  );
+  return 'alone';
 }
 
 /**
@@ -182,9 +208,15 @@ interface Survey {
   readonly servers: readonly string[];
 }
 
-async function survey(setup: Setup, membership: Membership): Promise<Survey> {
+async function survey(
+  setup: Setup,
+  membership: Membership,
+): Promise<Survey | { readonly original: string }> {
+  if (await wasRefused(setup)) return { original: 'Another machine' };
   const connection = await connect(setup, membership);
   const roster = await connection.roster.read();
+  const original = await findOriginal(setup, connection, membership);
+  if (original !== null) return { original };
   const verdict = await judge(connection, membership, roster);
   // The only voter hands over to the learner.
   const isOnlyVoter = membership.servers.every((address) => address === membership.address);

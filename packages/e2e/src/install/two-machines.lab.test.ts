@@ -92,3 +92,50 @@ test('the only voter hands over to its learner when it leaves', async () => {
   expect(await machines.members(1)).toBe('1');
   expect(await lab.sh(1, 'systemctl is-active idle')).toBe('active');
 });
+
+test('a clone of a server takes neither its place nor its vote, and leaves alone', async () => {
+  const roster = (): Promise<string> =>
+    machines.etcdctl(1, 1, 'get', '--prefix', '/muster/roster/', '--write-out=fields');
+  const records = async (): Promise<string[]> =>
+    (await roster()).split('\n').filter((line) => /^"(Key|Value|ModRevision)"/.test(line));
+  const before = await records();
+  const files = 'etc/machine-id var/lib/muster/tls var/lib/muster/membership.json';
+  const disk = await lab.sh(1, `tar -c -C / ${files} | base64`);
+  const clone = (): Promise<unknown> => lab.try(2, 'base64 -d | tar -x --overwrite -C /', disk);
+  const leave = async (): Promise<string> => {
+    const { status, stderr } = await lab.try(2, 'musterctl leave --yes --force');
+    expect(await lab.sh(2, 'ls /var/lib/muster')).not.toMatch(/tls|membership/);
+    return `${status} ${stderr}`;
+  };
+
+  await clone();
+  const { name, address } = machines.at(1);
+  expect(await leave()).toContain(`0 ${name} (${address}) has the machine-id of this one`);
+
+  await clone();
+  await lab.sh(2, 'systemctl start musterd');
+  await untilText(async () => (await lab.try(2, 'musterctl status')).stderr, /is in use by/);
+  expect(await leave()).toMatch(/^0 Another machine has the machine-id/);
+
+  await clone();
+  await lab.sh(1, 'systemctl stop musterd');
+  await machines.etcdctl(1, 1, 'del', `/muster/machine/${machines.at(1).id}`);
+  expect(await leave()).toContain(`0 The server at ${address} has the machine-id`);
+  await lab.sh(1, 'systemctl start musterd');
+
+  expect(await records()).toEqual(before);
+  await untilText(() => lab.sh(1, 'musterctl certificate list'), new RegExp(`${name} .* valid`));
+  expect(await lab.sh(1, 'systemctl is-active idle')).toBe('active');
+});
+
+test('musterd and etcd are protected from units that take all memory or CPU', async () => {
+  for (const unit of ['musterd', 'muster-etcd']) {
+    const show = `systemctl show -P Slice ${unit}; systemctl show -P OOMScoreAdjust ${unit}`;
+    expect(await lab.sh(1, show)).toBe('muster.slice\n-900');
+  }
+  const least = await lab.sh(1, 'systemctl show -P MemoryMin muster.slice musterd muster-etcd');
+  const [slice, musterd = 0, etcd = 0] = least.split(/\s+/).map(Number);
+  expect(Math.min(musterd, etcd)).toBeGreaterThan(0);
+  expect(slice).toBe(musterd + etcd);
+  expect(await lab.sh(1, 'systemctl show -P CPUWeight muster.slice')).toBe('1000');
+});
