@@ -228,7 +228,7 @@ export { removalProgress, unitProgress } from './projects/unit-progress.ts';
 export { stronglyConnectedComponents } from './runtime/strongly-connected.ts';
 export { heldUnits } from './projects/rollout-order.ts';
 export { factsOf, forgetFacts, storedFacts } from './unit-facts/unit-facts.ts';
-export { causeCodes, causesOf } from './status/causes.ts';
+export { causeCodes, causesOf, compactionRemedy } from './status/causes.ts';
 export { explainedFailure } from './status/explained-failure.ts';
 export type { UnitFacts } from './unit-facts/unit-facts.ts';
 export { conditionNotMet } from './interfaces/systemd.ts';

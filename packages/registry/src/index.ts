@@ -8,7 +8,7 @@ export {
 } from './fake-registry.ts';
 export { openEtcdAdmin } from './members/etcd-admin.ts';
 export type { EtcdAdmin } from './members/etcd-admin.ts';
-export { isPermissionDenied } from './members/etcd-users.ts';
+export { isPermissionDenied } from './store/store.ts';
 export type { RaftMember } from './members/raft-members.ts';
 export type { Departure, Roster, Server } from './members/roster.ts';
 export { MemoryStore } from './memory/memory-store.ts';

@@ -128,8 +128,10 @@ export interface Leadership {
    * @returns how many were removed
    */
   removeFiles(files: ReadonlyMap<string, Revision>): Promise<number>;
-  /** Lets etcd delete its history before this revision. */
-  compact(revision: Revision): Promise<void>;
+  /** Lets etcd delete its history before this revision. `refused`: etcd's user may not do that. */
+  compact(revision: Revision): Promise<'compacted' | 'refused'>;
+  /** Sets `Leader.isCompactionRefused`. */
+  noteCompaction(isRefused: boolean): Promise<void>;
   /** Gives leadership up, so that another machine can lead before the lease has ended. */
   resign(): Promise<void>;
 }

@@ -50,6 +50,8 @@ export interface Leader {
   readonly recordVersion?: number;
   /** When it was elected, in ms since the epoch. Absent if it was not recorded. */
   readonly at?: number;
+  /** etcd does not allow this leader to compact it, so that it grows until it is full. */
+  readonly isCompactionRefused?: true;
   /** The leader's fence: etcd refuses its writes as soon as the `leader` key has another one. */
   readonly createRevision: Revision;
 }

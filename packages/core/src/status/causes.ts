@@ -3,6 +3,9 @@ import type { Evidence, Finder, Finding } from './finding.ts';
 import { absentMachines, stoppedUpdates } from './machine-causes.ts';
 import { copiesThat, skippedAfterBeingUp, unitsWithoutMachine } from './unit-causes.ts';
 
+export const compactionRemedy =
+  "Give musterd's user of etcd the role root. Or start etcd with --auto-compaction-retention=1h, and set etcd.compact to off.";
+
 /** All causes by their code, in the order in which they are shown. A code never changes. */
 const finders = {
   'etcd-silent': ({ silentSince: since }) =>
@@ -24,6 +27,11 @@ const finders = {
     const records = corrupt.length === 1 ? '1 record' : `${corrupt.length} records`;
     const problems = corrupt.map(({ key, problem }) => `${key}: ${problem}`);
     return [{ title: `${records} in etcd cannot be read`, why: some(problems, 2) }];
+  },
+  'compaction-refused': ({ snapshot: { leader } }) => {
+    if (leader?.isCompactionRefused !== true) return [];
+    const why = 'It keeps all old revisions, and grows until it is full.';
+    return [{ title: 'etcd refuses to be compacted', why, remedy: compactionRemedy }];
   },
   'update-stopped': stoppedUpdates,
   'machine-absent': absentMachines,

@@ -1,5 +1,5 @@
 import { EtcdPermissionDeniedError, GRPCNotImplementedError } from 'etcd3';
-import type { Etcd3 } from 'etcd3';
+import type { Etcd3, IStatusResponse } from 'etcd3';
 import type { LogPosition } from '../store/store.ts';
 
 /**
@@ -8,36 +8,45 @@ import type { LogPosition } from '../store/store.ts';
  */
 const maxAttempts = 10;
 
+interface Calls {
+  readonly kv: Pick<Etcd3['kv'], 'range'>;
+  readonly maintenance: Pick<Etcd3['maintenance'], 'status'>;
+}
+
 /**
  * Reads the position of etcd's raft log. All numbers of one position come from the same member,
- * because members lag behind each other. null: etcd refuses to report it or does not support it.
+ * because members lag behind each other.
  * @param key - any key that this client may read
  */
-export async function readLogPosition(member: Etcd3, key: string): Promise<LogPosition | null> {
+export async function readLogPosition(member: Calls, key: string): Promise<LogPosition> {
+  for (let attempt = 1; ; attempt += 1) {
+    // This read is linearizable: afterwards the member has applied everything that any client has
+    // read before.
+    const { header } = await member.kv.range({ key: Buffer.from(key), keys_only: true });
+    const etcdCluster = header.cluster_id;
+    const first = await statusOf(member);
+    const second = first && (await statusOf(member));
+    if (first === null || second === null) return { etcdCluster };
+    const members = new Set([header, first.header, second.header].map((one) => one.member_id));
+    if (members.size === 1) {
+      return {
+        etcdCluster,
+        // etcd may write between the requests, so each bound combines an earlier and a later answer.
+        atLeast: Number(first.raftAppliedIndex) - Number(second.header.revision),
+        atMost: Number(second.raftIndex) - Number(first.header.revision),
+      };
+    }
+    if (attempt === maxAttempts) return { etcdCluster };
+  }
+}
+
+/** null: etcd does not support the call, or allows it only to the role root, as 3.5.28 to 31 do. */
+async function statusOf({ maintenance }: Calls): Promise<IStatusResponse | null> {
   try {
-    return await readFrom(member, key);
+    return await maintenance.status();
   } catch (error) {
     const isRefused = error instanceof EtcdPermissionDeniedError;
     if (isRefused || error instanceof GRPCNotImplementedError) return null;
     throw error;
   }
-}
-
-async function readFrom(member: Etcd3, key: string): Promise<LogPosition | null> {
-  for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
-    // This read is linearizable: afterwards the member has applied everything that any client has
-    // read before.
-    const { header } = await member.kv.range({ key: Buffer.from(key), keys_only: true });
-    const first = await member.maintenance.status();
-    const second = await member.maintenance.status();
-    const members = new Set([header, first.header, second.header].map((one) => one.member_id));
-    if (members.size > 1) continue;
-    return {
-      etcdCluster: header.cluster_id,
-      // etcd may write between the requests, so each bound combines an earlier and a later answer.
-      atLeast: Number(first.raftAppliedIndex) - Number(second.header.revision),
-      atMost: Number(second.raftIndex) - Number(first.header.revision),
-    };
-  }
-  return null;
 }

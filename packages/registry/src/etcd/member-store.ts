@@ -103,7 +103,7 @@ export class MemberStore implements Member {
     );
   }
 
-  logPosition(key: string): Promise<LogPosition | null> {
+  logPosition(key: string): Promise<LogPosition> {
     return this.request('report the position of its log', (client) => readLogPosition(client, key));
   }
 

@@ -93,7 +93,8 @@ export class StoreCampaign implements Campaign {
     const grantedAt = clock.monotonic();
     const granted = await store.grantLease(candidate.ttlSeconds ?? defaultTtlSeconds);
     const nonce = newNonce();
-    const value = encodeLeader({ ...candidate, at: clock.now() }, nonce);
+    const record = { ...candidate, at: clock.now() };
+    const value = encodeLeader(record, nonce);
     const { lease } = granted;
     this.#formerLease = lease;
     const read = get(oneKey(keys.leader));
@@ -118,6 +119,7 @@ export class StoreCampaign implements Campaign {
       log,
       fence,
       lease,
+      record,
       ttlMs: granted.ttlSeconds * 1000,
       renewedAt: grantedAt,
       closing,

@@ -3,6 +3,7 @@ import type {
   Brake,
   Clock,
   CommitResult,
+  Leader,
   Leadership,
   Log,
   Loss,
@@ -17,11 +18,13 @@ import type {
 import { etcdLimits, recordWrite, removal, writeChanges } from '../records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
 import { encodeBrake } from '../records/codec.ts';
+import { encodeLeader } from '../records/leader-codec.ts';
 import { encodeMaintenance } from '../records/maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from '../records/move-codec.ts';
 import { rolloutChanges } from '../records/project-writes.ts';
 import type { Keys } from '../records/keys.ts';
-import { remove } from '../store/store.ts';
+import { newNonce } from '../store/nonce.ts';
+import { isPermissionDenied, put, remove } from '../store/store.ts';
 import type { Compare, Store } from '../store/store.ts';
 import { addressWrites } from './address-writes.ts';
 import { endOfLoss, taskChange } from './machine-writes.ts';
@@ -34,6 +37,8 @@ export interface LeadershipOptions {
   readonly log: Log;
   readonly fence: Revision;
   readonly lease: string;
+  /** What was stored under the `leader` key at the election. */
+  readonly record: Pick<Leader, 'machine' | 'apiUrl' | 'at'>;
   readonly ttlMs: number;
   /** Boot-clock ms at which the lease was requested. */
   readonly renewedAt: number;
@@ -137,9 +142,24 @@ export class StoreLeadership implements Leadership {
     return outcomes.filter(({ type }) => type === 'written').length;
   }
 
-  async compact(revision: Revision): Promise<void> {
+  async compact(revision: Revision): Promise<'compacted' | 'refused'> {
+    try {
+      if (this.#isLeading()) await this.#options.store.compact(revision);
+      return 'compacted';
+    } catch (error) {
+      if (isPermissionDenied(error)) return 'refused';
+      throw error;
+    }
+  }
+
+  async noteCompaction(isRefused: boolean): Promise<void> {
+    const { store, keys, lease, record } = this.#options;
     if (!this.#isLeading()) return;
-    await this.#options.store.compact(revision);
+    const value = encodeLeader(
+      isRefused ? { ...record, isCompactionRefused: true } : record,
+      newNonce(),
+    );
+    await store.txn({ compare: [this.#compare()], success: [put(keys.leader, value, lease)] });
   }
 
   async resign(): Promise<void> {

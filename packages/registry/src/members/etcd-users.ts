@@ -70,8 +70,3 @@ export class EtcdUsers {
     );
   }
 }
-
-/** Whether etcd has refused a call because the user may not make it, or does not exist. */
-export function isPermissionDenied(error: unknown): boolean {
-  return error instanceof Error && error.message.includes('etcdserver: permission denied');
-}

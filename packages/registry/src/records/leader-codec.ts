@@ -3,10 +3,10 @@ import type { Leader, Parsed } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 
 export function encodeLeader(
-  { machine, apiUrl, at }: Omit<Leader, 'createRevision' | 'recordVersion'>,
+  { machine, apiUrl, at, isCompactionRefused }: Omit<Leader, 'createRevision' | 'recordVersion'>,
   nonce: string,
 ): string {
-  return JSON.stringify({ machine, apiUrl, recordVersion, at, nonce });
+  return JSON.stringify({ machine, apiUrl, recordVersion, at, isCompactionRefused, nonce });
 }
 
 export function parseLeader(stored: StoredKey): Parsed<Leader> {
@@ -14,6 +14,7 @@ export function parseLeader(stored: StoredKey): Parsed<Leader> {
     machine: f.text('machine'),
     apiUrl: f.textOrNull('apiUrl'),
     ...f.optionalCounts('recordVersion', 'at'),
+    ...f.marks('isCompactionRefused'),
     createRevision: stored.createRevision,
   }));
 }

@@ -198,7 +198,8 @@ export function withConnectivity(contact: ConnectivityTracker, store: Store): St
     leaseLeft: (lease) => contact.record(store.leaseLeft(lease)),
     revokeLease: (lease) => contact.record(store.revokeLease(lease)),
     logPosition: (key) => contact.record(store.logPosition(key)),
-    compact: (revision) => contact.record(store.compact(revision)),
+    // etcd may refuse only this call. That is no outage, which would delay failover.
+    compact: (revision) => store.compact(revision),
     watch: (ranges, listener) => recordingWatch(contact, store, ranges, listener),
     close: () => store.close(),
   };

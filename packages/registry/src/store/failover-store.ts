@@ -67,7 +67,7 @@ export class FailoverStore<M extends Member> implements Store {
     return this.call((member) => member.revokeLease(lease));
   }
 
-  logPosition(key: string): Promise<LogPosition | null> {
+  logPosition(key: string): Promise<LogPosition> {
     return this.call((member) => member.logPosition(key));
   }
 

@@ -34,10 +34,9 @@ export interface Store {
   revokeLease(lease: string): Promise<void>;
   /**
    * Reads the position of the raft log. It is at least as new as anything that was read before.
-   * null: the store does not report it.
    * @param key - any key that this client may read
    */
-  logPosition(key: string): Promise<LogPosition | null>;
+  logPosition(key: string): Promise<LogPosition>;
   /** Discards revisions before this one. Compacting the same revision again is no error. */
   compact(revision: Revision): Promise<void>;
   /**
@@ -60,10 +59,11 @@ export interface LogPosition {
   readonly etcdCluster: string;
   /**
    * Lower and upper bound of the number of entries minus the revision. They differ because etcd
-   * does not report both numbers for the same moment.
+   * does not report both numbers for the same moment. Absent: etcd does not report its log to this
+   * client.
    */
-  readonly atLeast: number;
-  readonly atMost: number;
+  readonly atLeast?: number;
+  readonly atMost?: number;
 }
 
 export interface Grant {
@@ -273,4 +273,9 @@ export function keyOf(event: KeyEvent): string {
 /** Returns the revision of the transaction that the event belongs to. */
 export function revisionAt(event: KeyEvent): Revision {
   return event.type === 'put' ? event.stored.modRevision : event.modRevision;
+}
+
+/** Whether etcd has refused a call because the user may not make it, or does not exist. */
+export function isPermissionDenied(error: unknown): boolean {
+  return error instanceof Error && error.message.includes('etcdserver: permission denied');
 }

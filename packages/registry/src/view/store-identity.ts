@@ -35,7 +35,7 @@ export interface StoreIdentityOptions {
 interface KnownCluster {
   readonly clusterId: string;
   revision: Revision;
-  /** null: it was not read yet, or etcd does not report it. */
+  /** null: it was not read yet. */
   log: StoreLogRecord | null;
 }
 
@@ -55,6 +55,7 @@ export class StoreIdentityCheck {
   readonly #listeners = new Listeners();
   #known: KnownCluster | null = null;
   #isLoaded = false;
+  #hasWarnedOfLog = false;
   /** Create revision of the `cluster` key. null: this process has not read the key yet. */
   #fence: Revision | null = null;
   #distrust: StoreUntrustedError | null = null;
@@ -201,21 +202,31 @@ export class StoreIdentityCheck {
   }
 
   /** Checks the raft log. It reveals a restore even if the restored store has a higher revision. */
-  async #readLog(): Promise<{ position: LogPosition | null; problem: string | null }> {
+  async #readLog(): Promise<{ position: LogPosition; problem: string | null }> {
     const { store, keys } = this.#options;
     // This is taken before the read, so that the position that is read cannot be older.
     const floor = this.#known === null ? null : floorOf(this.#known);
     const position = await store.logPosition(keys.cluster);
-    if (floor === null || position === null) return { position, problem: null };
+    if (position.atMost === undefined) this.#warnOfLog();
+    if (floor === null) return { position, problem: null };
     const problem = logProblem(floor, position);
     if (problem !== null) this.#distrustForever();
     return { position, problem };
   }
 
+  #warnOfLog(): void {
+    if (this.#hasWarnedOfLog) return;
+    this.#hasWarnedOfLog = true;
+    this.#options.log.warn(
+      {},
+      'etcd does not report its log to this musterd; a restore with a raised revision is recognised only if it has a new --initial-cluster-token',
+    );
+  }
+
   #recordLog(known: KnownCluster, position: LogPosition | null): void {
     if (position === null) return;
     const isFirst = known.log === null;
-    known.log = updateLog(known.log, position);
+    known.log = updateLog(floorOf(known), position);
     if (!isFirst) return;
     this.#savedRevision = 0;
     this.#saveSoon(known);

@@ -8,8 +8,8 @@ function at(
 ): { etcdCluster: string; atLeast: number; atMost: number } {
   return { etcdCluster, atLeast: entries - revision, atMost: entries - revision };
 }
-const known = { revision: 12, log: updateLog(null, at(18, 12)) };
 const ofOldVersion = { revision: 12, log: null };
+const known = { revision: 12, log: updateLog(floorOf(ofOldVersion), at(18, 12)) };
 
 // etcd 3.4.23 and 3.5.16 reported these numbers.
 test.each([
@@ -40,7 +40,7 @@ test('an accepted restore is not detected again, even if an older version accept
 });
 
 test('wide bounds, which occur while etcd is writing, do not cause distrust', () => {
-  const before = updateLog(null, { etcdCluster: '1', atLeast: 2, atMost: 9 });
+  const before = updateLog(floorOf(ofOldVersion), { etcdCluster: '1', atLeast: 2, atMost: 9 });
   const floor = floorOf({ revision: 12, log: before });
   expect(logProblem(floor, { etcdCluster: '1', atLeast: -3, atMost: 2 })).toBeNull();
   expect(updateLog(before, { etcdCluster: '1', atLeast: -3, atMost: 2 }).surplus).toBe(2);

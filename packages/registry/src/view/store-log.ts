@@ -22,13 +22,13 @@ export function logProblem(floor: LogFloor, { etcdCluster, atMost }: LogPosition
   if (floor.etcdCluster !== null && floor.etcdCluster !== etcdCluster) {
     return `it is etcd cluster ${etcdCluster}, not ${floor.etcdCluster}: it was restored from a backup or is another one`;
   }
-  if (atMost >= floor.surplus) return null;
+  if (atMost === undefined || atMost >= floor.surplus) return null;
   return 'its log began again: it was restored from a backup or is another one';
 }
 
 export function updateLog(
-  known: StoreLogRecord | null,
-  { etcdCluster, atLeast }: LogPosition,
+  floor: LogFloor,
+  { etcdCluster, atLeast = floor.surplus }: LogPosition,
 ): StoreLogRecord {
-  return { etcdCluster, surplus: Math.max(known?.surplus ?? atLeast, atLeast) };
+  return { etcdCluster, surplus: Math.max(floor.surplus, atLeast) };
 }

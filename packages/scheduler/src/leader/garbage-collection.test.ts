@@ -97,7 +97,11 @@ test('compaction keeps revisions for the configured time, even if that changes',
       endLosses: () => Promise.resolve(),
       writeAddresses: () => Promise.resolve(0),
       removeFiles: () => Promise.resolve(0),
-      compact: async (revision) => void compacted.push([minute(), revision]),
+      compact: async (revision) => {
+        compacted.push([minute(), revision]);
+        return 'compacted';
+      },
+      noteCompaction: () => Promise.reject(new Error('not asked for')),
       resign: () => Promise.resolve(),
     },
     clock,

@@ -1,3 +1,4 @@
+import { compactionRemedy } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView, Leadership, Log, Revision } from '@muster/core';
 
 export interface GarbageCollectorOptions {
@@ -108,7 +109,7 @@ export class GarbageCollector {
     const compactMs = this.#options.compactMs();
     if (compactMs === null) {
       this.#history = [];
-      return;
+      return this.#noteRefusal(false);
     }
     const now = clock.monotonic();
     this.#history.push({ revision: view.snapshot().revision, at: now });
@@ -117,8 +118,17 @@ export class GarbageCollector {
     if (last === undefined) return;
     this.#history = this.#history.slice(old.length);
     if (last.revision <= this.#compacted) return;
-    await leadership.compact(last.revision);
+    const isRefused = (await leadership.compact(last.revision)) === 'refused';
+    await this.#noteRefusal(isRefused);
+    if (isRefused) return;
     this.#compacted = last.revision;
     log.debug({ revision: last.revision }, 'compacted');
+  }
+
+  async #noteRefusal(isRefused: boolean): Promise<void> {
+    const { view, leadership, log } = this.#options;
+    if (isRefused === (view.snapshot().leader?.isCompactionRefused === true)) return;
+    if (isRefused) log.warn({ remedy: compactionRemedy }, 'etcd refuses to be compacted');
+    await leadership.noteCompaction(isRefused);
   }
 }

@@ -35,7 +35,8 @@ async function lead(
     endLosses: () => Promise.resolve(),
     writeAddresses: () => Promise.resolve(0),
     removeFiles: () => Promise.resolve(0),
-    compact: () => Promise.resolve(),
+    compact: () => Promise.resolve('compacted' as const),
+    noteCompaction: () => Promise.resolve(),
     resign: () => Promise.resolve(),
   };
   const scheduler = new Scheduler({
