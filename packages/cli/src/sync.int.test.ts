@@ -1,6 +1,6 @@
 // needs: git sshd
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { until } from '../../registry/src/testing/fixture.ts';
 import { CliCluster } from './testing/cli-cluster.ts';
@@ -87,6 +87,66 @@ test('an undone commit stays undone, also if it was first applied by hand', asyn
   expect(revision()).toBe(4);
 });
 
+// This cluster has no leader, so no unit is created. drift.sim.test.ts has changes of units.
+test('an apply by hand is named, and --reset undoes it once', async () => {
+  await sync('repo');
+  writeFileSync(at('repo/units/a.service'), service(2));
+  await cli.musterctl('apply', '--yes', '--no-block', 'repo/units');
+  expect((await sync('repo')).out.split('\n')).toEqual([
+    `Nothing new for shop in ${git('rev-parse', '--short=7', 'HEAD')}, but the cluster differs from it:`,
+    '  a.service: different in revision 2',
+    '`sync --reset` undoes what was changed by hand.',
+    '',
+  ]);
+  const uncached = await cli.musterctl('sync', '-o', 'json', '--path', 'units', 'repo');
+  expect(JSON.parse(uncached.out)).toMatchObject({
+    result: 'unchanged',
+    drift: { cause: 'by-hand', units: [{ unit: 'a.service' }] },
+  });
+  expect((await sync('--reset', 'repo')).out).toContain('Revision 3 of shop is being rolled out');
+  expect((await sync('--reset', 'repo')).out).toMatch(/^Nothing new for shop in \w+\.\n$/);
+  expect(revision()).toBe(3);
+});
+
+test('--reset leaves an undo alone', async () => {
+  await sync('repo');
+  commit({ 'units/a.service': service(2) });
+  await sync('repo');
+  await cli.musterctl('rollout', 'undo', '--no-block', 'shop', '1');
+  expect((await sync('--reset', '--prune', 'repo')).out).toContain('the undo stays');
+  expect(revision()).toBe(3);
+});
+
+test('a tag or a commit is followed instead of a branch', async () => {
+  const first = git('rev-parse', 'HEAD');
+  commit({ 'units/a.service': service(2) });
+  git('tag', '-a', '-m', 'a release', 'v1');
+  const tagged = git('rev-parse', 'HEAD');
+  commit({ 'units/a.service': service(3) });
+  const result = async (...args: string[]): Promise<unknown> =>
+    JSON.parse((await sync('-o', 'json', ...args, 'repo')).out);
+  expect(await result('--commit', first)).toMatchObject({ result: 'begun', commit: first });
+  expect(await result('--tag', 'v1')).toMatchObject({ result: 'begun', commit: tagged });
+  env['GIT_TRACE'] = at('trace');
+  expect(await result('--tag', 'v1')).toMatchObject({ result: 'unchanged', commit: tagged });
+  expect(readFileSync(at('trace'), 'utf8')).not.toContain('fetch');
+  git('tag', '--force', 'v1');
+  expect(await result('--tag', 'v1')).toMatchObject({ commit: git('rev-parse', 'HEAD') });
+  expect(await sync('--branch', 'v1', 'repo')).toMatchObject(failure('--tag follows it'));
+  expect((await sync('--commit', first.slice(0, 7), 'repo')).err).toContain('the full id');
+});
+
+test('the repository may have another hash function than the default of git', async () => {
+  env['GIT_DEFAULT_HASH'] = 'sha256';
+  expect(await sync('repo')).toMatchObject({ status: 0, err: '' });
+  delete env['GIT_DEFAULT_HASH'];
+  rmSync(at('repo/.git'), { recursive: true });
+  git('init', '-b', 'main', '--object-format=sha256');
+  commit({ 'units/a.service': service(2) });
+  expect(await sync('repo')).toMatchObject({ status: 0, err: '' });
+  expect(revision()).toBe(2);
+});
+
 test.each([
   ['units/b.service:2', '[Service]\nwrong\n'],
   ['Git LFS', 'version https://git-lfs.github.com/spec/v1\noid sha256:00\n'],
@@ -139,7 +199,10 @@ function serveWith(script: string): void {
 }
 
 test('of two runs at once, the slower one with the older commit is refused', async () => {
-  serveWith('sh -c "$2"; touch fetched; until [ -e go ]; do sleep 0.05; done');
+  // The first connection only lists the branch.
+  serveWith(
+    'sh -c "$2"; mkdir listed && exit; touch fetched; until [ -e go ]; do sleep 0.05; done',
+  );
   const slow = sync('server:repo');
   await until('the first fetch', () => existsSync(at('fetched')));
   commit({ 'units/a.service': service(2) });
@@ -165,4 +228,13 @@ test('failures of git are one sentence with the cause, and without passwords', a
   );
   env['PATH'] = cli.dir;
   expect(await sync('repo')).toMatchObject(failure('git cannot be run'));
+});
+
+test.each([
+  ['remote: ERROR: No such project.', 'remote: \nremote: ====\nREASON\nremote: ====\nremote: '],
+  ['remote: This key is blocked.', 'remote: \nremote: ====\nREASON\nremote: ====\nremote: '],
+  ['fatal: detected dubious ownership', 'REASON\nTo add an exception, call:\n\n\tgit config'],
+])('the reason "%s" is found among other lines', async (reason, lines) => {
+  serveWith(`echo '${lines.replace('REASON', reason)}' >&2; exit 1`);
+  expect((await sync('server:repo')).err).toBe(`error: cannot fetch server:repo: ${reason}\n`);
 });

@@ -1,4 +1,4 @@
-import { factsOf, firstFewSentences, ownerPhrase, templateOf } from '@muster/core';
+import { factsOf, firstFewSentences, ownerPhrase, parseUnitName, templateOf } from '@muster/core';
 import { olderVersionProblem } from '../http/assert-heeded.ts';
 import type { Draft } from './draft.ts';
 import { isClaimed } from './next-revision.ts';
@@ -50,11 +50,43 @@ function foreignUnits({ snapshot, project, last, next, request, due, blocked }: 
   return sentences;
 }
 
-function tooMany({ snapshot, project, request, next, destroyed }: Draft): string | null {
+function tooMany(draft: Draft): string | null {
+  const { snapshot, project, request, next, destroyed } = draft;
   if (request.destroy === true || !next.isNeeded) return null;
   const own = [...snapshot.units.values()].filter((unit) => unit.project?.name === project.name);
   const count = destroyed.length;
-  if (count <= (request.most ?? Math.max(fewUnits, own.length / 2))) return null;
+  const allowed = request.most ?? Math.max(fewUnits, own.length / 2) + renamedCount(draft);
+  if (count <= allowed) return null;
   const limit = request.most ?? 'half';
   return `${count} of the ${own.length} units of ${project.name} would be destroyed, which is more than ${limit}: if that is right, say --most ${count}`;
+}
+
+/**
+ * Counts the destroyed units that have a successor among the new ones. That of a template is a
+ * template, that of an instance has the same instance name, and that of any other unit the same
+ * file. The file of a template does not count, because it often contains the template's name.
+ */
+function renamedCount({ snapshot, project, last, next, destroyed }: Draft): number {
+  const keyOf = (name: string, hash: string | undefined): string => {
+    const { instance, type } = parseUnitName(name);
+    return `${instance === null ? hash : `@${instance}`}.${type}`;
+  };
+  // A correction of the rename may come before its rollout is done, so `last` may have the new names.
+  const before = snapshot.projectRevisions.get(project.name)?.get(project.done.at(-1) ?? 0) ?? last;
+  const successors = new Map<string, number>();
+  for (const [name, { hash, desiredState }] of next.units) {
+    const isNew = before?.units.has(name) !== true;
+    if (!isNew || (desiredState === 'inactive' && !parseUnitName(name).isTemplate)) continue;
+    const key = keyOf(name, hash);
+    successors.set(key, (successors.get(key) ?? 0) + 1);
+  }
+  let count = 0;
+  for (const name of destroyed) {
+    const key = keyOf(name, snapshot.units.get(name)?.hash);
+    const left = successors.get(key) ?? 0;
+    if (left === 0) continue;
+    successors.set(key, left - 1);
+    count += 1;
+  }
+  return count;
 }

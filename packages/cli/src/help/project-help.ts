@@ -24,9 +24,10 @@ export const projectHelp = {
   sync: {
     group,
     details:
-      "It fetches with this machine's git, asks nothing and does not wait for the rollout. If the unit files are those of the last sync, it does nothing, so an undone commit stays undone. Start it from a timer in the cluster.",
+      "It fetches with this machine's git, asks nothing and does not wait for the rollout. If the unit files are those of the last sync, it only says where the cluster differs, and --reset undoes that. An undone commit stays undone. Start it from a timer in the cluster.",
     examples: [
       ['sync --prune --path units git@git.example:shop.git', 'makes the cluster follow a push'],
+      ['sync --reset --tag live git@git.example:shop.git', 'also undoes changes by hand'],
     ],
   },
   rollout: {

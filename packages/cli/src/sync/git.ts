@@ -33,14 +33,15 @@ export class Git {
 
   /**
    * @param failure - the beginning of the error's message; git's reason follows it
+   * @param env - further environment variables
    * @throws {OperationError}
    */
-  run(args: readonly string[], failure: string): Promise<string> {
+  run(args: readonly string[], failure: string, env: NodeJS.ProcessEnv = {}): Promise<string> {
     return new Promise((resolve, reject) => {
       this.#signal.throwIfAborted();
       // In a session of its own, ssh has no terminal on which to ask for a password.
       const child = spawn('git', [...this.#options, ...args], {
-        env: this.#env,
+        env: { ...this.#env, ...env },
         detached: true,
         stdio: ['ignore', 'pipe', 'pipe'],
       });
@@ -95,10 +96,21 @@ export class Git {
   }
 }
 
-/** Returns git's last line. After a failure of ssh that is general advice, which is left out. */
+/**
+ * Returns the first line that git or the server has marked as an error, or else the last one that
+ * says something. After a failure of ssh git adds general advice, which is left out.
+ */
 function reasonIn(errors: string): string {
   const [specific = ''] = errors.split('fatal: Could not read from remote repository');
-  return (specific.trim() || errors.trim()).split(/\r?\n/).at(-1) ?? '';
+  const own = linesWithWords(specific);
+  const lines = own.length > 0 ? own : linesWithWords(errors);
+  return lines.find((line) => /^(?:remote: +)?(?:fatal|error):/i.test(line)) ?? lines.at(-1) ?? '';
+}
+
+/** GitLab frames its messages with empty lines and rulers. */
+function linesWithWords(text: string): string[] {
+  const lines = text.split('\n').map((line) => line.trim());
+  return lines.filter((line) => /[\p{L}\p{N}]/u.test(line.replace(/^remote:/, '')));
 }
 
 /** Messages end in the journal, and a URL may contain a token. */

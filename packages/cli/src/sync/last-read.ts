@@ -1,12 +1,14 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import type { ProjectRequest } from '@muster/protocol';
 
-/** A summary of the content of a commit. */
-export interface CommitSummary {
+/** What was read from a commit. */
+export interface CommitContent {
   readonly commit: string;
   readonly project: string;
-  /** The hash of its units. */
+  readonly units: NonNullable<ProjectRequest['units']>;
+  /** The hash of `units`. */
   readonly hash: string;
 }
 
@@ -20,22 +22,23 @@ export class LastRead {
   /** @param settings - everything that decides what is read from a commit */
   constructor(settings: unknown) {
     const [directory = ''] = (process.env['CACHE_DIRECTORY'] ?? '').split(':');
-    this.#file = directory === '' ? null : path.join(directory, `sync-${hashOf(settings)}`);
+    this.#file = directory === '' ? null : path.join(directory, `sync-${hashOf(settings)}.json`);
   }
 
-  load(): CommitSummary | null {
+  load(): CommitContent | null {
     try {
-      const text = this.#file === null ? '' : readFileSync(this.#file, 'utf8');
-      const [commit = '', project = '', hash] = text.trim().split(' ');
-      return hash === undefined ? null : { commit, project, hash };
+      if (this.#file === null) return null;
+      const content = JSON.parse(readFileSync(this.#file, 'utf8')) as CommitContent;
+      return content.hash === hashOf(content.units) ? content : null;
     } catch {
       return null;
     }
   }
 
-  save({ commit, project, hash }: CommitSummary): void {
+  save(content: CommitContent): void {
     try {
-      if (this.#file !== null) writeFileSync(this.#file, `${commit} ${project} ${hash}\n`);
+      // Unit files may contain secrets.
+      if (this.#file !== null) writeFileSync(this.#file, JSON.stringify(content), { mode: 0o600 });
     } catch {
       // The next run fetches the commit again.
     }

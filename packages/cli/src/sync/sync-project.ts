@@ -11,17 +11,20 @@ import { printable } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 import { changeOf } from '../projects/directory-change.ts';
+import { withoutFiles } from '../projects/located-plan.ts';
 import type { LocatedPlan } from '../projects/located-plan.ts';
 import { explainRefusal, fetchPlan, printPlan, printRefusals } from '../projects/plan-project.ts';
 import type { ProjectChange } from '../projects/plan-project.ts';
 import type { PlanOptions } from '../projects/project-options.ts';
-import { fetchCommit, readHead } from './branch.ts';
-import type { Branch } from './branch.ts';
+import { driftLines, driftOf } from './drift.ts';
+import type { Drift } from './drift.ts';
 import { Git } from './git.ts';
 import { hashOf, LastRead } from './last-read.ts';
-import type { CommitSummary } from './last-read.ts';
+import type { CommitContent } from './last-read.ts';
+import { fetchCommit, readHead } from './source.ts';
+import type { Source } from './source.ts';
 
-export interface SyncOptions extends PlanOptions, Branch {
+export interface SyncOptions extends PlanOptions, Source {
   readonly path?: readonly string[];
   /** The global option --timeout, in seconds. */
   readonly timeout?: number;
@@ -37,7 +40,10 @@ interface Sync extends Context {
 /** A git that hangs would keep the timer from ever starting the next run. */
 const defaultTimeoutSeconds = 300;
 
-/** Applies the last commit of a branch, unless its units are those that a sync brought last. */
+/**
+ * Applies a commit. If its units are those that a sync brought last, it only compares them with the
+ * cluster, unless `reset` is set.
+ */
 export async function syncProject(
   context: Context,
   client: ApiClient,
@@ -63,24 +69,32 @@ export async function syncProject(
 
 async function follow(sync: Sync, git: Git): Promise<void> {
   const { options, projects, terminal } = sync;
-  const { url, branch, signed, path: paths = ['.'] } = options;
-  const isKnown = ({ project, hash }: CommitSummary): boolean =>
+  const { url, branch, tag, signed, path: paths = ['.'] } = options;
+  const isKnown = ({ project, hash }: CommitContent): boolean =>
     projects.some((each) => each.project === project && each.synced === hash);
-  const lastRead = new LastRead([url, branch, signed, paths, options.project]);
+  const lastRead = new LastRead([url, branch, tag, signed, paths, options.project]);
   const last = lastRead.load();
-  terminal.progress('Fetching the branch');
-  if (last !== null && isKnown(last) && last.commit === (await readHead(git, options)))
-    return report(sync, last, null);
-  const { id, subject, tree } = await fetchCommit(git, options);
+  terminal.progress('Fetching the commit');
+  const head = await readHead(git, options);
+  const cached = last !== null && isKnown(last) && last.commit === head ? last : null;
+  let drift: Drift | null = null;
+  if (cached !== null) {
+    drift = await readDrift(sync, cached);
+    if (!shouldReset(drift, options)) return report(sync, cached, { plan: null, drift });
+  }
+  const { id, subject, tree } = await fetchCommit(git, options, head);
   try {
     const change = changeOf(
       await readDirectories(paths, tree),
       { id: id.slice(0, 7), subject },
       options,
     );
-    const summary = { commit: id, project: change.project, hash: hashOf(change.request.units) };
-    lastRead.save(summary);
-    await report(sync, summary, isKnown(summary) ? null : await apply(sync, change, summary));
+    const { units = [] } = change.request;
+    const content = { commit: id, project: change.project, units, hash: hashOf(units) };
+    lastRead.save(content);
+    drift = isKnown(content) ? (drift ?? (await readDrift(sync, content))) : null;
+    const isDue = !isKnown(content) || shouldReset(drift, options);
+    await report(sync, content, { plan: isDue ? await apply(sync, change, content) : null, drift });
   } catch (error) {
     terminal.printError(printable(`Cannot apply commit ${id.slice(0, 7)} "${subject}".`));
     if (options.path === undefined)
@@ -89,10 +103,26 @@ async function follow(sync: Sync, git: Git): Promise<void> {
   }
 }
 
+async function readDrift(
+  { terminal, client, projects }: Sync,
+  { project, units }: CommitContent,
+): Promise<Drift | null> {
+  const plan = await client
+    .planProject(project, { units })
+    .catch((error: unknown) => explainRefusal(terminal, withoutFiles, error));
+  const isUndo = projects.some((each) => each.project === project && each.restores !== null);
+  return driftOf(plan, isUndo);
+}
+
+/** A reset without a drift would give a rollout that is not done a new revision in each run. */
+function shouldReset(drift: Drift | null, { reset = false, prune = false }: SyncOptions): boolean {
+  return reset && (drift?.cause === 'by-hand' || (drift?.cause === 'left' && prune));
+}
+
 async function apply(
   sync: Sync,
   change: ProjectChange,
-  { hash }: CommitSummary,
+  { hash }: CommitContent,
 ): Promise<LocatedPlan> {
   const { terminal, client, options, projects } = sync;
   const { number: base = 0, synced: before = null } =
@@ -111,19 +141,31 @@ async function apply(
   return planned.plan;
 }
 
-/** @param plan - null: there was no news */
+interface Outcome {
+  /** null: nothing was applied. */
+  readonly plan: LocatedPlan | null;
+  /** As it was before this run. null also if the commit has new units. */
+  readonly drift: Drift | null;
+}
+
 async function report(
-  { terminal, projects, options: { output } }: Sync,
-  { commit, project }: CommitSummary,
-  plan: LocatedPlan | null,
+  { terminal, options: { output } }: Sync,
+  { commit, project }: CommitContent,
+  { plan, drift }: Outcome,
 ): Promise<void> {
   const result = plan?.hasChanges === true ? 'begun' : 'unchanged';
-  if (output !== 'text') return printData(terminal, output, { result, project, commit, plan });
-  const isUndone = projects.some((each) => each.project === project && each.restores !== null);
-  if (plan === null)
+  if (output !== 'text')
+    return printData(terminal, output, { result, project, commit, plan, drift });
+  if (plan !== null) {
+    if (plan.hasChanges)
+      terminal.print(`Revision ${plan.number} of ${project} is being rolled out.`);
+    return;
+  }
+  const noNews = `Nothing new for ${project} in ${commit.slice(0, 7)}`;
+  if (drift === null) terminal.print(`${noNews}.`);
+  else if (drift.cause === 'undo') terminal.print(`${noNews}: the undo stays.`);
+  else
     terminal.print(
-      `Nothing new for ${project} in ${commit.slice(0, 7)}${isUndone ? ': the undo stays' : ''}.`,
+      [`${noNews}, but the cluster differs from it:`, ...driftLines(drift)].join('\n'),
     );
-  else if (plan.hasChanges)
-    terminal.print(`Revision ${plan.number} of ${project} is being rolled out.`);
 }

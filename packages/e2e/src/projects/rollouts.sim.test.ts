@@ -190,6 +190,23 @@ test('more than half of a project is pruned only with a number', async () => {
   expect(await cluster.programs()).toEqual({ 'web@1': 'v1' });
 });
 
+test('renamed units do not count as pruned, also when the rename is corrected', async () => {
+  await cluster.apply({ units: template('web', 2) });
+  const request = { units: template('www', 2, 'v2'), prune: true };
+  await expect(cluster.begin({ ...request, most: 0 })).rejects.toThrow('say --most 3');
+  const unplaced = template('www', 2, 'v2', 'MachineMetadata=no=where');
+  expect(await cluster.apply({ units: unplaced, prune: true })).toMatchObject({ state: 'stuck' });
+  await cluster.apply(request);
+  expect(await cluster.programs()).toEqual({ 'www@1': 'v2', 'www@2': 'v2' });
+});
+
+test('new units that are no successors do not let most of a project be pruned', async () => {
+  await cluster.apply({ units: template('web', 6) });
+  const others = ['a', 'b', 'c', 'd', 'e', 'f', 'g'].map((name) => service(name));
+  for (const units of [template('www', 1), others])
+    await expect(cluster.begin({ units, prune: true })).rejects.toThrow('7 of the 7 units');
+});
+
 test('a plan that is out of date is refused', async () => {
   await cluster.apply({ units: [service('a')], commit: { id: '3f9a2c1', subject: 'first' } });
   const units = [service('a', 'v2')];

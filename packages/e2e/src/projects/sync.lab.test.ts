@@ -56,6 +56,15 @@ test.each([
   },
 );
 
+test('a unit that was destroyed by hand is named, and --reset brings it back', async () => {
+  const { lab } = synced.cluster;
+  const sync = 'musterctl sync --branch main --path units /srv/shop.git';
+  await lab.sh(1, 'musterctl destroy app.service');
+  expect(await lab.sh(1, sync)).toContain('app.service: destroyed by hand');
+  expect(await lab.sh(1, `${sync} --reset`)).toContain('is being rolled out');
+  await synced.cluster.running(['app.service']);
+});
+
 test('an undone commit does not come back in 10 runs', async () => {
   const before = await synced.version();
   await synced.untilAt(await synced.push(edit('undone')));

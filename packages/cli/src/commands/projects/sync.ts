@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';
 import type { Context } from '../../connection/context.ts';
@@ -9,12 +9,22 @@ import type { SyncOptions } from '../../sync/sync-project.ts';
 export function addSync(program: Command, context: Context): void {
   const sync = program
     .command('sync')
-    .description('apply the last commit of a branch, if its unit files are new')
+    .description('apply the commit of a branch or tag, if its unit files are new')
     .argument('<url>', 'the repository, as for git clone')
     .option(
       '--branch <name>',
       'the branch to follow (default: that of the repository)',
-      parseBranch,
+      refParser('branch, such as main'),
+    )
+    .addOption(
+      new Option('--tag <name>', 'follow this tag instead')
+        .argParser(refParser('tag, such as v1.2'))
+        .conflicts('branch'),
+    )
+    .addOption(
+      new Option('--commit <id>', 'stay at this commit instead')
+        .argParser(parseCommit)
+        .conflicts(['branch', 'tag']),
     )
     .option(
       '--path <directory>',
@@ -35,7 +45,15 @@ export function addSync(program: Command, context: Context): void {
 }
 
 /** The name becomes a part of a refspec, in which `:` and `*` have a meaning. */
-function parseBranch(name: string): string {
-  if (/^[^\s:*?[\\^~]+$/.test(name)) return name;
-  throw new InvalidArgumentError('It must be the name of one branch, such as main.');
+function refParser(what: string): (name: string) => string {
+  return (name) => {
+    if (/^[^\s:*?[\\^~]+$/.test(name)) return name;
+    throw new InvalidArgumentError(`It must be the name of one ${what}.`);
+  };
+}
+
+/** A server does not look up shortened ids. */
+function parseCommit(id: string): string {
+  if (/^(?:[0-9a-f]{40}|[0-9a-f]{64})$/i.test(id)) return id.toLowerCase();
+  throw new InvalidArgumentError('It must be the full id of a commit, as git rev-parse prints it.');
 }

@@ -1,0 +1,50 @@
+import type { ProjectPlanBody, UnitChangeBody } from '@muster/protocol';
+import { groupsOf, nameList } from '../output/fold-names.ts';
+import { printable } from '../output/plain-text.ts';
+
+/** How the cluster differs from a commit that a sync has brought earlier. */
+export interface Drift {
+  /**
+   * - `undo`: a revision was undone. No sync changes that, or a timer would bring a bad commit back.
+   * - `by-hand`: another revision was applied, or units were changed.
+   * - `left`: the only difference is units that the commit does not have, and that were not pruned.
+   */
+  readonly cause: 'undo' | 'by-hand' | 'left';
+  readonly units: readonly { readonly unit: string; readonly difference: string }[];
+}
+
+/**
+ * Returns null if the cluster is as the commit says, or is being made so by a rollout.
+ * @param plan - for the units of the commit, without `prune`, `adopt` and `reset`
+ * @param isUndo - whether the present revision is an undo
+ */
+export function driftOf(plan: ProjectPlanBody, isUndo: boolean): Drift | null {
+  // A plan that needs no revision still lists what the present rollout has to do.
+  const changes = plan.changes.filter(
+    ({ action }) => plan.hasChanges || action === 'keep' || action === 'leave',
+  );
+  const units = changes.map((change) => ({
+    unit: change.unit,
+    difference: change.byHand ?? differenceOf(change, plan.base),
+  }));
+  if (plan.hasChanges) return { cause: isUndo ? 'undo' : 'by-hand', units };
+  if (changes.length === 0) return null;
+  return { cause: changes.some(({ action }) => action === 'keep') ? 'by-hand' : 'left', units };
+}
+
+function differenceOf({ action }: UnitChangeBody, revision: number): string {
+  const isInCommit = action === 'create' || action === 'update';
+  return isInCommit ? `different in revision ${revision}` : 'not in the commit';
+}
+
+/** Returns a line for each kind of difference, and the remedy. */
+export function driftLines({ cause, units }: Drift): string[] {
+  const lines = groupsOf(units, ({ difference }) => difference).map((group) =>
+    printable(`  ${nameList(group.map(({ unit }) => unit))}: ${group[0].difference}`),
+  );
+  const remedy =
+    cause === 'left'
+      ? '`sync --reset --prune` destroys these units.'
+      : '`sync --reset` undoes what was changed by hand.';
+  return [...lines, remedy];
+}

@@ -1,0 +1,87 @@
+import { OperationError } from '../args/errors.ts';
+import type { FileTree } from '../directory/file-tree.ts';
+import { printable } from '../output/plain-text.ts';
+import { CommitTree } from './commit-tree.ts';
+import { withoutPasswords } from './git.ts';
+import type { Git } from './git.ts';
+
+/** What a sync follows. Without a branch, a tag and a commit, that is the default branch. */
+export interface Source {
+  readonly url: string;
+  readonly branch?: string;
+  readonly tag?: string;
+  /** The full id, in lower case. */
+  readonly commit?: string;
+  /** Only a commit that `git verify-commit` accepts is read. */
+  readonly signed?: boolean;
+}
+
+export interface FetchedCommit {
+  readonly id: string;
+  readonly subject: string;
+  readonly tree: FileTree;
+}
+
+/** Returns the id of the commit that a source stands for at present, without fetching it. */
+export async function readHead(git: Git, source: Source): Promise<string> {
+  const { url, branch, tag, commit } = source;
+  if (commit !== undefined) return commit;
+  const ref = refOf(source);
+  // An annotated tag has an id of its own. That of its commit is listed under this name.
+  const peeled = `${ref}^{}`;
+  const lines = await git.run(
+    ['ls-remote', '--', url, ref, peeled, ...(branch === undefined ? [] : [`refs/tags/${branch}`])],
+    `cannot fetch ${url}`,
+  );
+  const ids = new Map(
+    lines.split('\n').map((line) => {
+      const [id, name] = line.split('\t');
+      return [name, id];
+    }),
+  );
+  const id = ids.get(peeled) ?? ids.get(ref);
+  if (id !== undefined) return id;
+  let missing = 'default branch: name one with --branch';
+  if (tag !== undefined) missing = `tag ${tag} (${ref})`;
+  if (branch !== undefined) missing = `branch ${branch} (${ref})`;
+  const hint = ids.has(`refs/tags/${branch}`) ? ', but such a tag: --tag follows it' : '';
+  throw new OperationError(printable(withoutPasswords(`${url} has no ${missing}${hint}`)));
+}
+
+/**
+ * Fetches the commit that a source stands for. Its history plays no part.
+ * @param head - the result of `readHead`. The source may have moved on since then.
+ */
+export async function fetchCommit(git: Git, source: Source, head: string): Promise<FetchedCommit> {
+  const { url, signed } = source;
+  // git fetches only between repositories with the same hash function. The variable is used
+  // because versions before 2.28 would refuse --object-format.
+  await git.run(
+    ['init', '--quiet', '--bare', '--template='],
+    'cannot make a temporary repository',
+    { GIT_DEFAULT_HASH: head.length === 64 ? 'sha256' : 'sha1' },
+  );
+  const options = ['--quiet', '--depth=1', '--no-tags', '--no-recurse-submodules'];
+  await git.run(
+    ['fetch', ...options, '--', url, `${refOf(source)}:refs/sync`],
+    `cannot fetch ${url}`,
+  );
+  const failure = `cannot read the commit of ${url}`;
+  const shown = await git.run(
+    ['log', '-1', '--no-show-signature', '--format=%H%n%s', 'refs/sync^{commit}', '--'],
+    failure,
+  );
+  const [id = '', subject = ''] = shown.split('\n');
+  if (signed === true)
+    await git.run(
+      ['verify-commit', id],
+      `commit ${id.slice(0, 7)} has no signature that git accepts here`,
+    );
+  const listing = await git.run(['ls-tree', '--full-tree', '-r', '-t', '-l', '-z', id], failure);
+  return { id, subject, tree: new CommitTree(listing, git) };
+}
+
+function refOf({ branch, tag, commit }: Source): string {
+  if (tag !== undefined) return `refs/tags/${tag}`;
+  return branch === undefined ? (commit ?? 'HEAD') : `refs/heads/${branch}`;
+}
