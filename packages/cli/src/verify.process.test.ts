@@ -56,7 +56,7 @@ b.service:6: Conflict in [X-Fleet] is not known and has no effect; the nearest k
   ]);
 });
 
-test('findings of systemd are warnings, but missing programs are not reported', async () => {
+test('what systemd ignores is a warning, but missing programs are not reported', async () => {
   cli().unitFile(
     'units/typos.service',
     '[Service]\nExecStart=/opt/not/here\nRestart=allways\nRestratSec=5\nMemoryMax=lots\n',
@@ -65,17 +65,46 @@ test('findings of systemd are warnings, but missing programs are not reported', 
   const { status, out } = await verify('units');
   const places = out.split('\n').map((line) => line.replace(/(warning: [^ ]+).*/, '$1'));
   expect([status, places, out]).toEqual([
-    0,
+    1,
     [
-      'units/data.mount: warning: systemd:',
+      "units/data.mount: systemd: Where= setting doesn't match unit name, refusing",
       'units/typos.service:3: warning: systemd:',
       'units/typos.service:4: warning: systemd:',
       'units/typos.service:5: warning: MemoryMax=lots',
-      '2 unit files can be submitted',
+      'units/typos.service:5: warning: systemd:',
       '',
     ],
     expect.stringMatching(/Where=[^]*allways[^]*RestratSec/),
   ]);
+});
+
+test('all findings of a line are shown, and a file that systemd refuses is an error', async () => {
+  cli().unitFile('a.timer', '[Timer]\nOnCalendar=every day at 3\n');
+  cli().unitFile('fatal.service', '[Service]\nExecStart=./program\n');
+  cli().unitFile('none.service', '[Service]\nNice=1\n');
+  const { status, out } = await verify('a.timer', 'fatal.service', 'none.service');
+  expect(status).toBe(1);
+  expect(out.split('\n')).toEqual([
+    'a.timer: systemd: Timer unit lacks value setting, refusing',
+    expect.stringMatching(/^a.timer:2: warning: .* add MachineOf=a.service/),
+    expect.stringMatching(/^a.timer:2: warning: systemd: .*every day at 3/),
+    'fatal.service: systemd: The unit file has a bad setting, refusing',
+    expect.stringMatching(/^fatal.service:2: warning: systemd: /),
+    'none.service: systemd refuses a service without ExecStart=',
+    '',
+  ]);
+});
+
+test('a template is not refused for the instance name that systemd makes up', async () => {
+  cli().unitFile('web@.socket', '[Socket]\nListenStream=%i\n');
+  expect((await verify('web@.socket')).status).toBe(0);
+});
+
+test('a finding that all instances share is shown once', async () => {
+  cli().unitFile('units/muster.yaml', 'units:\n  job@: [1, 2, blue]\n');
+  cli().unitFile('units/job@.service', `[Unit]\nRequires=db@%i.service\n${simple}`);
+  const { out } = await verify('units');
+  expect(out.match(/Requires=/g)).toHaveLength(1);
 });
 
 test('other encodings are read or reported with a line', async () => {

@@ -6,6 +6,7 @@ import type { Exchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { answersFrom } from '../lists/answer-list.ts';
+import { withSystemdWarnings } from '../units/lint-units.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { applyProject, planProject } from './apply-project.ts';
 import type { projectOperations } from './operations.ts';
@@ -24,8 +25,11 @@ export function projectHandlers(context: ApiContext): HandlersOf<typeof projectO
       GET: list((snapshot, exchange) => renderRollout(snapshot, explainer, nameIn(exchange))),
     },
     '/v1/projects/{project}/plan': {
-      POST: async (exchange) =>
-        sendJson(exchange.res, 200, await planProject(...(await read(exchange)))),
+      POST: async (exchange) => {
+        const [writer, name, request] = await read(exchange);
+        const plan = await planProject(writer, name, request);
+        sendJson(exchange.res, 200, await withSystemdWarnings(context, request, plan));
+      },
     },
     '/v1/projects/{project}/revisions': {
       GET: list((snapshot, exchange) => renderRevisions(snapshot, explainer, nameIn(exchange))),

@@ -36,6 +36,15 @@ test('findings of systemd about new content are among the warnings', async () =>
   ]);
 });
 
+test('a plan has the findings of systemd about its new files', async () => {
+  const client = createApiClient({ endpoint: `unix:${fixture.socketPath}` });
+  const file = '[Service]\nExecStart=/bin/true\nOdd=1\n';
+  const { changes } = await client.planProject('shop', {
+    units: [{ name: 'a.service', file, desiredState: 'launched' }],
+  });
+  expect(changes).toMatchObject([{ warnings: ['systemd: odd'] }]);
+});
+
 test('a response does not wait for a slow systemd', async () => {
   const silent = { lint: () => new Promise<never>(() => undefined) };
   const other = `${fixture.socketPath}2`;

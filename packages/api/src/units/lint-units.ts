@@ -1,6 +1,11 @@
 import { companionNames, companionWarnings, parseIfValid } from '@muster/core';
 import type { Clock, KnownUnit, UnitFile, UnitLinter, UnitRegistry } from '@muster/core';
-import type { UnitRequest, UnitResultBody } from '@muster/protocol';
+import type {
+  ProjectPlanBody,
+  ProjectRequest,
+  UnitRequest,
+  UnitResultBody,
+} from '@muster/protocol';
 
 interface Sources {
   readonly units: Pick<UnitRegistry, 'units'>;
@@ -10,6 +15,8 @@ interface Sources {
 
 /** How long the response waits for findings of systemd after everything is written. */
 const graceMs = 500;
+/** systemd would not have checked more files of a plan in that time. */
+const maxPlannedFiles = 200;
 
 /**
  * Carries out requests for units, and adds warnings to the results of units that got new content.
@@ -38,6 +45,33 @@ export async function writeWithWarnings(
     const more = [...(missing.get(result.name) ?? []), ...ofSystemd];
     return more.length === 0 ? result : { ...result, warnings: [...result.warnings, ...more] };
   });
+}
+
+/** Adds the findings of systemd to the warnings of the units for which a plan has a new file. */
+export async function withSystemdWarnings(
+  { linter, clock }: Sources,
+  { units = [] }: ProjectRequest,
+  plan: ProjectPlanBody,
+): Promise<ProjectPlanBody> {
+  const isNew = new Set(
+    plan.changes
+      .filter(({ action, options }) => action === 'create' || options.length > 0)
+      .map(({ unit }) => unit),
+  );
+  const files = new Map(
+    units
+      .flatMap(({ name, file }) =>
+        file !== undefined && isNew.has(name) ? [[name, file] as const] : [],
+      )
+      .slice(0, maxPlannedFiles),
+  );
+  if (linter === undefined || files.size === 0) return plan;
+  const findings = await withinTimeout(linter.lint(files), clock);
+  const changes = plan.changes.map((change) => {
+    const more = (findings?.get(change.unit) ?? []).map(({ message }) => message);
+    return { ...change, warnings: [...change.warnings, ...more] };
+  });
+  return { ...plan, changes };
 }
 
 async function withinTimeout<T>(

@@ -95,15 +95,17 @@ test.each([
   expect(lineOf(message, located)).toBe(line);
 });
 
-test.each([
-  [false, 'warning'],
-  [true, 'error'],
-])('a file that systemd will not load, in a project: %s, is a %s', (isInProject, severity) => {
-  expect(
-    verifyUnit('a.timer', '[Timer]\nPersistent=yes\n[Odd]\nA=b\n', { isInProject }),
-  ).toContainEqual({
-    line: null,
-    severity,
-    message: 'systemd refuses a timer without an On… option',
-  });
+test('a file that systemd will not load is an error', () => {
+  expect(verifyUnit('a.timer', '[Timer]\nPersistent=yes\n[Odd]\nA=b\n')).toContainEqual(
+    error(null, 'systemd refuses a timer without an On… option'),
+  );
+});
+
+test("a problem of [X-Fleet] does not hide podman's refusal", () => {
+  const text =
+    '[Container]\nImage=a.io/b:1.0\nImag=c\n[X-Fleet]\nGlobal=true\nMachineOf=db.service\n';
+  expect(verifyUnit('a.service', text, { podmanRefusal: 'unsupported key Imag' })).toEqual([
+    error(3, 'unsupported key Imag'),
+    error(5, 'Global cannot be used with Peers'),
+  ]);
 });

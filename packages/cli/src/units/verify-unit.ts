@@ -14,7 +14,7 @@ import type { KnownUnit, SystemdFinding, UnitOption } from '@muster/core';
 export interface Finding {
   /** The line, counted from 1; null if the finding is not about one line. */
   readonly line: number | null;
-  /** An error means that the cluster refuses the file, or that muster ignores a part of it. */
+  /** An error means that the cluster or systemd refuses the file, or muster ignores a part of it. */
   readonly severity: 'error' | 'warning';
   /** One sentence without a full stop. */
   readonly message: string;
@@ -26,7 +26,6 @@ interface KnownOthers {
   /** Why the local podman refuses a Quadlet file. */
   readonly podmanRefusal?: string | undefined;
   readonly findUnit?: (name: string) => KnownUnit | null;
-  readonly isInProject?: boolean;
 }
 
 type Located = UnitOption & { readonly line: number };
@@ -34,14 +33,14 @@ type Located = UnitOption & { readonly line: number };
 /**
  * Checks a unit file like the API does before it stores one. An unknown option of `[X-Fleet]` is an
  * error here, but only a warning in the API.
- * @param others - findings of the local systemd, and the other units that are checked. The findings
- *   of systemd are warnings, because the machines may run a newer version.
+ * @param others - findings of the local systemd, and the other units that are checked. What systemd
+ *   only ignores is a warning, because the machines may run a newer version.
  * @returns the errors, then the warnings, each sorted by line
  */
 export function verifyUnit(
   name: string,
   text: string,
-  { systemdFindings = [], findUnit = () => null, podmanRefusal, isInProject }: KnownOthers = {},
+  { systemdFindings = [], findUnit = () => null, podmanRefusal }: KnownOthers = {},
 ): Finding[] {
   const nameProblem = checkUnitName(name) ?? reservedNameProblem(name);
   const nameErrors = nameProblem === null ? [] : [error(null, nameProblem)];
@@ -51,24 +50,21 @@ export function verifyUnit(
     const { problems, warnings, systemdRefusals } = checkUnitFile(file, name);
     const unknown = new Set(unknownFleetOptions(file));
     const lineFor = (message: string): number | null => lineOf(message, located);
-    const refusals =
-      problems.length > 0 || podmanRefusal === undefined ? problems : [podmanRefusal];
-    const errors = [...refusals, ...unknown].map((message) => error(lineFor(message), message));
-    const ownWarnings = [...warnings, ...companionWarnings(file, name, findUnit)]
-      .filter((message) => !unknown.has(message))
-      .map((message) => {
-        const isError = isInProject === true && systemdRefusals.includes(message);
-        return (isError ? error : warning)(lineFor(message), message);
-      });
-    // If muster has a finding for a line, systemd's finding for that line is redundant.
-    const coveredLines = new Set([...errors, ...ownWarnings].map(({ line }) => line));
-    const systemdWarnings = systemdFindings
-      .filter(({ line }) => line === null || !coveredLines.has(line))
-      .map(({ line, message }) => warning(line, message));
+    const refusals = [...problems, ...(podmanRefusal === undefined ? [] : [podmanRefusal])];
+    const ownWarnings = [...warnings, ...companionWarnings(file, name, findUnit)].filter(
+      (message) => !unknown.has(message) && !systemdRefusals.includes(message),
+    );
+    const findings = [
+      ...[...refusals, ...unknown, ...systemdRefusals].map((each) => error(lineFor(each), each)),
+      ...ownWarnings.map((each) => warning(lineFor(each), each)),
+      ...systemdFindings.map(({ line, message, isRefusal }) =>
+        (isRefusal === true ? error : warning)(line, message),
+      ),
+    ];
     return [
       ...nameErrors,
-      ...sortByLine(errors),
-      ...sortByLine([...ownWarnings, ...systemdWarnings]),
+      ...sortByLine(findings.filter(({ severity }) => severity === 'error')),
+      ...sortByLine(findings.filter(({ severity }) => severity === 'warning')),
     ];
   } catch (thrown) {
     if (!(thrown instanceof UnitFileSyntaxError)) throw thrown;

@@ -11,6 +11,7 @@ data.mount: Where= setting doesn't match unit name. Refusing.
 Unit data.mount has a bad unit file setting.
 /tmp/x/a:b.service:2: Unbalanced quoting, ignoring: "/bin/echo "a"
 a:b.service: Unit configuration has fatal error, unit will not be started.
+Unit a:b.service has a bad unit file setting.
 /tmp/x/tpl@.service:3: Unknown key 'Nope' in section [Service], ignoring.
 tpl@i.service: Service is of type D-Bus but no D-Bus service name has been specified. Refusing.
 ask.socket: Failed to create ask.socket/start: Unit sysinit.target not found.
@@ -43,15 +44,33 @@ test('problems of the files are found, and units missing on this machine are lef
             line: 2,
             message: 'systemd: Failed to parse calendar specification, ignoring: every day at 3',
           },
+          {
+            line: null,
+            message: 'systemd: Timer unit lacks value setting, refusing',
+            isRefusal: true,
+          },
         ],
       ],
       [
         'data.mount',
-        [{ line: null, message: "systemd: Where= setting doesn't match unit name, refusing" }],
+        [
+          {
+            line: null,
+            message: "systemd: Where= setting doesn't match unit name, refusing",
+            isRefusal: true,
+          },
+        ],
       ],
       [
         'a:b.service',
-        [{ line: 2, message: 'systemd: Unbalanced quoting, ignoring: "/bin/echo "a"' }],
+        [
+          { line: 2, message: 'systemd: Unbalanced quoting, ignoring: "/bin/echo "a"' },
+          {
+            line: null,
+            message: 'systemd: The unit file has a bad setting, refusing',
+            isRefusal: true,
+          },
+        ],
       ],
       [
         'tpl@.service',
@@ -61,6 +80,7 @@ test('problems of the files are found, and units missing on this machine are lef
             line: null,
             message:
               'systemd: Service is of type D-Bus but no D-Bus service name has been specified, refusing',
+            isRefusal: true,
           },
         ],
       ],

@@ -6,6 +6,8 @@ export interface SystemdFinding {
   readonly line: number | null;
   /** One sentence without full stop. systemd's wording differs between versions. */
   readonly message: string;
+  /** It says that systemd does not load the unit. A unit has one such finding at most. */
+  readonly isRefusal?: true;
 }
 
 /**
@@ -28,7 +30,12 @@ export function readSystemdFindings(
     const unit = [finding.unit, templateOf(finding.unit)].find((name) => known.has(name ?? ''));
     if (unit == null) continue;
     const { line, message } = finding;
-    found.set(unit, [...(found.get(unit) ?? []), { line, message: `systemd: ${message}` }]);
+    const findings = found.get(unit) ?? [];
+    found.set(unit, findings);
+    // systemd gives the reason for a refusal, if it has one, before its general sentence.
+    if (line !== null) findings.push({ line, message: `systemd: ${message}` });
+    else if (!findings.some(({ isRefusal }) => isRefusal))
+      findings.push({ line, message: `systemd: ${message}`, isRefusal: true });
   }
   return found;
 }
@@ -41,17 +48,17 @@ function readLine(text: string): (SystemdFinding & { readonly unit: string }) | 
       ? null
       : { unit, line: Number(line), message: withoutStop(message) };
   }
+  const [, refused] = /^Unit (\S+) has a bad unit file setting/.exec(text) ?? [];
+  if (refused !== undefined)
+    return { unit: refused, line: null, message: 'The unit file has a bad setting, refusing' };
   // `data.mount: Where= setting doesn't match unit name. Refusing.`
   const [, unit = '', message = ''] = /^([^\s/]+): (.+)\. Refusing\.?$/.exec(text) ?? [];
-  if (message === '' || isConsequence.test(message)) return null;
+  if (message === '') return null;
   return { unit, line: null, message: `${message}, refusing` };
 }
 
 /** `checkUnitFile` reports unknown sections. Other machines' systemd may support more options. */
 const isKnownOtherwise = /^Unknown section|compile|compiled/i;
-
-/** Findings that only follow from another one, or that `checkUnitFile` reports as well. */
-const isConsequence = /\b(?:lacks|has no)\b/;
 
 function withoutStop(sentence: string): string {
   return sentence.replace(/\.$/, '');

@@ -19,17 +19,34 @@ const analyze = (files: Readonly<Record<string, string>>, program?: string) =>
 
 const service = '[Service]\nExecStart=/bin/true\n';
 
-test.each<[string, string, string, number | null, RegExp]>([
-  ['a misspelt option', 'a.service', `${service}RestratSec=5\n`, 3, /RestratSec/],
-  ['a misspelt value', 'a.service', `${service}Restart=allways\n`, 3, /allways/],
-  ['an unclosed quote', 'a.service', '[Service]\nExecStart=/bin/echo "a\n', 2, /quot/i],
-  ['an invalid date', 'a.timer', '[Timer]\nOnCalendar=every day at 3\n', 2, /every day/],
-  ['a mount of another name', 'a.mount', '[Mount]\nWhat=/dev/sda\nWhere=/b\n', null, /Where=/],
-  ['an option of a template', 'a@.service', `${service}Nope=1\n`, 3, /Nope/],
-])('%s is found', async (_, unit, text, line, message) => {
+const at = (line: number, text: RegExp): object => ({ line, message: expect.stringMatching(text) });
+const refusal = (text: RegExp): object => ({
+  line: null,
+  message: expect.stringMatching(text),
+  isRefusal: true,
+});
+
+test.each<[string, string, string, object[]]>([
+  ['a misspelt option', 'a.service', `${service}RestratSec=5\n`, [at(3, /RestratSec/)]],
+  ['a misspelt value', 'a.service', `${service}Restart=allways\n`, [at(3, /allways/)]],
+  [
+    'an unclosed quote',
+    'a.service',
+    '[Service]\nExecStart=/bin/echo "a\n',
+    [at(2, /quot/i), refusal(/bad setting/)],
+  ],
+  [
+    'an invalid date',
+    'a.timer',
+    '[Timer]\nOnCalendar=every day at 3\n',
+    [at(2, /every day/), refusal(/lacks value/)],
+  ],
+  ['a mount of another name', 'a.mount', '[Mount]\nWhat=/dev/sda\nWhere=/b\n', [refusal(/Where=/)]],
+  ['an option of a template', 'a@.service', `${service}Nope=1\n`, [at(3, /Nope/)]],
+])('%s is found', async (_, unit, text, findings) => {
   const found = await analyze({ [unit]: text, 'good.service': service });
   expect([...found.keys()]).toEqual([unit]);
-  expect(found.get(unit)).toEqual([{ line, message: expect.stringMatching(message) }]);
+  expect(found.get(unit)).toEqual(findings);
   expect(await readdir(directory)).toEqual([]);
 });
 

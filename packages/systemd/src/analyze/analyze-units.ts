@@ -3,7 +3,11 @@ import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
+  checkUnitFile,
   checkUnitName,
+  locateOptions,
+  parseIfValid,
+  parseUnitName,
   readSystemdFindings,
   templateOf,
   mayBeQuadlet,
@@ -92,10 +96,35 @@ async function analyzeOnce(
       [...files].map(([unit, text]) => writeFile(join(own, unit), asService(text))),
     );
     const output = await run(program, ['verify', '--man=no', ...paths], { path, limitMs, own });
-    return readSystemdFindings(output, files.keys());
+    const found = [...readSystemdFindings(output, files.keys())].map(
+      ([unit, findings]) =>
+        [unit, withoutNeedlessRefusal(unit, files.get(unit), findings)] as const,
+    );
+    return new Map(found.filter(([, findings]) => findings.length > 0));
   } finally {
     await rm(own, { recursive: true, force: true });
   }
+}
+
+/**
+ * Leaves out a refusal that `checkUnitFile` reports as well, and one that may be due to the check
+ * itself: a template gets a made-up instance name, and a container may lack a machine id for `%m`.
+ */
+function withoutNeedlessRefusal(
+  unit: string,
+  text = '',
+  findings: readonly SystemdFinding[],
+): readonly SystemdFinding[] {
+  const others = findings.filter(({ isRefusal }) => isRefusal !== true);
+  const file = others.length === findings.length ? null : parseIfValid(text);
+  if (file === null) return findings;
+  const unknown = parseUnitName(unit).isTemplate ? /%[iIfm]/ : /%m/;
+  const lines = new Set(others.map(({ line }) => line));
+  // For a continued option, systemd names the last line.
+  const isUncertain = [...locateOptions(text)].some(
+    ({ line, value }) => unknown.test(value) && lines.has(line + value.split('\n').length - 1),
+  );
+  return isUncertain || checkUnitFile(file, unit).systemdRefusals.length > 0 ? others : findings;
 }
 
 /** Hides podman's sections of a Quadlet file from systemd. All lines keep their numbers. */

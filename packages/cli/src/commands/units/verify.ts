@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { parseIfValid, serializeUnitFile, TextEncodingError } from '@muster/core';
+import { parseIfValid, parseUnitName, serializeUnitFile, TextEncodingError } from '@muster/core';
 import type { KnownUnit, SystemdFinding } from '@muster/core';
 import { analyzeUnits } from '@muster/systemd/analyze';
 import type { Command } from 'commander';
@@ -39,7 +39,7 @@ export function addVerify(program: Command, { terminal, environment }: Context):
       const sources = found.sources.map(withFile);
       const findings = [
         ...found.problems.map((problem) => findingOf(problem, found.project)),
-        ...(await verifySources(sources, environment['PATH'], found.project !== null)),
+        ...(await verifySources(sources, environment['PATH'])),
       ];
       for (const warning of unreadDropIns(found.sources)) terminal.printError(warning);
       if (!hasSystemdAnalyze(environment['PATH'])) {
@@ -105,7 +105,6 @@ const analyzeLimitMs = 20_000;
 async function verifySources(
   sources: readonly VerifiedSource[],
   path: string | undefined,
-  isInProject: boolean,
 ): Promise<FileFinding[]> {
   const read = sources.map((source) => ({
     ...source,
@@ -118,7 +117,7 @@ async function verifySources(
   const systemdFindings = await askSystemd(texts, path);
   const refusals = askGenerator(texts);
   const findUnit = (name: string): KnownUnit | null => readKnownUnit(texts.get(name));
-  // A line that many units share, as in a template, is reported for the first of them.
+  // A finding that many units share, as in a template, is reported for the first of them.
   const reportedFor = new Map<string, string>();
   return read.flatMap(({ name, file, content, merged }) => {
     const findings =
@@ -126,19 +125,27 @@ async function verifySources(
         ? verifyUnit(name, content, {
             systemdFindings: systemdFindings.get(name),
             findUnit,
-            isInProject,
             podmanRefusal: refusals.get(name),
           })
         : [content];
     return findings.flatMap((finding) => {
       if (merged === undefined) return { file, unit: name, ...finding };
       const place = placeOfLine(merged, finding.line);
-      const key = `${place.path}:${place.line}:${finding.severity}`;
+      const key = `${place.path}:${place.line}:${withoutInstance(finding.message, name)}`;
       if ((reportedFor.get(key) ?? name) !== name) return [];
       reportedFor.set(key, name);
       return { file: place.path, unit: name, ...finding, line: place.line };
     });
   });
+}
+
+/** Returns a text that is the same for the messages that instances get about one mistake. */
+function withoutInstance(message: string, unit: string): string {
+  const { instance } = parseUnitName(unit);
+  if (instance === null) return message;
+  const words = message.replace(/@[^\s.]*/g, '@').split(/%i|[^\p{L}]+/u);
+  const own = new Set(instance.split(/[^\p{L}]+/u));
+  return words.filter((word) => word !== '' && !own.has(word)).join(' ');
 }
 
 /** Units that are checked together count as wanted, as if all of them were submitted. */
