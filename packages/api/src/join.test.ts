@@ -10,7 +10,7 @@ import type { JoinOptions } from '../../client/src/join-cluster.ts';
 import type { TlsMaterial } from './http/forwarder.ts';
 import { firstId, TrustedCluster } from './testing/trusted-cluster.ts';
 import { createAuthorities, foundCluster, issueFirstServer } from '../../trust/src/certificates.ts';
-import { isRenewalDue } from '../../trust/src/keys.ts';
+import { isRenewalDue } from '../../trust/src/validity.ts';
 import { parseToken, readAuthorities } from '../../trust/src/tokens.ts';
 import { createSigningRequest } from '../../trust/src/x509.ts';
 

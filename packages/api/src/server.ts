@@ -90,14 +90,16 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
   const gate = new Gate(access, clock);
   const audit = new AuditLog(options.audit ?? (() => undefined), clock);
   let fingerprint: string | null = null;
+  let ca: string | null = null;
   const answer = async (req: IncomingMessage, res: ServerResponse): Promise<void> => {
     const { method = '' } = req;
-    const caller = callerOf(req, access?.role ?? null);
+    const { path, search } = splitTarget(req.url ?? '');
+    // A certificate from a server whose clock was ahead can be exchanged, and is good for nothing else.
+    const caller = callerOf(req, access?.role ?? null, path === '/v1/renew' ? ca : null);
     const from = req.socket.remoteAddress ?? 'socket';
     res.setHeader('Server', `musterd/${self.version}`);
     // With this a client that is refused on a socket finds its login for the same cluster.
     if (fingerprint !== null) res.setHeader('Muster-Cluster', fingerprint);
-    const { path, search } = splitTarget(req.url ?? '');
     const target = resolveFleetPath(path);
     const route = target === null ? patternOf(routes, path) : fleetRoute(target);
     observe(options.observer, { req, res, route: route ?? 'none' });
@@ -140,7 +142,10 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
     handle,
     listen: async (addresses, more) => {
       const bound = await listeners.set(addresses, { ...defaults, ...more });
-      if (access !== null && more?.tls) fingerprint = fingerprintOf(more.tls.ca);
+      if (access !== null && more?.tls) {
+ ca = more.tls.ca;
+ fingerprint = fingerprintOf(ca);
+ }
       return bound;
     },
     setFleetTokenLimit: (limit) => fleet.setTokenLimit(limit),

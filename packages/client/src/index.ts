@@ -6,6 +6,7 @@ export type { Endpoint } from './endpoint.ts';
 export { joinCluster, renewCertificate, urlOfAddress, WrongClusterError } from './join-cluster.ts';
 export type { EventsQuery } from './read-events.ts';
 export { resumeEvents } from './resume-events.ts';
+export { timeAt } from './server-time.ts';
 export type { Dialer } from './stream-agent.ts';
 export type { ClientTls, Target } from './target.ts';
 export type { ApiClientOptions } from './transport.ts';

@@ -12,6 +12,7 @@ import {
 } from '@muster/trust';
 import { createApiClient } from './client.ts';
 import { codeOf, parseEndpoint, unreachable, UnreachableError } from './endpoint.ts';
+import { timeAt } from './server-time.ts';
 import type { ClientTls } from './target.ts';
 
 /** Something answers that is no server of the token's cluster. It has not seen the secret. */
@@ -55,8 +56,10 @@ export async function joinCluster(options: JoinOptions): Promise<Credentials> {
   } catch (error) {
     const code = error instanceof UnreachableError ? codeOf(error.cause) : '';
     if (code !== 'CERT_NOT_YET_VALID' && code !== 'CERT_HAS_EXPIRED') throw error;
+    const time = await timeAt(url);
+    const there = time === null ? 'an unknown time' : new Date(time).toISOString();
     throw new InvalidInputError(
-      `the certificate of ${url} is not valid now: it is ${new Date().toISOString()} here and ${await timeAt(url)} there; set the clocks right`,
+      `the certificate of ${url} is not valid now: it is ${new Date().toISOString()} here and ${there} there; set the clocks right`,
     );
   }
 }
@@ -134,18 +137,5 @@ function fetchChain(url: string, limitMs: number): Promise<Buffer[]> {
       socket.destroy();
       resolve([...chain]);
     });
-  });
-}
-
-/** Asks for the time without trusting the server. The answer is only for a message. */
-function timeAt(url: string): Promise<string> {
-  const signal = AbortSignal.timeout(handshakeMs.last);
-  const options = { rejectUnauthorized: false, agent: false, signal };
-  const { get } = process.getBuiltinModule('node:https');
-  return new Promise((resolve) => {
-    get(`${url}/v1/version`, options, (response) => {
-      resolve(new Date(response.headers.date ?? '').toJSON() ?? 'an unknown time');
-      response.destroy();
-    }).on('error', () => resolve('an unknown time'));
   });
 }

@@ -4,6 +4,7 @@ import type { ClusterAccess } from '@muster/api';
 import { ReconcileLoop } from '@muster/core';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 import type { Config } from './config/config-model.ts';
+import { urlOf } from './config/membership.ts';
 import { memberAddress } from './config/own-address.ts';
 import type { DaemonApi } from './daemon-api.ts';
 import type { Admission } from './presence/admission.ts';
@@ -12,17 +13,21 @@ import type { RunningConfig } from './reload/reload.ts';
 import { untilAborted } from './runtime/until-aborted.ts';
 import { readEtcdOptions } from './servers/etcd-options.ts';
 import { machineHooks } from './servers/machine-hooks.ts';
-import { renewIfDue } from './servers/own-certificates.ts';
+import { renewIfDue } from './servers/renew-certificates.ts';
 import { RosterLoop } from './servers/roster-loop.ts';
 import { writeMembership } from './state-files/membership-file.ts';
 
 const addressEveryMs = 10_000;
 const renewalEveryMs = 3_600_000;
+/** A machine whose certificates are not valid yet is locked out until the next attempt. */
+const maxRetryMs = 60_000;
 
 /** The part of musterd that runs only on a machine that `musterctl init` or `join` has set up. */
 export interface MemberPart {
   readonly run: (offlineStart: OfflineStart, signal: AbortSignal) => Promise<void>;
   readonly leads: (isLeading: boolean) => void;
+  /** Renews the certificates now if they are due, as they may be after the clock was set. */
+  readonly checkCertificates: () => void;
 }
 
 interface MemberOptions {
@@ -59,17 +64,24 @@ export function createMember(
   const reconnect = async (): Promise<void> =>
     admin.store.reconfigure(await readEtcdOptions(membership, state));
   const onServers = async (servers: readonly string[]): Promise<void> => {
-    if (isDeepStrictEqual(servers, saved.servers) && saved === membership) return;
-    membership = { ...membership, servers };
-    // This comes first, because it works with a full disk, too.
-    await reconnect();
-    await writeMembership(state, membership);
-    saved = membership;
+    if (isDeepStrictEqual(servers, membership.servers)) return;
+    const changed = { ...membership, servers };
+    admin.store.reconfigure(await readEtcdOptions(changed, state));
+    membership = changed;
     log.info({ servers }, 'the servers have changed');
+    // A full disk must not hold up the roster, so another loop writes the file.
+    saving.kick();
+  };
+  const save = async (): Promise<void> => {
+    const current = membership;
+    if (current !== saved) await writeMembership(state, current);
+    saved = current;
   };
   let hasUnusedCertificates = false;
   const renew = async (): Promise<void> => {
-    hasUnusedCertificates ||= await renewIfDue(state, membership.servers, clock.now());
+    const servers = membership.servers.map((address) => urlOf(address, 'api'));
+    const { access } = registry;
+    hasUnusedCertificates ||= await renewIfDue({ state, membership, servers, access, now: clock.now() });
     if (!hasUnusedCertificates) return;
     await reconnect();
     await api.listen(running.config.api, running.machine.address);
@@ -82,9 +94,13 @@ export function createMember(
     if (address !== null && address !== listener?.host) reloads.request();
   };
   const repeat = (pass: () => Promise<void>, resyncMs: number, failure: string): ReconcileLoop => {
-    const onFailure = (err: unknown): void => log.warn({ err }, failure);
-    return new ReconcileLoop({ clock, pass, resyncMs, maxBackoffMs: resyncMs, onFailure });
+    const onFailure = (err: unknown, failures: number): void =>
+      log[failures % 60 === 1 ? 'warn' : 'debug']({ err }, failure);
+    const maxBackoffMs = Math.min(resyncMs, maxRetryMs);
+    return new ReconcileLoop({ clock, pass, resyncMs, maxBackoffMs, onFailure });
   };
+  const saving = repeat(save, renewalEveryMs, 'cannot save the list of servers');
+  const renewal = repeat(renew, renewalEveryMs, 'cannot renew the certificates of this machine');
   let offlineStart: OfflineStart | null = null;
   const onDenied = (): void => {
     const reason =
@@ -109,7 +125,8 @@ export function createMember(
   });
   const loops = [
     roster,
-    repeat(renew, renewalEveryMs, 'cannot renew the certificates of this machine'),
+    saving,
+    renewal,
     repeat(followAddress, addressEveryMs, 'cannot determine the address of this machine'),
   ];
   return {
@@ -118,6 +135,7 @@ export function createMember(
       offlineStart = start;
       return Promise.race([...loops.map((loop) => loop.run(signal)), untilAborted(signal)]);
     },
+    checkCertificates: () => renewal.kick(),
     leads: (now) => {
       isLeading = now;
       roster.kick();

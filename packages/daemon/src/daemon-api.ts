@@ -4,6 +4,7 @@ import type { Config } from './config/config-model.ts';
 import type { ListenAddress } from './config/config-values.ts';
 import { publishedUrl } from './machine/published-url.ts';
 import { readApiTls } from './config/tls-files.ts';
+import { isNoRoom } from './state-files/no-room.ts';
 
 export interface DaemonApiOptions extends Omit<ApiServerOptions, 'forward'> {
   readonly inherited: readonly InheritedSocket[];
@@ -21,6 +22,7 @@ export class DaemonApi {
   readonly #server: ApiServer;
   #tls: TlsMaterial | null = null;
   #bound: readonly string[] = [];
+  #lacksSockets = false;
 
   constructor({ inherited, readSocket, ...options }: DaemonApiOptions) {
     this.#inherited = inherited;
@@ -48,14 +50,24 @@ export class DaemonApi {
    */
   async listen(config: Config['api'], address: string | null): Promise<string | null> {
     const tls = config.tls === null ? null : await readApiTls(config.tls);
-    this.#bound = await this.#server.listen(config.listen.map(showListenAddress), {
-      tls,
-      insecure: config.insecure,
-      inherited: this.#inherited,
-      readSocket: { path: this.#readSocket, group: 'muster-read' },
-    });
+    const options = { tls, insecure: config.insecure, inherited: this.#inherited };
+    const readSocket = { path: this.#readSocket, group: 'muster-read' };
+    const all = config.listen.map(showListenAddress);
+    const tcp = config.listen.filter(({ type }) => type === 'tcp').map(showListenAddress);
+    // A unix socket needs an inode. Without one, musterd still has to run its units.
+    const complete = await this.#server.listen(all, { ...options, readSocket }).catch(nullIfNoRoom);
+    this.#bound =
+      complete ??
+      (await this.#server.listen(all, options).catch(nullIfNoRoom)) ??
+      (await this.#server.listen(tcp, options));
+    this.#lacksSockets = complete === null;
     this.#tls = tls;
     return this.urlAt(address);
+  }
+
+  /** Whether `listen` has left out unix sockets, because their file system had no room for them. */
+  get lacksSockets(): boolean {
+    return this.#lacksSockets;
   }
 
   /**
@@ -73,6 +85,11 @@ export class DaemonApi {
   close(): Promise<void> {
     return this.#server.close();
   }
+}
+
+function nullIfNoRoom(error: unknown): null {
+  if (error instanceof Error && isNoRoom(error.cause)) return null;
+  throw error;
 }
 
 /** Formats an address as the API server accepts it. */

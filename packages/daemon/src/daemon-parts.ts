@@ -1,11 +1,13 @@
 import type { InheritedSocket } from '@muster/api';
-import type { Clock, StoreIdentityStore, LeaseStore } from '@muster/core';
+import type { Clock } from '@muster/core';
 import type { Config } from './config/config-model.ts';
 import type { Environment } from './config/config-sources.ts';
 import type { RootLog } from './telemetry/log.ts';
 import type { Notifier } from './service-manager/notify.ts';
 import type { StopDeadline } from './service-manager/stop-deadline.ts';
 import type { ReloadRequests } from './reload/reload-requests.ts';
+import type { FileLeaseStore } from './state-files/lease-file.ts';
+import type { StoreIdentityFile } from './state-files/store-identity-file.ts';
 
 export interface DaemonParts {
   readonly config: Config;
@@ -16,8 +18,8 @@ export interface DaemonParts {
   readonly env: Environment;
   readonly notifier: Notifier;
   readonly stopDeadline: Pick<StopDeadline, 'extend'>;
-  readonly knownStore: StoreIdentityStore;
-  readonly leaseStore: LeaseStore;
+  readonly knownStore: StoreIdentityFile;
+  readonly leaseStore: FileLeaseStore;
   /** true with `--accept-store`: the operator confirms that this etcd is the right one. */
   readonly acceptStore: boolean;
   /** The sockets that systemd passed on by socket activation. */

@@ -119,7 +119,7 @@ async function run(flags: Flags): Promise<void> {
         notifier,
         stopDeadline,
         knownStore,
-        leaseStore: new FileLeaseStore(config.state, log),
+        leaseStore: new FileLeaseStore(config, log),
         acceptStore,
         inherited,
         reloads,

@@ -37,6 +37,7 @@ import { assertOwnMembership, knownRefusal } from './known-refusal.ts';
 import type { DaemonParts } from './daemon-parts.ts';
 import { untilAborted } from './runtime/until-aborted.ts';
 import { readPodman } from './machine/podman.ts';
+import { watchMachine } from './watch-machine.ts';
 
 /** After a leader has died, another machine can lead when this time has passed. */
 const leaderTtlSeconds = 3;
@@ -133,6 +134,7 @@ async function runParts(parts: DaemonParts, daemon: Daemon, signal: AbortSignal)
   const names = createNames(parts, daemon, agent?.publish);
   const work = Promise.all([
     names.run(stopSignal),
+    watchMachine(parts, { ...daemon, publish: agent?.publish }, stopSignal),
     agent?.run(stopSignal),
     daemon.member?.run(offlineStart, stopSignal),
     admission.whileAdmitted((s) => scheduler?.run(s) ?? untilAborted(s), stopSignal),

@@ -8,6 +8,7 @@ import type {
   Credential,
   EtcdMembers,
   StoreIdentityStore,
+  Leader,
   Log,
   MachineLeases,
   Maintenance,
@@ -19,7 +20,7 @@ import type {
 import { StoreAccessRegistry } from './access-registry.ts';
 import { StoreAgentRegistry } from './agent-registry.ts';
 import { DiscoveryView } from './discovery/discovery-view.ts';
-import { StoreCampaign } from './leader/campaign.ts';
+import { readLeader, StoreCampaign } from './leader/campaign.ts';
 import type { Candidate } from './leader/campaign.ts';
 import { EtcdStore } from './etcd/etcd-store.ts';
 import type { EtcdOptions } from './etcd/etcd-store.ts';
@@ -61,6 +62,8 @@ export interface Registry {
    */
   maintenance(): Maintenance | null;
   campaign(candidate: Candidate): Campaign;
+  /** Reads who leads, without a view of the cluster. null: nobody, or the record does not parse. */
+  leader(): Promise<Leader | null>;
   /** The highest revision that was seen. null: the store is not trusted, or was not read yet. */
   revision(): Revision | null;
   /**
@@ -142,6 +145,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     },
     maintenance: () => agent.maintenance(),
     campaign: (candidate) => new StoreCampaign({ ...common, candidate, closing: closing.signal }),
+    leader: () => readLeader(seen, keys),
     revision: () => identity.revision(),
     isTrusted: () => identity.isTrusted(),
     close: async () => {

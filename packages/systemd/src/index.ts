@@ -11,3 +11,4 @@ export { podmanVersionReader } from './podman/generator.ts';
 export { Podman } from './podman/podman.ts';
 export { FakeContainers } from './fake/fake-containers.ts';
 export { QueuedLinter } from './analyze/queued-linter.ts';
+export { CannotWriteError } from './files/replace-file.ts';

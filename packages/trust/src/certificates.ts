@@ -1,18 +1,20 @@
 import { isMachineRole } from '@muster/core';
-import type { AccessRegistry, Authorities, Holder, Origin } from '@muster/core';
+import type { AccessRegistry, Authorities, Authority, Holder, Origin } from '@muster/core';
 import type { Applicant, Credentials } from '@muster/protocol';
 import { publicKeyOf, sha256 } from './keys.ts';
 import { anyMachineName, domain, etcdUserOf, machineName, serverName, serverUrl } from './names.ts';
-import { createAuthority, sign } from './x509.ts';
+import { beginningOf, certificateLifeMs } from './validity.ts';
+import { createAuthority, sign, signWithBeginning } from './x509.ts';
 
-export const certificateLifeMs = 365 * 24 * 3600_000;
+/** An authority cannot be renewed, so its beginning must not depend on a clock that is ahead. */
+const authorityBeginning = Date.UTC(2000, 0);
 const authorityLifeMs = 20 * certificateLifeMs;
 /** Certificates begin in the past, for machines whose clocks are behind. */
 const backdateMs = 3600_000;
 
 /** @param cluster - the name of the cluster, for people */
 export async function createAuthorities(cluster: string, now: number): Promise<Authorities> {
-  const time = { from: now - backdateMs, until: now + authorityLifeMs };
+  const time = { from: Math.min(authorityBeginning, now - backdateMs), until: now + authorityLifeMs };
   return {
     cluster,
     api: await createAuthority('muster API CA', time),
@@ -20,14 +22,17 @@ export async function createAuthorities(cluster: string, now: number): Promise<A
   };
 }
 
-/** Signs the certificates that a holder's record describes. Nothing is stored. */
+/**
+ * Signs the certificates that a holder's record describes. Nothing is stored.
+ * @param validAt - the certificates begin no later than this, whatever the record says
+ */
 export async function issue(
   { cluster, api, etcd }: Authorities,
   holder: Holder,
-  publicKey: Buffer,
+  { publicKey, validAt = Infinity }: { readonly publicKey: Buffer; readonly validAt?: number },
 ): Promise<Omit<Credentials, 'servers'>> {
   const { name, role, generation, address, expiresAt } = holder;
-  const from = expiresAt - certificateLifeMs - backdateMs;
+  const from = Math.min(expiresAt - certificateLifeMs - backdateMs, validAt);
   const common = { role, generation, publicKey, from, until: expiresAt };
   const addresses = address === null ? [] : [address];
   const dnsNames = dnsNamesOf(holder);
@@ -42,6 +47,11 @@ export async function issue(
       : { dnsNames: [], addresses: [] };
   const forEtcd = await sign(etcd, { ...common, commonName: user, ...names });
   return { ...forApi, etcd: { ca: etcd.cert, cert: forEtcd, user } };
+}
+
+/** Signs a certificate again, so that it has begun by `now`. All else stays, also its end. */
+export function backdate(authority: Authority, cert: string, now: number): Promise<string> {
+  return signWithBeginning(authority, cert, Math.min(beginningOf(cert), now - backdateMs));
 }
 
 function dnsNamesOf({ name, role, hostname }: Holder): string[] {
@@ -67,7 +77,7 @@ export async function issueFirstServer(
   const { key, machine, now } = server;
   const holder = firstHolder(server, { by: machine.hostname, at: now });
   const servers = machine.address === null ? [] : [serverUrl(machine.address)];
-  return { ...(await issue(authorities, holder, publicKeyOf(key))), servers };
+  return { ...(await issue(authorities, holder, { publicKey: publicKeyOf(key) })), servers };
 }
 
 /**

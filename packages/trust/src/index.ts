@@ -1,12 +1,12 @@
 export {
-  certificateLifeMs,
+  backdate,
   createAuthorities,
   foundCluster,
   issue,
   issueFirstServer,
 } from './certificates.ts';
 export type { TimedOrigin } from './certificates.ts';
-export { createKey, expiryOf, fingerprintOf, isRenewalDue, nodeCrypto, sha256 } from './keys.ts';
+export { createKey, fingerprintOf, nodeCrypto, sha256 } from './keys.ts';
 export { apiPort, etcdUserOf, machineName, serverName, serverUrl } from './names.ts';
 export {
   assertSameRole,
@@ -17,4 +17,5 @@ export {
   renderToken,
   tokenId,
 } from './tokens.ts';
+export { beginningOf, certificateLifeMs, expiryOf, isImprovement, isRenewalDue } from './validity.ts';
 export { createSigningRequest, readSigningRequest } from './x509.ts';

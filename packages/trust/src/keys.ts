@@ -26,17 +26,6 @@ export function fingerprintOf(cert: string): string {
   return sha256(publicKeyOf(cert));
 }
 
-/** Returns the end of a certificate, in ms since the epoch. */
-export function expiryOf(cert: string): number {
-  return Date.parse(new (nodeCrypto().X509Certificate)(cert).validTo);
-}
-
-/** Whether half of a certificate's time has passed. */
-export function isRenewalDue(cert: string, now: number): boolean {
-  const { validFrom, validTo } = new (nodeCrypto().X509Certificate)(cert);
-  return now >= (Date.parse(validFrom) + Date.parse(validTo)) / 2;
-}
-
 export function createSerial(generation: number): string {
   return serialOf(generation, nodeCrypto().randomBytes(12).toString('hex'));
 }

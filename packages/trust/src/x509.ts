@@ -1,6 +1,6 @@
 import type { webcrypto } from 'node:crypto';
 import type * as X509 from '@peculiar/x509';
-import { InvalidInputError } from '@muster/core';
+import { generationOf, InvalidInputError } from '@muster/core';
 import type { Authority } from '@muster/core';
 import { createKey, createSerial, nodeCrypto, publicKeyOf } from './keys.ts';
 
@@ -74,6 +74,28 @@ export async function sign(authority: Authority, content: CertificateContent): P
       await x509.AuthorityKeyIdentifierExtension.create(keys.publicKey),
       ...(serves ? [new x509.SubjectAlternativeNameExtension(names)] : []),
     ],
+  });
+  return `${cert.toString('pem')}\n`;
+}
+
+/** Returns a copy of a certificate of this authority that begins at another time. */
+export async function signWithBeginning(
+  authority: Authority,
+  pem: string,
+  from: number,
+): Promise<string> {
+  const x509 = load();
+  const former = new x509.X509Certificate(pem);
+  const cert = await x509.X509CertificateGenerator.create({
+    serialNumber: createSerial(generationOf(former.serialNumber)),
+    subject: former.subjectName,
+    issuer: former.issuerName,
+    notBefore: new Date(from),
+    notAfter: former.notAfter,
+    signingAlgorithm: algorithm,
+    publicKey: former.publicKey,
+    signingKey: (await importKeys(authority.key)).privateKey,
+    extensions: former.extensions,
   });
   return `${cert.toString('pem')}\n`;
 }

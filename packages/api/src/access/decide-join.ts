@@ -6,7 +6,7 @@ import { assertSameRole, certificateLifeMs, tokenId } from '@muster/trust';
 import type { TimedOrigin } from '@muster/trust';
 import { HttpError } from '../http/http-error.ts';
 
-const maxSkewMs = 5 * 60_000;
+export const maxSkewMs = 5 * 60_000;
 
 /**
  * Returns the name for the certificate.

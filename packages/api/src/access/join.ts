@@ -19,7 +19,7 @@ import { readJson } from '../http/request-body.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { serverUrls } from './cluster-access.ts';
 import type { ClusterAccess } from './cluster-access.ts';
-import { checkApplication, decideJoin } from './decide-join.ts';
+import { checkApplication, decideJoin, maxSkewMs } from './decide-join.ts';
 import type { JoinLimits } from './join-limits.ts';
 import { closeEtcdTo } from './revoke.ts';
 import { updateHolder } from './update-holder.ts';
@@ -67,7 +67,9 @@ export async function join(exchange: Exchange, context: JoinContext): Promise<Cr
       }
       return after;
     });
-    const credentials = await credentialsOf(exchange, access, { holder, publicKey });
+    // People may log in at a server whose clock is ahead of theirs.
+    const validAt = Math.max(request.time - maxSkewMs, origin.at - certificateLifeMs);
+    const credentials = await credentialsOf(exchange, access, { holder, publicKey, validAt });
     return { ...credentials, ...(details === undefined ? {} : { details }) };
   });
 }
@@ -94,7 +96,9 @@ export async function renew(
     const expiresAt = origin.at + certificateLifeMs;
     return { ...before, keyHash: sha256(publicKey), expiresAt, origin, token: null };
   });
-  return credentialsOf(exchange, access, { holder, publicKey });
+  // With the beginning of the former certificate, the new one works even if this clock is ahead.
+  const validAt = Math.min(Date.parse(certificate.x509.validFrom), origin.at - maxSkewMs);
+  return credentialsOf(exchange, access, { holder, publicKey, validAt });
 }
 
 async function readRequest(exchange: Exchange): Promise<JoinRequest> {
@@ -123,10 +127,10 @@ async function findToken(
 async function credentialsOf(
   { req }: Exchange,
   access: ClusterAccess,
-  { holder, publicKey }: { holder: Holder; publicKey: Buffer },
+  { holder, ...request }: { holder: Holder; publicKey: Buffer; validAt: number },
 ): Promise<Credentials> {
   const servers = serverUrls(await access.registry.holders(), access);
-  const issued = await issue(await readAuthorities(access.registry), holder, publicKey);
+  const issued = await issue(await readAuthorities(access.registry), holder, request);
   noteForAudit(req, { issued: { name: holder.name, role: holder.role } });
   return { ...issued, servers };
 }

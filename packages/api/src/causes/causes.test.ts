@@ -29,6 +29,33 @@ const causes = async (): Promise<CausesBody['causes']> => (await read()).causes;
 const titles = async (): Promise<string[]> => (await causes()).map(({ title }) => title);
 
 describe('machines', () => {
+  test('a disk that cannot be written is named with its machine', async () => {
+    const diskProblem = 'cannot write /var/lib/muster: no space left on device';
+    made.setMachine(1, { diskProblem });
+    expect(await causes()).toMatchObject([
+      { code: 'disk-unwritable', why: expect.stringContaining(diskProblem), machines: [idOf(1)] },
+    ]);
+    made.setMachine(1);
+    expect(await causes()).toEqual([]);
+  });
+
+  test("a clock that differs from the leader's is named, or the leader's if most differ", async () => {
+    const clockSkew = { leader: idOf(0), ms: 200 * 24 * 3_600_000 + 900, isBehind: true } as const;
+    made.setMachine(1, { clockSkew });
+    // This machine has not compared its clock with that of the present leader yet.
+    made.setMachine(2, { clockSkew: { ...clockSkew, leader: idOf(1) } });
+    expect(await causes()).toMatchObject([
+      {
+        code: 'clock-skew',
+        title: `The clock of ${idOf(1)} is behind`,
+        why: `It differs by 200d from that of the leader, ${idOf(0)}.`,
+        machines: [idOf(1)],
+      },
+    ]);
+    made.setMachine(2, { clockSkew });
+    expect(await titles()).toEqual([`The clock of ${idOf(0)} is ahead`]);
+  });
+
   test('units that wait for an absent machine are in its cause, and then in that of the brake', async () => {
     await made.cutPower(1);
     expect(await causes()).toMatchObject([

@@ -1,4 +1,4 @@
-import type { X509Certificate } from 'node:crypto';
+import { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
@@ -32,8 +32,15 @@ export function markAsReader(socket: Socket): void {
   readConnections.add(socket);
 }
 
-/** @param machineRole - that of this machine; null: the cluster was set up by hand */
-export function callerOf(req: IncomingMessage, machineRole: MachineRole | null): Caller {
+/**
+ * @param machineRole - that of this machine; null: the cluster was set up by hand
+ * @param earlyCa - a certificate of this CA counts even if it is not valid yet
+ */
+export function callerOf(
+  req: IncomingMessage,
+  machineRole: MachineRole | null,
+  earlyCa: string | null = null,
+): Caller {
   const { socket, headers } = req;
   const claimed = String(headers['muster-user'] ?? headers['user-agent'] ?? 'unknown');
   const stranger = { name: claimed.slice(0, 128), role: null, certificate: null };
@@ -41,7 +48,7 @@ export function callerOf(req: IncomingMessage, machineRole: MachineRole | null):
     const isReader = readConnections.has(socket) || machineRole === 'worker';
     return { ...stranger, role: isReader ? 'reader' : 'admin' };
   }
-  const certificate = peerCertificate(socket);
+  const certificate = peerCertificate(socket) ?? earlyCertificate(socket, earlyCa);
   if (certificate === null) return stranger;
   const { name, roles } = certificate;
   if (roles.includes('reader')) return { name, role: 'reader', certificate };
@@ -55,16 +62,28 @@ function peerCertificate(socket: TLSSocket): PeerCertificate | null {
   // `authorized` is also true for a resumed session that never had a certificate.
   const x509 = socket.authorized ? socket.getPeerX509Certificate() : undefined;
   if (x509 === undefined) return null;
+  const certificate = readCertificate(x509);
+  certificates.set(socket, certificate);
+  return certificate;
+}
+
+/** Returns null unless the other side has shown a certificate of this CA that has not begun yet. */
+function earlyCertificate(socket: TLSSocket, ca: string | null): PeerCertificate | null {
+  if (ca === null || String(socket.authorizationError) !== 'CERT_NOT_YET_VALID') return null;
+  const x509 = socket.getPeerX509Certificate();
+  // TLS reports only the last of several faults, so the signature may be wrong as well.
+  return x509?.verify(new X509Certificate(ca).publicKey) === true ? readCertificate(x509) : null;
+}
+
+function readCertificate(x509: X509Certificate): PeerCertificate {
   // Node puts each attribute on a line, or joins them with " + ", and escapes both in values.
   const subject = (x509.subject ?? '').split(/\n| \+ /);
   const isOurs = subject.includes('O=muster');
-  const certificate = {
+  return {
     name: subject.find((part) => part.startsWith('CN='))?.slice(3) ?? 'unknown',
     roles: accessRoles.filter((role) => isOurs && subject.includes(`OU=${role}`)),
     generation: generationOf(x509.serialNumber),
     expiresAt: Date.parse(x509.validTo),
     x509,
   };
-  certificates.set(socket, certificate);
-  return certificate;
 }

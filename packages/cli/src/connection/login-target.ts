@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { Target } from '@muster/client';
-import { expiryOf, isRenewalDue, serverName } from '@muster/trust';
+import { expiryOf, isImprovement, isRenewalDue, serverName } from '@muster/trust';
 import { fileProblem } from '../args/file-problem.ts';
 import { OperationError } from '../args/errors.ts';
 import type { Terminal } from '../output/terminal.ts';
@@ -35,7 +35,10 @@ export function loginTarget(
     if (!isRenewalDue(tls.cert, Date.now())) return;
     createApiClient({ ...target, timeoutMs: renewalMs })
       .renewCertificate()
-      .then(({ cert }) => replaceFile(path.join(directory, 'cert.pem'), cert))
+      .then(({ cert }) => {
+ const isBetter = isImprovement(cert, tls.cert, Date.now());
+ return isBetter ? replaceFile(path.join(directory, 'cert.pem'), cert) : undefined;
+ })
       .catch((error: unknown) => {
         terminal.printError(`warning: the certificate was not renewed: ${fileProblem(error).text}`);
       });

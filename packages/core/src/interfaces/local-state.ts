@@ -34,7 +34,7 @@ export interface StoreLogRecord {
 export interface LeaseStore {
   /** Returns null if there is none, or if it cannot be parsed. */
   load(): Promise<LeaseRecord | null>;
-  /** Atomic. */
+  /** Rejects if the next musterd would not find the record. */
   save(record: LeaseRecord): Promise<void>;
 }
 

@@ -60,6 +60,10 @@ export interface Machine {
   readonly podman?: string | undefined;
   /** One sentence: why musterd cannot keep the names in its hosts file. Absent if it can. */
   readonly hostsProblem?: string | undefined;
+  /** Why musterd cannot write to its state or runtime directory. Absent if it can. */
+  readonly diskProblem?: string | undefined;
+  /** Absent if its clock agrees with the leader's, or the two could not be compared. */
+  readonly clockSkew?: ClockSkew | undefined;
   /** The `recordVersion` of its musterd. Absent means 0. */
   readonly recordVersion?: number;
   /**
@@ -82,6 +86,15 @@ export interface Machine {
   /** When this record last changed, in ms since the epoch. Absent if it was not recorded. */
   readonly at?: number;
   readonly modRevision: Revision;
+}
+
+/** How far the wall clock of a machine is from that of a leader. */
+export interface ClockSkew {
+  /** The id of the machine that led when the clocks were compared. */
+  readonly leader: string;
+  readonly ms: number;
+  /** Absent: the clock is ahead. */
+  readonly isBehind?: true;
 }
 
 /**

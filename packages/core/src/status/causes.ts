@@ -1,6 +1,6 @@
 import { some } from '../text/first-few.ts';
 import type { Evidence, Finder, Finding } from './finding.ts';
-import { absentMachines, stoppedUpdates } from './machine-causes.ts';
+import { absentMachines, skewedClocks, stoppedUpdates, unwritableDisks } from './machine-causes.ts';
 import { copiesThat, skippedAfterBeingUp, unitsWithoutMachine } from './unit-causes.ts';
 
 export const compactionRemedy =
@@ -35,6 +35,8 @@ const finders = {
   },
   'update-stopped': stoppedUpdates,
   'machine-absent': absentMachines,
+  'disk-unwritable': unwritableDisks,
+  'clock-skew': skewedClocks,
   'unit-failed': copiesThat('failed', ['has failed', 'have failed']),
   'unit-refused': copiesThat('failed', ['has failed', 'have failed'], { isRefused: true }),
   'unit-flapping': copiesThat('flapping', ['is flapping', 'are flapping']),

@@ -2,6 +2,7 @@ import type { PendingCode, PendingUnit } from '../interfaces/explainer.ts';
 import type { RebootTask } from '../model/maintenance.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { some } from '../text/first-few.ts';
+import { formatTimeSpan } from '../text/time-span.ts';
 import type { Evidence, Finder, Finding } from './finding.ts';
 import { awaitedMachine } from './unit-causes.ts';
 
@@ -31,6 +32,44 @@ export const stoppedUpdates: Finder = (evidence) => {
     return { ...common, ...absent, why: `${problem}\n${absent.why}` };
   });
 };
+
+export const unwritableDisks: Finder = ({ snapshot }) =>
+  [...snapshot.machines.values()].flatMap(({ id, diskProblem }) => {
+    if (diskProblem === undefined) return [];
+    return {
+      subject: id,
+      title: `A disk of ${id} is full or read-only`,
+      why: `${diskProblem}\nIt gets new units only if no other machine can take them.`,
+      remedy: 'Make room there, or repair the file system. Its units can still be stopped.',
+      machines: [id],
+    };
+  });
+
+/** If most machines find that the leader's clock is off in one direction, the leader is named. */
+export const skewedClocks: Finder = ({ snapshot: { machines, leader } }) => {
+  const skewed = [...machines.values()].flatMap(({ id, clockSkew }) =>
+    clockSkew !== undefined && clockSkew.leader === leader?.machine ? { id, ...clockSkew } : [],
+  );
+  return [...groupBy(skewed, ({ isBehind = false }) => isBehind).values()].flatMap((alike) => {
+    const [first] = alike;
+    if (first === undefined || alike.length < 2 || alike.length <= machines.size / 2) {
+      return alike.map((skew) => wrongClock(skew.id, skew, `the leader, ${skew.leader}`));
+    }
+    const others = some(alike.map(({ id }) => id));
+    return wrongClock(first.leader, { ms: first.ms, isBehind: first.isBehind !== true }, others);
+  });
+};
+
+function wrongClock(id: string, skew: { ms: number; isBehind?: boolean }, others: string): Finding {
+  const span = formatTimeSpan(Math.round(skew.ms / 60_000) * 60_000);
+  return {
+    subject: id,
+    title: `The clock of ${id} is ${skew.isBehind === true ? 'behind' : 'ahead'}`,
+    why: `It differs by ${span} from that of ${others}.`,
+    remedy: 'Set the clock that is wrong, and keep it set: timedatectl set-ntp true',
+    machines: [id],
+  };
+}
 
 function rebootsIn({ snapshot }: Evidence): ReadonlyMap<string, RebootTask> {
   const tasks = [...snapshot.maintenance.values()];

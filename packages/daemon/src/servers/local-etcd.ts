@@ -22,6 +22,8 @@ export interface EtcdSetup {
 export class LocalEtcd {
   /** Where `setAside` keeps the data. */
   readonly aside: string;
+  /** The file with etcd's keys and values. */
+  readonly database: string;
   readonly #state: string;
   readonly #directory: string;
   readonly #environment: string;
@@ -30,6 +32,7 @@ export class LocalEtcd {
     this.#state = state;
     this.#directory = join(state, 'etcd');
     this.#environment = join(this.#directory, 'etcd.env');
+    this.database = join(this.#directory, 'data/member/snap/db');
     this.aside = join(state, 'etcd.old');
   }
 

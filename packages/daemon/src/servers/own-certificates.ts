@@ -1,10 +1,8 @@
 import { mkdir, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { renewCertificate } from '@muster/client';
 import type { Credentials } from '@muster/protocol';
-import { createKey, expiryOf, isRenewalDue } from '@muster/trust';
-import { tlsPaths, urlOf } from '../config/membership.ts';
-import { readApiTls } from '../config/tls-files.ts';
+import { createKey, expiryOf } from '@muster/trust';
+import { tlsPaths } from '../config/membership.ts';
 import { readFileIfPresent, writeFileAtomically } from '../state-files/atomic-file.ts';
 
 /** Returns the private key of this machine, and creates it if there is none. */
@@ -18,10 +16,7 @@ export async function ownKey(state: string): Promise<string> {
   return key;
 }
 
-/**
- * The certificate of the API comes last, because it decides whether a renewal is due. etcd reads
- * its certificate anew for each connection.
- */
+/** etcd reads its certificate anew for each connection. */
 export async function saveCertificates(state: string, credentials: Credentials): Promise<void> {
   for (const use of ['etcd', 'api'] as const) {
     const texts = use === 'api' ? credentials : credentials.etcd;
@@ -38,17 +33,4 @@ export async function expiryProblem(state: string, now: number): Promise<string 
   if (now < end) return null;
   const day = new Date(end).toISOString().slice(0, 10);
   return `the certificate of this machine expired on ${day}; run musterctl join again, with a new token`;
-}
-
-/** @returns whether there are new certificates */
-export async function renewIfDue(
-  state: string,
-  servers: readonly string[],
-  now: number,
-): Promise<boolean> {
-  const tls = await readApiTls(tlsPaths(state, 'api'));
-  if (!isRenewalDue(String(tls.cert), now)) return false;
-  const urls = servers.map((address) => urlOf(address, 'api'));
-  await saveCertificates(state, await renewCertificate({ servers: urls, tls }));
-  return true;
 }

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type {
@@ -8,6 +9,7 @@ import type {
   Log,
   CachedAssignments,
 } from '@muster/core';
+import { isNoRoom } from './no-room.ts';
 import { isRecord, StateFile, StateFileDamagedError } from './state-file.ts';
 
 /**
@@ -90,7 +92,13 @@ export class AssignmentFile implements AssignmentStore {
       assignments,
       files: Object.fromEntries(files),
     };
-    await this.#file.save({ sha256: digest(content), content });
+    try {
+      await this.#file.save({ sha256: digest(content), content });
+    } catch (error) {
+      // With the outdated file, a boot without etcd would start units that were stopped since.
+      if (isNoRoom(error)) await rm(this.#file.path, { force: true });
+      throw error;
+    }
   }
 
   async #read(): Promise<Content | null> {

@@ -25,7 +25,11 @@ export async function prepareDirectories(
 async function prepare(path: string, mode: number, name: string, hint: string): Promise<void> {
   try {
     await mkdir(path, { recursive: true, mode });
-    await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
+    await access(path, constants.R_OK | constants.X_OK);
+    await access(path, constants.W_OK).catch((error: unknown) => {
+      // The kernel makes a damaged file system read-only. Its units still have to be stopped.
+      if (errorCode(error) !== 'EROFS') throw error;
+    });
   } catch (error) {
     const sentence = `cannot use ${path} as ${name} directory (${errorCode(error)})${hint}`;
     throw new DirectoryError(sentence, { cause: error });

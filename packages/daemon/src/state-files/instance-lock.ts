@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, existsSync, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { MusterError } from '@muster/core';
 import { errorCode } from '../runtime/error-code.ts';
@@ -30,13 +30,21 @@ export async function acquireInstanceLock(directory: string): Promise<InstanceLo
   const descriptor = openLockFile(path);
   try {
     await lock(descriptor, path);
-    ftruncateSync(descriptor);
-    writeSync(descriptor, `${process.pid}\n`, 0);
   } catch (error) {
     closeSync(descriptor);
     throw error;
   }
+  notePid(descriptor);
   return { release: () => closeSync(descriptor) };
+}
+
+function notePid(descriptor: number): void {
+  try {
+    ftruncateSync(descriptor);
+    writeSync(descriptor, `${process.pid}\n`, 0);
+  } catch {
+    // The disk is full or read-only. The pid is only for the message of a second musterd.
+  }
 }
 
 function openLockFile(path: string): number {
@@ -45,6 +53,7 @@ function openLockFile(path: string): number {
     // lock.
     return openSync(path, 'a+', 0o600);
   } catch (error) {
+    if (errorCode(error) === 'EROFS' && existsSync(path)) return openSync(path, 'r');
     const sentence = `cannot open the lock file ${path} (${errorCode(error)})`;
     throw new InstanceLockError(sentence, { cause: error });
   }

@@ -1,21 +1,32 @@
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LeaseRecord, LeaseStore, Log } from '@muster/core';
+import type { Config } from '../config/config-model.ts';
+import { LastWrite } from './last-write.ts';
 import { isRecord, StateFile, StateFileDamagedError } from './state-file.ts';
 
-/** Stores the lease of this machine, so that musterd can continue it after a restart. */
+/**
+ * Stores the lease of this machine, so that musterd can continue it after a restart. The record
+ * counts only in its own boot. So the runtime directory can take it while the state directory
+ * cannot be written.
+ */
 export class FileLeaseStore implements LeaseStore {
   readonly #file: StateFile<LeaseRecord>;
+  /** If this file exists, it is the newer one. */
+  readonly #fallback: StateFile<LeaseRecord>;
+  readonly #writes = new LastWrite();
   readonly #log: Log;
 
-  constructor(stateDirectory: string, log: Log) {
-    this.#file = new StateFile(join(stateDirectory, 'lease.json'), parseLeaseRecord);
+  constructor({ state, runtime }: Pick<Config, 'state' | 'runtime'>, log: Log) {
+    this.#file = new StateFile(join(state, 'lease.json'), parseLeaseRecord);
+    this.#fallback = new StateFile(join(runtime, 'unsaved-lease.json'), parseLeaseRecord);
     this.#log = log;
   }
 
   /** Returns null if there is no valid record. musterd then gets a new lease. */
   async load(): Promise<LeaseRecord | null> {
     try {
-      return await this.#file.load();
+      return (await this.#fallback.load()) ?? (await this.#file.load());
     } catch (err) {
       if (!(err instanceof StateFileDamagedError)) throw err;
       this.#log.warn({ err }, 'lease file is damaged; a new lease will be asked for');
@@ -23,8 +34,18 @@ export class FileLeaseStore implements LeaseStore {
     }
   }
 
-  async save(record: LeaseRecord): Promise<void> {
-    await this.#file.save(record);
+  save(record: LeaseRecord): Promise<void> {
+    return this.#writes.run(() =>
+      this.#file.save(record).then(
+        () => rm(this.#fallback.path, { force: true }),
+        () => this.#fallback.save(record),
+      ),
+    );
+  }
+
+  /** Repeats the last `save` if it has failed. */
+  catchUp(): Promise<void> {
+    return this.#writes.catchUp();
   }
 }
 

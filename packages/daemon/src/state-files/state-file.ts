@@ -1,5 +1,7 @@
 import { MusterError } from '@muster/core';
 import { readFileIfPresent, writeFileAtomically } from './atomic-file.ts';
+import { LastWrite } from './last-write.ts';
+import { isNoRoom, overwriteJson } from './no-room.ts';
 
 /** The content of a state file is invalid. */
 export class StateFileDamagedError extends MusterError {
@@ -18,7 +20,7 @@ export class StateFileDamagedError extends MusterError {
 export class StateFile<T> {
   readonly path: string;
   readonly #parse: (value: unknown) => T | null;
-  #lastWrite: Promise<void> = Promise.resolve();
+  readonly #writes = new LastWrite();
 
   /** @param parse - returns null if the value is not a valid record */
   constructor(path: string, parse: (value: unknown) => T | null) {
@@ -45,14 +47,23 @@ export class StateFile<T> {
     return record;
   }
 
-  /** Replaces the record. Concurrent calls are written in their order. */
-  async save(record: T): Promise<void> {
-    const write = this.#lastWrite.then(() =>
-      writeFileAtomically(this.path, `${JSON.stringify(record)}\n`, 0o600),
-    );
-    // The caller gets the error. The next write has to be independent of it.
-    this.#lastWrite = write.catch(() => undefined);
-    await write;
+  /** Replaces the record, in place if the disk is full. Concurrent calls are written in their order. */
+  save(record: T): Promise<void> {
+    return this.#writes.run(() => this.#write(`${JSON.stringify(record)}\n`));
+  }
+
+  /** Repeats the last `save` if it has failed. */
+  catchUp(): Promise<void> {
+    return this.#writes.catchUp();
+  }
+
+  async #write(text: string): Promise<void> {
+    try {
+      await writeFileAtomically(this.path, text, 0o600);
+    } catch (error) {
+      const isWritten = isNoRoom(error) && (await overwriteJson(this.path, text).catch(() => false));
+      if (!isWritten) throw error;
+    }
   }
 }
 

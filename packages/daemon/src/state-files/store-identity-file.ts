@@ -36,6 +36,11 @@ export class StoreIdentityFile implements StoreIdentityStore {
     await this.#file.save(state);
   }
 
+  /** Repeats the last `save` if it has failed. */
+  catchUp(): Promise<void> {
+    return this.#file.catchUp();
+  }
+
   /** Implements `--accept-store`: musterd accepts the next etcd that it connects to. */
   async forget(): Promise<void> {
     await rm(this.#file.path, { force: true });

@@ -1,11 +1,12 @@
 import { backoffMs, linkSignals, StoreUntrustedError } from '@muster/core';
-import type { Campaign, Leadership } from '@muster/core';
+import type { Campaign, Leader, Leadership } from '@muster/core';
+import type { Keys } from '../records/keys.ts';
 import { encodeLeader, parseLeader } from '../records/leader-codec.ts';
 import { StoreLeadership } from './leadership.ts';
 import { newNonce } from '../store/nonce.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
 import { get, oneKey, put } from '../store/store.ts';
-import type { StoredKey } from '../store/store.ts';
+import type { Store, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
 export interface Candidate {
@@ -147,4 +148,12 @@ export class StoreCampaign implements Campaign {
     await sleepUntilAborted(clock, pollMs, [signal, gone.signal]);
     watch.close();
   }
+}
+
+/** See `Registry.leader`. */
+export async function readLeader(store: Store, keys: Keys): Promise<Leader | null> {
+  const { gets } = await store.txn({ success: [get(oneKey(keys.leader))] });
+  const stored = gets[0]?.keys[0];
+  const parsed = stored === undefined ? null : parseLeader(stored);
+  return parsed?.type === 'parsed' ? parsed.record : null;
 }

@@ -222,6 +222,8 @@ export function encodePresence(m: Omit<Machine, 'modRevision'>, token: string): 
     system: m.system,
     podman: m.podman,
     hostsProblem: m.hostsProblem,
+    diskProblem: m.diskProblem,
+    clockSkew: m.clockSkew,
     at,
     token,
   });
@@ -241,7 +243,12 @@ export function parsePresence(id: string, stored: StoredKey): Parsed<PresenceRec
       ...f.optionalCounts('recordVersion'),
       awaySince: f.countOrNull('awaySince'),
       ...f.marks('isShuttingDown', 'isRetiring'),
-      ...f.optionalTexts('podman', 'hostsProblem'),
+      ...f.optionalTexts('podman', 'hostsProblem', 'diskProblem'),
+      ...f.optionalPart('clockSkew', (skew) => ({
+        leader: skew.text('leader'),
+        ms: skew.count('ms'),
+        ...skew.marks('isBehind'),
+      })),
       ...f.optionalPart('system', readSystem),
       ...timeOf(f),
       modRevision: stored.modRevision,

@@ -27,6 +27,8 @@ export interface Host {
   /** `agent.enabled` is false there: every unit has to leave. */
   readonly isRetiring: boolean;
   readonly hasQuadlet: boolean;
+  /** See `Machine.diskProblem`. */
+  readonly hasDiskProblem: boolean;
   /** The machine takes no new units. null: it takes them. */
   readonly maintenance: Maintenance | null;
   /** Units that belong here, by name. Some may not have arrived yet: see `incoming`. */
@@ -138,6 +140,7 @@ export type OwnHost = Host & {
   metadata: Metadata;
   isRetiring: boolean;
   hasQuadlet: boolean;
+  hasDiskProblem: boolean;
   maintenance: Maintenance | null;
   hostResources: HostResources;
 };
@@ -154,6 +157,7 @@ export function emptyHost(
     metadata: {},
     isRetiring: false,
     hasQuadlet: false,
+    hasDiskProblem: false,
     maintenance: null,
     placed: new Map(),
     withConflicts: new Map(),

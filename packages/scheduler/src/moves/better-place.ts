@@ -177,11 +177,12 @@ function groupScorer({ model, reversePreferences }: RebalanceState, group: MoveG
   };
 }
 
-type Costs = Pick<Score, 'preference' | 'avoidedUnits' | 'spread'>;
+type Costs = Pick<Score, 'disk' | 'preference' | 'avoidedUnits' | 'spread'>;
 
 function sum(costs: readonly Costs[]): Scorer['optimum'] {
-  const total = { preference: 0, avoidedUnits: 0, spread: 0 };
-  for (const { preference, avoidedUnits, spread } of costs) {
+  const total = { disk: 0, preference: 0, avoidedUnits: 0, spread: 0 };
+  for (const { disk, preference, avoidedUnits, spread } of costs) {
+    total.disk += disk;
     total.preference += preference;
     total.avoidedUnits += avoidedUnits;
     total.spread += spread;
@@ -191,10 +192,11 @@ function sum(costs: readonly Costs[]): Scorer['optimum'] {
 }
 
 function together(
-  { preference, avoidedUnits, spread }: Scorer['optimum'],
+  { disk, preference, avoidedUnits, spread }: Scorer['optimum'],
   others: ReturnType<ReversePreferences['cost']>,
 ): Costs {
   return {
+    disk,
     preference,
     avoidedUnits: avoidedUnits + others.avoidedUnits,
     spread: Math.min(spread, infiniteSpread) + others.spread,
@@ -234,6 +236,7 @@ function loadWith(state: RebalanceState, group: MoveGroup, host: Host): number {
 
 /** For people: why the new machine is better. */
 function gainReason(state: RebalanceState, group: MoveGroup, { here, there }: Scores): string {
+  if (there.disk !== here.disk) return 'a disk is full or read-only there';
   if (there.preference !== here.preference) {
     return `preferences that are not met: ${here.preference} there, ${there.preference} here`;
   }

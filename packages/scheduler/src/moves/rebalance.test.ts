@@ -37,6 +37,16 @@ function named(count: number, fleet = ''): Record<string, string> {
   return Object.fromEntries(Array.from({ length: count }, (_, i) => [`w@${i}.service`, fleet]));
 }
 
+test('a machine with a full disk gets only units that no other machine can take', () => {
+  const cluster = settled(['m1', 'm2'], named(6)).machine('m3', { zone: 'z3' });
+  const empty = cluster.machines.get('m3');
+  if (empty !== undefined) cluster.machines.set('m3', { ...empty, diskProblem: 'it is full' });
+  expect(movesOf(cluster)).toEqual([]);
+  cluster.unit('any.service', '').unit('clean.service', 'MachineMetadata=zone=z3').settle();
+  const isThere = (unit: string): boolean => cluster.snapshot().assignments.get(unit)?.has('m3') === true;
+  expect(['any.service', 'clean.service'].filter(isThere)).toEqual(['clean.service']);
+});
+
 test('units move to a new machine until it has as many as the others', () => {
   const cluster = settled(['m1', 'm2'], named(6)).machine('m3');
   expect(movesOf(cluster)).toEqual(['w@0.service: m1 > m3', 'w@1.service: m2 > m3']);

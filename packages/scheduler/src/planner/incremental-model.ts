@@ -183,6 +183,7 @@ export class IncrementalModel {
       now.metadata = effectiveMetadata(machine, snapshot.settings.get(id));
       now.isRetiring = machine.isRetiring === true;
       now.hasQuadlet = machine.podman !== undefined;
+      now.hasDiskProblem = machine.diskProblem !== undefined;
       const maintenance = snapshot.maintenance.get(id);
       now.maintenance = takesNoUnits(maintenance) ? maintenance : null;
       now.hostResources = rebuildHostResources(machine, now);

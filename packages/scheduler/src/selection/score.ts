@@ -24,6 +24,8 @@ export interface Score {
    * them.
    */
   readonly followers: number;
+  /** 1: musterd cannot write to a disk there, so the unit probably cannot either. */
+  readonly disk: number;
   /** Conditions of `PreferMetadata=` that are not met, and of `AvoidMetadata=` that are met. */
   readonly preference: number;
   /** Units there that match `AvoidUnits=`. */
@@ -89,6 +91,7 @@ export function scorerFor(
     failedOn: -1,
     existingCopy: 2,
     followers: 0,
+    disk: 0,
     preference: 0,
     avoidedUnits: 0,
     spread: 0,
@@ -130,6 +133,7 @@ function termsFor(
     const on = (host: Host): number => -(followers.get(host) ?? 0);
     terms.push({ name: 'followers', on, optimum: () => -Math.max(...followers.values()) });
   }
+  terms.push({ name: 'disk', on: (host) => (host.hasDiskProblem ? 1 : 0), optimum: () => 0 });
   if (preferences === null) return terms;
   const { prefer, avoid, spread } = preferences;
   if (prefer.length + avoid.length > 0) {
@@ -169,6 +173,7 @@ export function compareBeforeLoad(a: Scorer['optimum'], b: Scorer['optimum']): n
     a.failedOn - b.failedOn ||
     a.existingCopy - b.existingCopy ||
     a.followers - b.followers ||
+    a.disk - b.disk ||
     a.preference - b.preference ||
     a.avoidedUnits - b.avoidedUnits ||
     // Infinity minus Infinity is NaN. Such hosts are equal.

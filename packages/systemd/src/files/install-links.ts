@@ -104,7 +104,8 @@ export class InstallLinks {
     const required = this.#own(unit, links);
     const paths = new Set([...(this.#paths.get(unit) ?? []), ...required.map(({ path }) => path)]);
     const missing = required.filter(({ path }) => this.#linkAt(path) === null);
-    if (paths.size > 0) this.#record(unit, paths);
+    // A musterd that starts on a full /run must not need to write what is recorded already.
+    if (paths.size > (this.#paths.get(unit)?.size ?? 0)) this.#record(unit, paths);
     if (missing.length === 0) return;
     this.#recordChange();
     for (const { path, target } of missing) {

@@ -1,26 +1,30 @@
 import { linkSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { getSystemErrorMap } from 'node:util';
 import { isNativeError } from 'node:util/types';
-import { MusterError } from '@muster/core';
+import { messageOf, MusterError } from '@muster/core';
 
 /** muster could not write a file, for example because the file system is full or read-only. */
 export class CannotWriteError extends MusterError {
   readonly code = 'cannot-write';
+
+  /** Names the path, which Node's own error for a full disk does not. */
+  static of(path: string, cause: unknown): CannotWriteError {
+    const errno: unknown = isNativeError(cause) ? Reflect.get(cause, 'errno') : undefined;
+    const known = typeof errno === 'number' ? getSystemErrorMap().get(errno) : undefined;
+    return new CannotWriteError(`cannot write ${path}: ${known?.[1] ?? messageOf(cause)}`, { cause });
+  }
 }
 
 /**
  * Runs `write`, which writes to `path`.
  * @throws {CannotWriteError} It names the path, as in `cannot write /run/x: no space left on
- * device`. node's own error for a full disk does not.
+ * device`.
  */
 export function writingTo<T>(path: string, write: () => T): T {
   try {
     return write();
   } catch (cause) {
-    if (!isNativeError(cause)) throw cause;
-    const errno: unknown = Reflect.get(cause, 'errno');
-    const known = typeof errno === 'number' ? getSystemErrorMap().get(errno) : undefined;
-    throw new CannotWriteError(`cannot write ${path}: ${known?.[1] ?? cause.message}`, { cause });
+    throw isNativeError(cause) ? CannotWriteError.of(path, cause) : cause;
   }
 }
 
@@ -61,7 +65,11 @@ export function rewriteFile(path: string, content: string): void {
     const isThere = statSync(spare, { throwIfNoEntry: false }) !== undefined;
     writeFileSync(spare, content, { mode: 0o644, flag: isThere ? 'r+' : 'w' });
     rmSync(replaced, { force: true });
-    if (statSync(path, { throwIfNoEntry: false }) !== undefined) linkSync(path, replaced);
+    try {
+      linkSync(path, replaced);
+    } catch {
+      // There is no file yet, or a tmpfs has no inode for the link. The rename then frees one.
+    }
     renameSync(spare, path);
     if (statSync(replaced, { throwIfNoEntry: false }) !== undefined) renameSync(replaced, spare);
     else writeFileSync(spare, content, { mode: 0o644 });

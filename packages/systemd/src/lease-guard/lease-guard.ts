@@ -31,6 +31,8 @@ export class LeaseGuard {
   readonly #options: LeaseGuardOptions;
   #deadlines: LeaseDeadlines | null = null;
   #isInstalled = false;
+  /** Whether the installed guard is that of this version. */
+  #isCurrent = false;
 
   constructor(options: LeaseGuardOptions) {
     this.#options = options;
@@ -50,15 +52,18 @@ export class LeaseGuard {
 
   /** Installs the guard and the directories that lease-bound units need. */
   install(): void {
-    if (this.#isInstalled) return;
+    if (this.#isCurrent) return;
     const { directory, unitDirectory, systemctl } = this.#options;
     mkdirSync(join(directory, 'fenced'), { recursive: true, mode: 0o755 });
     mkdirSync(join(directory, 'epoch'), { recursive: true, mode: 0o755 });
+    // If /run is too full to replace the guard of another version, that one still needs deadlines.
+    this.#isInstalled ||= existsSync(join(unitDirectory, guardName));
     const isReplaced = replaceIfOther(join(directory, 'lease-guard'), guardScript);
     // The script of another version does not remove this file when it starts.
     if (isReplaced) rmSync(join(directory, 'ending'), { force: true });
     replaceIfOther(join(unitDirectory, guardName), guardUnit(directory, systemctl));
     this.#isInstalled = true;
+    this.#isCurrent = true;
     this.#writeDeadlines();
   }
 
@@ -70,6 +75,7 @@ export class LeaseGuard {
     if (!this.#isInstalled) return;
     const { directory, unitDirectory } = this.#options;
     this.#isInstalled = false;
+    this.#isCurrent = false;
     const lease = join(directory, 'lease');
     for (const path of [join(unitDirectory, guardName), lease, `${lease}${spareSuffix}`]) {
       rmSync(path, { force: true });

@@ -1,0 +1,67 @@
+import { constants } from 'node:fs';
+import { access, rm, statfs, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { messageOf } from '@muster/core';
+import type { Clock, Log } from '@muster/core';
+import { CannotWriteError } from '@muster/systemd';
+
+export interface DiskWatchOptions {
+  /** The directories that musterd writes to. */
+  readonly directories: readonly string[];
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Called when `Machine.diskProblem` changes. */
+  readonly onProblem: (problem: string | undefined) => void;
+  /** Repeats the writes that have failed. It is called at each check. */
+  readonly catchUp: () => Promise<void>;
+}
+
+const everyMs = 10_000;
+/** A file system with more free space is not written to, so that an idle disk stays idle. */
+const plentyBytes = 64 << 20;
+const plentyInodes = 1000;
+/** The end of a problem needs more room than its absence, so that it does not come and go. */
+const probeBytes = { usual: 4096, afterProblem: 256 << 10 };
+
+/** Reports whether musterd can write to its directories. Ends with the signal and never rejects. */
+export async function watchDisks(options: DiskWatchOptions, signal: AbortSignal): Promise<void> {
+  const { directories, clock, log, onProblem, catchUp } = options;
+  let found: readonly (string | null)[] = [];
+  let reported = '';
+  while (!signal.aborted) {
+    await catchUp().catch((err: unknown) => log.debug({ err }, 'a write has failed again'));
+    const before = found;
+    found = await Promise.all(
+      directories.map((path, i) => writeProblem(path, probeBytes[before[i] ? 'afterProblem' : 'usual'])),
+    );
+    const problem = found.filter((each) => each !== null).join('; ');
+    if (problem !== reported) {
+      if (problem === '') log.info({}, 'musterd can write to its directories again');
+      else log.warn({ problem }, 'musterd cannot write to one of its directories');
+      onProblem(problem === '' ? undefined : problem);
+      reported = problem;
+    }
+    await clock.sleep(everyMs, signal);
+  }
+}
+
+/** Returns why a new file of this size cannot be written in the directory. null: it can. */
+async function writeProblem(directory: string, bytes: number): Promise<string | null> {
+  const path = join(directory, '.write-test');
+  let hasNoInodes = false;
+  try {
+    await access(directory, constants.W_OK);
+    const { bavail, bsize, files, ffree } = await statfs(directory);
+    // Some file systems do not count inodes, and report 0 for both numbers.
+    const freeInodes = files === 0 ? Infinity : ffree;
+    if (bavail * bsize >= plentyBytes && freeInodes >= plentyInodes) return null;
+    hasNoInodes = freeInodes === 0;
+    await writeFile(path, Buffer.alloc(bytes), { mode: 0o600 }).finally(() =>
+      rm(path, { force: true }),
+    );
+    return null;
+  } catch (error) {
+    if (hasNoInodes) return `cannot write ${directory}: no inodes left`;
+    return messageOf(CannotWriteError.of(directory, error));
+  }
+}

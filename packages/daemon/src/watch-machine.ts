@@ -1,0 +1,64 @@
+import { timeAt } from '@muster/client';
+import type { MachineFacts, Registry } from '@muster/registry';
+import { readApiTls } from './config/tls-files.ts';
+import type { MemberPart } from './create-member.ts';
+import type { DaemonApi } from './daemon-api.ts';
+import type { DaemonParts } from './daemon-parts.ts';
+import { watchClock } from './machine/clock-watch.ts';
+import { watchDisks } from './machine/disk-watch.ts';
+import type { RunningConfig } from './reload/reload.ts';
+import { untilAborted } from './runtime/until-aborted.ts';
+
+interface Watched {
+  readonly registry: Registry;
+  readonly running: RunningConfig;
+  readonly api: DaemonApi;
+  readonly member: MemberPart | null;
+  /** Absent on a machine without an agent, which has no presence. */
+  readonly publish: ((machine: MachineFacts) => Promise<void>) | undefined;
+}
+
+/** Publishes what is wrong with this machine's disks and clock. Ends with the signal. */
+export async function watchMachine(
+  { clock, log, knownStore, leaseStore }: DaemonParts,
+  { registry, running, api, member, publish }: Watched,
+  signal: AbortSignal,
+): Promise<void> {
+  const report = (facts: Pick<MachineFacts, 'diskProblem' | 'clockSkew'>): void => {
+    running.machine = { ...running.machine, ...facts };
+    void publish?.(running.machine);
+  };
+  const disks = watchDisks(
+    {
+      directories: [running.config.state, running.config.runtime],
+      clock,
+      log,
+      onProblem: (diskProblem) => report({ diskProblem }),
+      catchUp: async () => {
+        await Promise.all([
+          knownStore.catchUp(),
+          leaseStore.catchUp(),
+          api.lacksSockets && api.listen(running.config.api, running.machine.address),
+        ]);
+      },
+    },
+    signal,
+  );
+  const time = watchClock(
+    {
+      machine: running.machine.id,
+      clock,
+      log,
+      leader: () => registry.leader(),
+      timeAt: async (url) => {
+        const { tls } = running.config.api;
+        return timeAt(url, { signal, ...(tls !== null && { tls: await readApiTls(tls) }) });
+      },
+      onStep: () => member?.checkCertificates(),
+      onSkew: (clockSkew) => report({ clockSkew }),
+    },
+    signal,
+  );
+  // A stop does not wait for a disk or an etcd that hangs.
+  await Promise.race([disks, time, untilAborted(signal)]);
+}
