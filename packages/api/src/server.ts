@@ -143,9 +143,9 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
     listen: async (addresses, more) => {
       const bound = await listeners.set(addresses, { ...defaults, ...more });
       if (access !== null && more?.tls) {
- ca = more.tls.ca;
- fingerprint = fingerprintOf(ca);
- }
+        ca = more.tls.ca;
+        fingerprint = fingerprintOf(ca);
+      }
       return bound;
     },
     setFleetTokenLimit: (limit) => fleet.setTokenLimit(limit),

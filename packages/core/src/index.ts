@@ -68,7 +68,14 @@ export type { Brake, CorruptRecord, Packing, Policy } from './model/cluster.ts';
 export { recordVersion } from './model/machine.ts';
 export { drainStates, rebootStates, takesNoUnits } from './model/maintenance.ts';
 export type { DrainTask, MachineTask, Maintenance, RebootTask } from './model/maintenance.ts';
-export type { Capacity, ClockSkew, Loss, Machine, MachineSettings, Metadata } from './model/machine.ts';
+export type {
+  Capacity,
+  ClockSkew,
+  Loss,
+  Machine,
+  MachineSettings,
+  Metadata,
+} from './model/machine.ts';
 export type { DesiredState, MachineCounts, Origin, Revision, Unit } from './model/unit.ts';
 export { waitsForRestart } from './model/unit-state.ts';
 export type { ProblemDetails, UnitState } from './model/unit-state.ts';

@@ -81,7 +81,13 @@ export function createMember(
   const renew = async (): Promise<void> => {
     const servers = membership.servers.map((address) => urlOf(address, 'api'));
     const { access } = registry;
-    hasUnusedCertificates ||= await renewIfDue({ state, membership, servers, access, now: clock.now() });
+    hasUnusedCertificates ||= await renewIfDue({
+      state,
+      membership,
+      servers,
+      access,
+      now: clock.now(),
+    });
     if (!hasUnusedCertificates) return;
     await reconnect();
     await api.listen(running.config.api, running.machine.address);

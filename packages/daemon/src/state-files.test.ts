@@ -115,13 +115,17 @@ describe('the lease', () => {
     const store = new FileLeaseStore({ state: directory, runtime: directory }, log);
     await expect(store.load()).resolves.toBeNull();
     await store.save(lease);
-    await expect(new FileLeaseStore({ state: directory, runtime: directory }, log).load()).resolves.toEqual(lease);
+    await expect(
+      new FileLeaseStore({ state: directory, runtime: directory }, log).load(),
+    ).resolves.toEqual(lease);
     expect(warnings).toEqual([]);
   });
 
   test.each(damaged)('%s: this is null, with a warning', async (_situation, text) => {
     await writeFile(join(directory, 'lease.json'), text);
-    await expect(new FileLeaseStore({ state: directory, runtime: directory }, log).load()).resolves.toBeNull();
+    await expect(
+      new FileLeaseStore({ state: directory, runtime: directory }, log).load(),
+    ).resolves.toBeNull();
     expect(warnings).toEqual(['lease file is damaged; a new lease will be asked for']);
   });
 });

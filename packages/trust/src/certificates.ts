@@ -14,7 +14,10 @@ const backdateMs = 3600_000;
 
 /** @param cluster - the name of the cluster, for people */
 export async function createAuthorities(cluster: string, now: number): Promise<Authorities> {
-  const time = { from: Math.min(authorityBeginning, now - backdateMs), until: now + authorityLifeMs };
+  const time = {
+    from: Math.min(authorityBeginning, now - backdateMs),
+    until: now + authorityLifeMs,
+  };
   return {
     cluster,
     api: await createAuthority('muster API CA', time),

@@ -17,5 +17,11 @@ export {
   renderToken,
   tokenId,
 } from './tokens.ts';
-export { beginningOf, certificateLifeMs, expiryOf, isImprovement, isRenewalDue } from './validity.ts';
+export {
+  beginningOf,
+  certificateLifeMs,
+  expiryOf,
+  isImprovement,
+  isRenewalDue,
+} from './validity.ts';
 export { createSigningRequest, readSigningRequest } from './x509.ts';

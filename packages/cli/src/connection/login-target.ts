@@ -36,9 +36,9 @@ export function loginTarget(
     createApiClient({ ...target, timeoutMs: renewalMs })
       .renewCertificate()
       .then(({ cert }) => {
- const isBetter = isImprovement(cert, tls.cert, Date.now());
- return isBetter ? replaceFile(path.join(directory, 'cert.pem'), cert) : undefined;
- })
+        const isBetter = isImprovement(cert, tls.cert, Date.now());
+        return isBetter ? replaceFile(path.join(directory, 'cert.pem'), cert) : undefined;
+      })
       .catch((error: unknown) => {
         terminal.printError(`warning: the certificate was not renewed: ${fileProblem(error).text}`);
       });

@@ -32,7 +32,9 @@ export async function watchDisks(options: DiskWatchOptions, signal: AbortSignal)
     await catchUp().catch((err: unknown) => log.debug({ err }, 'a write has failed again'));
     const before = found;
     found = await Promise.all(
-      directories.map((path, i) => writeProblem(path, probeBytes[before[i] ? 'afterProblem' : 'usual'])),
+      directories.map((path, i) =>
+        writeProblem(path, probeBytes[before[i] ? 'afterProblem' : 'usual']),
+      ),
     );
     const problem = found.filter((each) => each !== null).join('; ');
     if (problem !== reported) {

@@ -50,7 +50,13 @@ async function enrol(as: MachineRole, aheadMs: number, { isForeign = false } = {
 function renew(aheadMs = 0, etcd: ExternalEtcd | null = null): Promise<boolean> {
   const servers = etcd === null ? ['https://127.0.0.1:1', cluster.first.url] : [];
   const { access } = cluster.registry;
-  return renewIfDue({ state, membership: { role, etcd }, servers, access, now: Date.now() + aheadMs });
+  return renewIfDue({
+    state,
+    membership: { role, etcd },
+    servers,
+    access,
+    now: Date.now() + aheadMs,
+  });
 }
 
 test('a server whose clock is ahead issues certificates that are valid at once', async () => {

@@ -61,7 +61,8 @@ export class StateFile<T> {
     try {
       await writeFileAtomically(this.path, text, 0o600);
     } catch (error) {
-      const isWritten = isNoRoom(error) && (await overwriteJson(this.path, text).catch(() => false));
+      const isWritten =
+        isNoRoom(error) && (await overwriteJson(this.path, text).catch(() => false));
       if (!isWritten) throw error;
     }
   }

@@ -73,7 +73,8 @@ test('with a full /run, units are stopped, and the guard of another version keep
     mount -o remount,size=12M /run; cat /dev/zero >/run/fill 2>/dev/null; systemctl start musterd`);
   await until('cannot write /run/muster: no space left on device', status);
   // The graceful stop has left a deadline of minutes, which is too late for the new lease.
-  const left = 'read stop _ </run/muster/lease; read up _ </proc/uptime; echo $((stop / 100 - ${up%.*}))';
+  const left =
+    'read stop _ </run/muster/lease; read up _ </proc/uptime; echo $((stop / 100 - ${up%.*}))';
   expect(Number(await sh(left))).toBeLessThan(10);
   await expectToStop('run.service');
   expect(await cluster.running(['bound.service'])).toEqual(before);

@@ -73,10 +73,12 @@ export async function registerOnNewLease(
   const token = newNonce();
   const { lease, raftTerm = 0 } = granted;
   const ttlMs = granted.ttlSeconds * 1000;
-  await leaseStore.save({ leaseId: lease, bootId: facts.bootId, token, raftTerm }).catch((err: unknown) => {
-    // Only a registered machine can stop the unit that has filled its disks.
-    log.warn({ err }, 'cannot save the lease; the next musterd will take a new one');
-  });
+  await leaseStore
+    .save({ leaseId: lease, bootId: facts.bootId, token, raftTerm })
+    .catch((err: unknown) => {
+      // Only a registered machine can stop the unit that has filled its disks.
+      log.warn({ err }, 'cannot save the lease; the next musterd will take a new one');
+    });
   // After a graceful stop the lease was longer. Listeners need the new term before it applies.
   await parts.listeners.notifyBefore({ sentAt, ttlMs });
   const key = keys.machine(machineId);

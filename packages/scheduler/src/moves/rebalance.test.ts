@@ -43,7 +43,8 @@ test('a machine with a full disk gets only units that no other machine can take'
   if (empty !== undefined) cluster.machines.set('m3', { ...empty, diskProblem: 'it is full' });
   expect(movesOf(cluster)).toEqual([]);
   cluster.unit('any.service', '').unit('clean.service', 'MachineMetadata=zone=z3').settle();
-  const isThere = (unit: string): boolean => cluster.snapshot().assignments.get(unit)?.has('m3') === true;
+  const isThere = (unit: string): boolean =>
+    cluster.snapshot().assignments.get(unit)?.has('m3') === true;
   expect(['any.service', 'clean.service'].filter(isThere)).toEqual(['clean.service']);
 });
 

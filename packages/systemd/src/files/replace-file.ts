@@ -11,7 +11,9 @@ export class CannotWriteError extends MusterError {
   static of(path: string, cause: unknown): CannotWriteError {
     const errno: unknown = isNativeError(cause) ? Reflect.get(cause, 'errno') : undefined;
     const known = typeof errno === 'number' ? getSystemErrorMap().get(errno) : undefined;
-    return new CannotWriteError(`cannot write ${path}: ${known?.[1] ?? messageOf(cause)}`, { cause });
+    return new CannotWriteError(`cannot write ${path}: ${known?.[1] ?? messageOf(cause)}`, {
+      cause,
+    });
   }
 }
 
