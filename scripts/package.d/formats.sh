@@ -20,6 +20,7 @@ make_deb() {
   local root=$WORK/deb-$ARCH version=${VERSION/-/'~'} compression=(-Zxz) kib
   if ((FAST)); then compression=(-Zzstd -z1); fi
   make_tree "$root"
+  add_changelogs "$root/usr/share/doc/muster" "$version"
   kib=$(find "$root" -type f -printf '%s\n' | awk '{ sum += $1 } END { printf "%d", sum / 1024 }')
   sed "s/@VERSION@/$version/; s/@ARCH@/$DEBIAN_ARCH/; s/@SIZE@/$kib/" packaging/debian/control |
     put "$root/DEBIAN/control"
@@ -28,6 +29,19 @@ make_deb() {
   say "compressing the .deb for $ARCH"
   quietly dpkg-deb --root-owner-group "${compression[@]}" --build "$root" "$root.deb"
   publish "$root.deb" "muster_${version}_$DEBIAN_ARCH.deb"
+}
+
+# add_changelogs DIR VERSION: Debian policy (12.7) asks for a changelog in its own format, and for the
+# release notes as NEWS.gz.
+add_changelogs() {
+  gzip -9n <CHANGELOG.md >"$1/NEWS.gz"
+  gzip -9n >"$1/changelog.gz" <<EOT
+muster ($2) unstable; urgency=medium
+
+  * NEWS.gz in this directory lists the changes of each version.
+
+ -- $(sed -n 's/^Maintainer: //p' packaging/debian/control)  $(date -R -d "@$SOURCE_DATE_EPOCH")
+EOT
 }
 
 make_sysext() {

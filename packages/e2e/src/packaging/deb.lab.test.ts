@@ -33,6 +33,18 @@ afterAll(() => {
   if (builds === undefined) rmSync(directory, { recursive: true });
 });
 
+test('the .deb has a maintainer with an address, and a changelog for its version', async () => {
+  const field = (name: string) => sh(`dpkg-deb --field current/*_amd64.deb ${name}`, directory);
+  const [maintainer, version] = [await field('Maintainer'), await field('Version')];
+  const changelog = await sh(
+    'dpkg-deb --fsys-tarfile current/*_amd64.deb | tar -xO ./usr/share/doc/muster/changelog.gz | gunzip',
+    directory,
+  );
+  expect(maintainer).toMatch(/^[^<]+ <\S+@\S+>$/m);
+  expect(changelog).toContain(`muster (${version.trim()}) `);
+  expect(changelog).toContain(` -- ${maintainer.trim()}  `);
+});
+
 describe.each(systems)('the .deb on %s', (system) => {
   const lab = new PackageLab(testLabName('deb'));
   const files = () =>
