@@ -165,3 +165,17 @@ test.each([
   const submitted = await cli().musterctl('submit', `units/${name}`);
   expect((await verify(`units/${name}`)).status === 0).toBe(submitted.status === 0);
 });
+
+test('a directory without units names those below it, where containers may be parted', async () => {
+  const container = '[Container]\nImage=r.test/a:1\nNetwork=shop\n';
+  cli().unitFile('repo/shop/db.container', container);
+  cli().unitFile('repo/shop/web.container', container);
+  expect((await verify('repo')).err).toBe(
+    'error: there is no unit file in repo; subdirectories are not read, so name one that has unit files: repo/shop\n',
+  );
+  expect((await verify('repo/shop')).out).toBe(
+    `repo/shop/web.container:3: warning: Network=shop ends at the machine, and db.service may run on another one: add MachineOf=db.service to [X-Fleet], or use a published port
+2 unit files can be submitted
+`,
+  );
+});

@@ -122,7 +122,7 @@ export { companionNames, companionWarnings } from './options/companions.ts';
 export type { KnownUnit } from './options/companions.ts';
 export { checkUnitFile } from './options/check-unit-file.ts';
 export { refusedManualJobs } from './unit-file/manual-jobs.ts';
-export { firstFewSentences } from './text/first-few.ts';
+export { firstFewSentences, some } from './text/first-few.ts';
 export { groupReasons, groupText, summarizeRefusals } from './text/group-reasons.ts';
 export { compileGlob, escapeGlob, globMatches } from './text/glob.ts';
 export type { Glob } from './text/glob.ts';
@@ -154,7 +154,7 @@ export type { PortClaim } from './options/ports.ts';
 export { resourceKinds } from './options/resources.ts';
 export type { Need, ResourceKind, Resources } from './options/resources.ts';
 export { defaultAvailability, unitsThatMayBeDown } from './options/availability.ts';
-export { readPeer } from './options/machine-of.ts';
+export { isPeer, readPeer } from './options/machine-of.ts';
 export { maxMoves, moveOrders, movesUnderWay, rebalanceEnds } from './model/move.ts';
 export type {
   MoveAsker,
@@ -271,9 +271,10 @@ export {
   generatorInput,
   generatorPaths,
   generatorRefusal,
-  noQuadlet,
   withServiceNames,
 } from './quadlet/generator.ts';
+export { noQuadlet, podmanMismatch } from './quadlet/podman-version.ts';
+export { sharedNetworks } from './quadlet/networks.ts';
 export { neededImages } from './quadlet/images.ts';
 export type { NeededImage } from './quadlet/images.ts';
 export {
@@ -285,7 +286,11 @@ export {
 } from './quadlet/stored-text.ts';
 export type { Address, ReachablePort } from './model/address.ts';
 export type { Home, HomeContent } from './model/home.ts';
-export { credentialNameProblem, maxCredentialBytes } from './model/credential.ts';
+export {
+  credentialNameProblem,
+  maxCredentialBytes,
+  restartRevisionFor,
+} from './model/credential.ts';
 export type { Credential } from './model/credential.ts';
 export type {
   CredentialRegistry,
@@ -296,5 +301,10 @@ export type {
 export { networkNames, reachablePorts } from './options/network-name.ts';
 export { nameTable } from './names/name-table.ts';
 export { hostsLines } from './names/hosts-lines.ts';
-export { mayNameCredentials, namedCredentials } from './unit-file/named-credentials.ts';
+export {
+  loadedCredentials,
+  mayNameCredentials,
+  namedCredentials,
+} from './unit-file/named-credentials.ts';
+export type { NamedCredential } from './unit-file/named-credentials.ts';
 export type { UnitLinter } from './interfaces/unit-linter.ts';

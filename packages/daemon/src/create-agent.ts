@@ -100,7 +100,7 @@ export function createAgent(
   const containers = new Podman({ manager, env, directory: config.runtime });
   const agent = new Agent({
     containers,
-    credentials: createCredentialKeeper({ config, clock, log: agentLog }, registry),
+    credentials: createCredentialKeeper({ config, env, clock, log: agentLog }, registry),
     isListed: listedOn(machine.id, registry.addresses),
     registry: retirement.agentRegistry(),
     systemd,

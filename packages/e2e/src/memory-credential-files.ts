@@ -7,6 +7,8 @@ export class MemoryCredentialFiles implements CredentialFiles {
   readonly kept = new Map<string, { text: string; revision: number }>();
   /** The names in /etc/credstore. */
   readonly ofHost = new Set<string>();
+  /** The secrets of podman. `link`: musterd has made it. */
+  readonly secrets = new Map<string, 'link' | 'other'>();
   /** The file system that is full, if any. */
   full: '/run' | '/var' | null = null;
 
@@ -36,7 +38,16 @@ export class MemoryCredentialFiles implements CredentialFiles {
     return this.ofHost.has(name);
   }
 
+  async podmanHas(name: string): Promise<boolean> {
+    return this.secrets.get(name) === 'other';
+  }
+
+  async linkSecret(name: string): Promise<void> {
+    if (!this.secrets.has(name)) this.secrets.set(name, 'link');
+  }
+
   async remove(name: string): Promise<void> {
+    if (this.secrets.get(name) === 'link') this.secrets.delete(name);
     this.installed.delete(name);
     this.kept.delete(name);
   }

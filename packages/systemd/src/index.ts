@@ -9,6 +9,7 @@ export { BusHostSystem } from './host/host-system.ts';
 export type { HostSystem, Inhibitor } from './host/host-system.ts';
 export { podmanVersionReader } from './podman/generator.ts';
 export { Podman } from './podman/podman.ts';
+export { SecretLinks } from './podman/secret-links.ts';
 export { FakeContainers } from './fake/fake-containers.ts';
 export { QueuedLinter } from './analyze/queued-linter.ts';
 export { CannotWriteError } from './files/replace-file.ts';

@@ -12,6 +12,10 @@ export interface CredentialFiles {
   restore(name: string): Promise<boolean>;
   /** Returns whether systemd finds the credential in another place, such as /etc/credstore. */
   hostHas(name: string): Promise<boolean>;
-  /** Removes only what musterd has written. */
+  /** Returns whether podman has a secret of this name that is not musterd's. */
+  podmanHas(name: string): Promise<boolean>;
+  /** Gives podman a secret that stands for the installed file, unless it has one of this name. */
+  linkSecret(name: string): Promise<void>;
+  /** Removes only what musterd has written, also from podman. */
   remove(name: string): Promise<void>;
 }

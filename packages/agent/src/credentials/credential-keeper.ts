@@ -1,9 +1,15 @@
 import { isDeepStrictEqual } from 'node:util';
-import { CredentialNotSetError, ReconcileLoop } from '@muster/core';
+import {
+  CredentialNotSetError,
+  ReconcileLoop,
+  restartRevisionFor,
+  StoreUnavailableError,
+} from '@muster/core';
 import type {
   AgentRegistry,
   Credential,
   CredentialRegistry,
+  NamedCredential,
   Revision,
   Unsubscribe,
   WatchedRecords,
@@ -74,19 +80,43 @@ export class CredentialKeeper {
   /**
    * Installs the present values for a start. After a boot without etcd these are the kept ones.
    * @param required - the assignment's `credentialRevision`
+   * @param mayBeMade - those that the start itself may create, so that it does not wait for them
    * @returns the `credentialRevision` that these values satisfy; 0 if it is not known
    * @throws if the unit must not start now; the message is for the user
    */
-  async provide(needs: CredentialNeeds, required: Revision): Promise<Revision> {
+  async provide(
+    named: CredentialNeeds,
+    required: Revision,
+    mayBeMade: ReadonlySet<string>,
+  ): Promise<Revision> {
     const isOffline = this.#units === null;
+    const needs = await this.#withoutSecretsOfPodman(named);
     const revision = isOffline ? 0 : await this.#fetch(needs, required);
-    for (const { name, isOptional, isPath } of needs) {
-      if ((await this.#values.installed(name)) !== null || isOptional) continue;
-      if (!isPath && (await this.#options.files.hostHas(name))) continue;
+    for (const need of needs) {
+      const { name } = need;
+      if ((await this.#isAvailable(need)) || mayBeMade.has(name)) continue;
       if (isOffline) throw new Error(`this machine has no copy of the credential ${name}`);
       throw new CredentialNotSetError(name);
     }
     return revision;
+  }
+
+  /** A secret that podman has of its own wins, and so needs neither etcd nor a server. */
+  async #withoutSecretsOfPodman(named: CredentialNeeds): Promise<CredentialNeeds> {
+    const needs: NamedCredential[] = [];
+    for (const need of named) {
+      const { isSecret, ...asFile } = need;
+      if (!isSecret || !(await this.#options.files.podmanHas(need.name))) needs.push(need);
+      else if (!need.isImported) needs.push(asFile);
+    }
+    return needs;
+  }
+
+  /** Puts the held value where the unit looks for it. Returns whether the unit can start. */
+  async #isAvailable({ name, isOptional, isPath, isSecret }: NamedCredential): Promise<boolean> {
+    if (isSecret) return this.#values.linkSecret(name);
+    if ((await this.#values.installed(name)) !== null || isOptional) return true;
+    return !isPath && this.#options.files.hostHas(name);
   }
 
   async #fetch(needs: CredentialNeeds, required: Revision): Promise<Revision> {
@@ -95,24 +125,38 @@ export class CredentialKeeper {
       Promise.all(needs.map(({ name }) => this.#options.store.record(name)));
     const records = await read();
     let isCurrent = true;
-    for (const [index, { name }] of needs.entries()) {
+    for (const [index, need] of needs.entries()) {
+      const { name } = need;
       const record = records[index] ?? null;
       if (record === null) await this.#values.remove(name, () => !this.#records().has(name));
-      else if (!(await this.#update(record, required))) isCurrent = false;
+      else if (!(await this.#update(need, record, required))) isCurrent = false;
     }
     // Several reads show one moment only if nothing has changed since.
     if (!isCurrent || (needs.length > 1 && !isDeepStrictEqual(records, await read()))) return 0;
-    return Math.max(0, ...records.map((record) => record?.restartRevision ?? 0));
+    return Math.max(
+      0,
+      ...records.map((record, index) =>
+        restartRevisionFor(record ?? undefined, needs[index]?.isImported),
+      ),
+    );
   }
 
-  /** Returns false if that has failed, but the installed value is new enough for the assignment. */
-  async #update(record: Credential, required: Revision): Promise<boolean> {
+  /** Returns false if that has failed, but the unit can start with what this machine has. */
+  async #update(need: NamedCredential, record: Credential, required: Revision): Promise<boolean> {
     try {
       await this.#values.update(record);
       return true;
     } catch (err) {
       const installed = await this.#values.installed(record.name);
-      if (installed === null || installed < Math.min(record.restartRevision, required)) throw err;
+      const isNewEnough =
+        installed !== null && installed >= Math.min(record.restartRevision, required);
+      // Older servers refuse a value that is only imported. The unit then starts as it did before.
+      const startsAsBefore =
+        need.isImported &&
+        !need.isSecret &&
+        record.predatesImports &&
+        !(err instanceof StoreUnavailableError);
+      if (!isNewEnough && !startsAsBefore) throw err;
       const details = { err, credential: record.name };
       this.#options.log.warn(details, 'a unit starts with the value that this machine has');
       return false;
@@ -134,10 +178,15 @@ export class CredentialKeeper {
     const { assigned, used } = await this.#use.read(units, registry);
     const isComplete = used !== null && registry.snapshot().unreadable.length === 0;
     const unused = isComplete ? held.filter((name) => !used.has(name)) : [];
-    const wanted = [...assigned].flatMap((name) => records.get(name) ?? []);
+    const wanted = new Set(assigned.flatMap(({ name }) => records.get(name) ?? []));
+    const secrets = new Set(assigned.filter(({ isSecret }) => isSecret).map(({ name }) => name));
     await Promise.all([
       ...unused.map((name) => this.#values.remove(name, () => units === this.#units)),
-      ...wanted.map((record) => this.#values.update(record)),
+      ...[...wanted].map(async (record) => {
+        const { name } = record;
+        await this.#values.update(record);
+        if (secrets.has(name) && !this.#values.isLinked(name)) await this.#values.linkSecret(name);
+      }),
     ]);
   }
 }

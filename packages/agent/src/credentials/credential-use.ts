@@ -1,8 +1,8 @@
 import { mayNameCredentials, namedCredentials, parseUnitFile } from '@muster/core';
-import type { AgentRegistry } from '@muster/core';
+import type { AgentRegistry, NamedCredential } from '@muster/core';
 import type { UnitInput } from '../decide/plan.ts';
 
-export type CredentialNeeds = ReturnType<typeof namedCredentials>;
+export type CredentialNeeds = readonly NamedCredential[];
 
 export function credentialNeeds(unit: string, text: string): CredentialNeeds {
   return mayNameCredentials(text) ? namedCredentials(parseUnitFile(text), unit) : [];
@@ -10,17 +10,17 @@ export function credentialNeeds(unit: string, text: string): CredentialNeeds {
 
 /** Finds the credentials that the units of this machine name. It reads each unit file once. */
 export class CredentialUse {
-  /** `unit/hash` → names. null: etcd no longer has the file. */
-  #known = new Map<string, readonly string[] | null>();
+  /** `unit/hash` → its credentials. null: etcd no longer has the file. */
+  #known = new Map<string, CredentialNeeds | null>();
 
   /**
-   * @returns `assigned`: the names in the assigned files. `used`: also those in older files with
-   * which units still run or stop; null if one of these is unknown.
+   * @returns `assigned`: the credentials in the assigned files. `used`: their names, and those in older
+   * files with which units still run or stop; null if one of these is unknown.
    */
   async read(
     inputs: readonly UnitInput[],
     reader: Pick<AgentRegistry, 'unitFiles'>,
-  ): Promise<{ assigned: ReadonlySet<string>; used: ReadonlySet<string> | null }> {
+  ): Promise<{ assigned: CredentialNeeds; used: ReadonlySet<string> | null }> {
     const files = inputs.flatMap(({ unit, assignment, checkpoint }) =>
       [assignment?.hash, checkpoint?.hash, checkpoint?.runsWith].flatMap((hash, index) =>
         hash ? { unit, hash, key: `${unit}/${hash}`, isAssigned: index === 0 } : [],
@@ -31,16 +31,17 @@ export class CredentialUse {
       const texts = await reader.unitFiles([...new Set(missing.map(({ hash }) => hash))]);
       for (const { unit, hash, key } of missing) {
         const text = texts.get(hash);
-        const needs = text === undefined ? null : credentialNeeds(unit, text);
-        this.#known.set(key, needs && needs.map(({ name }) => name));
+        this.#known.set(key, text === undefined ? null : credentialNeeds(unit, text));
       }
     }
     this.#known = new Map(files.map(({ key }) => [key, this.#known.get(key) ?? null]));
-    const namesIn = (some: typeof files): Set<string> =>
-      new Set(some.flatMap(({ key }) => this.#known.get(key) ?? []));
+    const namedIn = (some: typeof files): CredentialNeeds =>
+      some.flatMap(({ key }) => this.#known.get(key) ?? []);
     return {
-      assigned: namesIn(files.filter(({ isAssigned }) => isAssigned)),
-      used: [...this.#known.values()].includes(null) ? null : namesIn(files),
+      assigned: namedIn(files.filter(({ isAssigned }) => isAssigned)),
+      used: [...this.#known.values()].includes(null)
+        ? null
+        : new Set(namedIn(files).map(({ name }) => name)),
     };
   }
 }

@@ -39,6 +39,7 @@ export class HeldValues {
   readonly #fetches = new Map<string, Promise<void>>();
   readonly #failures = new Map<string, { since: number; latest: number }>();
   readonly #unkept = new Set<string>();
+  readonly #linked = new Set<string>();
 
   constructor(options: HeldValuesOptions) {
     this.#options = options;
@@ -65,12 +66,29 @@ export class HeldValues {
     await fetch;
   }
 
+  /** Makes a held value a secret of podman. Returns false if there is no such value. */
+  linkSecret(name: string): Promise<boolean> {
+    return this.#inTurn(async (revisions) => {
+      const { files } = this.#options;
+      if (!revisions.has(name) || !(await files.restore(name))) return false;
+      await files.linkSecret(name);
+      this.#linked.add(name);
+      return true;
+    });
+  }
+
+  /** Returns whether `linkSecret` has succeeded for the value since musterd has started. */
+  isLinked(name: string): boolean {
+    return this.#linked.has(name);
+  }
+
   /** @param isUnused - is asked at the last moment, because a unit may have come meanwhile */
   remove(name: string, isUnused: () => boolean): Promise<void> {
     return this.#inTurn(async (revisions) => {
       if (!revisions.has(name) || !isUnused()) return;
       await this.#options.files.remove(name);
-      for (const known of [revisions, this.#unkept, this.#failures]) known.delete(name);
+      for (const known of [revisions, this.#unkept, this.#linked, this.#failures])
+        known.delete(name);
     });
   }
 

@@ -8,11 +8,11 @@ const writePatterns = [
 ];
 
 /**
- * Returns the files in /run/credstore that the start of a unit may create. A start that waited for
- * one of them would wait for ever. Pure.
+ * Returns the files in /run/credstore and the secrets of podman that the start of a unit may create.
+ * A start that waited for one of them would wait for ever. Pure.
  *
- * It is not known what another service creates. So that counts only for files without which systemd
- * refuses the start: a wrong guess then cannot run a program without its secret.
+ * It is not known what another service creates. So that counts only for those without which systemd
+ * or podman refuses the start: a wrong guess then cannot run a program without its secret.
  */
 export function madeAtStart(unit: string, text: string): ReadonlySet<string> {
   const file = parseUnitFile(text);
@@ -34,6 +34,10 @@ export function madeAtStart(unit: string, text: string): ReadonlySet<string> {
     if (isPath && hasHelper) made.add(name);
     // systemd reads the file before the unit's first command runs. podman reads it later.
     else if (!isPath || !isContainer) made.delete(name);
+  }
+  if (hasHelper || only(/^Exec(?:Condition|StartPre)$/).length > 0) {
+    for (const { name, isSecret, isOptional } of named(file.options))
+      if (isSecret && isOptional) made.add(name);
   }
   return made;
 }

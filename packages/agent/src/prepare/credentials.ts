@@ -18,11 +18,9 @@ export function credentialProvider(keeper: CredentialKeeper): Provider {
       if (named.length === 0) return null;
       return async (attempt) => {
         // A running unit is not ended in the hope that its next start creates a missing file.
-        const made = isRunning ? null : madeAtStart(unit, text);
-        const needs = named.map((one) =>
-          made?.has(one.name) ? { ...one, isOptional: true } : one,
-        );
-        attempt.providedRevision = await keeper.provide(needs, checkpoint?.credentialRevision ?? 0);
+        const made = isRunning ? new Set<string>() : madeAtStart(unit, text);
+        const required = checkpoint?.credentialRevision ?? 0;
+        attempt.providedRevision = await keeper.provide(named, required, made);
       };
     },
   };

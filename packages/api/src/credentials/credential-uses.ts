@@ -1,4 +1,12 @@
-import { factsOf, storedFacts } from '@muster/core';
+import {
+  factsOf,
+  firstFewSentences,
+  loadedCredentials,
+  maxCredentialBytes,
+  parseIfValid,
+  some,
+  storedFacts,
+} from '@muster/core';
 import type { Assignment, ClusterSnapshot } from '@muster/core';
 
 /** Returns the assignments whose file names the credential, on one machine or on all. */
@@ -33,13 +41,55 @@ export function unitsByCredential(
   return users;
 }
 
-/** Returns a warning for each credential that a unit needs and nobody has set. */
-export function unsetWarnings(
+/** Warns of each credential that a unit needs and nobody has set, and of a sum that is too large. */
+export function supplyWarnings(
   { credentials }: ClusterSnapshot,
   unit: string,
   text: string,
 ): string[] {
-  return factsOf(unit, text)
-    .credentials.filter(({ name, isOptional }) => !isOptional && !credentials.has(name))
-    .map(({ name }) => `${name} is not set: musterctl credential set ${name}`);
+  const named = factsOf(unit, text).credentials;
+  if (named.length === 0) return [];
+  const unset = named.flatMap(({ name, isOptional, isSecret }) => {
+    if (credentials.has(name) || (isOptional && !isSecret)) return [];
+    const unless = isOptional ? ', unless podman has that secret on the machines' : '';
+    return `${name} is not set: musterctl credential set ${name}${unless}`;
+  });
+  const excess = excessOf(unit, text, (name) => credentials.get(name)?.size);
+  return excess === null ? unset : [...unset, `it cannot start: ${excess}`];
+}
+
+/** Warns of the units whose credentials are too large together once this one has this size. */
+export function sizeWarnings(
+  snapshot: ClusterSnapshot,
+  credential: string,
+  size: number,
+): string[] {
+  const sizeOf = (name: string): number | undefined =>
+    name === credential ? size : snapshot.credentials.get(name)?.size;
+  const stored = [...snapshot.units.values()].map(({ name, hash }) => ({ unit: name, hash }));
+  const warnings = [...stored, ...copiesThatName(snapshot, credential)].flatMap(
+    ({ unit, hash }) => {
+      const named = storedFacts(snapshot, unit, hash).credentials;
+      if (!named.some(({ name }) => name === credential)) return [];
+      const excess = excessOf(unit, snapshot.files.get(hash), sizeOf);
+      return excess === null ? [] : `${unit} cannot start: ${excess}`;
+    },
+  );
+  return firstFewSentences([...new Set(warnings)].sort(), (warning) => warning);
+}
+
+/** Says why systemd would refuse to load the unit's credentials. null: they fit. */
+function excessOf(
+  unit: string,
+  text: string | undefined,
+  sizeOf: (name: string) => number | undefined,
+): string | null {
+  const file = parseIfValid(text);
+  const loaded = [...(file === null ? [] : loadedCredentials(file, unit))].filter(
+    ([, name]) => sizeOf(name) !== undefined,
+  );
+  const bytes = loaded.reduce((sum, [id, name]) => sum + id.length + (sizeOf(name) ?? 0), 0);
+  if (bytes <= maxCredentialBytes) return null;
+  const names = some([...new Set(loaded.map(([, name]) => name))].sort());
+  return `its credentials (${names}) have ${bytes} bytes with their names, and systemd loads at most ${maxCredentialBytes} for a unit; let it read a large one from /run/credstore/NAME instead`;
 }

@@ -122,3 +122,32 @@ test('the largest value arrives whole, and writes nothing the second time', asyn
   );
   await expect(cluster.root.setCredential('../a', secret)).rejects.toThrow('cannot be the name');
 });
+
+test('a unit whose credentials are too large together gets a warning from set and start', async () => {
+  const large = Buffer.alloc(600_000);
+  const file = `${loading('a')}ImportCredential=b\n`;
+  const excess = 'cannot start: its credentials (a, b) have 1200002 bytes';
+  await cluster.root.writeUnits([{ name: 'big.service', file, desiredState: 'inactive' }]);
+  expect(await cluster.root.setCredential('a', large)).not.toHaveProperty('warnings');
+  expect((await cluster.root.setCredential('b', large)).warnings).toEqual([
+    expect.stringContaining(`big.service ${excess}`),
+  ]);
+  const started = await cluster.root.writeUnits([
+    { name: 'big.service', desiredState: 'launched' },
+  ]);
+  expect(JSON.stringify(started)).toContain(`it ${excess}`);
+  expect(await cluster.root.setCredential('b', secret)).not.toHaveProperty('warnings');
+});
+
+test('a worker gets the credential of a Secret=, and one that is not set gets a warning', async () => {
+  const file = '[Container]\nImage=r.test/a:1\nSecret=pw,type=env\n';
+  const started = await cluster.root.writeUnits([
+    { name: 'c.service', file, desiredState: 'launched' },
+  ]);
+  expect(JSON.stringify(started)).toContain(
+    'pw is not set: musterctl credential set pw, unless podman',
+  );
+  await cluster.placed.assign('c.service', workerId);
+  await cluster.root.setCredential('pw', secret);
+  expect(await asWorker.credentialValue('pw')).toMatchObject({ value: secret });
+});

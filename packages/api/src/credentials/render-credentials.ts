@@ -8,6 +8,7 @@ import {
   isDown,
   isHolder,
   outcomeOf,
+  restartRevisionFor,
   storedFacts,
 } from '@muster/core';
 import type {
@@ -40,13 +41,16 @@ export function renderCredentials(snapshot: ClusterSnapshot): CredentialListBody
 export function renderRestarts(
   snapshot: ClusterSnapshot,
   explainer: Explainer,
-  { name, restartRevision }: Credential,
+  credential: Credential,
 ): RestartsBody {
+  const { name } = credential;
   const holders = copiesThatName(snapshot, name)
     .filter(isHolder)
     .sort((a, b) => ((a.unit === b.unit ? a.machine < b.machine : a.unit < b.unit) ? -1 : 1));
-  const isDue = ({ credentialRevision = 0 }: Assignment): boolean =>
-    credentialRevision < restartRevision;
+  const isDue = ({ unit, hash, credentialRevision = 0 }: Assignment): boolean => {
+    const named = storedFacts(snapshot, unit, hash).credentials.find((each) => each.name === name);
+    return credentialRevision < restartRevisionFor(credential, named?.isImported);
+  };
   const due = [...new Set(holders.filter(isDue).map(({ unit }) => unit))];
   const turns = due.length === 0 ? null : explainer.waiting(snapshot, due);
   const progressOf = (copy: Assignment): Progress => {

@@ -3,7 +3,7 @@ import type { CredentialWrite, UnitRegistry } from '@muster/core';
 import type { CredentialWrittenBody } from '@muster/protocol/schemas/discovery-schemas';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { HttpError } from '../http/http-error.ts';
-import { unitsByCredential } from './credential-uses.ts';
+import { sizeWarnings, unitsByCredential } from './credential-uses.ts';
 
 /** How often to try again when another client has changed the credential in the meantime. */
 const maxAttempts = 5;
@@ -15,17 +15,20 @@ export async function setCredential(
   write: Omit<CredentialWrite, 'previous'>,
 ): Promise<CredentialWrittenBody> {
   const { name, value } = write;
-  assertHeeded((await registry.cluster()).snapshot(), 'credentials');
+  const snapshot = (await registry.cluster()).snapshot();
+  assertHeeded(snapshot, 'credentials');
+  const warnings = sizeWarnings(snapshot, name, value.length);
+  const about = { name, ...(warnings.length === 0 ? {} : { warnings }) };
   for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
     const stored = await registry.credentials.read(name);
     if (stored?.value.equals(value) === true)
-      return { revision: stored.credential.modRevision, name, result: 'unchanged' };
+      return { revision: stored.credential.modRevision, ...about, result: 'unchanged' };
     const written = await registry.credentials.set({
       ...write,
       previous: stored?.credential ?? null,
     });
     const result = stored === null ? 'created' : 'updated';
-    if (written !== null) return { revision: written.modRevision, name, result };
+    if (written !== null) return { revision: written.modRevision, ...about, result };
   }
   throw busy(name);
 }

@@ -12,7 +12,7 @@ import {
 import type { DueUnit, Unit, UnitFile } from '@muster/core';
 import type { UnitChangeBody } from '@muster/protocol';
 import type { Draft } from './draft.ts';
-import { unsetWarnings } from '../credentials/credential-uses.ts';
+import { supplyWarnings } from '../credentials/credential-uses.ts';
 
 const nothing = {
   isAdopted: false,
@@ -78,7 +78,7 @@ function written(draft: Draft, due: DueUnit, sizes: ReadonlyMap<string, number>)
   const { name, current, hash, desiredState } = due;
   const text = wanted.files.get(hash) ?? '';
   const { isGlobal, warnings } = reader.check(name, text);
-  const unset = desiredState === 'inactive' ? [] : unsetWarnings(snapshot, name, text);
+  const unset = desiredState === 'inactive' ? [] : supplyWarnings(snapshot, name, text);
   const isAdopted = next.adopted.has(name);
   // An instance that was added by hand stays, but loses a file of its own.
   const byHand = isAdopted ? null : changeByHand(draft, name);

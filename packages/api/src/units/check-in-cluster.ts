@@ -1,7 +1,7 @@
 import { mayNameCredentials } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
 import type { UnitResultBody } from '@muster/protocol';
-import { unsetWarnings } from '../credentials/credential-uses.ts';
+import { supplyWarnings } from '../credentials/credential-uses.ts';
 import type { UnitDecision } from './decide-unit-write.ts';
 import { assertStickyHeeded } from './sticky-files.ts';
 
@@ -32,7 +32,7 @@ export async function checkInCluster(
   const said = new Set<string>();
   return new Map(
     starting.map(({ write: { name, set } }) => {
-      const fresh = unsetWarnings(snapshot, name, set.file).filter((each) => !said.has(each));
+      const fresh = supplyWarnings(snapshot, name, set.file).filter((each) => !said.has(each));
       for (const warning of fresh) said.add(warning);
       return [name, fresh];
     }),

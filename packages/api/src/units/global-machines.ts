@@ -1,4 +1,4 @@
-import { metadataMismatch } from '@muster/core';
+import { metadataMismatch, podmanMismatch } from '@muster/core';
 import type { ClusterSnapshot, Requirements } from '@muster/core';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 
@@ -9,7 +9,7 @@ import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 export function hasMatchingMachine(constraints: Requirements, snapshot: ClusterSnapshot): boolean {
   for (const machine of snapshot.machines.values()) {
     if (machine.awaySince !== null) continue;
-    if (constraints.needsQuadlet && machine.podman === undefined) continue;
+    if (podmanMismatch(constraints, machine.podman) !== null) continue;
     const { machineId } = constraints;
     if (machineId !== null && machineId !== machine.id && machineId !== machine.id.slice(0, 8)) {
       continue;

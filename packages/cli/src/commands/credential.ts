@@ -40,7 +40,7 @@ export function addCredential(program: Command, context: Context): void {
   credential
     .command('set')
     .description('store a value, and restart the units that load it')
-    .argument('<name>', 'as in LoadCredential=')
+    .argument('<name>', 'as in LoadCredential= or Secret=')
     .argument('[file]', 'the file with the value (default: standard input)')
     .option('--no-restart', 'units get the value at their next start')
     .option('--no-block', 'do not wait for the restarts')
@@ -93,6 +93,8 @@ async function set(
     );
   }
   const written = await client.setCredential(name, value, { restart }).catch(explainOldVersion);
+  for (const warning of written.warnings ?? [])
+    terminal.printError(`warning: ${printable(warning)}`);
   if (output !== 'text') await printData(terminal, output, written);
   const print = (line: string): void => (output === 'text' ? terminal.print(line) : undefined);
   const ask = () => client.credentialRestarts(name, written.revision);

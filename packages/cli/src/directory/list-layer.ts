@@ -10,6 +10,7 @@ import {
 import type { FileTree, LinkTarget, TreeEntry } from './file-tree.ts';
 import type { Report } from './problems.ts';
 import { maxFileBytes, readText, unreadable } from './read-text.ts';
+import { unitsBelow } from './units-below.ts';
 import { isPartName } from './quadlet-files.ts';
 
 export interface LayerFile {
@@ -92,7 +93,7 @@ export function listLayer(directory: string, reading: Reading): Layer {
   }
   const hasDropIns = [...dropIns.values()].some(({ files }) => files.size > 0);
   if (entries !== null && units.size === 0 && !hasDropIns && settings === null) {
-    const message = `it has no unit file, drop-in or ${settingsFileName}`;
+    const message = `it has no unit file, drop-in or ${settingsFileName}${unitsBelow([directory], reading.tree)}`;
     reading.report({ kind: 'empty', path: directory, line: null, message });
   }
   return { units, dropIns, settings };

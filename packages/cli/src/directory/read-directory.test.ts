@@ -182,6 +182,11 @@ test.each<[Files, string]>([
   [{}, 'a: no such file or directory'],
   [{ a: '' }, 'a: not a directory'],
   [{ ...web, 'b/README': '' }, 'b: it has no unit file'],
+  [
+    { 'a/x/web.service': text(0), 'a/y/z/db.container': '', 'a/doc/README': '' },
+    'has unit files: a/x, a/y/z',
+  ],
+  [{ 'a/muster.yaml': 'project: a', 'a/x/web.service': text(0) }, 'has unit files: a/x'],
   [{ 'a/muster.yaml': 'project: a' }, 'a: there is no unit file'],
   [{ ...web, 'b/web.service': masked }, 'a, b: there is no unit file'],
   [{ '.git/config': text(0), 'a/x.service': '-> ../.git/config' }, 'it is a link out of'],

@@ -25,6 +25,7 @@ import type { DirectoryProblem, Report } from './problems.ts';
 import { readText } from './read-text.ts';
 import { stackLayers } from './stack-layers.ts';
 import type { StackedUnit } from './stack-layers.ts';
+import { unitsBelow } from './units-below.ts';
 import { isPartName, placeholdersFor } from './quadlet-files.ts';
 
 /** The desired state, as read from one or more directories of unit files. */
@@ -78,7 +79,7 @@ export function inspectDirectories(
   const merged = readUnits(stackLayers(layers, settings, report), reading);
   const units = describeUnits(embedNamedFiles(merged), report);
   if (units.length === 0 && problems.length === 0) {
-    const message = 'there is no unit file, or all are taken away by links to /dev/null';
+    const message = `there is no unit file, or all are taken away by links to /dev/null${unitsBelow(paths, tree)}`;
     report({ kind: 'empty', path: paths.join(', '), line: null, message });
   }
   problems.sort((a, b) => compareNames(a.path, b.path) || (a.line ?? 0) - (b.line ?? 0));

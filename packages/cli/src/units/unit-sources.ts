@@ -11,10 +11,12 @@ import {
 import { UsageError } from '../args/errors.ts';
 import { expandRanges } from '../args/expand-ranges.ts';
 import { fileProblem } from '../args/file-problem.ts';
+import { diskTree } from '../directory/disk-tree.ts';
 import { fileNameOf, hasType, unitNameOf } from '../directory/file-names.ts';
 import type { DirectoryProblem } from '../directory/problems.ts';
 import { inspectDirectories } from '../directory/read-directory.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
+import { unitsBelow } from '../directory/units-below.ts';
 import { isPartName } from '../directory/quadlet-files.ts';
 
 /** A unit that the command line names, and where its content comes from. */
@@ -59,7 +61,12 @@ export function findSources(args: readonly string[]): FoundSources {
       ? { units: [], problems: [], project: null }
       : inspectDirectories(directories, { followsAllLinks: true });
   for (const { kind, path: directory, message } of problems) {
-    if (kind === 'empty') throw new UsageError(`there is no unit file in ${directory}`);
+    if (kind === 'empty') {
+      const empty = directories.includes(directory) ? [directory] : directories;
+      throw new UsageError(
+        `there is no unit file in ${directory}${unitsBelow(empty, diskTree(empty))}`,
+      );
+    }
     if (directories.includes(directory))
       throw new UsageError(`cannot read ${directory}: ${message}`);
   }

@@ -25,6 +25,8 @@ interface KnownOthers {
   readonly systemdFindings?: readonly SystemdFinding[] | undefined;
   /** Why the local podman refuses a Quadlet file. */
   readonly podmanRefusal?: string | undefined;
+  /** As from `partedContainers`. */
+  readonly networkWarnings?: readonly string[] | undefined;
   readonly findUnit?: (name: string) => KnownUnit | null;
 }
 
@@ -40,7 +42,12 @@ type Located = UnitOption & { readonly line: number };
 export function verifyUnit(
   name: string,
   text: string,
-  { systemdFindings = [], findUnit = () => null, podmanRefusal }: KnownOthers = {},
+  {
+    systemdFindings = [],
+    findUnit = () => null,
+    podmanRefusal,
+    networkWarnings = [],
+  }: KnownOthers = {},
 ): Finding[] {
   const nameProblem = checkUnitName(name) ?? reservedNameProblem(name);
   const nameErrors = nameProblem === null ? [] : [error(null, nameProblem)];
@@ -51,9 +58,11 @@ export function verifyUnit(
     const unknown = new Set(unknownFleetOptions(file));
     const lineFor = (message: string): number | null => lineOf(message, located);
     const refusals = [...problems, ...(podmanRefusal === undefined ? [] : [podmanRefusal])];
-    const ownWarnings = [...warnings, ...companionWarnings(file, name, findUnit)].filter(
-      (message) => !unknown.has(message) && !systemdRefusals.includes(message),
-    );
+    const ownWarnings = [
+      ...warnings,
+      ...companionWarnings(file, name, findUnit),
+      ...networkWarnings,
+    ].filter((message) => !unknown.has(message) && !systemdRefusals.includes(message));
     const findings = [
       ...[...refusals, ...unknown, ...systemdRefusals].map((each) => error(lineFor(each), each)),
       ...ownWarnings.map((each) => warning(lineFor(each), each)),

@@ -14,10 +14,24 @@ export interface Credential {
    * after `--no-restart`, and 0 if no value has asked for restarts.
    */
   readonly restartRevision: Revision;
+  /** A musterd that did not supply `ImportCredential=` and `Secret=` has set `restartRevision`. */
+  readonly predatesImports?: true;
   readonly modRevision: Revision;
 }
 
-/** systemd loads no larger credential. */
+/**
+ * Returns the `restartRevision` as it counts for one unit. An upgrade restarts nothing for a value
+ * that was set before muster gave it to that unit.
+ * @param isImported - as in `NamedCredential`
+ */
+export function restartRevisionFor(
+  credential: Credential | undefined,
+  isImported = false,
+): Revision {
+  return isImported && credential?.predatesImports ? 0 : (credential?.restartRevision ?? 0);
+}
+
+/** systemd loads no more for one unit, all its credentials and their names together. */
 export const maxCredentialBytes = 1024 * 1024;
 
 /** Returns why a credential cannot have this name, or null. The name becomes that of a file. */

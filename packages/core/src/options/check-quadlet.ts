@@ -1,6 +1,7 @@
 import { quadletFileName, quadletSections, unsupportedQuadlet } from '../quadlet/file-names.ts';
 import type { QuadletUnitType } from '../quadlet/file-names.ts';
 import { splitArguments } from '../quadlet/images.ts';
+import { startWarnings } from '../quadlet/start-warnings.ts';
 import {
   declaredTypes,
   followNames,
@@ -47,6 +48,7 @@ export function checkQuadlet(
         : [
             ...imageWarnings(file, section),
             ...containerWarnings(file, name),
+            ...startWarnings(file),
             ...volumeWarnings(file, requirements),
             ...(type === 'pod' && requirements.onPartition === 'stop'
               ? ['OnPartition=stop of a pod does not kill its containers: each needs it as well']
@@ -67,6 +69,10 @@ function optionProblems(file: UnitFile, name: string, type: QuadletUnitType): st
   }
   if (type !== 'pod' && !has('Image') && !has('Rootfs')) {
     problems.push(`section [${section}] needs Image=${type === 'image' ? '' : ' or Rootfs='}`);
+  }
+  const pod = unquote(lastOption(file, 'Container', 'Pod') ?? '');
+  if (pod !== '' && !pod.endsWith('.pod')) {
+    problems.push(`Pod=${pod} has to name a .pod file: write Pod=${pod}.pod`);
   }
   if (type !== 'container' && name.includes('@')) {
     problems.push(`a .${type} file cannot be a template: give it a name without "@"`);

@@ -21,10 +21,12 @@ import { readResources, resourceOptions } from './resources.ts';
 import type { Resources } from './resources.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName, withDefaultSuffix } from '../unit-file/unit-name.ts';
+import { laterQuadletType } from '../quadlet/podman-version.ts';
+import type { PodmanNeeds } from '../quadlet/podman-version.ts';
 import { joinedUnits, quadletTypeIn } from '../quadlet/stored-text.ts';
 
 /** What a unit file says about the machines that can run the unit. Specifiers are expanded. */
-export interface Requirements {
+export interface Requirements extends PodmanNeeds {
   /** `MachineID=`: a machine-id, or its first 8 digits. null: any machine. */
   readonly machineId: string | null;
   /** See `MetadataConditions`. */
@@ -52,8 +54,6 @@ export interface Requirements {
   readonly preferences: Preferences | null;
   /** null: the unit reserves nothing. */
   readonly resources: Resources | null;
-  /** The unit was written as a Quadlet file, so its machine needs podman's generator. */
-  readonly needsQuadlet: boolean;
 }
 
 export interface ParsedRequirements {
@@ -93,6 +93,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const partition = readOnPartition(lastFleetValue(file, name, 'OnPartition'), name);
   const isFixed = isGlobal || machineId !== null;
   const needsQuadlet = name.endsWith('.service') && quadletTypeIn(file) !== null;
+  const laterType = needsQuadlet ? laterQuadletType(file) : undefined;
   const machineOf = unique([
     ...readNames(file, name, fleetSection, ['X-ConditionMachineOf', 'MachineOf']),
     ...(needsQuadlet && !isFixed ? joinedUnits(file) : []),
@@ -119,6 +120,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     preferences,
     resources: resources.resources,
     needsQuadlet,
+    ...(laterType === undefined ? {} : { laterQuadletType: laterType }),
   };
   return {
     requirements,

@@ -3,8 +3,6 @@ import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { quadletFileName, quadletServiceName } from './file-names.ts';
 import { followNames, quadletTypeIn, splitFiles, unquote } from './stored-text.ts';
 
-export const noQuadlet = 'has no Quadlet (podman 4.4 or later)';
-
 /** Returns where podman's generator can be. As for systemd, the first one that exists counts. */
 export function generatorPaths(manager: 'system' | 'user'): string[] {
   return ['/run', '/etc', '/usr/local/lib', '/usr/lib'].map(
@@ -19,12 +17,25 @@ export function generatorInput(file: UnitFile, unit: string): Map<string, string
   if (ownName === null) return new Map();
   const { own, embedded } = splitFiles(file);
   const files = followNames(own, (name) => embedded.get(name));
-  files.set(ownName, { options: [...own.options, ...addedOptions(own)] });
+  files.set(ownName, {
+    options: [...own.options, ...addedOptions(own), ...instanceName(own, unit)],
+  });
   return new Map(
     [...files].flatMap(([name, each]) =>
       each === undefined ? [] : [[name, withServiceNames(serializeUnitFile(each))] as const],
     ),
   );
+}
+
+/**
+ * Gives an instance the name that it has from podman 5.2 on. Earlier versions make names that they
+ * refuse themselves, with `@` or `/`. An escape such as `\x2d` is left to them: 5.0 and 5.1 undo it.
+ */
+function instanceName(file: UnitFile, unit: string): UnitOption[] {
+  const isNamed = lastOption(file, 'Container', 'ContainerName') !== null;
+  if (quadletTypeIn(file) !== 'container' || isNamed) return [];
+  if (!unit.includes('@') || unit.includes('\\')) return [];
+  return [{ section: 'Container', name: 'ContainerName', value: 'systemd-%p_%i' }];
 }
 
 function addedOptions(file: UnitFile): UnitOption[] {
@@ -50,7 +61,7 @@ function addedOptions(file: UnitFile): UnitOption[] {
  */
 export function withServiceNames(text: string): string {
   return text.replace(
-    /^((?:After|Before|Requires|Requisite|Wants|BindsTo|PartOf|Upholds|Conflicts|OnFailure|OnSuccess)=)((?:\\\n|.)*)/gm,
+    /^((?:After|Before|Requires|Requisite|Wants|BindsTo|PartOf|Upholds|Conflicts|OnFailure|OnSuccess|Propagates(?:Stop|Reload)To|(?:Stop|Reload)PropagatedFrom)=)((?:\\\n|.)*)/gm,
     (_, option: string, names: string) =>
       option + names.replace(/\S+/g, (name) => quadletServiceName(name) ?? name),
   );

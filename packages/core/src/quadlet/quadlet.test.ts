@@ -3,8 +3,9 @@ import { describePort } from '../options/ports.ts';
 import { parseRequirements } from '../options/requirements.ts';
 import { endsWhenDone } from '../options/service-type.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
-import { generatorInput } from './generator.ts';
+import { generatorInput, withServiceNames } from './generator.ts';
 import { neededImages } from './images.ts';
+import { podmanMismatch } from './podman-version.ts';
 
 const web = (more = '') => parseUnitFile(`[Container]\nImage=r.test/web:1\n${more}`);
 const requirementsOf = (more: string) => parseRequirements(web(more), 'web@1.service').requirements;
@@ -13,6 +14,7 @@ test.each([
   ['Volume=data.volume:/data', 'web.container names data.volume, which is not beside it'],
   ['Mount=type=volume,src=a.volume,dst=/a', 'names a.volume'],
   ['Pod=a.pod\n[X-File a.pod Pod]\nNetwork=b.network', 'names b.network'],
+  ['Pod=ollama', 'write Pod=ollama.pod'],
   ['Image=web.build', '.build files are not supported'],
   ['Volume=./data:/data', 'relative path'],
   ['EnvironmentFile=app.env', 'relative path'],
@@ -34,6 +36,16 @@ test.each([
   ['[Service]\nUser=web', 'does not support User='],
   ['Volume=a.volume:/a\n[X-File a.volume Volume]\nLabel=', 'begins empty'],
   ['PublishPort=1000-2000:1000-2000', 'does not count for placement'],
+  [
+    'Notify=healthy\nHealthStartPeriod=2m',
+    "longer than systemd's default start timeout of 1min 30s",
+  ],
+  [
+    'Notify=true\nHealthStartPeriod=1m\n[Service]\nTimeoutStartSec=5min\nTimeoutSec=30',
+    'than TimeoutSec=30',
+  ],
+  ['User=1000\nVolume=/run/credstore/app.conf:/app.conf:ro', 'write Secret=app.conf,target='],
+  ['User=app\nMount=type=bind,src=/run/credstore/a,dst=/a,ro', 'not by User=app'],
 ])('%j gets a warning', (more, why) => {
   expect(checkUnitFile(web(more), 'web@.service')).toEqual({
     systemdRefusals: [],
@@ -101,4 +113,48 @@ test.each([
   ['Image=web:${TAG}', []],
 ])('the images of %j', (more, images) => {
   expect(neededImages(web(more), 'web@2.service', { '%h': '/root' })).toMatchObject(images);
+});
+
+test.each([
+  'HealthStartPeriod=2m',
+  'Notify=healthy\nHealthStartPeriod=1m30s',
+  'Notify=healthy\nHealthStartPeriod=2m\n[Service]\nTimeoutStartSec=3min',
+  'Notify=healthy\nHealthStartPeriod=2m\n[Service]\nTimeoutStartSec=0',
+  'User=0:5\nVolume=/run/credstore/a:/a:ro',
+  'User=1000\nVolume=/run/credstore/a:/a:ro,U',
+  'User=1000\nSecret=a',
+])('%j gets no warning', (more) => {
+  expect(checkUnitFile(web(more), 'web.service').warnings).toEqual([]);
+});
+
+test.each([
+  ['my-web@1', '', ['ContainerName=systemd-%p_%i']],
+  ['web@1', 'ContainerName=w-%i', ['ContainerName=w-%i']],
+  ['web@a\\x2db', '', null],
+  ['web', '', null],
+])('the container of %s with %j is named by %j', (stem, more, lines) => {
+  const text = generatorInput(web(more), `${stem}.service`).get(`${stem}.container`);
+  expect(text?.match(/^ContainerName=.*/gm)).toEqual(lines);
+});
+
+test.each(['PropagatesStopTo', 'StopPropagatedFrom', 'PropagatesReloadTo', 'ReloadPropagatedFrom'])(
+  '%s= may name a Quadlet file',
+  (option) => {
+    expect(withServiceNames(`${option}=db.container a.pod\n`)).toBe(
+      `${option}=db.service a-pod.service\n`,
+    );
+  },
+);
+
+test.each([
+  ['', '4.4.1', null],
+  ['', undefined, 'has no Quadlet (podman 4.4 or later)'],
+  ['Image=a.image', '4.7.2', 'has podman 4.7, and .image files need 4.8 or later'],
+  ['Volume=a.volume:/a\n[X-File a.volume Volume]\nImage=a.image', '4.7.2', expect.any(String)],
+  ['Image=a.image', '4.10.0', null],
+  ['Image=a.image\nPod=a.pod', '4.9.3', 'has podman 4.9, and .pod files need 5.0 or later'],
+  ['Pod=a.pod', '5.0.0-dev', null],
+  ['Pod=a.pod', 'unknown', null],
+])('%j on podman %s: %s', (more, version, mismatch) => {
+  expect(podmanMismatch(requirementsOf(more), version)).toEqual(mismatch);
 });

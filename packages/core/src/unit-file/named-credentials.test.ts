@@ -1,4 +1,9 @@
-import { credentialWarnings, mayNameCredentials, namedCredentials } from './named-credentials.ts';
+import {
+  credentialWarnings,
+  loadedCredentials,
+  mayNameCredentials,
+  namedCredentials,
+} from './named-credentials.ts';
 import { parseUnitFile } from './parser.ts';
 
 // In the results, `/` marks a path and `?` a credential that is optional.
@@ -22,6 +27,13 @@ test.each([
   ['[Container]\nVolume=/run/credstore/a:/run/credstore/b\nExec=app /run/credstore/b', '/a /b?'],
   ['[X-File web.image Image]\nAuthFile=/run/credstore/auth.json', '/auth.json'],
   ['[X-File shop.pod Service]\nEnvironmentFile=/run/credstore/a', ''],
+  ['ImportCredential=a\nImportCredential=b-%i:key\nImportCredential=c.*', 'a? b-1?'],
+  ['ImportCredential=a\nLoadCredential=a', 'a'],
+  ['[Container]\nSecret=a\nSecret="b-%i,type=env,target=B" type=mount,source=c', 'a? b-1? c?'],
+  ['[Container]\nSecret=a\nSecret=\nSecret=b\nSecret=${C}', 'b?'],
+  ['ExecStartPre=podman secret create a /etc/a\n[Container]\nSecret=a\nSecret=b', 'b?'],
+  ['[Container]\nSecret=a\nGlobalArgs=--root=/srv/podman', ''],
+  ['[X-File db.container Container]\nSecret=a', ''],
 ])('%j names %j', (lines, expected) => {
   const text = `[Service]\n${lines}\n`;
   const named = namedCredentials(parseUnitFile(text), 'web@1.service').map(
@@ -36,4 +48,29 @@ test('a name that only the machine can expand gets a warning, and %i in a templa
   expect(credentialWarnings(file, 'web@.service')).toEqual([
     expect.stringContaining('cannot supply the credential %H.key'),
   ]);
+});
+
+test('a wildcard in ImportCredential= gets a warning', () => {
+  const file = parseUnitFile('[Service]\nImportCredential=web.*\nImportCredential=key\n');
+  expect(credentialWarnings(file, 'web.service')).toEqual([
+    expect.stringContaining('no credentials for the wildcard web.*'),
+  ]);
+});
+
+test('a secret that another option names as well is still a secret', () => {
+  const file = parseUnitFile('[Container]\nSecret=a\nEnvironmentFile=/run/credstore/a\n');
+  expect(namedCredentials(file, 'web.service')).toEqual([
+    { name: 'a', isOptional: false, isPath: true, isSecret: true },
+  ]);
+});
+
+test('systemd loads a credential once for each file, and none that is only a path', () => {
+  const file = parseUnitFile(
+    '[Service]\nLoadCredential=a\nLoadCredential=b:/run/credstore/a\nImportCredential=b\nImportCredential=c\nEnvironmentFile=/run/credstore/d\n',
+  );
+  expect(Object.fromEntries(loadedCredentials(file, 'web.service'))).toEqual({
+    a: 'a',
+    b: 'a',
+    c: 'c',
+  });
 });

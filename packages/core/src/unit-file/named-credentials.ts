@@ -1,5 +1,6 @@
 import { credentialNameProblem } from '../model/credential.ts';
 import { firstFewSentences } from '../text/first-few.ts';
+import { containerSecrets } from './container-secrets.ts';
 import type { UnitFile, UnitOption } from './parser.ts';
 import { expandSpecifiers, parseUnitName } from './unit-name.ts';
 
@@ -10,31 +11,53 @@ export interface NamedCredential {
   readonly isOptional: boolean;
   /** It has to be in /run/credstore. false: systemd searches the host's directories as well. */
   readonly isPath: boolean;
+  /**
+   * Only `ImportCredential=` or `Secret=` names it. It then counts as optional: systemd starts the
+   * unit without it, and podman may have a secret of its own.
+   */
+  readonly isImported?: true;
+  /** `Secret=` names it, perhaps among other options. */
+  readonly isSecret?: true;
+}
+
+interface Mention extends NamedCredential {
+  /** The name of its file in `$CREDENTIALS_DIRECTORY`. Absent: systemd does not put it there. */
+  readonly id?: string;
 }
 
 /** A quick test that saves parsing the text of other units. */
 export function mayNameCredentials(text: string): boolean {
-  return text.includes('LoadCredential') || text.includes('/credstore/');
+  return /(?:Load|Import)Credential|\/credstore\/|^[ \t]*Secret[ \t]*=/m.test(text);
 }
 
 /**
- * Returns the credentials in `LoadCredential=` without an absolute path, and those whose path below
- * /run/credstore is in any option. Each comes once, sorted by name.
+ * Returns the credentials in `LoadCredential=` without an absolute path, in `ImportCredential=`
+ * without a wildcard and in a container's `Secret=`, and those whose path below /run/credstore is in
+ * any option. Each comes once, sorted by name.
  */
 export function namedCredentials(file: UnitFile, unit: string): NamedCredential[] {
   const found = new Map<string, NamedCredential>();
-  for (const mention of mentionsIn(file, unit)) {
+  for (const { id: _id, ...mention } of mentionsIn(file, unit)) {
     if (credentialNameProblem(mention.name) !== null) continue;
-    const known = found.get(mention.name);
-    if (known === undefined || strictness(mention) > strictness(known)) {
-      found.set(mention.name, mention);
-    }
+    const known = found.get(mention.name) ?? mention;
+    const stricter = strictness(mention) > strictness(known) ? mention : known;
+    const isSecret = known.isSecret ?? mention.isSecret;
+    found.set(mention.name, isSecret ? { ...stricter, isSecret } : stricter);
   }
   return [...found.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-function strictness({ isOptional, isPath }: NamedCredential): number {
-  return (isOptional ? 0 : 2) + (isPath ? 1 : 0);
+function strictness({ isOptional, isPath, isImported }: NamedCredential): number {
+  return isImported ? -1 : (isOptional ? 0 : 2) + (isPath ? 1 : 0);
+}
+
+/** Returns the files that systemd puts into `$CREDENTIALS_DIRECTORY`: file → its credential. */
+export function loadedCredentials(file: UnitFile, unit: string): Map<string, string> {
+  // An import does not replace a file of `LoadCredential=`, so it has to be entered first.
+  const mentions = mentionsIn(file, unit).sort(
+    (a, b) => (a.isImported ? 0 : 1) - (b.isImported ? 0 : 1),
+  );
+  return new Map(mentions.flatMap(({ id, name }) => (id === undefined ? [] : [[id, name]])));
 }
 
 /** Warns of credentials that muster cannot supply. The machine may have them nevertheless. */
@@ -45,10 +68,10 @@ export function credentialWarnings(file: UnitFile, unit: string): string[] {
     .filter(
       (name) => credentialNameProblem(isTemplate ? name.replaceAll('%i', '1') : name) !== null,
     );
-  return firstFewSentences(
-    [...new Set(names)],
-    (name) =>
-      `muster cannot supply the credential ${name}: its name may contain only letters, digits, "_.@-" and the specifiers %i, %p, %n and %N`,
+  return firstFewSentences([...new Set(names)], (name) =>
+    name.endsWith('*')
+      ? `muster supplies no credentials for the wildcard ${name}: name each one that the unit needs from the cluster`
+      : `muster cannot supply the credential ${name}: its name may contain only letters, digits, "_.@-" and the specifiers %i, %p, %n and %N`,
   );
 }
 
@@ -59,23 +82,32 @@ const pathPattern =
 /** These options test for the file, may create or remove it, or mean a path in a container. */
 const tolerantOptions = /^(?:Condition|Path|Exec$|ExecCondition$|ExecStartPre$|ExecStop)/;
 
-function mentionsIn(file: UnitFile, unit: string): NamedCredential[] {
-  if (!file.options.some((o) => o.name === 'LoadCredential' || mayNameCredentials(o.value))) {
+const namingOptions: readonly string[] = ['LoadCredential', 'ImportCredential', 'Secret'];
+const imported = { isOptional: true, isPath: false, isImported: true } as const;
+
+function mentionsIn(file: UnitFile, unit: string): Mention[] {
+  if (!file.options.some((o) => namingOptions.includes(o.name) || mayNameCredentials(o.value))) {
     return [];
   }
   const options = effectiveOptions(file, unit);
   const defaults = new Set(
     options.filter((o) => o.name.startsWith('SetCredential')).map((o) => o.value.split(':')[0]),
   );
-  return options.flatMap(({ section, name, value }) => {
+  const mentions = options.flatMap(({ section, name, value }): Mention[] => {
+    if (name === 'ImportCredential') {
+      const [source = '', id = source] = value.split(':');
+      return execSections.includes(section) ? [{ ...imported, name: source, id }] : [];
+    }
     if (!name.startsWith('LoadCredential')) return pathsIn(value, tolerantOptions.test(name));
     if (!execSections.includes(section)) return [];
     const [id = '', ...rest] = value.split(':');
     const source = rest.join(':') || id;
     const isOptional = defaults.has(id);
-    if (source.includes('/')) return pathsIn(source, isOptional);
-    return name === 'LoadCredential' ? [{ name: source, isOptional, isPath: false }] : [];
+    if (source.includes('/')) return pathsIn(source, isOptional).map((path) => ({ ...path, id }));
+    return name === 'LoadCredential' ? [{ name: source, isOptional, isPath: false, id }] : [];
   });
+  const secrets = containerSecrets(file, unit);
+  return [...mentions, ...secrets.map((name): Mention => ({ ...imported, name, isSecret: true }))];
 }
 
 function pathsIn(value: string, isOptional: boolean): NamedCredential[] {

@@ -7,10 +7,10 @@ import { fetchFromServers } from './fetch-from-servers.ts';
 
 /** Returns undefined if this musterd gives its units no credentials. */
 export function createCredentialKeeper(
-  { config, clock, log }: { config: Config; clock: Clock; log: Log },
+  { config, env, clock, log }: { config: Config; env: NodeJS.ProcessEnv; clock: Clock; log: Log },
   registry: Registry,
 ): CredentialKeeper | undefined {
-  const files = openCredentialFiles(config);
+  const files = openCredentialFiles(config, env);
   if (files === null) return undefined;
   const store = registry.units.credentials;
   return new CredentialKeeper({

@@ -9,7 +9,7 @@ afterEach(() => fs.rmSync(root, { recursive: true }));
 
 const at = (path: string): string => join(root, path);
 const open = (): DiskCredentialFiles =>
-  new DiskCredentialFiles({ root, state: at('state'), runtime: at('run/muster') });
+  new DiskCredentialFiles({ root, state: at('state'), runtime: at('run/muster'), env: {} });
 const secret = Buffer.from([0, 255, 13, 10, 128]);
 
 function put(path: string, text: string): void {
@@ -57,3 +57,18 @@ test.each(['etc/credstore', 'usr/lib/credstore', 'run/credentials/@system'])(
     expect([await open().hostHas('db'), await open().hostHas('web')]).toEqual([true, false]);
   },
 );
+
+test('a podman that cannot be run is not taken for one without secrets, and keeps no value here', async () => {
+  const files = new DiskCredentialFiles({
+    root,
+    state: at('state'),
+    runtime: at('run/muster'),
+    env: { PATH: root },
+  });
+  await files.install('db', secret);
+  await expect(files.podmanHas('db')).rejects.toThrow('podman cannot look for the secret db');
+  put('state/credential-secrets/db', '');
+  await files.remove('db');
+  expect(fs.existsSync(at('run/credstore/db'))).toBe(false);
+  expect(await files.list()).toEqual(new Map([['db', 0]]));
+});

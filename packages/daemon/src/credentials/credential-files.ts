@@ -4,6 +4,7 @@ import { lstat, mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { CredentialFiles } from '@muster/agent';
 import type { Revision } from '@muster/core';
+import { SecretLinks } from '@muster/systemd';
 import type { Config } from '../config/config-model.ts';
 import { errorCode } from '../runtime/error-code.ts';
 import { readFileIfPresent, writeFileAtomically } from '../state-files/atomic-file.ts';
@@ -21,9 +22,20 @@ const hostStores = [
 const temporaryName = '.muster-new';
 
 /** Returns null for a musterd that is not in charge of the machine: it gives no credentials. */
-export function openCredentialFiles(config: Config): DiskCredentialFiles | null {
+export function openCredentialFiles(
+  config: Config,
+  env: NodeJS.ProcessEnv,
+): DiskCredentialFiles | null {
   if (config.agent.manager === 'user' || config.dev) return null;
-  return new DiskCredentialFiles({ root: '/', state: config.state, runtime: config.runtime });
+  return new DiskCredentialFiles({ root: '/', state: config.state, runtime: config.runtime, env });
+}
+
+interface DiskOptions {
+  readonly root: string;
+  readonly state: string;
+  readonly runtime: string;
+  /** The environment of podman. */
+  readonly env: NodeJS.ProcessEnv;
 }
 
 /**
@@ -38,18 +50,23 @@ export class DiskCredentialFiles implements CredentialFiles {
   readonly #digests: string;
   readonly #copies: string;
   readonly #revisions: string;
+  /** It has an empty file for each secret that podman may have got, so that others cost no call. */
+  readonly #linked: string;
+  readonly #links: SecretLinks;
 
-  constructor({ root, state, runtime }: { root: string; state: string; runtime: string }) {
+  constructor({ root, state, runtime, env }: DiskOptions) {
     this.#root = root;
     this.#installed = join(root, 'run/credstore');
     this.#digests = join(runtime, 'credential-digests');
     this.#copies = join(state, 'credstore');
     this.#revisions = join(state, 'credential-revisions');
+    this.#linked = join(state, 'credential-secrets');
+    this.#links = new SecretLinks(this.#installed, env);
   }
 
   async list(): Promise<ReadonlyMap<string, Revision>> {
     const held = new Map<string, Revision>();
-    for (const directory of [this.#digests, this.#copies]) {
+    for (const directory of [this.#digests, this.#copies, this.#linked]) {
       for (const name of (await readdir(directory).catch(nullIfMissing)) ?? []) {
         if (name === temporaryName) continue;
         held.set(name, Number(await readFileIfPresent(join(this.#revisions, name))) || 0);
@@ -85,7 +102,19 @@ export class DiskCredentialFiles implements CredentialFiles {
     return hostStores.some((store) => existsSync(join(this.#root, store, name)));
   }
 
+  async podmanHas(name: string): Promise<boolean> {
+    return (await this.#links.kindOf(name)) === 'other';
+  }
+
+  async linkSecret(name: string): Promise<void> {
+    if ((await this.#links.kindOf(name)) !== 'none') return;
+    await write(this.#linked, name, '');
+    await this.#links.create(name);
+  }
+
   async remove(name: string): Promise<void> {
+    // A broken podman must not keep the value here. The note stays, so the next musterd tries again.
+    await this.#unlinkSecret(name).catch(() => undefined);
     const isOwn = (await this.#ownDigest(name)) !== 'foreign';
     for (const directory of [this.#installed, this.#revisions, this.#copies, this.#digests]) {
       if (isOwn || directory !== this.#installed) await rm(join(directory, name), { force: true });
@@ -95,8 +124,14 @@ export class DiskCredentialFiles implements CredentialFiles {
 
   async removeAll(): Promise<void> {
     for (const name of (await this.list()).keys()) await this.remove(name);
-    for (const directory of [this.#revisions, this.#copies, this.#digests])
+    for (const directory of [this.#revisions, this.#copies, this.#digests, this.#linked])
       await rm(directory, { recursive: true, force: true });
+  }
+
+  async #unlinkSecret(name: string): Promise<void> {
+    if (!existsSync(join(this.#linked, name))) return;
+    await this.#links.remove(name);
+    await rm(join(this.#linked, name));
   }
 
   /** Returns the digest of the installed file, `missing`, or `foreign` if another has written it. */

@@ -28,7 +28,7 @@ export async function boundCluster({ config, facts, log }: Setup): Promise<strin
 export async function forgetOtherClusters(setup: Setup, clusterId: string | null): Promise<void> {
   const known = await new StoreIdentityFile(setup.config.state).load().catch(() => null);
   if (known?.clusterId === clusterId) return;
-  await openCredentialFiles(setup.config)?.removeAll();
+  await openCredentialFiles(setup.config, process.env)?.removeAll();
   await removeState(setup, ...clusterFiles);
 }
 

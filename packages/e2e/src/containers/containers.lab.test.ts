@@ -227,6 +227,42 @@ test('a container gets a credential as its environment, and is restarted for a n
   expect(await key()).toBe('KEY=new');
 });
 
+test("Secret= gives a container's user a credential, unless podman has that secret", async () => {
+  const secrets = ['pw', 'pw,target=/pw,uid=1000,gid=5,mode=0400', 'pw,type=env,target=PW', 'own'];
+  await put({
+    'vault@.container': container(
+      '1',
+      'User=1000',
+      'Exec=/bin/busybox sleep 1000',
+      ...secrets.map((secret) => `Secret=${secret}`),
+      onSecond,
+      'MinReadySec=0',
+    ),
+    old: 'sword-1',
+    new: 'sword-2',
+  });
+  const inside =
+    'busybox cat /run/secrets/pw /pw /run/secrets/own; echo $PW; busybox stat -c %u:%g:%a /pw';
+  const seen = (): Promise<string> => lab.sh(2, `podman exec systemd-vault_1 sh -c '${inside}'`);
+  await lab.sh(2, 'printf mine | podman secret create own -');
+  await ctl('credential set own old');
+  await expect(ctl('start vault@1')).rejects.toThrow('pw is not set: musterctl credential set pw');
+  await ctl('credential set pw old');
+  expect(await seen()).toBe('sword-1sword-1minesword-1\n1000:5:400');
+  await ctl('credential set pw new');
+  expect(await seen()).toBe('sword-2sword-2minesword-2\n1000:5:400');
+  await ctl('destroy vault@1');
+  await untilPrinted(lab, 2, 'podman secret ls --format {{.Name}}', 'own');
+  const places =
+    '/var/lib/containers/storage/{secrets,overlay-containers} /var/lib/muster /run/credstore';
+  await untilPrinted(
+    lab,
+    2,
+    `grep -rlE 'sword-[12]' ${places}; journalctl | grep 'sword-[12]'; true`,
+    '',
+  );
+});
+
 test('with a global image, failover and a reboot need no registry', async () => {
   await pushImage(lab, '5');
   const web = '[Container]\nImage=web.image\nRunInit=true\n';

@@ -87,7 +87,14 @@ export const credentialRequest = request(
 );
 
 export const credentialWrittenAnswer = Type.Object(
-  { revision, name: Type.String(), result: words(['created', 'updated', 'unchanged', 'removed']) },
+  {
+    revision,
+    name: Type.String(),
+    result: words(['created', 'updated', 'unchanged', 'removed']),
+    warnings: Type.Optional(
+      Type.Array(Type.String(), { description: 'Units that cannot start with this value.' }),
+    ),
+  },
   { title: 'CredentialWritten' },
 );
 

@@ -45,7 +45,8 @@ export function parseHome(unit: string, stored: StoredKey): Parsed<Home> {
 export function encodeCredential(write: CredentialWrite, nonce: string): string {
   const { value, origin, restartsUnits, previous } = write;
   const restartRevision = restartsUnits ? undefined : (previous?.restartRevision ?? 0);
-  return JSON.stringify({ size: value.length, origin, restartRevision, nonce });
+  const restartsImports = restartsUnits || !previous?.predatesImports ? true : undefined;
+  return JSON.stringify({ size: value.length, origin, restartRevision, restartsImports, nonce });
 }
 
 export function parseCredential(
@@ -57,6 +58,7 @@ export function parseCredential(
     size: f.count('size'),
     origin: readOrigin(f.object('origin')),
     restartRevision: f.optionalCount('restartRevision') ?? stored.modRevision,
+    ...(f.isMarked('restartsImports') ? {} : { predatesImports: true as const }),
     modRevision: stored.modRevision,
   }));
 }

@@ -1,4 +1,3 @@
-import { noQuadlet } from '@muster/core';
 import type { Requirements } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -32,9 +31,9 @@ export function machineKeyOf(requirements: Requirements): string {
 
 export const machine: Constraint = {
   reject: (unit, host) => refusalFor(machineMismatch(unit, host)),
-  // A running unit is not stopped for a missing generator. The agent reports that as its problem.
+  // A running unit is not stopped for a missing or old generator. The agent reports that problem.
   evict: (unit, host) => {
     const reason = machineMismatch(unit, host);
-    return reason === noQuadlet ? null : reason;
+    return reason === quadlet.mismatch(unit.requirements, host) ? null : reason;
   },
 };

@@ -26,7 +26,8 @@ export interface Host {
   readonly metadata: Metadata;
   /** `agent.enabled` is false there: every unit has to leave. */
   readonly isRetiring: boolean;
-  readonly hasQuadlet: boolean;
+  /** As in `Machine`. */
+  readonly podman: string | undefined;
   /** See `Machine.diskProblem`. */
   readonly hasDiskProblem: boolean;
   /** The machine takes no new units. null: it takes them. */
@@ -139,7 +140,7 @@ function setTerminating(host: Host, name: string, unit: UnitSpec | null): void {
 export type OwnHost = Host & {
   metadata: Metadata;
   isRetiring: boolean;
-  hasQuadlet: boolean;
+  podman: string | undefined;
   hasDiskProblem: boolean;
   maintenance: Maintenance | null;
   hostResources: HostResources;
@@ -156,7 +157,7 @@ export function emptyHost(
     rank: -1,
     metadata: {},
     isRetiring: false,
-    hasQuadlet: false,
+    podman: undefined,
     hasDiskProblem: false,
     maintenance: null,
     placed: new Map(),

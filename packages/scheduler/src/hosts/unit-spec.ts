@@ -1,4 +1,4 @@
-import type { Glob, Requirements, ReachablePort } from '@muster/core';
+import type { NamedCredential, Glob, Requirements, ReachablePort } from '@muster/core';
 
 /** A unit with a readable file, as the scheduler needs it. */
 export interface UnitSpec {
@@ -27,7 +27,7 @@ export interface UnitSpec {
   /** The ports behind its name. Absent: it has no name. */
   readonly ports?: readonly ReachablePort[];
   /** The credentials that it names. Absent: none. */
-  readonly credentials?: readonly string[];
+  readonly credentials?: readonly NamedCredential[];
 }
 
 type Aged = Pick<UnitSpec, 'name' | 'createRevision'>;

@@ -1,5 +1,5 @@
-import { isHolder } from '@muster/core';
-import type { Assignment, ClusterSnapshot, Revision } from '@muster/core';
+import { isHolder, restartRevisionFor } from '@muster/core';
+import type { Assignment, ClusterSnapshot, NamedCredential, Revision } from '@muster/core';
 import { SetsByKey } from '../collections/sets-by-key.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 
@@ -30,7 +30,7 @@ export class CredentialIndex {
     const present = specs.get(name)?.credentials;
     const next = pending.get(name)?.credentials;
     if (present === undefined && next === undefined && !this.#named.has(name)) return;
-    const named = [...(present ?? []), ...(next ?? [])];
+    const named = [...(present ?? []), ...(next ?? [])].map((each) => each.name);
     for (const credential of this.#named.get(name) ?? []) this.#users.set(credential, name, false);
     for (const credential of named) this.#users.set(credential, name, true);
     if (named.length === 0) this.#named.delete(name);
@@ -45,10 +45,11 @@ export class CredentialIndex {
 type Copy = Pick<Assignment, 'unit' | 'hash'>;
 
 /** During a rolling change, the copies of one unit can name different credentials. */
-export function credentialsOf(
-  { specs, pending }: Contents,
-  { unit, hash }: Copy,
-): readonly string[] {
+export function credentialsOf(contents: Contents, copy: Copy): string[] {
+  return namedBy(contents, copy).map(({ name }) => name);
+}
+
+function namedBy({ specs, pending }: Contents, { unit, hash }: Copy): readonly NamedCredential[] {
   const next = pending.get(unit);
   return (next?.hash === hash ? next : specs.get(unit))?.credentials ?? [];
 }
@@ -56,16 +57,18 @@ export function credentialsOf(
 /** Returns the credentials for which the copy still has to be restarted. */
 export function newerCredentials(contents: Contents, copy: Assignment): string[] {
   const { credentials } = contents.snapshot;
-  return credentialsOf(contents, copy).filter((name) => {
-    return (credentials.get(name)?.restartRevision ?? 0) > (copy.credentialRevision ?? 0);
-  });
+  return namedBy(contents, copy).flatMap(({ name, isImported }) =>
+    restartRevisionFor(credentials.get(name), isImported) > (copy.credentialRevision ?? 0)
+      ? name
+      : [],
+  );
 }
 
 /** Returns the `credentialRevision` of a copy that starts now. */
 export function latestCredentialRevision(contents: Contents, copy: Copy): Revision {
   const { credentials } = contents.snapshot;
-  return credentialsOf(contents, copy).reduce((latest, name) => {
-    return Math.max(latest, credentials.get(name)?.restartRevision ?? 0);
+  return namedBy(contents, copy).reduce((latest, { name, isImported }) => {
+    return Math.max(latest, restartRevisionFor(credentials.get(name), isImported));
   }, 0);
 }
 

@@ -88,7 +88,7 @@ function parseContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content 
       endsWhenDone: mayEnd(file),
       ...(lastOption(file, 'Service', 'Type') === 'oneshot' ? { isOneshot: true } : {}),
       ...(ports.length === 0 ? {} : { ports }),
-      ...(named.length === 0 ? {} : { credentials: named.map(({ name }) => name) }),
+      ...(named.length === 0 ? {} : { credentials: named }),
     };
   } catch (error) {
     return `its unit file ${unit.hash} does not parse: ${messageOf(error)}`;

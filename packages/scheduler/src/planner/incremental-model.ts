@@ -182,7 +182,7 @@ export class IncrementalModel {
     if (machine !== undefined && now !== undefined) {
       now.metadata = effectiveMetadata(machine, snapshot.settings.get(id));
       now.isRetiring = machine.isRetiring === true;
-      now.hasQuadlet = machine.podman !== undefined;
+      now.podman = machine.podman;
       now.hasDiskProblem = machine.diskProblem !== undefined;
       const maintenance = snapshot.maintenance.get(id);
       now.maintenance = takesNoUnits(maintenance) ? maintenance : null;

@@ -18,6 +18,7 @@ import type { UnitSource } from '../../units/unit-sources.ts';
 import { verifyUnit } from '../../units/verify-unit.ts';
 import type { Finding } from '../../units/verify-unit.ts';
 import { askGenerator } from '../../units/ask-generator.ts';
+import { partedContainers } from '../../units/parted-containers.ts';
 import { readUnitFile } from '../../units/read-unit-file.ts';
 
 /** The object that `-o json` prints for each finding. */
@@ -116,6 +117,7 @@ async function verifySources(
   );
   const systemdFindings = await askSystemd(texts, path);
   const refusals = askGenerator(texts);
+  const parted = partedContainers(texts);
   const findUnit = (name: string): KnownUnit | null => readKnownUnit(texts.get(name));
   // A finding that many units share, as in a template, is reported for the first of them.
   const reportedFor = new Map<string, string>();
@@ -126,6 +128,7 @@ async function verifySources(
             systemdFindings: systemdFindings.get(name),
             findUnit,
             podmanRefusal: refusals.get(name),
+            networkWarnings: parted.get(name),
           })
         : [content];
     return findings.flatMap((finding) => {

@@ -1,0 +1,78 @@
+import {
+  isPeer,
+  mayBeQuadlet,
+  parseIfValid,
+  parseRequirements,
+  parseUnitName,
+  readPeer,
+  sharedNetworks,
+  templateOf,
+} from '@muster/core';
+
+/**
+ * Warns of containers and pods that share a network, and that nothing keeps on one machine. Instances
+ * of one template are not expected to look for each other, and a global unit is everywhere.
+ * @param texts - unit → text, of all units that are checked together
+ * @returns unit → its warnings
+ */
+export function partedContainers(texts: ReadonlyMap<string, string>): Map<string, string[]> {
+  const warnings = new Map<string, string[]>();
+  if (![...texts.values()].some(mayBeQuadlet)) return warnings;
+  const together = new Groups();
+  const members = new Map<string, string[]>();
+  const globs = new Map<string, string>();
+  for (const [unit, text] of texts) {
+    const file = parseIfValid(text);
+    if (file === null) continue;
+    const { machineOf, machineId, isGlobal } = parseRequirements(file, unit).requirements;
+    if (isGlobal) continue;
+    if (machineId !== null) together.join(unit, `MachineID=${machineId.slice(0, 8)}`);
+    for (const peer of machineOf) {
+      together.join(unit, peer);
+      if (readPeer(peer).type === 'glob') globs.set(peer, unit);
+    }
+    for (const network of sharedNetworks(file)) {
+      const units = members.get(network) ?? [];
+      units.push(unit);
+      members.set(network, units);
+    }
+  }
+  for (const [glob, unit] of globs) {
+    const pattern = readPeer(glob);
+    for (const other of texts.keys()) if (isPeer(pattern, other)) together.join(unit, other);
+  }
+  for (const [network, units] of members) {
+    const first = units.find((unit) => !unit.includes('@')) ?? units[0] ?? '';
+    const warned = new Set([together.of(first)]);
+    const peer = parseUnitName(first).isTemplate ? first.replace('@.', '@%i.') : first;
+    for (const unit of units) {
+      if (warned.has(together.of(unit))) continue;
+      warned.add(together.of(unit));
+      const warning = `Network=${network} ends at the machine, and ${first} may run on another one: add MachineOf=${peer} to [X-Fleet], or use a published port`;
+      warnings.set(unit, [...(warnings.get(unit) ?? []), warning]);
+    }
+  }
+  return warnings;
+}
+
+/** Disjoint sets of units. An instance counts as its template. */
+class Groups {
+  readonly #parents = new Map<string, string>();
+
+  /** Returns the name that stands for the unit's set. */
+  of(unit: string): string {
+    const path: string[] = [];
+    let root = templateOf(unit) ?? unit;
+    for (let next = this.#parents.get(root); next !== undefined; next = this.#parents.get(root)) {
+      path.push(root);
+      root = next;
+    }
+    for (const each of path) this.#parents.set(each, root);
+    return root;
+  }
+
+  join(one: string, other: string): void {
+    const [a, b] = [this.of(one), this.of(other)];
+    if (a !== b) this.#parents.set(a, b);
+  }
+}

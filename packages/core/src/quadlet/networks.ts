@@ -1,0 +1,20 @@
+import { lastOption, optionValues } from '../unit-file/parser.ts';
+import type { UnitFile } from '../unit-file/parser.ts';
+import { splitFiles, unquote } from './stored-text.ts';
+
+/** These values of `Network=` are modes, or the default network, in which nobody has a name. */
+const modes = /^(?:bridge|container|default|host|none|ns|pasta|podman|private|slirp4netns)$/;
+
+/** Returns the networks in which a container or pod finds others, but only those of its machine. */
+export function sharedNetworks(file: UnitFile): string[] {
+  const { embedded } = splitFiles(file);
+  const names = ['Container', 'Pod']
+    .flatMap((section) => optionValues(file, section, 'Network'))
+    .map((value) => unquote(value).replace(/:.*/, ''));
+  return [...new Set(names)].filter((name) => {
+    const part = embedded.get(name);
+    const reachesLan =
+      part !== undefined && /^(?:mac|ip)vlan$/.test(lastOption(part, 'Network', 'Driver') ?? '');
+    return !modes.test(name) && !name.endsWith('.container') && !reachesLan;
+  });
+}

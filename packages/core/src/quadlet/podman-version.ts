@@ -1,0 +1,44 @@
+import type { UnitFile } from '../unit-file/parser.ts';
+import { followNames, quadletTypeIn, splitFiles } from './stored-text.ts';
+
+export const noQuadlet = 'has no Quadlet (podman 4.4 or later)';
+
+/** The types of files that came after Quadlet itself, the newest first. */
+const laterTypes = [
+  { type: 'pod', major: 5, minor: 0 },
+  { type: 'image', major: 4, minor: 8 },
+] as const;
+
+export type LaterQuadletType = (typeof laterTypes)[number]['type'];
+
+/** What a unit asks of the podman of its machine. */
+export interface PodmanNeeds {
+  /** The unit was written as a Quadlet file, so its machine needs podman's generator. */
+  readonly needsQuadlet: boolean;
+  /** The newest type among its files. Absent: every version of Quadlet knows them. */
+  readonly laterQuadletType?: LaterQuadletType;
+}
+
+/** Returns the newest type among a Quadlet file and the files that it names. */
+export function laterQuadletType(file: UnitFile): LaterQuadletType | undefined {
+  const { own, embedded } = splitFiles(file);
+  const names = [...followNames(own, (name) => embedded.get(name)).keys()];
+  return laterTypes.find(
+    ({ type }) => quadletTypeIn(file) === type || names.some((name) => name.endsWith(`.${type}`)),
+  )?.type;
+}
+
+/**
+ * Says why a machine's podman cannot run the unit. null: it can, or its version is not known.
+ * @param podman - as in `Machine`
+ */
+export function podmanMismatch(needs: PodmanNeeds, podman: string | undefined): string | null {
+  if (!needs.needsQuadlet) return null;
+  if (podman === undefined) return noQuadlet;
+  const first = laterTypes.find(({ type }) => type === needs.laterQuadletType);
+  const version = /^(\d+)\.(\d+)/.exec(podman);
+  if (first === undefined || version === null) return null;
+  const ahead = Number(version[1]) - first.major || Number(version[2]) - first.minor;
+  if (ahead >= 0) return null;
+  return `has podman ${version[0]}, and .${first.type} files need ${first.major}.${first.minor} or later`;
+}

@@ -1,0 +1,42 @@
+import { lastOption, optionValues } from './parser.ts';
+import type { UnitFile } from './parser.ts';
+import { expandSpecifiers } from './unit-name.ts';
+
+/**
+ * Returns the names in a container's `Secret=` that muster has to look after. Left out are secrets
+ * that the unit creates itself, and all of a unit whose podman has another store than root's.
+ */
+export function containerSecrets(file: UnitFile, unit: string): string[] {
+  const values = optionValues(file, 'Container', 'Secret');
+  if (values.length === 0 || !usesRootsPodman(file)) return [];
+  const created = new Set(
+    file.options
+      .filter(({ name, value }) => name.startsWith('Exec') && /\bsecret\s+create\b/.test(value))
+      .flatMap(({ value }) => expandSpecifiers(value, unit).split(/[\s"';]+/)),
+  );
+  const names = values
+    .flatMap((value) => value.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? [])
+    .map((word) => sourceOf(expandSpecifiers(word.replace(/["']/g, ''), unit)));
+  return [...new Set(names)].filter((name) => name !== '' && !created.has(name));
+}
+
+/** @param secret - as for `podman run --secret`: `NAME,type=env` or `source=NAME,type=env` */
+function sourceOf(secret: string): string {
+  const parts = secret.split(',');
+  const [first = ''] = parts;
+  const source = parts.findLast((part) => part.startsWith('source='))?.slice('source='.length);
+  return source ?? (first.includes('=') ? '' : first);
+}
+
+function usesRootsPodman(file: UnitFile): boolean {
+  const settings = [
+    ...optionValues(file, 'Container', 'GlobalArgs'),
+    ...optionValues(file, 'Service', 'Environment'),
+  ];
+  const otherStore = /--(?:root|url|remote|connection)\b|CONTAINERS_STORAGE_CONF=|CONTAINER_HOST=/;
+  return (
+    ['root', '0'].includes(lastOption(file, 'Service', 'User') ?? 'root') &&
+    lastOption(file, 'Service', 'ExecStart') === null &&
+    !settings.some((value) => otherStore.test(value))
+  );
+}
