@@ -45,6 +45,7 @@ const forReaders = [
   'GET /v1/machine-names',
   'GET /v1/machines',
   'GET /v1/machines/{id}/drain',
+  'GET /v1/machines/{id}/reboot',
   'GET /v1/machines/{id}/use',
   'GET /v1/moves',
   'GET /v1/projects',

@@ -40,7 +40,7 @@ export function createRoutes(options: RoutesOptions): readonly Route[] {
     ...unitHandlers(options),
     ...inspectHandlers(options),
     ...projectHandlers(options),
-    ...updateHandlers(options),
+    ...updateHandlers(options, options.access),
     ...nameHandlers(options),
     ...credentialHandlers(options),
     ...eventHandlers(options),

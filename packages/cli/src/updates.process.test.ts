@@ -20,7 +20,7 @@ const changeTask = (change: object): void =>
 
 test('updates are off until they are set, and keep their settings over a pause', async () => {
   expect((await cli.musterctl('updates')).out).toMatch(
-    /host-12 +waiting +- +1 -> 2 +updates are off for the group default/,
+    /host-12 +waiting +- +1 -> 2 +- +updates are off for the group default/,
   );
   expect(await cli.musterctl('updates', 'resume')).toMatchObject({
     status: 1,
@@ -33,7 +33,7 @@ test('updates are off until they are set, and keep their settings over a pause',
   );
   await cli.musterctl('updates', 'resume');
   expect((await cli.musterctl('updates')).out).toMatch(
-    /default +2 +always open +0 of 2 updated\n[^]*it is next/,
+    /default +2 +always open +0 of 2 current\n[^]*it is next/,
   );
   await cli.musterctl('updates', 'off');
   expect((await cli.musterctl('updates', 'set', 'typo', 'slots=1')).err).toContain(
@@ -75,6 +75,16 @@ test('reboot ends with a problem, and a second one keeps the slot and what had f
     failedBefore: ['a.service'],
   });
   expect(stored().task).not.toHaveProperty('ailment');
+});
+
+test('updates and status name the remedy for a machine that is rebooted again and again', async () => {
+  await cli.musterctl('reboot', '--no-block', m1);
+  changeTask({ state: 'checking', problem: 'too often', isLooping: true });
+  const remedy = /too often[^]*mend what asks for the reboots .*musterctl uncordon host-12/;
+  expect((await cli.musterctl('updates')).out).toMatch(remedy);
+  expect((await cli.musterctl('status')).out).toMatch(/To go on, mend what asks for the reboots/);
+  await cli.musterctl('reboot', '--no-block', m1);
+  expect(stored().task).not.toHaveProperty('isLooping');
 });
 
 test.each([

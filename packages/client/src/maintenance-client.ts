@@ -64,6 +64,14 @@ export function maintenanceClient({ json, longPoll }: Calls) {
     /** Asks the leader to drain, reboot and check a machine. Does not wait for it. */
     reboot: (machine: string, request: DrainRequest) =>
       json<RebootBegunBody>('PUT', `${path(machine)}/reboot`, request),
+    /** Returns what a reboot would do, if the machines in `all` were rebooted with it. */
+    rebootPlan: (
+      machine: string,
+      { isForced, all }: { isForced: boolean; all: readonly string[] },
+    ) => {
+      const query = `force=${isForced}&with=${encodeURIComponent(all.join(','))}`;
+      return json<DrainBody>('GET', `${path(machine)}/reboot?${query}`);
+    },
     /** @param afterRevision - the answer is at least as new as this revision */
     updates: (afterRevision = 0) =>
       json<UpdatesBody>('GET', `/v1/updates?afterRevision=${afterRevision}`),

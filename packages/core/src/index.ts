@@ -66,7 +66,7 @@ export { getsNoFile, isHolder, roles } from './model/assignment.ts';
 export type { Assignment, Placement, PlacementFailures, Role } from './model/assignment.ts';
 export type { Brake, CorruptRecord, Packing, Policy } from './model/cluster.ts';
 export { recordVersion } from './model/machine.ts';
-export { drainStates, rebootStates, takesNoUnits } from './model/maintenance.ts';
+export { drainStates, loopRemedy, rebootStates, takesNoUnits } from './model/maintenance.ts';
 export type { DrainTask, MachineTask, Maintenance, RebootTask } from './model/maintenance.ts';
 export type {
   Capacity,
@@ -118,7 +118,7 @@ export type {
 } from './interfaces/systemd.ts';
 export type { CallObserver, CallResult, PassEnd } from './runtime/call-observer.ts';
 export { ReconcileLoop } from './runtime/reconcile-loop.ts';
-export { companionNames, companionWarnings } from './options/companions.ts';
+export { companionNames, companionWarnings, isTrigger } from './options/companions.ts';
 export type { KnownUnit } from './options/companions.ts';
 export { checkUnitFile } from './options/check-unit-file.ts';
 export { refusedManualJobs } from './unit-file/manual-jobs.ts';
@@ -250,7 +250,12 @@ export {
   failureStatus,
   flapsPhrase,
 } from './status/failure-phrases.ts';
-export { anyOtherVersion, defaultUpdateSettings, rebootNeeds } from './model/update.ts';
+export {
+  anyOtherVersion,
+  updateGroupKey,
+  defaultUpdateSettings,
+  rebootNeeds,
+} from './model/update.ts';
 export type { EtcdMember, MachineSystem, UpdateGroup } from './model/update.ts';
 export type { EtcdMembers } from './interfaces/etcd-members.ts';
 export { olderMachines } from './model/older-machines.ts';

@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { release } from 'node:os';
 import type { Systemd } from '@muster/core';
 import type { Registry } from '@muster/registry';
 import { BusHostSystem } from '@muster/systemd';
@@ -34,6 +35,7 @@ export async function createSystemPart(
   const log = rootLog.child({ component: 'updates' });
   const state = new SystemState({
     bootId: running.machine.bootId,
+    kernel: release(),
     file: bootNotesFile(running.config.runtime),
     readVersion: readOsVersion,
     reporter: registry.presence.system,

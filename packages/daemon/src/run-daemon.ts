@@ -3,6 +3,7 @@ import type { OfflineStart } from '@muster/agent';
 import { MusterError, StoreUntrustedError } from '@muster/core';
 import { openEtcdAdmin, openRegistryOn } from '@muster/registry';
 import type { EtcdAdmin, Registry } from '@muster/registry';
+import { membersOn } from './updates/local-members.ts';
 import { createExplainer, Scheduler } from '@muster/scheduler';
 import { openInspector, QueuedLinter } from '@muster/systemd';
 import { readCapacity } from './machine/capacity.ts';
@@ -241,6 +242,7 @@ function openApi(
     ...memberAccess(config, registry, admin),
     units: registry.units,
     members: registry.members,
+    membersOn: async (machine) => membersOn(await registry.members.locate(), machine, facts.id),
     inspector: openInspector({ manager: config.agent.manager, env }),
     explainer: createExplainer(),
     linter: new QueuedLinter({

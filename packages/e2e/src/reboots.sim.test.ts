@@ -1,4 +1,4 @@
-import { renderUpdates, writeUpdateGroup } from '@muster/api';
+import { renderUpdates, writeCordon, writeUpdateGroup } from '@muster/api';
 import { recordVersion } from '@muster/core';
 import type { MachineSystem, RebootTask } from '@muster/core';
 import type { GroupPatch, UpdatesBody } from '@muster/protocol';
@@ -45,13 +45,16 @@ class UpdatedCluster extends MemoryCluster {
       this.store.outage(true, by);
       this.#writer = by;
     };
-    const writer = {
+    await writeUpdateGroup(this.writer, 'default', { settleMs: 1_000, ...settings });
+  }
+
+  get writer() {
+    return {
       units: this.machine(1).registry.units,
       clock: this.clock,
       origin: { by: 'test' },
       signal: new AbortController().signal,
     };
-    await writeUpdateGroup(writer, 'default', { settleMs: 1_000, ...settings });
   }
 
   report({ id, zone, boots }: Played, system: MachineSystem): void {
@@ -185,6 +188,57 @@ test.each([
     expect(cluster.boots).toEqual([1, 1, 1]);
   },
 );
+
+describe('a need that returns after each reboot', () => {
+  /** Lets the first machine ask for a reboot, and come back with this kernel and the old system. */
+  async function askAgain(kernel = '6.1', from = '6.1'): Promise<void> {
+    cluster.first.after = { ...before, rebootNeed: 'no', kernel };
+    cluster.report(cluster.first, { ...before, kernel: from });
+    await cluster.run(minuteMs);
+  }
+
+  beforeEach(async () => {
+    await cluster.begin(2, {});
+    for (const machine of cluster.played) cluster.report(machine, well);
+  });
+
+  test('stops the group at the third one, whoever leads, until an operator goes on', async () => {
+    cluster.killsLeaders = true;
+    for (let i = 0; i < 5; i += 1) await askAgain();
+    cluster.killsLeaders = false;
+    cluster.report(cluster.first, { ...before, rebootNeed: 'no' });
+    for (const machine of cluster.played.slice(1)) cluster.report(machine, before);
+    await cluster.run(20 * minuteMs);
+    expect(cluster.boots).toEqual([3, 0]);
+    expect(await cluster.rows()).toMatchObject([
+      {
+        problem: expect.stringContaining('3 times within a day'),
+        why: expect.stringContaining('musterctl uncordon p0'),
+      },
+      { why: 'p0 is not well' },
+    ]);
+    await writeCordon(cluster.writer, 'p0', null);
+    await cluster.run(minuteMs);
+    await askAgain();
+    expect(cluster.boots).toEqual([4, 1]);
+    expect(await cluster.rows()).toMatchObject([{ problem: null }, { problem: null }]);
+  });
+
+  test('is no problem if each reboot brings a new kernel', async () => {
+    for (let i = 0; i < 4; i += 1) await askAgain(`6.${i + 1}`, `6.${i}`);
+    expect(cluster.boots).toEqual([4, 0]);
+  });
+
+  test('is counted across a cordon', async () => {
+    for (let i = 0; i < 4; i += 1) {
+      await askAgain();
+      if (i >= 2) continue;
+      await writeCordon(cluster.writer, 'p0', {});
+      await writeCordon(cluster.writer, 'p0', null);
+    }
+    expect(cluster.boots).toEqual([3, 0]);
+  });
+});
 
 test('updates begin by themselves when the window opens', async () => {
   const opens = new Date(cluster.clock.now() + 3 * minuteMs).toISOString().slice(11, 16);

@@ -202,6 +202,13 @@ test('a loaded service that its timer has started is waited for, one of a socket
   for (let i = 0; i < 5; i += 1) world.lead();
   const staying = (): string[] => Object.keys(cluster.where()).sort();
   expect(staying()).toEqual(['job.service', 'job.timer']);
+  // An agent of any version stops a unit that is only loaded.
+  expect(cluster.assignments.get('job.timer')?.get('m1')?.desiredState).toBe('loaded');
+  cluster.state('job.timer', 'm1', 'inactive');
+  cluster.state('job.service', 'm1', 'inactive', { result: 'success' });
+  for (let i = 0; i < 5; i += 1) world.lead();
+  // That report may be older than the timer's last run.
+  expect(staying()).toEqual(['job.service', 'job.timer']);
   cluster.state('job.service', 'm1', 'inactive', { result: 'success' });
   for (let i = 0; i < 5; i += 1) world.lead();
   expect(staying()).toEqual([]);

@@ -3,6 +3,7 @@ import type {
   EtcdMembers,
   Explainer,
   Inspector,
+  Machine,
   Origin,
   UnitLinter,
   UnitRegistry,
@@ -18,6 +19,8 @@ export interface ApiContext {
   readonly explainer: Explainer;
   /** Tells why a machine with a member of etcd is not rebooted; absent: that is not known. */
   readonly members?: EtcdMembers;
+  /** Finds the ids of the members of etcd that run on a machine, without asking that machine. */
+  readonly membersOn?: (machine: Machine) => Promise<readonly string[]>;
   /** Adds systemd's warnings about unit files; absent: there are only those of muster. */
   readonly linter?: UnitLinter;
   readonly self: {

@@ -10,7 +10,7 @@ import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { answersFrom, longList } from '../lists/answer-list.ts';
 import { renderAbsent, renderBrake } from '../render/absent-machines.ts';
-import { renderDrain, renderMoves } from '../render/drain.ts';
+import { machineObstacle, renderDrain, renderMoves } from '../render/drain.ts';
 import { renderMachines } from '../render/render.ts';
 import * as read from '../v1/read-request.ts';
 import { renderHomes } from './homes.ts';
@@ -18,7 +18,7 @@ import { renderMachineNames } from './machine-names.ts';
 import { moveUnit } from './move-unit.ts';
 import type { machineOperations } from './operations.ts';
 import { writeCordon } from './write-cordon.ts';
-import { writeDrain } from './write-drain.ts';
+import { drainRefusal, writeDrain } from './write-drain.ts';
 import { acceptLosses, forgetMachine } from './write-losses.ts';
 import { writeMetadata } from './write-metadata.ts';
 
@@ -61,7 +61,9 @@ export function machineHandlers(
     '/v1/machines/{id}/drain': {
       GET: list((s, exchange) => {
         const asked = { machine: idIn(exchange), ...read.readDrainQuery(exchange.query) };
-        return renderDrain(s, context.explainer, asked);
+        const obstacle =
+          drainRefusal(s, asked.machine)?.message ?? machineObstacle(s, asked.machine);
+        return { ...renderDrain(s, context.explainer, asked), obstacle };
       }),
       PUT: async (exchange) => {
         const machine = idIn(exchange);

@@ -2,7 +2,7 @@ import { rebootFacts } from '@muster/core';
 import type { ClusterSnapshot, Maintenance } from '@muster/core';
 import type { CordonBody, CordonRequest } from '@muster/protocol';
 import { assertHeeded } from '../http/assert-heeded.ts';
-import { writeMaintenance } from './write-maintenance.ts';
+import { rebootHistory, writeMaintenance } from './write-maintenance.ts';
 import type { Writer } from '../http/context.ts';
 
 /**
@@ -25,7 +25,10 @@ export async function writeCordon(
     ended = cordon === null && task !== undefined ? { [mark]: true } : {};
     if (cordon !== null) return { ...stored, cordon };
     const accepted = acceptedNeed(now, machine) ?? stored?.accepted;
-    return accepted === undefined ? null : { accepted };
+    // The operator has answered the problem, so that the count begins anew.
+    const isLooping = task?.type === 'reboot' && task.isLooping === true;
+    const kept = { ...(accepted && { accepted }), ...(isLooping ? {} : rebootHistory(stored)) };
+    return Object.keys(kept).length === 0 ? null : kept;
   });
   return {
     machine,

@@ -2,14 +2,14 @@ import { isHolder } from '@muster/core';
 import type { ClusterSnapshot, DrainTask } from '@muster/core';
 import type { DrainBegunBody, DrainRequest } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
-import { assertHeeded } from '../http/assert-heeded.ts';
-import { writeMaintenance } from './write-maintenance.ts';
+import { olderVersionProblem } from '../http/assert-heeded.ts';
+import { rebootHistory, writeMaintenance } from './write-maintenance.ts';
 import type { Writer } from '../http/context.ts';
 
 /**
  * Has a machine drained by the leader. If it is drained already, units that have stayed are tried
  * again.
- * @throws {HttpError} 409 as `writeMaintenance` and `assertHeeded` do
+ * @throws {HttpError} 409 as `writeMaintenance` and `drainRefusal` say
  */
 export async function writeDrain(
   writer: Writer,
@@ -18,12 +18,9 @@ export async function writeDrain(
 ): Promise<DrainBegunBody> {
   let hasJoined = false;
   const { snapshot, revision } = await writeMaintenance(writer, machine, (stored, now) => {
-    assertHeeded(now);
+    const refusal = drainRefusal(now, machine);
+    if (refusal !== null) throw refusal;
     const before = stored?.task;
-    if (before?.type === 'reboot') {
-      const message = `machine ${machine} is being rebooted: cordon it to keep it empty afterwards, or uncordon it to end that`;
-      throw new HttpError(409, 'not-now', message);
-    }
     hasJoined = before !== undefined;
     const task: DrainTask = {
       type: 'drain',
@@ -33,10 +30,23 @@ export async function writeDrain(
       since: before?.state === 'draining' ? before.since : writer.clock.now(),
       units: before?.units ?? unitsOn(now, machine),
     };
-    return { ...(stored?.cordon === undefined ? {} : { cordon: stored.cordon }), task };
+    return {
+      ...(stored?.cordon === undefined ? {} : { cordon: stored.cordon }),
+      ...rebootHistory(stored),
+      task,
+    };
   });
   const isPresent = snapshot.machines.has(machine);
   return { revision, machine, isPresent, result: hasJoined ? 'joined' : 'begun' };
+}
+
+/** The error with which a request to drain the machine is refused. null: it is not. */
+export function drainRefusal(snapshot: ClusterSnapshot, machine: string): HttpError | null {
+  const older = olderVersionProblem(snapshot, 'moves');
+  if (older !== null) return new HttpError(409, 'older-version', older);
+  if (snapshot.maintenance.get(machine)?.task?.type !== 'reboot') return null;
+  const message = `machine ${machine} is being rebooted: cordon it to keep it empty afterwards, or uncordon it to end that`;
+  return new HttpError(409, 'not-now', message);
 }
 
 function unitsOn({ assignments }: ClusterSnapshot, machine: string): number {

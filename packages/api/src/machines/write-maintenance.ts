@@ -31,3 +31,8 @@ export async function writeMaintenance(
   const message = `the maintenance of ${machine} is being changed by others, try again`;
   throw new HttpError(409, 'conflict', message);
 }
+
+/** The part of a record that outlasts cordons, drains and reboots. */
+export function rebootHistory(stored: Maintenance | undefined): Pick<Content, 'futileReboots'> {
+  return stored?.futileReboots === undefined ? {} : { futileReboots: stored.futileReboots };
+}

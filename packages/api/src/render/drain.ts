@@ -21,20 +21,23 @@ export function renderDrain(
     since: task?.since ?? null,
     moved,
     of: moved + units.length - staying,
-    why: task?.state === 'draining' ? whyWaiting(snapshot, machine, units) : null,
+    why:
+      task?.state === 'draining'
+        ? (machineObstacle(snapshot, machine) ?? unitObstacle(units))
+        : null,
     units,
   };
 }
 
-function whyWaiting(
-  { machines, leader }: ClusterSnapshot,
-  id: string,
-  units: readonly UnitDeparture[],
-): string | null {
+/** Says why no unit can leave the machine now. */
+export function machineObstacle({ machines, leader }: ClusterSnapshot, id: string): string | null {
   const machine = machines.get(id);
   if (leader === null) return 'there is no leader';
   if (machine === undefined) return 'the machine is absent';
-  if (machine.awaySince !== null) return 'musterd was stopped there';
+  return machine.awaySince === null ? null : 'musterd was stopped there';
+}
+
+function unitObstacle(units: readonly UnitDeparture[]): string | null {
   const waiting = units.find(({ type }) => type === 'waits');
   return waiting === undefined ? null : `${waiting.unit}: ${waiting.reason ?? ''}`;
 }

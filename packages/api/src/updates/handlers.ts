@@ -1,6 +1,8 @@
 import type { ClusterSnapshot } from '@muster/core';
 import type { GroupPatch } from '@muster/protocol';
+import { rebootQuery } from '@muster/protocol/schemas/queries';
 import { groupName, groupPatch } from '@muster/protocol/schemas/update-schemas';
+import type { ClusterAccess } from '../access/cluster-access.ts';
 import { writerOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
@@ -8,16 +10,20 @@ import type { Exchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
 import { toJson } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { checkBody } from '../v1/check-body.ts';
+import { checkBody, checkQuery } from '../v1/check-body.ts';
 import { silenceOf, snapshotFor } from '../lists/list-snapshot.ts';
 import { readDrainRequest, readMachineId } from '../v1/read-request.ts';
 import { sendList } from '../lists/send-list.ts';
 import type { updateOperations } from './operations.ts';
-import { renderUpdates } from './render-updates.ts';
+import { planReboot } from './plan-reboot.ts';
+import { renderAbsentRows, renderUpdates } from './render-updates.ts';
 import { writeUpdateGroup } from './write-group.ts';
 import { writeReboot } from './write-reboot.ts';
 
-export function updateHandlers(context: ApiContext): HandlersOf<typeof updateOperations> {
+export function updateHandlers(
+  context: ApiContext,
+  access?: ClusterAccess,
+): HandlersOf<typeof updateOperations> {
   const { units, explainer, clock } = context;
   const writer = (exchange: Exchange) => writerOf(exchange, context);
   const changeGroup = async (exchange: Exchange, patch: GroupPatch | null): Promise<void> => {
@@ -26,6 +32,14 @@ export function updateHandlers(context: ApiContext): HandlersOf<typeof updateOpe
   };
   return {
     '/v1/machines/{id}/reboot': {
+      GET: async (exchange) => {
+        const machine = readMachineId(exchange.params['id'] ?? '');
+        const { force, with: others = '' } = checkQuery(rebootQuery, exchange.query);
+        const asked = { machine, isForced: force === 'true', rebooted: others.split(',') };
+        const snapshot = await snapshotFor(exchange, context);
+        const body = await planReboot(context, writer(exchange), snapshot, asked);
+        await sendList(exchange, toJson({ ...body, ...(await silenceOf(context)) }));
+      },
       PUT: async (exchange) => {
         const machine = readMachineId(exchange.params['id'] ?? '');
         const request = readDrainRequest(await readJson(exchange));
@@ -40,12 +54,16 @@ export function updateHandlers(context: ApiContext): HandlersOf<typeof updateOpe
           isNeeded && silence.silentSince === undefined
             ? await context.members?.probe().catch(() => null)
             : null;
+        const holders = (await access?.registry.follow())?.holders().values() ?? [];
         const snapshot = (await units.cluster()).snapshot();
         const body = renderUpdates(snapshot, explainer, {
           at: clock.now(),
           members: members ?? null,
         });
-        await sendList(exchange, toJson({ ...body, ...silence }));
+        await sendList(
+          exchange,
+          toJson({ ...body, absent: renderAbsentRows(snapshot, holders, body), ...silence }),
+        );
       },
     },
     '/v1/updates/{group}': {

@@ -1,10 +1,18 @@
-import { listQuery } from '@muster/protocol/schemas/queries';
+import * as Type from '@sinclair/typebox';
+import { drainAnswer } from '@muster/protocol/schemas/move-answers';
+import { listQuery, rebootQuery } from '@muster/protocol/schemas/queries';
 import { drainRequest } from '@muster/protocol/schemas/requests';
 import type { Operations } from '../v1/openapi.ts';
 import * as updates from '@muster/protocol/schemas/update-schemas';
 
 export const updateOperations = {
   '/v1/machines/{id}/reboot': {
+    GET: {
+      roles: ['reader'],
+      summary: 'What a reboot of the machine would do, and what would keep it from beginning.',
+      query: Type.Object({ ...listQuery.properties, ...rebootQuery.properties }),
+      answers: { 200: drainAnswer },
+    },
     PUT: {
       summary: 'Drains, reboots and checks the machine (202). `DELETE …/cordon` ends this.',
       body: drainRequest,

@@ -1,6 +1,14 @@
-import { anyOtherVersion, updateGroupOf, windowState } from '@muster/core';
-import type { ClusterSnapshot, Explainer, Machine, RebootTask, UpdateGroup } from '@muster/core';
+import { anyOtherVersion, updateGroupKey, updateGroupOf, windowState } from '@muster/core';
+import type {
+  ClusterSnapshot,
+  Explainer,
+  Holder,
+  Machine,
+  RebootTask,
+  UpdateGroup,
+} from '@muster/core';
 import type { UpdatesBody } from '@muster/protocol';
+import { renderMachineNames } from '../machines/machine-names.ts';
 import { renderDrain } from '../render/drain.ts';
 
 type Row = UpdatesBody['machines'][number];
@@ -25,7 +33,7 @@ export function renderUpdates(
   const isAtRest = [...rows.values()].every(
     ({ state }) => state === 'updated' || state === 'unknown',
   );
-  for (const [id, why] of isAtRest ? [] : explainer.reboots(snapshot, now)) {
+  for (const [id, { why }] of isAtRest ? [] : explainer.reboots(snapshot, now)) {
     const row = rows.get(id);
     if (row !== undefined)
       rows.set(id, { ...row, why: leader === null ? 'there is no leader' : why });
@@ -39,6 +47,23 @@ export function renderUpdates(
       .map((group) => renderGroup(group, now.at)),
     machines: [...rows.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)),
   };
+}
+
+/** Lists the absent machines that have no row in `machines`. */
+export function renderAbsentRows(
+  snapshot: ClusterSnapshot,
+  holders: Iterable<Holder>,
+  { machines }: UpdatesBody,
+): NonNullable<UpdatesBody['absent']> {
+  const listed = new Set(machines.map(({ machine }) => machine));
+  // The metadata of its configuration has gone with a machine, and may have named any group.
+  const [first = null, ...others] = new Set(machines.map(({ group }) => group));
+  const onlyGroup = others.length === 0 ? first : null;
+  return renderMachineNames(snapshot, holders).machines.flatMap(({ id, state, names }) => {
+    if (state !== 'absent' || listed.has(id)) return [];
+    const group = snapshot.settings.get(id)?.metadata[updateGroupKey] ?? onlyGroup;
+    return { machine: id, hostname: names[0] ?? null, group };
+  });
 }
 
 export function renderGroup(group: UpdateGroup, at: number): UpdatesBody['groups'][number] {
@@ -60,6 +85,7 @@ function machineRow(snapshot: ClusterSnapshot, machine: Machine): Row {
     state: stateByNeed[rebootNeed],
     since,
     version,
+    ...(system?.kernel === undefined ? {} : { kernel: system.kernel }),
     nextVersion: knownVersion(system?.nextVersion),
     moved: 0,
     of: 0,
@@ -79,6 +105,7 @@ function taskRow(
     hostname = task.hostname ?? null,
     bootId = null,
     version = task.version ?? null,
+    kernel = task.kernel,
   } = present ?? {};
   const nextVersion = task.nextVersion === version ? null : knownVersion(task.nextVersion);
   return {
@@ -90,6 +117,7 @@ function taskRow(
     state,
     since,
     version,
+    ...(kernel === undefined ? {} : { kernel }),
     nextVersion,
     why: null,
     problem,

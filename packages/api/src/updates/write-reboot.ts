@@ -1,10 +1,10 @@
 import { rebootFacts } from '@muster/core';
-import type { MachineTask, RebootTask } from '@muster/core';
+import type { ClusterSnapshot, Machine, MachineTask, Maintenance, RebootTask } from '@muster/core';
 import type { DrainRequest, RebootBegunBody } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
-import { writeMaintenance } from '../machines/write-maintenance.ts';
+import { rebootHistory, writeMaintenance } from '../machines/write-maintenance.ts';
 import type { Writer } from '../http/context.ts';
-import { assertHeeded } from '../http/assert-heeded.ts';
+import { olderVersionProblem } from '../http/assert-heeded.ts';
 
 /**
  * Asks the leader to reboot a machine. A second request before the reboot joins the first one.
@@ -17,33 +17,48 @@ export async function writeReboot(
 ): Promise<RebootBegunBody> {
   let answer: Pick<RebootBegunBody, 'bootId' | 'result'> = { bootId: '', result: 'begun' };
   const { revision } = await writeMaintenance(writer, id, (stored, snapshot) => {
-    assertHeeded(snapshot, 'reboots');
-    const machine = snapshot.machines.get(id);
-    if (machine?.system === undefined) {
-      const why =
-        machine === undefined
-          ? 'it is absent'
-          : "its musterd does not manage the system's own systemd";
-      throw new HttpError(409, 'not-now', `machine ${id} cannot be rebooted: ${why}`);
-    }
-    const before = stored?.task;
-    const { origin, clock } = writer;
-    const fresh = {
-      type: 'reboot',
-      origin,
-      state: 'waiting',
-      since: clock.now(),
-      units: 0,
-      ...rebootFacts(snapshot, machine),
-    } as const;
-    const task = { ...nextTask(before, fresh), ...(force ? { isForced: true as const } : {}) };
-    const hasJoined = before?.type === 'reboot' && before.state !== 'checking';
-    answer = { bootId: task.bootId, result: hasJoined ? 'joined' : 'begun' };
-    // A user who has drained the machine does not want it to get units.
-    const cordon = stored?.cordon ?? (before?.type === 'drain' ? { origin: before.origin } : null);
-    return cordon === null ? { task } : { cordon, task };
+    const machine = rebootable(snapshot, id);
+    if (machine instanceof HttpError) throw machine;
+    const record = rebootRecord(writer, snapshot, machine, force);
+    const hasJoined = stored?.task?.type === 'reboot' && stored.task.state !== 'checking';
+    answer = { bootId: record.task.bootId, result: hasJoined ? 'joined' : 'begun' };
+    return record;
   });
   return { revision, machine: id, ...answer };
+}
+
+/** Returns the machine, or the error with which a request to reboot it is refused. */
+export function rebootable(snapshot: ClusterSnapshot, id: string): Machine | HttpError {
+  const older = olderVersionProblem(snapshot, 'reboots');
+  if (older !== null) return new HttpError(409, 'older-version', older);
+  const machine = snapshot.machines.get(id);
+  if (machine?.system !== undefined) return machine;
+  const why =
+    machine === undefined ? 'it is absent' : "its musterd does not manage the system's own systemd";
+  return new HttpError(409, 'not-now', `machine ${id} cannot be rebooted: ${why}`);
+}
+
+/** The record of a machine after a request to reboot it. */
+export function rebootRecord(
+  { origin, clock }: Pick<Writer, 'origin' | 'clock'>,
+  snapshot: ClusterSnapshot,
+  machine: Machine,
+  isForced: boolean,
+): Pick<Maintenance, 'cordon' | 'futileReboots'> & { readonly task: RebootTask } {
+  const stored = snapshot.maintenance.get(machine.id);
+  const before = stored?.task;
+  const fresh = {
+    type: 'reboot',
+    origin,
+    state: 'waiting',
+    since: clock.now(),
+    units: 0,
+    ...rebootFacts(snapshot, machine),
+  } as const;
+  const task = { ...nextTask(before, fresh), ...(isForced ? { isForced: true as const } : {}) };
+  // A user who has drained the machine does not want it to get units.
+  const cordon = stored?.cordon ?? (before?.type === 'drain' ? { origin: before.origin } : null);
+  return { ...(cordon === null ? {} : { cordon }), ...rebootHistory(stored), task };
 }
 
 function nextTask(before: MachineTask | undefined, fresh: RebootTask): RebootTask {
@@ -55,6 +70,7 @@ function nextTask(before: MachineTask | undefined, fresh: RebootTask): RebootTas
     failed: _failed,
     problem: _problem,
     ailment: _ailment,
+    isLooping: _isLooping,
     ...kept
   } = before;
   const { origin, since, bootId } = fresh;

@@ -212,9 +212,10 @@ export const verbHelp: Readonly<Record<string, VerbHelp>> = {
   drain: {
     group: machines,
     details:
-      'Services keep running until they are up elsewhere. Units that must not run twice are stopped first, as far as MaxUnavailable= allows. Running jobs may finish. The machine takes no units until uncordon. The command waits for the drain. Ctrl-C ends only the waiting.',
+      'Services keep running until they are up elsewhere. Units that must not run twice are stopped first, as far as MaxUnavailable= allows. Timers are stopped, and running jobs may finish. The machine takes no units until uncordon. The command waits for the drain. Ctrl-C ends only the waiting.',
     examples: [
       ['drain node-3', 'takes a machine out of service'],
+      ['drain node-3 --strict', 'fails if a service has to stay and keeps running'],
       ['drain node-3 --dry-run', 'shows what would become of its units'],
     ],
   },

@@ -8,7 +8,7 @@ export const updateHelp = {
       'Machines are taken in the order of zone and name. The slots of "updates" say how many may be out at once, by default one. A slot is free again when its machine has stayed healthy for a while. The window of "updates" is ignored. Ctrl-C ends only the waiting; uncordon cancels the reboot.',
     examples: [
       ['reboot node-1 node-2', 'reboots two machines while their services stay up'],
-      ['reboot node-1 --dry-run', 'shows what would move, and what would be down'],
+      ['reboot node-1 --dry-run', 'shows what would move, be down, or stand in the way'],
     ],
   },
   updates: { group, examples: [['updates', 'shows which machines need a reboot']] },

@@ -1,5 +1,6 @@
 import type { DrainBody } from '@muster/protocol';
 import { withMachineLabels } from './machine-label.ts';
+import { printable } from './plain-text.ts';
 import { formatTable } from './table.ts';
 
 /** Shows what would become of the units of a machine that is drained. */
@@ -19,4 +20,14 @@ export function drainPlanLines(
       withMachineLabels(reason ?? '', nameOf),
     ]);
   return formatTable(['UNIT', 'TO', 'ORDER', 'NOTE'], rows, hasColour);
+}
+
+/** Says what keeps a drain or a reboot from beginning, if anything does. */
+export function obstacleLines(
+  what: 'drain' | 'reboot',
+  { obstacle = null }: DrainBody,
+  nameOf: (id: string) => string,
+): string[] {
+  if (obstacle === null) return [];
+  return [`The ${what} cannot begin now: ${printable(withMachineLabels(obstacle, nameOf))}`];
 }

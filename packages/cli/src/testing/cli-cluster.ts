@@ -79,6 +79,9 @@ export class CliCluster {
     return createApiServer({
       units: this.cluster.units,
       explainer: createExplainer(),
+      // The first machine has the only member of etcd.
+      members: { probe: async () => [{ id: 'e1', name: 'e1', isLearner: false, answers: true }] },
+      membersOn: async ({ id }) => (id === m1 ? ['e1'] : []),
       inspector,
       self: { machineId, hostname: 'box', version: '1.2.3' },
       ownUnits: () => ['a.service', 'b.service'],

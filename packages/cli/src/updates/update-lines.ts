@@ -11,10 +11,13 @@ type Group = UpdatesBody['groups'][number];
 
 /** The output of `musterctl updates`: a table of groups, and one of machines. */
 export function updateLines(body: UpdatesBody, now: number, hasColour: boolean): string[] {
-  const { groups, machines } = body;
+  const { groups, machines, absent = [] } = body;
   const nameOf = hostnamesOf(body);
   const names = [
-    ...new Set([...groups.map(({ name }) => name), ...machines.map(({ group }) => group)]),
+    ...new Set([
+      ...groups.map(({ name }) => name),
+      ...[...machines, ...absent].flatMap(({ group }) => group ?? []),
+    ]),
   ].sort();
   const groupRows = names.map((name) => {
     const group = groups.find((each) => each.name === name);
@@ -23,7 +26,7 @@ export function updateLines(body: UpdatesBody, now: number, hasColour: boolean):
       name,
       String(group?.slots ?? '-'),
       group?.windowState ?? '-',
-      groupState(group, own, nameOf),
+      groupState(group, own, absent.filter((each) => each.group === name).length, nameOf),
     ];
   });
   const ifSeveral = (cell: string): string[] => (names.length > 1 ? [cell] : []);
@@ -35,14 +38,24 @@ export function updateLines(body: UpdatesBody, now: number, hasColour: boolean):
     printable(
       `${each.version ?? '-'}${each.nextVersion === null ? '' : ` -> ${each.nextVersion}`}`,
     ),
+    printable(each.kernel ?? '-'),
     whyText(each, nameOf),
+  ]);
+  const absentRows = absent.map(({ machine, group }) => [
+    nameOf(machine),
+    ...ifSeveral(group ?? '-'),
+    'absent',
+    '-',
+    '-',
+    '-',
+    '',
   ]);
   return [
     ...formatTable(['GROUP', 'SLOTS', 'WINDOW', 'STATE'], groupRows, hasColour),
     '',
     ...formatTable(
-      ['MACHINE', ...ifSeveral('GROUP'), 'STATE', 'SINCE', 'VERSION', 'WHY'],
-      rows,
+      ['MACHINE', ...ifSeveral('GROUP'), 'STATE', 'SINCE', 'VERSION', 'KERNEL', 'WHY'],
+      [...rows, ...absentRows],
       hasColour,
     ),
   ];
@@ -72,8 +85,10 @@ export function settingsLines(name: string, group: Group | null): string[] {
   ];
 }
 
-export function hostnamesOf({ machines }: UpdatesBody): (id: string) => string {
-  const names = new Map(machines.map(({ machine, hostname }) => [machine, hostname]));
+export function hostnamesOf({ machines, absent = [] }: UpdatesBody): (id: string) => string {
+  const names = new Map(
+    [...machines, ...absent].map(({ machine, hostname }) => [machine, hostname]),
+  );
   return (id) => printable(names.get(id) ?? machineLabel(id, null, false));
 }
 
@@ -90,9 +105,11 @@ export function whyText(
 function groupState(
   group: Group | undefined,
   machines: readonly MachineUpdate[],
+  absent: number,
   nameOf: (id: string) => string,
 ): Cell {
-  const count = `${machines.filter(({ state }) => state === 'updated').length} of ${machines.length} updated`;
+  const current = machines.filter(({ state }) => state === 'updated').length;
+  const count = `${current} of ${machines.length + absent} current${absent === 0 ? '' : `, ${absent} absent`}`;
   const unwell = machines.find(({ problem }) => problem !== null);
   if (unwell !== undefined)
     return { text: `${count}, stopped at ${nameOf(unwell.machine)}`, colour: 'red' };
@@ -103,6 +120,8 @@ function groupState(
 }
 
 function stateCell({ state, problem, task }: MachineUpdate): Cell {
+  // All that is known is that the machine needs no reboot. It may never have had an update.
+  if (state === 'updated') return 'current';
   if (problem !== null) return { text: state, colour: 'red' };
   return task === 'reboot' && state !== 'waiting' ? { text: state, colour: 'yellow' } : state;
 }

@@ -135,6 +135,8 @@ export interface UnitDeparture {
   readonly reason: string | null;
   /** Why a unit that stays may not go down with its machine now. Absent: it may. */
   readonly rebootRefusal?: string;
+  /** The unit does not leave, is not global, and runs there. */
+  readonly isLeftRunning: boolean;
 }
 
 /** A unit that waits for its turn in a rolling change. */
@@ -175,13 +177,14 @@ export interface Explainer {
   /** Like `turns`, and says whether the waiting will end by itself. */
   waiting(snapshot: ClusterSnapshot, units: readonly string[]): ReadonlyMap<string, WaitingUnit>;
   /**
-   * Says what each machine that has to reboot waits for, by its id.
+   * Says what each machine that has to reboot waits for, by its id. `isWaiting`: its drain cannot
+   * begin now.
    * @param now - the time in ms since the epoch, and etcd's members; null: they are not known
    */
   reboots(
     snapshot: ClusterSnapshot,
     now: { readonly at: number; readonly members: readonly EtcdMember[] | null },
-  ): ReadonlyMap<string, string>;
+  ): ReadonlyMap<string, { readonly why: string; readonly isWaiting: boolean }>;
   /** Returns the moves that a rebalance would make now. */
   rebalance(snapshot: ClusterSnapshot): RebalancePlan;
   /** Returns what becomes of each unit of a machine that is drained, or would be. Sorted. */

@@ -42,6 +42,11 @@ export interface Assignment {
    */
   readonly isLeaving?: true;
   /**
+   * A move or a reboot waits until no job runs here. A timer, path unit or socket has the
+   * `desiredState` `loaded` meanwhile, and a job has to be reported anew. Agents need not know this field.
+   */
+  readonly isPaused?: true;
+  /**
    * The unit was up before the change that this assignment brings: on this machine or, unless it is
    * global, on another one. The change then fails if an unmet condition skips the unit.
    */

@@ -14,6 +14,11 @@ export interface Maintenance {
   readonly task?: MachineTask;
   /** An operator has ended its check. It is not rebooted unasked for this boot and version again. */
   readonly accepted?: Pick<RebootTask, 'bootId' | 'nextVersion'>;
+  /**
+   * When the latest updates rebooted the machine without bringing a new version of the system or the
+   * kernel, in ms since the epoch. Absent: none did.
+   */
+  readonly futileReboots?: readonly number[];
   readonly modRevision: Revision;
 }
 
@@ -57,6 +62,10 @@ export interface RebootTask extends Omit<DrainTask, 'type' | 'state'> {
   readonly isUpdate?: true;
   /** A user has asked for it while the machine was checked after an earlier reboot. */
   readonly isRepeated?: true;
+  /** Only jobs are left to wait for. Their triggers are stopped until the machine has booted. */
+  readonly pausesJobs?: true;
+  /** The reboot is one too many of `Maintenance.futileReboots`. Only an operator ends the check. */
+  readonly isLooping?: true;
   /** The boot that is to end. While the machine is checked: the boot that is checked. */
   readonly bootId: string;
   /** This and the next three are noted here, because an absent machine has no record. */
@@ -66,6 +75,8 @@ export interface RebootTask extends Omit<DrainTask, 'type' | 'state'> {
   readonly etcdMembers?: readonly string[];
   /** The version of the operating system before the reboot. */
   readonly version?: string;
+  /** The release of the kernel before the reboot. */
+  readonly kernel?: string;
   /** The machine needed the reboot, and must not need it afterwards. */
   readonly wasNeeded?: true;
   /** As `nextVersion` in `MachineSystem`. */
@@ -88,4 +99,9 @@ export function takesNoUnits(record: Maintenance | undefined): record is Mainten
     record !== undefined &&
     (record.cordon !== undefined || (record.task?.state ?? 'waiting') !== 'waiting')
   );
+}
+
+/** Says what ends the problem of a task with `isLooping`. */
+export function loopRemedy(machine: string): string {
+  return `mend what asks for the reboots (updates.needed or /run/reboot-required), then run \`musterctl uncordon ${machine}\``;
 }

@@ -7,6 +7,8 @@ export const rebootNeeds = ['yes', 'no', 'unknown'] as const;
 export interface MachineSystem {
   /** The version that was booted. Absent if it is not known. */
   readonly version?: string;
+  /** The release of the kernel that runs, as `uname -r` prints it. Absent with an older musterd. */
+  readonly kernel?: string;
   readonly rebootNeed: (typeof rebootNeeds)[number];
   /** With `yes`: who says so, such as `/run/reboot-required`. With `unknown`: what has failed. */
   readonly source?: string;

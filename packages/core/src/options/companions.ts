@@ -18,7 +18,7 @@ export interface KnownUnit {
  * A unit that systemd starts because of another one: the service of a timer, or a unit in
  * OnFailure=. systemd finds it only if it is on the same machine.
  */
-interface Companion {
+export interface Companion {
   /** null if systemd chooses the name, as for each connection to a socket with Accept=yes. */
   readonly unit: string | null;
   /** The template, if the companion is an instance. */
@@ -104,8 +104,13 @@ const triggers: ReadonlyMap<string, readonly [section: string, option: string]> 
   ['socket', ['Socket', 'Service']],
 ]);
 
+/** Whether the unit is a timer, a path unit or a socket, which exist to start another unit. */
+export function isTrigger(name: string): boolean {
+  return triggers.has(name.slice(name.lastIndexOf('.') + 1));
+}
+
 /** Returns the unit that a timer, path or socket starts. */
-function triggeredBy(file: UnitFile, name: string): Companion | null {
+export function triggeredBy(file: UnitFile, name: string): Companion | null {
   const { prefix, stem, type, isTemplate } = parseUnitName(name);
   const [section, option] = triggers.get(type) ?? [];
   if (section === undefined || option === undefined) return null;

@@ -61,6 +61,8 @@ function hasAgent({ machines }: ClusterSnapshot, id: string): boolean {
 function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): UnitProgress {
   const here = [copy.machine];
   if (!isHolder(copy)) return progress('changing', here, 'it moves to another machine');
+  if (copy.isPaused === true && copy.desiredState !== unit.desiredState)
+    return progress('changing', here, 'it is paused until a job has ended');
   if (waitsForTurn(unit, copy)) return progress('waiting', here, 'it waits for its turn');
   const state = snapshot.states.get(unit.name)?.get(copy.machine);
   const isAssigned =

@@ -1,4 +1,5 @@
 import type { PendingCode, PendingUnit } from '../interfaces/explainer.ts';
+import { loopRemedy } from '../model/maintenance.ts';
 import type { RebootTask } from '../model/maintenance.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { some } from '../text/first-few.ts';
@@ -23,9 +24,10 @@ export const absentMachines: Finder = (evidence) => {
 
 export const stoppedUpdates: Finder = (evidence) => {
   const waiting = waitingUnits(evidence);
-  return [...rebootsIn(evidence)].flatMap(([id, { problem, since }]) => {
+  return [...rebootsIn(evidence)].flatMap(([id, { problem, since, isLooping }]) => {
     if (problem === undefined) return [];
-    const common = { title: `The update has stopped at ${id}`, since };
+    const remedy = isLooping === true ? { remedy: `To go on, ${loopRemedy(id)}` } : {};
+    const common = { title: `The update has stopped at ${id}`, since, ...remedy };
     if (evidence.snapshot.machines.has(id))
       return { ...common, subject: id, machines: [id], why: problem };
     const absent = absence(id, waiting.get(id));

@@ -1,4 +1,6 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import { isTrigger, triggeredBy } from '../options/companions.ts';
+import { readNames } from '../options/option-values.ts';
 import { parseRequirements } from '../options/requirements.ts';
 import type { Requirements } from '../options/requirements.ts';
 import type { Need } from '../options/resources.ts';
@@ -17,6 +19,9 @@ interface Reading {
   readonly endsWhenDone: boolean;
   readonly after: readonly string[];
   readonly before: readonly string[];
+  readonly triggered: string | null;
+  readonly stoppedBy: readonly string[];
+  readonly stops: readonly string[];
 }
 
 /** By hash and unit. It is emptied when it is full. */
@@ -109,6 +114,16 @@ export class UnitFacts {
     return this.#read();
   }
 
+  /** The unit that a timer, path unit or socket starts. null: none that could be of the cluster. */
+  get triggered(): string | null {
+    return this.#read().triggered;
+  }
+
+  /** The units whose stop systemd passes on to this one, and those to which it passes this one's. */
+  get stopping(): Pick<Reading, 'stoppedBy' | 'stops'> {
+    return this.#read();
+  }
+
   #read(name = this.#name): Reading {
     const { text, hash, cache } = this.#source;
     const key = `${hash} ${name}`;
@@ -118,6 +133,8 @@ export class UnitFacts {
     return reading;
   }
 }
+
+const bindings = ['Requires', 'Requisite', 'BindsTo', 'PartOf', 'StopPropagatedFrom'];
 
 function read(name: string, file: UnitFile): Reading {
   const unitsIn = (option: string): string[] =>
@@ -131,5 +148,8 @@ function read(name: string, file: UnitFile): Reading {
     endsWhenDone: mayEnd(file),
     after: unitsIn('After'),
     before: unitsIn('Before'),
+    triggered: isTrigger(name) ? (triggeredBy(file, name)?.unit ?? null) : null,
+    stoppedBy: readNames(file, name, 'Unit', bindings),
+    stops: readNames(file, name, 'Unit', ['PropagatesStopTo']),
   };
 }

@@ -8,11 +8,19 @@ type Records = Pick<ClusterSnapshot, 'settings' | 'updateGroups'>;
 /** The part of a reboot's task that is copied from the machine's record. */
 export type RebootFacts = Pick<
   RebootTask,
-  'bootId' | 'hostname' | 'group' | 'zone' | 'etcdMembers' | 'version' | 'wasNeeded' | 'nextVersion'
+  | 'bootId'
+  | 'hostname'
+  | 'group'
+  | 'zone'
+  | 'etcdMembers'
+  | 'version'
+  | 'kernel'
+  | 'wasNeeded'
+  | 'nextVersion'
 >;
 
 export function rebootFacts(records: Records, machine: Machine): RebootFacts {
-  const { etcdMembers, version, rebootNeed, nextVersion } = machine.system ?? {};
+  const { etcdMembers, version, kernel, rebootNeed, nextVersion } = machine.system ?? {};
   const group = updateGroupOf(records, machine);
   const key = records.updateGroups.get(group)?.zone;
   const zone = key === undefined ? undefined : valueOf(records, machine, key);
@@ -23,6 +31,7 @@ export function rebootFacts(records: Records, machine: Machine): RebootFacts {
     ...(zone === undefined ? {} : { zone }),
     ...(etcdMembers === undefined ? {} : { etcdMembers }),
     ...(version === undefined ? {} : { version }),
+    ...(kernel === undefined ? {} : { kernel }),
     ...(rebootNeed === 'yes' ? { wasNeeded: true } : {}),
     ...(rebootNeed === 'yes' && nextVersion !== undefined ? { nextVersion } : {}),
   };

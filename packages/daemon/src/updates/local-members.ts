@@ -1,5 +1,6 @@
 import { lookup } from 'node:dns/promises';
 import { hostname, networkInterfaces } from 'node:os';
+import type { Machine } from '@muster/core';
 import type { MemberLocation } from '@muster/registry';
 import { errorCode } from '../runtime/error-code.ts';
 
@@ -19,6 +20,25 @@ export async function localMembers(
     const addresses = (await Promise.all(hosts.map(addressesOf))).flat();
     // Debian resolves the name of the machine itself to 127.0.1.1.
     return addresses.some((address) => own.has(address) || address.startsWith('127.')) ? [id] : [];
+  });
+  return (await Promise.all(found)).flat().sort();
+}
+
+/**
+ * Like `localMembers` for any machine. Of another one, only the name and one address are known.
+ * @param self - the id of this machine
+ * @throws if the name service does not answer
+ */
+export async function membersOn(
+  members: readonly MemberLocation[],
+  machine: Pick<Machine, 'id' | 'hostname' | 'address'>,
+  self: string,
+): Promise<string[]> {
+  if (machine.id === self) return localMembers(members, machine.address);
+  const found = members.map(async ({ id, hosts }) => {
+    if (hosts.includes(machine.hostname)) return [id];
+    const addresses = (await Promise.all(hosts.map(addressesOf))).flat();
+    return addresses.some((address) => address === machine.address) ? [id] : [];
   });
   return (await Promise.all(found)).flat().sort();
 }

@@ -56,6 +56,7 @@ class TestMachine {
     const { clock } = this;
     const registry = openFakeRegistry(this.store, { machineId: 'a', clock });
     const state = new SystemState({
+      kernel: '6.12.1',
       bootId: 'boot',
       file: {
         load: () => Promise.resolve(this.#notes),
@@ -126,7 +127,7 @@ class TestMachine {
   }
 }
 
-const atRest = { version: '1', rebootNeed: 'no', since: 7 };
+const atRest = { version: '1', kernel: '6.12.1', rebootNeed: 'no', since: 7 };
 const backup = { who: 'backup', why: 'it\ncopies' };
 let machine: TestMachine;
 beforeEach(() => {

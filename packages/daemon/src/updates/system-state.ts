@@ -14,6 +14,8 @@ interface Findings {
 
 export interface SystemStateOptions {
   readonly bootId: string;
+  /** As in `MachineSystem`. */
+  readonly kernel: string;
   readonly file: Pick<StateFile<BootNotes>, 'load' | 'save'>;
   readonly readVersion: () => Promise<string | null>;
   readonly reporter: SystemReporter;
@@ -92,6 +94,7 @@ export class SystemState {
     const since = neededSince ?? bootedAt;
     return {
       ...(version === null ? {} : { version }),
+      kernel: this.#options.kernel,
       ...(need ?? { rebootNeed: 'unknown' }),
       ...(since === null ? {} : { since }),
       ...(etcdMembers === null ? {} : { etcdMembers }),

@@ -253,3 +253,28 @@ test('a machine rejects an alias that it already has, with the reason', async ()
   await cluster.destroy(['aliased.service']);
   for (const each of [1, 2]) await cluster.lab.sh(each, 'rm /etc/systemd/system/ssh-host.service');
 });
+
+test('a drain ends no run of a job whose timer leaves no quiet moment', async () => {
+  const { lab } = cluster;
+  const log = '/run/busy.log';
+  const job = `[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo begin >>${log}; sleep 2; echo end >>${log}'\n`;
+  const timer = `[Timer]\nOnCalendar=*:*:*\nAccuracySec=10ms\n${beside('busy.service')}`;
+  await cluster.launch([loaded('busy.service', job)], 'loaded');
+  await cluster.launch([{ name: 'busy.timer', file: timer }]);
+  const read = async (machine: number): Promise<string> =>
+    lab.sh(machine, `cat ${log} 2>/dev/null || true`);
+  const from = await waitFor(
+    'the first run',
+    async () => {
+      const index = (await Promise.all([1, 2].map(read))).findIndex((text) => text !== '');
+      return index < 0 ? { done: false, saw: 'none' } : { done: true, value: index + 1 };
+    },
+    30_000,
+  );
+  const { name } = cluster.at(from);
+  expect(await lab.musterctl(['drain', '--strict', name])).toMatchObject({ status: 0 });
+  expect(`${(await read(from)).trim()}\n`).toMatch(/^(?:begin\nend\n)+$/);
+  await lab.musterctl(['uncordon', name]);
+  await cluster.destroy(['busy.timer', 'busy.service']);
+  for (const machine of [1, 2]) await lab.sh(machine, `rm -f ${log}`);
+});

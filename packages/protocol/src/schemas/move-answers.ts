@@ -80,6 +80,11 @@ export const drainAnswer = Type.Object(
     moved: count({ description: 'How many units have left the machine.' }),
     of: count({ description: 'How many units have left it, or can still go.' }),
     why: nullable(Type.String(), { description: 'What the drain waits for, as one phrase.' }),
+    obstacle: Type.Optional(
+      nullable(Type.String(), {
+        description: 'Why a request would be refused now, or would have to wait before it begins.',
+      }),
+    ),
     units: Type.Array(
       Type.Object({
         unit: Type.String(),
@@ -90,6 +95,12 @@ export const drainAnswer = Type.Object(
         to: nullable(machine),
         order: nullable(order),
         reason: nullable(reason),
+        isLeftRunning: Type.Optional(
+          Type.Boolean({
+            description:
+              'It does not leave, is not global, and runs there. Absent from an older musterd.',
+          }),
+        ),
         rebootRefusal: Type.Optional(
           Type.String({
             description: 'Why a unit that stays may not go down with the machine now.',

@@ -68,6 +68,16 @@ export const drainQuery = Type.Object({
   ),
 });
 
+/** The query of a reboot's plan. */
+export const rebootQuery = Type.Object({
+  ...drainQuery.properties,
+  with: Type.Optional(
+    Type.String({
+      description: 'Ids of machines that would be rebooted too, separated by commas.',
+    }),
+  ),
+});
+
 export const listQuery = Type.Object({
   afterRevision: Type.Optional(
     count({

@@ -68,10 +68,14 @@ export const updatesAnswer = Type.Object(
         group: Type.String(),
         task: nullable(words(['drain', 'reboot'])),
         state: words(['updated', 'unknown', 'waiting', 'draining', 'rebooting', 'checking'], {
-          description: '`updated`: it needs no reboot. `unknown`: it does not say.',
+          description:
+            '`updated`: it needs no reboot, whether or not it ever had an update. `unknown`: it does not say.',
         }),
         since: nullable(Type.Number({ description: 'In ms since the epoch.' })),
         version: nullable(Type.String(), { description: 'Of its operating system.' }),
+        kernel: Type.Optional(
+          Type.String({ description: 'The release of its kernel, if it is known.' }),
+        ),
         nextVersion: nullable(Type.String(), {
           description: 'What a reboot brings, if it is known.',
         }),
@@ -86,6 +90,18 @@ export const updatesAnswer = Type.Object(
         ),
       }),
       { description: 'Present machines, and absent ones that are rebooted. By group and name.' },
+    ),
+    absent: Type.Optional(
+      Type.Array(
+        Type.Object({
+          machine,
+          hostname: nullable(Type.String()),
+          group: nullable(Type.String(), { description: 'null: it is not known.' }),
+        }),
+        {
+          description: 'The other absent machines that are known. Their need is not. Sorted by id.',
+        },
+      ),
     ),
     silentSince,
   },

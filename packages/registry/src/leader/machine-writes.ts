@@ -12,7 +12,7 @@ export function taskChange(
 ): ConditionalWrite {
   const key = keys.maintenance(record.machine);
   const nonce = newNonce();
-  const isEmpty = record.cordon === undefined && record.task === undefined;
+  const isEmpty = (record.cordon ?? record.task ?? record.futileReboots) === undefined;
   return {
     expect: new Map([
       [key, record.modRevision],

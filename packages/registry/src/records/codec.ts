@@ -147,6 +147,7 @@ export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: stri
     role,
     onPartition,
     isLeaving,
+    isPaused: a.isPaused,
     wasUp: a.wasUp,
     reason: a.reason,
     at: a.at,
@@ -176,7 +177,7 @@ export function parseAssignment(
       ...(credentialRevision === undefined ? {} : { credentialRevision }),
       // A later version may write other words. They count as absent.
       ...(f.optionalText('onPartition') === 'stop' ? { onPartition: 'stop' } : {}),
-      ...(f.isMarked('isLeaving') ? { isLeaving: true } : {}),
+      ...f.marks('isLeaving', 'isPaused'),
       ...(f.isMarked('wasUp') ? { wasUp: true } : {}),
       ...timeOf(f),
     };
@@ -267,7 +268,7 @@ function readSystem(f: Fields): MachineSystem {
     // A later version may write other words.
     rebootNeed: rebootNeeds.find((word) => word === f.text('rebootNeed')) ?? 'unknown',
     ...f.optionalCounts('since'),
-    ...f.optionalTexts('version', 'source', 'nextVersion', 'staysUp'),
+    ...f.optionalTexts('version', 'kernel', 'source', 'nextVersion', 'staysUp'),
     ...f.optionalLists('etcdMembers', 'failedUnits'),
     ...f.marks('goesDown'),
   };

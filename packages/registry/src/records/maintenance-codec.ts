@@ -5,10 +5,11 @@ import { readOrigin } from './codec.ts';
 
 /** @param nonce - as for `encodeUnit` */
 export function encodeMaintenance(
-  { cordon, task, accepted }: Omit<Maintenance, 'machine' | 'modRevision'>,
+  { cordon, task, accepted, futileReboots }: Omit<Maintenance, 'machine' | 'modRevision'>,
   nonce: string,
 ): string {
-  return JSON.stringify({ cordon, task, accepted, nonce });
+  const times = futileReboots && { at: futileReboots };
+  return JSON.stringify({ cordon, task, accepted, futileReboots: times, nonce });
 }
 
 export function parseMaintenance(machine: string, stored: StoredKey): Parsed<Maintenance> {
@@ -23,8 +24,14 @@ export function parseMaintenance(machine: string, stored: StoredKey): Parsed<Mai
       bootId: a.text('bootId'),
       ...a.optionalTexts('nextVersion'),
     })),
+    ...readFutileReboots(f),
     modRevision: stored.modRevision,
   }));
+}
+
+function readFutileReboots(f: Fields): Pick<Maintenance, 'futileReboots'> {
+  const times = f.optionalObject('futileReboots')?.listOfCounts('at');
+  return times === undefined ? {} : { futileReboots: times };
 }
 
 function readTask(f: Fields): MachineTask {
@@ -43,8 +50,16 @@ function readTask(f: Fields): MachineTask {
     ...common,
     bootId: f.text('bootId'),
     group: f.text('group'),
-    ...f.marks('isUpdate', 'isRepeated', 'wasNeeded'),
-    ...f.optionalTexts('hostname', 'zone', 'version', 'nextVersion', 'problem', 'ailment'),
+    ...f.marks('isUpdate', 'isRepeated', 'wasNeeded', 'pausesJobs', 'isLooping'),
+    ...f.optionalTexts(
+      'hostname',
+      'zone',
+      'version',
+      'kernel',
+      'nextVersion',
+      'problem',
+      'ailment',
+    ),
     ...f.optionalLists('etcdMembers', 'failedBefore'),
     ...f.optionalPart('window', (w) => ({ start: w.count('start'), end: w.count('end') })),
   };

@@ -1,11 +1,14 @@
-import { isHolder, movesUnderWay } from '@muster/core';
+import { activityOf, isDown, isHolder, movesUnderWay } from '@muster/core';
 import type { Explainer, UnitDeparture, RequestedMove } from '@muster/core';
-import { isRunning } from '../hosts/unit-status.ts';
+import type { Host } from '../hosts/host.ts';
+import { isRunning, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { depart, groupOf, groupsOn } from '../moves/departure.ts';
-import type { Departure } from '../moves/departure.ts';
-import { DownBudget } from '../moves/down-budget.ts';
+import { DownBudget, unspent } from '../moves/down-budget.ts';
 import { startOfMove } from '../moves/move-group.ts';
+import { pauseForMove } from '../moves/move-progress.ts';
+import { isAtWork, triggeredJobs } from '../moves/triggered-jobs.ts';
+import { isStarting } from '../reboots/staying-units.ts';
 
 /**
  * Says how the units of a machine leave it when it is drained; sorted by unit. The model is
@@ -17,52 +20,74 @@ export function explainDrain(
   isForced: boolean,
 ): readonly UnitDeparture[] {
   const { snapshot, hosts } = model;
-  const found = new Map<string, UnitDeparture>();
+  const found = new Map<string, Shown>();
   const task = snapshot.maintenance.get(machine)?.task;
   for (const [unit, reason] of Object.entries(task?.failed ?? {})) {
     found.set(unit, { unit, type: 'failed', to: null, order: null, reason });
   }
-  for (const { units, from, to, order, reason, asker } of movesUnderWay(snapshot.moves)) {
+  for (const move of movesUnderWay(snapshot.moves)) {
+    const { units, from, to, order, reason, asker } = move;
     const isOfDrain = asker.type === 'drain' && asker.machine === machine;
     if (from !== machine && !isOfDrain) continue;
     // The leader writes `drained` before it removes the last moves, which are complete by then.
     if (isOfDrain && task?.state === 'drained') continue;
     for (const unit of units) found.set(unit, { unit, type: 'moves', to, order, reason });
+    const job = pauseForMove(model, move).waitsFor;
+    if (job !== null) found.set(job.unit, { ...job, type: 'waits', to, order });
   }
   const host = hosts.get(machine);
-  if (host === undefined) return sorted(found);
+  const left = host === undefined ? [] : explainHost(model, host, { found, isForced });
+  return [...found.values(), ...left]
+    .map((shown) => ({ ...shown, isLeftRunning: isLeftRunning(model, shown, machine) }))
+    .sort((a, b) => (a.unit < b.unit ? -1 : 1));
+}
+
+type Shown = Omit<UnitDeparture, 'isLeftRunning'>;
+
+/** Explains the units of the host that are not in `found`. */
+function explainHost(
+  model: Model,
+  host: Host,
+  { found, isForced: isAsked }: { found: ReadonlyMap<string, Shown>; isForced: boolean },
+): Shown[] {
+  const { id } = host;
+  const isForced = isAsked || model.snapshot.maintenance.get(id)?.task?.isForced === true;
   const busy = movingUnits(model);
-  const whole = new DownBudget(model, busy);
-  const budget = unspent(whole);
-  for (const group of groupsOn(model, host)) {
-    if (group.some(({ name }) => found.has(name))) continue;
-    const departure = depart(model, group, host, {
-      isForced: isForced || task?.isForced === true,
-      budget,
-      busy,
-      isTarget: () => true,
-    });
-    for (const unit of group) {
-      const shown = render(unit.name, departure, isRunning(model, unit.name, machine));
-      const rebootRefusal =
-        departure.type === 'stays' && !isForced ? whole.rebootRefusal(unit, machine) : null;
-      found.set(unit.name, rebootRefusal === null ? shown : { ...shown, rebootRefusal });
-    }
-  }
-  return sorted(found);
+  const budget = new DownBudget(model, busy);
+  const { jobs } = triggeredJobs(model, isForced ? [] : host.placed.keys(), id);
+  const atWork = new Set(jobs.filter((job) => isAtWork(model, job)).map(({ unit }) => unit));
+  const options = { isForced, budget: unspent(budget), busy, isTarget: () => true };
+  const departures = groupsOn(model, host)
+    .filter((group) => !group.some(({ name }) => found.has(name)))
+    .map((group) => depart(model, group, host, options));
+  const going = departures.filter(({ type }) => type === 'goes' || type === 'waits');
+  const leaving = new Set(going.flatMap(({ group }) => group.map(({ name }) => name)));
+  return departures.flatMap((departure) =>
+    departure.group.map((unit): Shown => {
+      const { name } = unit;
+      if (departure.type === 'goes') {
+        const { order, to } = departure;
+        const isStopped = order === 'stop-first' && isRunning(model, name, id);
+        const note = isStopped ? 'it is down while it moves' : null;
+        const reason = atWork.has(name) ? 'it runs now, and is waited for' : note;
+        return { unit: name, type: 'goes', to: to.id, order, reason };
+      }
+      const { type, reason } = departure;
+      const shown = { unit: name, type, to: null, order: null, reason };
+      if (type !== 'stays' || isForced) return shown;
+      const runs = atWork.has(name) || isStarting(model, name, id);
+      const rebootRefusal = runs ? 'it runs now' : budget.rebootRefusal(unit, id, leaving);
+      return rebootRefusal === null ? shown : { ...shown, rebootRefusal };
+    }),
+  );
 }
 
-function sorted(found: ReadonlyMap<string, UnitDeparture>): readonly UnitDeparture[] {
-  return [...found.values()].sort((a, b) => (a.unit < b.unit ? -1 : 1));
-}
-
-function render(unit: string, departure: Departure, isUp: boolean): UnitDeparture {
-  if (departure.type !== 'goes') {
-    return { unit, type: departure.type, to: null, order: null, reason: departure.reason };
-  }
-  const { order, to } = departure;
-  const reason = order === 'stop-first' && isUp ? 'it is down while it moves' : null;
-  return { unit, type: 'goes', to: to.id, order, reason };
+/** A global unit is meant to run on a drained machine too. */
+function isLeftRunning(model: Model, { unit, type }: Shown, machine: string): boolean {
+  if (type === 'moves' || type === 'goes' || type === 'waits') return false;
+  if (model.specs.get(unit)?.requirements.isGlobal === true) return false;
+  const state = presentState(model, unit, machine);
+  return state !== null && !isDown(state) && activityOf(state) !== 'exited';
 }
 
 /** See `Explainer.move`. The model is changed. */
@@ -118,11 +143,6 @@ function withUserMove(model: Model, route: Pick<RequestedMove, 'units' | 'from' 
 function movingUnits({ snapshot: { rebalance, moves } }: Model): ReadonlySet<string> {
   const all = [...(rebalance?.moves ?? []), ...movesUnderWay(moves)];
   return new Set(all.flatMap(({ units }) => units));
-}
-
-/** Units are explained one by one, so that none has to wait for another one of them. */
-function unspent(budget: DownBudget): Pick<DownBudget, 'refusal' | 'spend'> {
-  return { refusal: (unit) => budget.refusal(unit), spend: () => undefined };
 }
 
 /** See `Explainer.turns`. The model is changed. */

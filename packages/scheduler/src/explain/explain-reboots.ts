@@ -6,7 +6,7 @@ import { decideReboots } from '../reboots/decide-reboots.ts';
 export function explainReboots(
   model: Model,
   { at, members }: Parameters<Explainer['reboots']>[1],
-): ReadonlyMap<string, string> {
+): ReturnType<Explainer['reboots']> {
   const context = {
     model,
     at,
@@ -15,5 +15,10 @@ export function explainReboots(
     givenUp: [],
     tried: new Set<string>(),
   };
-  return new Map(decideReboots(context).map(({ id, why }) => [id, why]));
+  return new Map(
+    decideReboots(context).map(({ id, task, next, why }) => [
+      id,
+      { why, isWaiting: (next ?? task).state === 'waiting' },
+    ]),
+  );
 }

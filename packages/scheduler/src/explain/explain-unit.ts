@@ -1,4 +1,4 @@
-import { isHolder, parseUnitName } from '@muster/core';
+import { isTrigger, isHolder, parseUnitName } from '@muster/core';
 import type {
   Assignment,
   ClusterSnapshot,
@@ -213,6 +213,11 @@ function notesOn(
   for (const { machine } of holders) {
     const failure = spec && failureNote(model, spec, machine);
     if (failure !== null) notes.push(failure);
+    if (
+      isTrigger(unit.name) &&
+      snapshot.assignments.get(unit.name)?.get(machine)?.isPaused === true
+    )
+      notes.push(`it is stopped on ${machine}, so that no job runs during a move or a reboot`);
     if (snapshot.machines.get(machine)?.awaySince != null) {
       notes.push(`musterd was stopped on ${machine}: nobody watches it there`);
     }

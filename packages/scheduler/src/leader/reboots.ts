@@ -124,13 +124,17 @@ function firstStep(decided: readonly Decided[]): Decided | undefined {
   return first?.next === undefined ? undefined : first;
 }
 
-function changeOf(snapshot: ClusterSnapshot, { id, task, next }: Decided): TaskChange {
-  const { cordon, modRevision = 0 } = snapshot.maintenance.get(id) ?? {};
+function changeOf(snapshot: ClusterSnapshot, step: Decided): TaskChange {
+  const { id, task, next } = step;
+  const stored = snapshot.maintenance.get(id);
+  const { cordon, modRevision = 0 } = stored ?? {};
+  const futileReboots = step.futileReboots ?? stored?.futileReboots;
   return {
     record: {
       machine: id,
       ...(cordon === undefined ? {} : { cordon }),
       ...(next == null ? {} : { task: next }),
+      ...(futileReboots === undefined ? {} : { futileReboots }),
       modRevision,
     },
     machineRevision: snapshot.machines.get(id)?.modRevision ?? 0,

@@ -14,6 +14,7 @@ import type { DownBudget } from './down-budget.ts';
 import { orderFor } from './move-group.ts';
 import type { MoveGroup } from './move-group.ts';
 import { presentAssignments } from './move-progress.ts';
+import { triggeredJobs } from './triggered-jobs.ts';
 import { chosenMachine } from '../constraints/sticky.ts';
 
 /**
@@ -52,7 +53,18 @@ export function depart(model: Model, group: MoveGroup, from: Host, leaving: Leav
   const standings = group.map((unit) => {
     return standingOf(model, unit, { host: from, busy: leaving.busy, isForSocket });
   });
-  const obstacle = obstacleOf(standings, leaving.isForced);
+  // The move itself waits for a job that has a trigger, after it has stopped the trigger.
+  const { jobs } = triggeredJobs(
+    model,
+    group.map(({ name }) => name),
+    from.id,
+  );
+  const obstacle = obstacleOf(
+    standings.filter(
+      ({ type }, i) => type !== 'job' || !jobs.some(({ unit }) => unit === group[i]?.name),
+    ),
+    leaving.isForced,
+  );
   if (obstacle !== null) return { group, ...obstacle };
   const isFinished = standings.every(({ type }) => type === 'finished');
   if (isFinished && !group.some((unit) => isMisplaced(model, unit, from))) {
@@ -162,6 +174,7 @@ function standingOf(
   if (busy.has(name) || !isOnlyHere || copies.size > 1) {
     return { type: 'waits', reason: `${name} is being changed or moved` };
   }
+  if (holder.isPaused === true) return { type: 'down' };
   const state = presentState(model, name, host.id);
   if (state?.pulling !== undefined) {
     if (activityOf(state) === 'stopped') return { type: 'down' };

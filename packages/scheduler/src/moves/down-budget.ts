@@ -68,8 +68,13 @@ export class DownBudget {
   /**
    * Says why a unit that stays on a machine may not go down with it. Without `MaxUnavailable=`, all
    * of its group on that machine may, unless another instance is down.
+   * @param leaving - units that will have left the machine by then
    */
-  rebootRefusal({ name, requirements }: UnitSpec, machine: string): string | null {
+  rebootRefusal(
+    { name, requirements }: UnitSpec,
+    machine: string,
+    leaving: ReadonlySet<string>,
+  ): string | null {
     if (!isRunning(this.#model, name, machine)) return null;
     const { maxUnavailable } = requirements.availability;
     const isGiven = maxUnavailable.isDefault !== true;
@@ -77,18 +82,20 @@ export class DownBudget {
     if (maxUnavailable.amount === 0) return 'MaxUnavailable=0 does not let it be down';
     const { size, here, down } = requirements.isGlobal
       ? this.#copiesAround(name, machine)
-      : this.#instancesAround(name, machine);
+      : this.#instancesAround(name, machine, leaving);
     const most = isGiven ? unitsThatMayBeDown(maxUnavailable, size) : here;
     if (here + down.length <= most) return null;
     if (here > most) return `MaxUnavailable= does not let ${here} instances be down`;
     return `${down.sort()[0]} is down`;
   }
 
-  #instancesAround(name: string, machine: string): Around {
+  #instancesAround(name: string, machine: string, leaving: ReadonlySet<string>): Around {
     const { size, down } = this.#groupOf(name);
     const names = this.#model.instances.get(templateOf(name) ?? '') ?? [name];
-    const here = new Set([...names].filter((each) => isRunning(this.#model, each, machine)));
-    return { size, here: here.size, down: [...down].filter((each) => !here.has(each)) };
+    const staying = [...names].filter((each) => !leaving.has(each));
+    const here = new Set(staying.filter((each) => isRunning(this.#model, each, machine)));
+    const others = [...down].filter((each) => !here.has(each) && !leaving.has(each));
+    return { size, here: here.size, down: others };
   }
 
   #copiesAround(name: string, machine: string): Around {
@@ -157,6 +164,11 @@ export class DownBudget {
     this.#groups.set(template ?? name, group);
     return group;
   }
+}
+
+/** Judges units one by one, so that none has to wait for another one of them. */
+export function unspent(budget: DownBudget): Pick<DownBudget, 'refusal' | 'spend'> {
+  return { refusal: (unit) => budget.refusal(unit), spend: () => undefined };
 }
 
 /** Whether the unit is certainly down, so that stopping it makes nothing worse. */

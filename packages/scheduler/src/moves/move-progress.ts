@@ -1,5 +1,5 @@
 import { isActive, isHolder, movesUnderWay } from '@muster/core';
-import type { Assignment, RequestedMove, StartedMove } from '@muster/core';
+import type { Assignment, PlannedMove, RequestedMove, StartedMove } from '@muster/core';
 import { DownBudget } from './down-budget.ts';
 import type { BudgetRefusal } from './down-budget.ts';
 import { isProven } from '../placement/arrivals.ts';
@@ -13,7 +13,9 @@ import type { Model } from '../model/model.ts';
 import { specOn } from '../model/rolling-units.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
 import type { MoveProgress, MoveState, Plan } from '../placement/plan.ts';
-import { keepSuccessors, prepareSuccessors } from './successors.ts';
+import { isCalledOff, keepSuccessors, prepareSuccessors } from './successors.ts';
+import { nextPause, triggeredJobs } from './triggered-jobs.ts';
+import type { Pause } from './triggered-jobs.ts';
 import { changeRevision } from '../model/credential-index.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 
@@ -74,11 +76,8 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   }
   if (at('waits').length > 0) {
     const isUntouched = at('leaves', 'arrives', 'there').length === 0;
-    const preparing = isUntouched ? prepareSuccessors(plan, move, at('waits')) : null;
-    if (preparing !== null) return preparing;
-    const refusal = isExempt(plan, move) ? null : stopRefusal(plan, at('waits'), { move, budget });
-    if (refusal?.isFinal === false) return { type: 'moves' };
-    if (refusal === null && begin(plan, move, at('waits'))) return { type: 'begins' };
+    const progress = tryToBegin(plan, move, { names: at('waits'), isUntouched, budget });
+    if (progress !== null) return progress;
   }
   reserveTarget(plan, move, at('leaves'));
   const active = at('leaves', 'arrives', 'there');
@@ -92,6 +91,52 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   return { type: 'moves' };
 }
 
+/**
+ * @param names - the units of the move that are still on their old machine
+ * @returns null: they do not move, and their triggers run again
+ */
+function tryToBegin(
+  plan: PlanState,
+  move: StartedMove,
+  {
+    names,
+    isUntouched,
+    budget,
+  }: { names: readonly string[]; isUntouched: boolean; budget: DownBudget },
+): MoveProgress | null {
+  const { model } = plan;
+  const unpaused = names.filter(
+    (name) => model.snapshot.assignments.get(name)?.get(move.from)?.isPaused !== true,
+  );
+  const isPaused = unpaused.length < names.length;
+  const preparing = isUntouched && !isPaused ? prepareSuccessors(plan, move, names) : null;
+  if (preparing !== null) return preparing;
+  const refusal = isExempt(plan, move) ? null : stopRefusal(plan, unpaused, { move, budget });
+  // Triggers do not stay stopped for an obstacle that may last.
+  if (refusal !== null) return refusal.isFinal || isPaused ? null : { type: 'moves' };
+  const route = routeOf(plan, move, names);
+  if (route === null) return null;
+  const pause = pauseForMove(model, move);
+  if (pause.waitsFor === null) {
+    begin(plan, move, route);
+    return { type: 'begins' };
+  }
+  if (isUntouched && (isCalledOff(model, move) || hasLostItsDrain(model, move))) return null;
+  for (const { unit, machine } of pause.copies) plan.paused.add(copyKey(unit, machine));
+  return { type: 'moves' };
+}
+
+/** What a move waits for on its old machine. A forced drain waits for no job. */
+export function pauseForMove(model: Model, { units, from }: PlannedMove): Pause {
+  const isForced = model.snapshot.maintenance.get(from)?.task?.isForced === true;
+  return nextPause(model, triggeredJobs(model, isForced ? [] : units, from));
+}
+
+function hasLostItsDrain({ snapshot }: Model, move: StartedMove | RequestedMove): boolean {
+  if (!('asker' in move) || move.asker.type !== 'drain') return false;
+  return snapshot.maintenance.get(move.asker.machine)?.task?.state !== 'draining';
+}
+
 function stepOf(
   model: Model,
   { from, to, revisions }: StartedMove,
@@ -103,7 +148,8 @@ function stepOf(
   const assignments = presentAssignments(model, unit);
   const holder = assignments.find(isHolder);
   if (holder === undefined) return 'leaves';
-  if (holder.machine === from && holder.modRevision === revisions[i]) return 'waits';
+  const isAsDecided = holder.modRevision === revisions[i] || holder.isPaused === true;
+  if (holder.machine === from && isAsDecided) return 'waits';
   if (holder.machine !== to) return 'gone';
   if (hasFailedOn(model, unit, to)) return 'failed';
   const reporting = [...(snapshot.states.get(unit)?.keys() ?? [])];
@@ -144,19 +190,30 @@ function stopRefusal(
   return null;
 }
 
-/** @returns false: the move is not possible any more, and nothing was changed */
-function begin(plan: PlanState, move: StartedMove, names: readonly string[]): boolean {
+interface Route {
+  readonly from: Host;
+  readonly to: Host;
+  readonly units: readonly UnitSpec[];
+  /** The same units, with the content that they get on the new machine. */
+  readonly arriving: readonly UnitSpec[];
+}
+
+/** @returns null: the move is not possible any more */
+function routeOf(plan: PlanState, move: StartedMove, names: readonly string[]): Route | null {
   const { hosts } = plan.model;
   const [from, to] = [hosts.get(move.from), hosts.get(move.to)];
-  if (from === undefined || to === undefined || from.rank < 0 || to.rank < 0) return false;
+  if (from === undefined || to === undefined || from.rank < 0 || to.rank < 0) return null;
   const units = names.flatMap((name) => from.placed.get(name) ?? []);
   if (units.length < names.length || units.some(({ name }) => !isOnlyThere(plan, name)))
-    return false;
+    return null;
   const arriving = units.map((unit) => plan.renewing.get(unit.name) ?? unit);
   for (const { name } of units) removeUnit(from, name);
   const refused = groupRejectionReason(plan, arriving, to);
   for (const unit of units) addUnit(from, unit);
-  if (refused !== null) return false;
+  return refused === null ? { from, to, units, arriving } : null;
+}
+
+function begin(plan: PlanState, move: StartedMove, { from, to, units, arriving }: Route): void {
   for (const unit of units) {
     plan.activeMoves.set(unit.name, move);
     if (move.order === 'stop-first') evict(plan, { unit, host: from, reason: move.reason });
@@ -166,7 +223,6 @@ function begin(plan: PlanState, move: StartedMove, names: readonly string[]): bo
     addUnit(to, unit);
     if (move.order === 'stop-first') plan.groupReservations.set(unit.name, to);
   }
-  return true;
 }
 
 /** Whether the units get their new content by the move. */

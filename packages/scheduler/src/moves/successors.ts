@@ -52,7 +52,7 @@ function isSuccessor({ snapshot }: Model, name: string, machine: string): boolea
 }
 
 /** The successor has failed in an earlier plan, or the rebalance of this move was ended. */
-function isCalledOff({ snapshot }: Model, move: StartedMove): boolean {
+export function isCalledOff({ snapshot }: Model, move: StartedMove): boolean {
   return 'asker' in move ? 'failure' in move : snapshot.rebalance?.end !== undefined;
 }
 

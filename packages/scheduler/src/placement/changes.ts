@@ -1,4 +1,4 @@
-import { countersFor, waitsForTurn } from '@muster/core';
+import { countersFor, isTrigger, waitsForTurn } from '@muster/core';
 import type {
   Assignment,
   Placement,
@@ -35,10 +35,11 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
     const copy = copyKey(name, place.machine);
     const hasTurn = isRenewed || plan.turns.has(copy);
     const hasCredentialTurn = plan.credentialTurns.has(copy);
-    const next =
+    const usual =
       unit === undefined
         ? stored
         : assignmentFor(plan.model, unit, { place, stored, hasTurn, hasCredentialTurn });
+    const next = usual !== undefined && plan.paused.has(copy) ? pausedAssignment(usual) : usual;
     if (next === undefined || sameAssignment(stored, next)) continue;
     assign.push(wasUp(plan, next) ? { ...next, wasUp: true } : next);
   }
@@ -212,6 +213,12 @@ export function assignmentFor(
   return credentialRevision === 0 ? next : { ...next, credentialRevision };
 }
 
+/** See `Assignment.isPaused`. */
+function pausedAssignment(usual: Omit<Assignment, 'modRevision'>): Omit<Assignment, 'modRevision'> {
+  const desiredState = isTrigger(usual.unit) ? 'loaded' : usual.desiredState;
+  return { ...usual, desiredState, isPaused: true };
+}
+
 /** @param present - the file that the unit has at present, on another machine */
 function contentFor(
   unit: Unit,
@@ -239,7 +246,8 @@ export function sameAssignment(
     a.incarnation === b.incarnation &&
     a.role === b.role &&
     a.onPartition === b.onPartition &&
-    a.isLeaving === b.isLeaving
+    a.isLeaving === b.isLeaving &&
+    a.isPaused === b.isPaused
   );
 }
 

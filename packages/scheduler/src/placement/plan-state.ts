@@ -37,6 +37,8 @@ export interface PlanState {
   readonly movePlacements: Map<string, DesiredPlacements>;
   /** unit → the move whose next machine has it as a successor, until it is the holder. */
   readonly successors: Map<string, StartedMove>;
+  /** Copies that have `Assignment.isPaused` after this plan. All others lose it. */
+  readonly paused: Set<CopyKey>;
   /** Units whose old copy may not end yet, because their move is not complete. */
   readonly retainedCopies: Set<string>;
   /** Copies whose turn has come, so that they get their new content in this plan. */

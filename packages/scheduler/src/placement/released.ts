@@ -1,4 +1,4 @@
-import { isActive, isDown } from '@muster/core';
+import { isActive, isDown, isTrigger } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { isProven } from './arrivals.ts';
 import { isForgotten } from './plan-state.ts';
@@ -38,7 +38,7 @@ function mayBeTriggered(plan: PlanState, { unit, machine, desiredState }: Assign
   const { affinity, snapshot } = plan.model;
   return [...affinity.of(unit), ...(affinity.followers.get(unit) ?? [])].some(
     (peer) =>
-      /\.(?:timer|socket|path)$/.test(peer) &&
+      isTrigger(peer) &&
       snapshot.assignments.get(peer)?.get(machine)?.role === 'released' &&
       !isDown(presentState(plan.model, peer, machine)),
   );

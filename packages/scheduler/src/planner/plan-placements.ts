@@ -19,6 +19,7 @@ import { keepReleased, decideReleased } from '../placement/released.ts';
 import { planReschedules } from '../placement/failures.ts';
 import { applyTurns, decideTurns } from '../turns/turns.ts';
 import { continueMoves } from '../moves/move-progress.ts';
+import { pausedForReboots } from '../reboots/pause-jobs.ts';
 import { copyKey, copyOf } from '../hosts/copy-key.ts';
 import { UpTimer } from '../placement/up-timer.ts';
 
@@ -46,6 +47,7 @@ export function planPlacements(model: Model, options: PlanOptions): Plan {
     activeMoves: new Map(),
     movePlacements: new Map(),
     successors: new Map(),
+    paused: new Set(pausedForReboots(model)),
     retainedCopies: new Set(),
     turns: new Set(),
     credentialTurns: new Set(),
@@ -116,7 +118,7 @@ function unfinishedRelocations(
  * The units that this plan has to decide: those that are not settled, and all their followers,
  * because a unit that moves may take them along.
  */
-function unitsToDecide({ model, failing, turns, credentialTurns }: PlanState): Unit[] {
+function unitsToDecide({ model, failing, turns, credentialTurns, paused }: PlanState): Unit[] {
   const { unsettled, affinity, snapshot } = model;
   const { rebalance, moves } = snapshot;
   const moved = [...(rebalance?.moves ?? []), ...(moves?.moves ?? [])].flatMap(
@@ -127,7 +129,7 @@ function unitsToDecide({ model, failing, turns, credentialTurns }: PlanState): U
     ...failing.moves.keys(),
     ...failing.recovered,
     ...moved,
-    ...[...turns, ...credentialTurns].map((turn) => copyOf(turn).unit),
+    ...[...turns, ...credentialTurns, ...paused].map((copy) => copyOf(copy).unit),
   ]);
   // The loop also visits names that are added to the set meanwhile.
   for (const name of names) {

@@ -29,6 +29,8 @@ export interface Reboot {
 export interface RebootDecision {
   /** The task to store. null: it ends. Absent: it stays as it is. */
   readonly next?: RebootTask | null;
+  /** Replaces `Maintenance.futileReboots`. Absent: that stays as it is. */
+  readonly futileReboots?: readonly number[];
   /** The reason for the wait or for the step. */
   readonly why: string;
 }

@@ -8,11 +8,13 @@ export const membersUnknown = 'it is not known yet which members of etcd answer'
 /**
  * Says why etcd cannot do without this machine now. null: it can, or never could.
  * @param others - the other reboots that count as under way, in any group
+ * @param leaving - units that the drain will move to other machines
  */
 export function etcdObstacle(
   context: RebootContext,
   { id, task }: Reboot,
   others: readonly Reboot[],
+  leaving: ReadonlySet<string> = new Set(),
 ): string | null {
   const { snapshot } = context.model;
   const here = snapshot.machines.get(id)?.system?.etcdMembers;
@@ -38,16 +40,20 @@ export function etcdObstacle(
   if (silent !== undefined) return `the member ${silent.name || silent.id} of etcd does not answer`;
   if (rest.length > voters.length / 2) return null;
   if (voters.length > 2) return 'etcd has no majority without the members that run there';
-  const unit = leaseBoundElsewhere(snapshot, id);
+  const unit = leaseBoundElsewhere(snapshot, id, leaving);
   return unit === null
     ? null
-    : `etcd is down while it reboots, which would stop ${unit} (OnPartition=stop)`;
+    : `etcd is down while it reboots, which would stop ${unit} (OnPartition=stop): stop that unit for the reboot, or give etcd three members`;
 }
 
-function leaseBoundElsewhere({ assignments, states }: ClusterSnapshot, id: string): string | null {
+function leaseBoundElsewhere(
+  { assignments, states }: ClusterSnapshot,
+  id: string,
+  leaving: ReadonlySet<string>,
+): string | null {
   for (const byMachine of assignments.values()) {
     for (const { unit, machine, onPartition, desiredState } of byMachine.values()) {
-      if (onPartition !== 'stop' || machine === id) continue;
+      if (onPartition !== 'stop' || (machine === id && !leaving.has(unit))) continue;
       const state = states.get(unit)?.get(machine);
       if (state === undefined ? desiredState === 'launched' : !isDown(state)) return unit;
     }

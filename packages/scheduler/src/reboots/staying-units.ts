@@ -3,60 +3,117 @@ import type { Host } from '../hosts/host.ts';
 import { presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { depart, groupsOn } from '../moves/departure.ts';
-import { DownBudget } from '../moves/down-budget.ts';
+import type { Departure } from '../moves/departure.ts';
+import { DownBudget, unspent } from '../moves/down-budget.ts';
+import { triggeredJobs } from '../moves/triggered-jobs.ts';
 import type { Reboot } from './context.ts';
 
-/** Says which unit keeps a machine from rebooting. null: nothing can move, and the rest may go down. */
-export function unitObstacle(model: Model, reboot: Reboot): string | null {
-  const { snapshot, hosts, index } = model;
-  const host = hosts.get(reboot.id);
-  if (host === undefined) return 'it is absent';
-  const moves = [...movesUnderWay(snapshot.moves), ...(snapshot.rebalance?.moves ?? [])];
-  const move = moves.find(({ from, to }) => from === host.id || to === host.id);
-  if (move !== undefined) return `${move.units.join(', ')}: on the way to ${move.to}`;
-  const [ending] = host.terminating.keys();
-  if (ending !== undefined && reboot.task.isForced !== true)
-    return `${ending}: it has not ended there yet`;
-  const stopping = new Set(
-    moves.flatMap(({ order, units }) => (order === 'stop-first' ? units : [])),
-  );
-  index.beginTrial();
-  try {
-    return stayingObstacle(model, host, reboot, stopping);
-  } finally {
-    index.rollBack();
-  }
+/** What the drain of a machine would lead to. */
+export interface Forecast {
+  /** The units that would go to other machines. */
+  readonly leaving: ReadonlySet<string>;
+  /** Why one of the others would then keep the machine from rebooting. null: none would. */
+  readonly obstacle: string | null;
 }
 
-function stayingObstacle(
-  model: Model,
-  host: Host,
-  { task }: Reboot,
-  stopping: ReadonlySet<string>,
-): string | null {
+const wayOut = 'a reboot with --force stops it nevertheless';
+
+/**
+ * Says which unit keeps a machine from rebooting. null: nothing can move, and the rest may go down.
+ * Jobs that have a trigger are left to `pauseForReboot`.
+ */
+export function unitObstacle(model: Model, { id, task }: Reboot): string | null {
+  const host = model.hosts.get(id);
+  if (host === undefined) return 'it is absent';
   const isForced = task.isForced === true;
-  const budget = new DownBudget(model, stopping);
+  const move = movesOf(model).find(({ from, to }) => from === id || to === id);
+  if (move !== undefined) return `${move.units.join(', ')}: on the way to ${move.to}`;
+  const [ending] = host.terminating.keys();
+  if (ending !== undefined && !isForced) return `${ending}: it has not ended there yet`;
   const failed = new Map(Object.entries(task.failed ?? {}));
-  for (const group of groupsOn(model, host)) {
+  const { departures, budget } = departuresFrom(model, host, isForced);
+  const jobs = jobsOn(model, host);
+  for (const departure of departures) {
+    const { group } = departure;
     const failure = group.map(({ name }) => failed.get(name)).find((why) => why !== undefined);
     // The other machines may have the update already, which would then break the unit here too.
     if (failure !== undefined && !isForced)
       return `${group[0].name}: it does not run elsewhere (${failure})`;
     if (failure !== undefined) continue;
-    const departure = depart(model, group, host, {
-      isForced,
-      budget,
-      busy: stopping,
-      isTarget: () => true,
-    });
     if (departure.type === 'goes') return `${group[0].name}: it has to move`;
-    if (departure.type !== 'stays') return `${group[0].name}: ${departure.reason}`;
-    for (const unit of isForced ? [] : group) {
-      const state = presentState(model, unit.name, host.id);
-      if (state !== null && activityOf(state) === 'starting') return `${unit.name}: it runs now`;
-      const refusal = budget.rebootRefusal(unit, host.id);
-      if (refusal !== null) return `${unit.name}: ${refusal}, and ${departure.reason}`;
-    }
+    if (departure.type === 'waits') return `${group[0].name}: ${departure.reason}`;
+    if (isForced) continue;
+    const starting = group.find(({ name }) => !jobs.has(name) && isStarting(model, name, id));
+    if (starting !== undefined) return `${starting.name}: it runs now`;
+    const refusal = refusalOf(departure, { id, budget, jobs, leaving: new Set() });
+    if (refusal !== null) return refusal;
+  }
+  return null;
+}
+
+export function forecast(model: Model, { id, task }: Reboot): Forecast {
+  const host = model.hosts.get(id);
+  if (host === undefined) return { leaving: new Set(), obstacle: null };
+  const isForced = task.isForced === true;
+  const { departures, budget } = departuresFrom(model, host, isForced);
+  const mayGo = departures.filter(({ type }) => type === 'goes' || type === 'waits');
+  const names = mayGo.flatMap(({ group }) => group.map(({ name }) => name));
+  const leaving = new Set(model.hosts.size > 1 ? names : []);
+  const staying = { id, budget, leaving, jobs: jobsOn(model, host) };
+  const [obstacle = null] = isForced
+    ? []
+    : departures.flatMap((each) => refusalOf(each, staying) ?? []);
+  return { leaving, obstacle };
+}
+
+/** Whether a unit starts, or is a oneshot at work. */
+export function isStarting(model: Model, name: string, id: string): boolean {
+  const state = presentState(model, name, id);
+  return state !== null && activityOf(state) === 'starting';
+}
+
+function movesOf({ snapshot }: Model) {
+  return [...movesUnderWay(snapshot.moves), ...(snapshot.rebalance?.moves ?? [])];
+}
+
+function jobsOn(model: Model, host: Host): ReadonlySet<string> {
+  return new Set(triggeredJobs(model, host.placed.keys(), host.id).jobs.map(({ unit }) => unit));
+}
+
+/** The model is not changed. */
+function departuresFrom(
+  model: Model,
+  host: Host,
+  isForced: boolean,
+): { readonly departures: readonly Departure[]; readonly budget: DownBudget } {
+  const busy = new Set(
+    movesOf(model).flatMap(({ order, units }) => (order === 'stop-first' ? units : [])),
+  );
+  const budget = new DownBudget(model, busy);
+  const leaving = { isForced, budget: unspent(budget), busy, isTarget: () => true };
+  model.index.beginTrial();
+  try {
+    const departures = groupsOn(model, host).map((group) => depart(model, group, host, leaving));
+    return { departures, budget };
+  } finally {
+    model.index.rollBack();
+  }
+}
+
+interface Staying extends Pick<Forecast, 'leaving'> {
+  readonly id: string;
+  readonly budget: DownBudget;
+  readonly jobs: ReadonlySet<string>;
+}
+
+/** Says why units that do not leave may not go down with their machine. */
+function refusalOf(departure: Departure, { id, budget, leaving, jobs }: Staying): string | null {
+  if (departure.type === 'held')
+    return `${departure.group[0].name}: ${departure.reason}; ${wayOut}`;
+  if (departure.type !== 'stays') return null;
+  for (const unit of departure.group) {
+    const refusal = jobs.has(unit.name) ? null : budget.rebootRefusal(unit, id, leaving);
+    if (refusal !== null) return `${unit.name}: ${refusal}, and ${departure.reason}; ${wayOut}`;
   }
   return null;
 }

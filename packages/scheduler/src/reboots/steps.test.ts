@@ -93,7 +93,7 @@ class Scene {
     return this;
   }
 
-  decide(): RebootDecision | undefined {
+  decide(machine = 'm1'): RebootDecision | undefined {
     return decideReboots({
       model: buildModel(this.cluster.snapshot(), new Map()),
       at: Date.parse('2026-12-24T12:00Z'),
@@ -101,7 +101,7 @@ class Scene {
       hasLasted: (_, ms) => this.elapsedMs >= ms,
       givenUp: [],
       tried: new Set(),
-    }).find(({ id }) => id === 'm1');
+    }).find(({ id }) => id === machine);
   }
 
   /** The next state of m1, `ends` or `stays`, and the reason. */
@@ -239,6 +239,39 @@ test.each<Case>([
   expect(s.task('draining', { isForced: true }).step()).toBe('rebooting: it may reboot');
 });
 
+describe.each<Case>([
+  ['etcd is down while it reboots', () => s.etcd(true).run('OnPartition=stop', { db: null })],
+  ['a.service: MaxUnavailable=0', () => s.run('MaxUnavailable=0', { a: 'm1' })],
+  ['a.service: MaxUnavailable=0', () => s.run('MaxUnavailable=0\nOnPartition=stop', { a: null })],
+])('a machine that could not reboot after its drain, as "%s"', (why, arrange) => {
+  beforeEach(() => void arrange());
+
+  test('is not drained, and leaves the slot to the next one', () => {
+    s.group({ slots: 1 }).system({ rebootNeed: 'yes' }, 'm2');
+    expect(s.step()).toContain(`stays: ${why}`);
+    expect(s.step()).toMatch(/stop that unit|--force/);
+    expect(s.decide('m2')?.next?.state).toBe('draining');
+  });
+
+  test('gives its slot back if it has one', () => {
+    s.elapsedMs = 5 * minuteMs;
+    expect(s.task('draining').decide()?.next?.state).toBe('waiting');
+    expect(s.task('draining', { isUpdate: true }).decide()?.next).toBeNull();
+    expect(s.task('draining', { isRepeated: true }).decide()?.next).toBeUndefined();
+  });
+});
+
+test('instances that will have left do not keep a drain from beginning', () => {
+  s.run('MaxUnavailable=1', { 'a@1': null }).run('MaxUnavailable=1', { 'a@2': 'm1' });
+  expect(s.cluster.where()).toEqual({ 'a@1.service': ['m1'], 'a@2.service': ['m1'] });
+  expect(s.step()).toBe('draining: it is next');
+});
+
+test('a machine that vanishes without its permission is not said to be rebooting', () => {
+  s.task('draining').cluster.machines.delete('m1');
+  expect(s.step()).toBe('stays: it is absent');
+});
+
 test('units move first, to machines that need no reboot, and one that fails there holds it up', () => {
   s.run('', { a: null }).system({ rebootNeed: 'yes' }, 'm2');
   expect(s.task('draining', { failed: { 'a.service': '203/EXEC' } }).step()).toContain(
@@ -359,4 +392,15 @@ describe('after the reboot', () => {
     expect(next?.problem).toBe('it has booted again while it was checked');
     expect(next).not.toHaveProperty('ailment');
   });
+});
+
+test.each([
+  [23, true],
+  [25, undefined],
+])('two reboots %d hours ago without a new version, and now the third', (hours, isLooping) => {
+  const at = Date.parse('2026-12-24T12:00Z') - hours * 60 * minuteMs;
+  const { maintenance } = s.task('rebooting', { isUpdate: true }).cluster;
+  for (const record of maintenance.values())
+    maintenance.set(record.machine, { ...record, futileReboots: [at, at] });
+  expect(s.machine({ bootId: 'next' }).decide()?.next?.isLooping).toBe(isLooping);
 });

@@ -1,13 +1,25 @@
-import { defaultUpdateSettings, formatTimeSpan, rebootFacts, windowState } from '@muster/core';
+import {
+  defaultUpdateSettings,
+  formatTimeSpan,
+  loopRemedy,
+  rebootFacts,
+  windowState,
+} from '@muster/core';
 import type { Machine, RebootTask } from '@muster/core';
 import type { Reboot, RebootContext, RebootDecision } from './context.ts';
 import { etcdObstacle } from './etcd-rule.ts';
 import { ailment, failedUnits } from './health.ts';
 import { beginObstacle, updateObstacle } from './may-begin.ts';
-import { unitObstacle } from './staying-units.ts';
+import { pauseForReboot } from './pause-jobs.ts';
+import { countFutileReboot, loopProblem } from './reboot-loop.ts';
+import { forecast, unitObstacle } from './staying-units.ts';
 
 /** An update that has not got its machine down by then makes way for the next machine. */
 const giveUpMs = 3_600_000;
+/** A drained machine gives its slot back after so long, if it could not begin now. */
+const blockedLimitMs = 5 * 60_000;
+/** Stopped triggers run again when something else has held the reboot up for so long. */
+const pauseLimitMs = 10_000;
 const rebootLimitMs = 15 * 60_000;
 const checkLimitMs = 10 * 60_000;
 
@@ -23,19 +35,8 @@ export function decideStep(
 ): RebootDecision {
   const { id, task } = reboot;
   const machine = context.model.snapshot.machines.get(id);
-  if (machine !== undefined && machine.bootId !== task.bootId) {
-    const problem =
-      task.state === 'checking' ? { problem: 'it has booted again while it was checked' } : {};
-    const { ailment: _ailment, ...rest } = task;
-    const next = {
-      ...rest,
-      state: 'checking' as const,
-      since: context.at,
-      bootId: machine.bootId,
-      ...problem,
-    };
-    return { next, why: 'it has booted' };
-  }
+  if (machine !== undefined && machine.bootId !== task.bootId)
+    return booted(context, task, machine);
   if (task.state === 'checking') return check(context, reboot);
   if (task.state === 'waiting') return begin(context, reboot, others);
   const isPermitted = task.state === 'rebooting';
@@ -43,9 +44,11 @@ export function decideStep(
     (isPermitted || machine === undefined) &&
     context.hasLasted(`${id} down ${task.since}`, rebootLimitMs);
   const limit = `${formatTimeSpan(rebootLimitMs)} after ${isPermitted ? 'its permission' : 'it vanished'}`;
+  // Without its permission a machine does not reboot, and may only have lost its lease.
+  const absence = isPermitted ? 'it is not back yet' : 'it is absent';
   const decision =
     machine === undefined || machine.system?.goesDown === true || machine.isShuttingDown === true
-      ? { why: machine === undefined ? 'it is not back yet' : 'it goes down' }
+      ? { why: machine === undefined ? absence : 'it goes down' }
       : prepare(context, reboot, machine, others);
   if (!isLate || decision.next !== undefined) return decision;
   return withProblem(
@@ -53,6 +56,32 @@ export function decideStep(
     decision.why,
     machine === undefined ? `not back ${limit}` : `not rebooted ${limit}`,
   );
+}
+
+function booted(context: RebootContext, task: RebootTask, machine: Machine): RebootDecision {
+  const { ailment: _ailment, ...rest } = unpaused(task);
+  const next = { ...rest, state: 'checking' as const, since: context.at, bootId: machine.bootId };
+  const why = 'it has booted';
+  if (task.state === 'checking' && task.isLooping !== true)
+    return { next: { ...next, problem: 'it has booted again while it was checked' }, why };
+  const counted = countFutileReboot(context, task, machine);
+  if (counted === null) return { next, why };
+  const { futileReboots, isLooping } = counted;
+  return {
+    next: isLooping ? { ...next, isLooping, problem: loopProblem } : next,
+    futileReboots,
+    why,
+  };
+}
+
+/** Says why the machine could not reboot after a drain, which therefore does not begin. */
+function obstacleAfterDrain(
+  context: RebootContext,
+  reboot: Reboot,
+  others: readonly Reboot[],
+): string | null {
+  const { leaving, obstacle } = forecast(context.model, reboot);
+  return etcdObstacle(context, reboot, others, leaving) ?? obstacle;
 }
 
 function begin(context: RebootContext, reboot: Reboot, others: readonly Reboot[]): RebootDecision {
@@ -65,7 +94,7 @@ function begin(context: RebootContext, reboot: Reboot, others: readonly Reboot[]
   if (accepted?.bootId === task.bootId && accepted.nextVersion === task.nextVersion) {
     return { why: 'it was taken as it is: `musterctl reboot` tries again' };
   }
-  const why = beginObstacle(context, reboot, others) ?? etcdObstacle(context, reboot, others);
+  const why = beginObstacle(context, reboot, others) ?? obstacleAfterDrain(context, reboot, others);
   if (why !== null) return task.isUpdate === true ? { why } : wait(context, reboot, why);
   const units = model.hosts.get(id)?.placed.size ?? 0;
   return { next: { ...task, state: 'draining', since: at, units }, why: 'it is next' };
@@ -84,7 +113,7 @@ function prepare(
   if (failure !== undefined && task.state === 'draining') {
     // The machines before were checked without these units, so that the update may be the cause.
     return withProblem(
-      task,
+      unpaused(task),
       '`musterctl reboot` goes on nevertheless',
       `a unit does not run where it was moved: ${failure}`,
     );
@@ -96,10 +125,12 @@ function prepare(
   }
   // Machines that are only drained do not count, or two of them could wait for each other.
   const down = others.filter((other) => other.task.state !== 'draining');
-  const obstacle =
+  const other =
     beginObstacle(context, reboot, down) ??
     unitObstacle(model, reboot) ??
     etcdObstacle(context, reboot, down);
+  const job = other === null && task.isForced !== true ? pauseForReboot(model, id).waitsFor : null;
+  const obstacle = job === null ? other : `${job.unit}: ${job.reason}`;
   const group = task.isUpdate === true ? model.snapshot.updateGroups.get(task.group) : undefined;
   const window = group === undefined ? null : windowState(group, at).period;
   // A newer update may have arrived meanwhile. The machine keeps its slot, and its old version.
@@ -107,6 +138,7 @@ function prepare(
     group: _group,
     zone: _zone,
     version: _version,
+    kernel: _kernel,
     ...facts
   } = rebootFacts(model.snapshot, machine);
   if (task.state === 'rebooting') {
@@ -122,6 +154,9 @@ function prepare(
       why: obstacle ?? 'its permission is out of date',
     };
   }
+  if (other !== null) return holdUp(context, reboot, down, other);
+  if (obstacle !== null && task.pausesJobs !== true)
+    return { next: { ...task, pausesJobs: true }, why: obstacle };
   if (obstacle !== null || task.failedBefore === undefined) {
     return wait(context, reboot, obstacle ?? 'it has not reported on its system yet');
   }
@@ -133,6 +168,28 @@ function prepare(
     ...(window === null ? {} : { window }),
   };
   return { next, why: 'it may reboot' };
+}
+
+/** Lets a machine that is drained wait, without keeping its jobs or other machines waiting too. */
+function holdUp(
+  context: RebootContext,
+  reboot: Reboot,
+  down: readonly Reboot[],
+  why: string,
+): RebootDecision {
+  const { at, hasLasted } = context;
+  const { id, task } = reboot;
+  if (task.pausesJobs === true && hasLasted(`${id} paused in vain`, pauseLimitMs))
+    return { next: unpaused(task), why };
+  // A machine that is rebooted again has not passed its check, and so keeps its slot.
+  const isBlocked = task.isRepeated !== true && obstacleAfterDrain(context, reboot, down) !== null;
+  if (!isBlocked || !hasLasted(`${id} blocked`, blockedLimitMs)) return wait(context, reboot, why);
+  const waiting = { ...unpaused(task), state: 'waiting' as const, since: at };
+  return { next: task.isUpdate === true ? null : waiting, why };
+}
+
+function unpaused({ pausesJobs: _pausesJobs, ...task }: RebootTask): RebootTask {
+  return task;
 }
 
 /** Notes what has failed as early as possible, because anybody may reboot the machine meanwhile. */
@@ -152,6 +209,7 @@ function hasNewUnits({ model: { snapshot, hosts } }: RebootContext, id: string):
 function check(context: RebootContext, reboot: Reboot): RebootDecision {
   const { model, hasLasted } = context;
   const { id, task } = reboot;
+  if (task.isLooping === true) return { why: loopRemedy(id) };
   const { settleMs } = model.snapshot.updateGroups.get(task.group) ?? defaultUpdateSettings;
   // A machine that is well only now and then is a problem too, but one short break is not.
   const isOverdue = hasLasted(`${id} checking ${task.bootId}`, checkLimitMs + 2 * settleMs);

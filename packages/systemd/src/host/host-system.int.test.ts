@@ -1,5 +1,7 @@
 import { spawnSync } from 'node:child_process';
-import { SystemdRefusedError } from '@muster/core';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { SystemdRefusedError, SystemdUnavailableError } from '@muster/core';
 import { Message, sessionBus } from 'dbus-next';
 import type { MessageBus } from 'dbus-next';
 import { uptimeClock } from '../testing/uptime-clock.ts';
@@ -65,6 +67,29 @@ describeHere('fakes of update_engine and logind on a real message bus', () => {
     }
     state = 'UPDATED_NEED_REBOOT';
     expect(await host.stagedVersion()).toBe('4230.2.1');
+  });
+
+  test('a masked logind has no locks, however the bus reports that it cannot be started', async () => {
+    const name = 'org.freedesktop.login1';
+    writeFileSync(
+      join(manager.scratch, `${name}.service`),
+      `[D-BUS Service]\nName=${name}\nExec=/bin/false\n`,
+    );
+    const config = join(manager.env['HOME'] ?? '', 'bus.conf');
+    const original = readFileSync(config, 'utf8');
+    const reload = async (text: string): Promise<void> => {
+      writeFileSync(config, text);
+      const destination = 'org.freedesktop.DBus';
+      await bus.call(
+        new Message({ destination, path: '/', interface: destination, member: 'ReloadConfig' }),
+      );
+    };
+    await reload(original.replace('</busconfig>', `<servicedir>${manager.scratch}</servicedir>$&`));
+    await expect(host.blockers()).rejects.toThrow(SystemdUnavailableError);
+    const env = { ...process.env, ...manager.env };
+    spawnSync('systemctl', ['--user', 'mask', 'systemd-logind.service'], { env });
+    expect(await host.blockers()).toEqual([]);
+    await reload(original);
   });
 
   test('only locks that block a shutdown count', async () => {

@@ -48,6 +48,8 @@ function service(name: string, suffix = '.Manager'): Service {
 const messageBus = service('org.freedesktop.DBus', '');
 const systemd = service('org.freedesktop.systemd1');
 const logind = service('org.freedesktop.login1');
+/** The bus starts logind by the second name, which is an alias. */
+const logindUnits = ['systemd-logind.service', 'dbus-org.freedesktop.login1.service'];
 const updateEngine = service('com.coreos.update1');
 
 /** It has its own connection: a service that hangs ends that, which must not disturb the agent. */
@@ -111,14 +113,21 @@ export class BusHostSystem implements HostSystem {
     if (await this.#runs(logind)) return true;
     const installed = asArray(await this.#call(messageBus, 'ListActivatableNames'));
     if (!installed.includes(logind.destination)) return false;
+    // dbus-broker reports the start of a masked unit like that of a service that does not answer.
+    if (await this.#isMasked(logindUnits)) return false;
     try {
       await this.#call(messageBus, 'StartServiceByName', 'su', [logind.destination, 0]);
       return true;
     } catch (error) {
-      // Its unit is masked.
+      // systemd refuses to start it.
       if (error instanceof SystemdRefusedError) return false;
       throw error;
     }
+  }
+
+  async #isMasked(names: readonly string[]): Promise<boolean> {
+    const units = await this.#call(systemd, 'ListUnitsByNames', 'as', [names]);
+    return new UnitRows().decode([units]).some(({ unit }) => unit.loadState === 'masked');
   }
 
   async #runs({ destination }: Service): Promise<boolean> {

@@ -43,7 +43,7 @@ function* updates(cluster: Cluster): Generator<Work> {
     const version = open.find(({ nextVersion }) => nextVersion !== null)?.nextVersion;
     const counts = (['updated', ...inHand, 'waiting'] as const).map((state) => {
       const there = byState.get(state);
-      return there && `${number(there.length)} ${state}`;
+      return there && `${number(there.length)} ${state === 'updated' ? 'current' : state}`;
     });
     yield {
       title: `${group ? 'OS update' : 'Reboot'}${name === 'default' ? '' : ` of ${name}`}${version ? ` to ${version}` : ''}`,

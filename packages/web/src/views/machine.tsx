@@ -35,6 +35,7 @@ export function MachineView({ id }: { id: string }) {
             leads && 'the leader',
             known && `musterd ${known.version}`,
             update?.version && `OS ${update.version}`,
+            update?.kernel && `kernel ${update.kernel}`,
             id,
           )}
         />

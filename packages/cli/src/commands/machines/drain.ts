@@ -1,20 +1,21 @@
-import { firstFewSentences, groupReasons } from '@muster/core';
+import { firstFewSentences, groupReasons, some } from '@muster/core';
 import type { DrainBody } from '@muster/protocol';
 import type { Command } from 'commander';
-import { OperationError } from '../../args/errors.ts';
+import { OperationError, UsageError } from '../../args/errors.ts';
 import { explainOldVersion } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';
 import { findMachine, machineWords, readHostnames } from '../../connection/find-machine.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
-import { drainPlanLines } from '../../output/drain-lines.ts';
+import { drainPlanLines, obstacleLines } from '../../output/drain-lines.ts';
 import { waitForDrain } from '../../units/wait-for-drain.ts';
 import type { WaitOptions } from '../../progress/follow.ts';
 
 interface Options extends DataOptions, WaitOptions {
   readonly dryRun?: boolean;
   readonly force?: boolean;
+  readonly strict?: boolean;
 }
 
 export function addDrain(program: Command, context: Context): void {
@@ -24,6 +25,7 @@ export function addDrain(program: Command, context: Context): void {
     .argument('<machine>', machineWords)
     .option('--dry-run', 'only show what would become of its units')
     .option('--force', 'also stop running jobs, and ignore MaxUnavailable=')
+    .option('--strict', 'fail if units that are not global keep running there')
     .option('--no-block', 'do not wait for the result')
     .addOption(dataOption())
     .action((name: string, options: Options) => drain(context, name, options));
@@ -34,14 +36,16 @@ async function drain(
   name: string,
   options: Options,
 ): Promise<void> {
-  const { output, dryRun = false, force = false, block, timeout } = options;
+  const { output, dryRun = false, force = false, strict = false, block, timeout } = options;
+  if (strict && !block) throw new UsageError('--strict judges the result: leave out --no-block');
   const client = connect();
   const machine = await findMachine(client, name);
   const nameOf = await readHostnames(client);
   if (dryRun) {
     const plan = await client.drainStatus(machine, { isForced: force }).catch(explainOldVersion);
-    if (output !== 'text') return printData(terminal, output, plan);
-    for (const line of drainPlanLines(plan, nameOf, terminal.hasColour)) terminal.print(line);
+    if (output !== 'text') await printData(terminal, output, plan);
+    else for (const line of planLines(plan, nameOf, terminal.hasColour)) terminal.print(line);
+    if (strict) throwIfLeftRunning(plan, nameOf);
     return;
   }
   const begun = await client.drain(machine, force ? { force } : {}).catch(explainOldVersion);
@@ -55,9 +59,19 @@ async function drain(
   if (output !== 'text') await printData(terminal, output, ended);
   else for (const line of resultLines(ended, nameOf)) terminal.print(line);
   throwIfHeld(ended, nameOf);
+  if (strict) throwIfLeftRunning(ended, nameOf);
 }
 
 type NameOf = (id: string) => string;
+
+function planLines(plan: DrainBody, nameOf: NameOf, hasColour: boolean): string[] {
+  const isHeld = plan.units.some(({ type }) => type === 'held');
+  return [
+    ...drainPlanLines(plan, nameOf, hasColour),
+    ...(isHeld ? ['The drain would fail: only --force stops units that are held.'] : []),
+    ...obstacleLines('drain', plan, nameOf),
+  ];
+}
 
 /** Says how many units have left, and why others have stayed. */
 function resultLines({ machine, moved, of, units }: DrainBody, nameOf: NameOf): string[] {
@@ -68,10 +82,13 @@ function resultLines({ machine, moved, of, units }: DrainBody, nameOf: NameOf): 
   const stays = groupReasons(staying).flatMap(({ items }) =>
     firstFewSentences(items, ({ unit, reason }) => `${unit} stays: ${reason}`),
   );
+  const running = leftRunning(units);
+  const verb = running.length === 1 ? 'runs' : 'run';
+  const but = running.length === 0 ? '' : `, but ${some(running)} still ${verb} there`;
   return [
     `${moved} of ${of} ${of === 1 ? 'unit has' : 'units have'} moved.`,
     ...stays,
-    `${name} is drained. \`musterctl uncordon ${name}\` gives it units again.`,
+    `${name} is drained${but}. \`musterctl uncordon ${name}\` gives it units again.`,
   ];
 }
 
@@ -84,4 +101,21 @@ function throwIfHeld({ machine, units }: DrainBody, nameOf: NameOf): void {
   const hint = isHeld ? `\n\`musterctl drain --force ${nameOf(machine)}\` stops them` : '';
   const text = `not every unit could leave ${nameOf(machine)}:\n  ${why.join('\n  ')}${hint}`;
   throw new OperationError(withMachineLabels(text, nameOf));
+}
+
+function leftRunning(units: DrainBody['units']): string[] {
+  return units.filter(({ isLeftRunning }) => isLeftRunning === true).map(({ unit }) => unit);
+}
+
+/** @throws {OperationError} unless it is certain that only global units keep running there */
+function throwIfLeftRunning({ machine, units }: DrainBody, nameOf: NameOf): void {
+  if (units.some(({ isLeftRunning }) => isLeftRunning === undefined))
+    throw new OperationError(
+      'the musterd that answers here is too old to say what keeps running: upgrade it',
+    );
+  const running = leftRunning(units);
+  if (running.length === 0) return;
+  throw new OperationError(
+    `the drain leaves ${some(running)} running on ${nameOf(machine)}: stop that, or make room for it elsewhere`,
+  );
 }

@@ -1,10 +1,11 @@
+import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { DrainBody, RebootBegunBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { explainOldVersion } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';
 import { findMachines, machineWords } from '../../connection/find-machine.ts';
-import { drainPlanLines } from '../../output/drain-lines.ts';
+import { drainPlanLines, obstacleLines } from '../../output/drain-lines.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
@@ -56,7 +57,16 @@ async function reboot(client: ApiClient, terminal: Terminal, request: Request): 
 async function showPlans(client: ApiClient, terminal: Terminal, request: Request): Promise<void> {
   const { machines, nameOf, output, force: isForced = false } = request;
   const plans: DrainBody[] = [];
-  for (const machine of machines) plans.push(await client.drainStatus(machine, { isForced }));
+  for (const machine of machines) {
+    const plan = client.rebootPlan(machine, { isForced, all: machines }).catch((error: unknown) => {
+      if (!(error instanceof ApiError) || error.status !== 405) throw error;
+      terminal.printError(
+        `warning: musterd is too old to say whether ${nameOf(machine)} can begin`,
+      );
+      return client.drainStatus(machine, { isForced });
+    });
+    plans.push(await plan);
+  }
   if (output !== 'text') return printData(terminal, output, plans);
   const texts = plans.map((plan) => {
     const units = plan.units.map((unit) => {
@@ -71,7 +81,10 @@ async function showPlans(client: ApiClient, terminal: Terminal, request: Request
     return [
       `${nameOf(plan.machine)}:`,
       ...drainPlanLines({ ...plan, units }, nameOf, terminal.hasColour),
+      ...obstacleLines('reboot', plan, nameOf),
     ].join('\n');
   });
-  terminal.print(texts.join('\n\n'));
+  const note =
+    'A machine that has rebooted can take the units of the next one, instead of those shown.';
+  terminal.print([...texts, ...(plans.length > 1 ? [note] : [])].join('\n\n'));
 }

@@ -1,0 +1,18 @@
+import { copyKey } from '../hosts/copy-key.ts';
+import type { CopyKey } from '../hosts/copy-key.ts';
+import type { Model } from '../model/model.ts';
+import { nextPause, triggeredJobs } from '../moves/triggered-jobs.ts';
+import type { Pause } from '../moves/triggered-jobs.ts';
+
+/** What the reboot of a machine waits for among the jobs that stay there. */
+export function pauseForReboot(model: Model, id: string): Pause {
+  return nextPause(model, triggeredJobs(model, model.assigned.get(id) ?? [], id));
+}
+
+/** The copies that are paused because their machine is about to reboot. */
+export function pausedForReboots(model: Model): CopyKey[] {
+  return [...model.snapshot.maintenance.values()].flatMap(({ machine, task }) => {
+    if (task?.type !== 'reboot' || task.pausesJobs !== true) return [];
+    return pauseForReboot(model, machine).copies.map(({ unit }) => copyKey(unit, machine));
+  });
+}
