@@ -1,0 +1,93 @@
+# Boots the virtual machines on a bridge in a network namespace that has no route out, and reaches them.
+# shellcheck shell=bash
+
+NETWORK=muster-vm
+MACHINES=(1 2)
+
+address_of() { printf '10.77.0.1%s' "$1"; }
+mac_of() { printf '52:54:00:77:00:0%s' "$1"; }
+net() { ip netns exec "$NETWORK" "$@"; }
+
+# on N [SSH ARGUMENT…]: all commands share one connection, because a login takes seconds.
+on() {
+  local n=$1
+  shift
+  net ssh -F none -i "$DIR/key" -o BatchMode=yes -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null \
+    -o LogLevel=ERROR -o ConnectTimeout=30 -o ServerAliveInterval=10 -o ServerAliveCountMax=30 \
+    -o StreamLocalBindUnlink=yes -o ControlMaster=auto -o ControlPath="$DIR/m$n.ssh" -o ControlPersist=30m \
+    "root@$(address_of "$n")" "$@"
+}
+
+# An emulated musterctl is slow to start. This one runs outside, and reaches m1's socket through ssh.
+ctl() {
+  on 1 -n -L "$DIR/m1.api:/run/muster/muster.sock" true
+  net "$DIR/package/usr/bin/musterctl" --endpoint "unix:$DIR/m1.api" "$@"
+}
+
+# monitor N COMMAND: gives the command to the machine's qemu.
+monitor() { echo "$2" | socat - "UNIX-CONNECT:$DIR/m$1.monitor" >/dev/null; }
+
+machines_up() {
+  local package=${1:-} n
+  [[ $(uname -m) == x86_64 ]] || die 'the image is for x86-64 only'
+  [[ ! -e /run/netns/$NETWORK ]] || die "machines are up already; run 'scripts/vm down' first"
+  [[ -z $package || -f $package ]] || misuse "there is no file $package"
+  "$REPO/scripts/setup" qemu-img:qemu-utils socat:socat sfdisk:fdisk mkfs.ext4:e2fsprogs ip:iproute2 ssh:openssh-client
+  [[ -n $package ]] || package=$("$REPO/scripts/lab" package | tail -n 1)
+  mkdir -p "$DIR"
+  make_image
+  ip netns add "$NETWORK"
+  net ip link set lo up
+  net ip link add br0 up type bridge
+  net ip address add 10.77.0.1/24 dev br0
+  say 'booting'
+  for n in "${MACHINES[@]}"; do boot "$n"; done
+  for n in "${MACHINES[@]}"; do wait_for 600 "ssh on m$n; see $DIR/m$n.console" on "$n" true; done
+  install_cluster "$package"
+  say 'm1 is a server, and m2 a worker'
+}
+
+boot() {
+  local n=$1 qemu=$DIR/qemu/usr libraries=$DIR/qemu/usr/lib/x86_64-linux-gnu
+  net ip tuntap add "tap$n" mode tap
+  net ip link set "tap$n" master br0 up
+  qemu-img create -q -f qcow2 -F raw -b "$DIR/base.raw" "$DIR/m$n.qcow2"
+  net "$libraries/ld-linux-x86-64.so.2" --library-path "$libraries" "$qemu/bin/qemu-system-x86_64" \
+    -L "$qemu/share/qemu" -L "$qemu/share/seabios" -accel "${VM_ACCEL:-tcg}" -smp 1 -m "${VM_MEMORY:-640}" \
+    -nodefaults -display none -device virtio-rng-pci \
+    -smbios "type=11,value=io.systemd.credential:system.hostname=m$n" \
+    -drive "file=$DIR/m$n.qcow2,if=virtio" \
+    -netdev "tap,id=lan,ifname=tap$n,script=no,downscript=no" \
+    -device "virtio-net-pci,netdev=lan,mac=$(mac_of "$n"),romfile=" \
+    -chardev "file,id=console,path=$DIR/m$n.console" -serial chardev:console \
+    -monitor "unix:$DIR/m$n.monitor,server,nowait" -pidfile "$DIR/m$n.pid" -daemonize
+}
+
+install_cluster() {
+  local package=$1 n token jobs=()
+  say "installing $package"
+  dpkg-deb -x "$package" "$DIR/package"
+  for n in "${MACHINES[@]}"; do
+    on "$n" "set -e; cat >/root/muster.deb; SYSTEMD_LOG_LEVEL=warning dpkg -i /root/muster.deb >/dev/null; rm /root/muster.deb
+      mkdir -p /etc/muster; echo 'machine: { ttl: ${VM_TTL:-8s} }' >/etc/muster/musterd.yaml" <"$package" &
+    jobs+=($!)
+  done
+  for n in "${jobs[@]}"; do wait "$n"; done
+  say 'running init and join'
+  # Both can be repeated, and their waits may be too short under emulation.
+  local init="musterctl init --address $(address_of 1)"
+  token=$(on 1 -n "$init || $init" | grep -o 'muster1_.*' | sed -n 2p)
+  local join="musterctl join --wait 10m $(address_of 1) $token"
+  on 2 -n "$join || $join"
+}
+
+machines_down() {
+  local n pid
+  for n in "${MACHINES[@]}"; do
+    ssh -F none -O exit -S "$DIR/m$n.ssh" "m$n" 2>/dev/null || true
+    pid=$(cat "$DIR/m$n.pid" 2>/dev/null) || continue
+    if grep -qsF "$DIR/m$n.qcow2" "/proc/$pid/cmdline"; then kill -KILL "$pid"; fi
+  done
+  [[ ! -e /run/netns/$NETWORK ]] || ip netns delete "$NETWORK"
+  rm -rf "$DIR"/m[12].* "$DIR/package"
+}
