@@ -32,6 +32,13 @@ function join(token: string, more: Partial<JoinOptions> = {}): ReturnType<typeof
   return joinCluster({ addresses: [cluster.first.url], token, key: createKey(), ...more });
 }
 
+test('at an address where no server listens, the error says how to find the right one', async () => {
+  const addresses = ['127.0.0.1:1'];
+  await expect(join(await tokenFor('worker'), { machine, addresses })).rejects.toThrow(
+    /nobody listens there .* only at the address that "musterctl list-machines" shows$/,
+  );
+});
+
 test('the role of the token decides what certificates say', async () => {
   const server = await join(await tokenFor('server'), { machine, details: { some: 1 } });
   const cert = new X509Certificate(server.cert);

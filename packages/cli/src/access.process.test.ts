@@ -47,7 +47,9 @@ test('from a token to a change, and to revocation', async () => {
   await run(`--cluster m1 submit ${cli.unitFile('a.service', simple)}`);
   expect((await cluster.placed.unit('a.service'))?.origin.by).toBe('kim@127.0.0.1');
   expect((await asRoot('token list')).out).toMatch(/^\w{12} +admin +kim .* tester@m1$/m);
-  await asRoot('certificate revoke kim');
+  await run('--cluster m1 token create admin lee');
+  const [madeByKim] = /^\w{12}(?= +admin +lee )/m.exec((await asRoot('token list')).out) ?? [];
+  expect((await asRoot('certificate revoke kim')).err).toContain(`still valid: ${madeByKim};`);
   expect((await asRoot('certificate list')).out).toMatch(/^kim +admin .* revoked$/m);
   expect(await run('--cluster m1 list-units')).toEqual(failure(1, 'of kim is revoked'));
 });

@@ -98,7 +98,10 @@ async function findServer(
       if (!(failure instanceof UnreachableError)) failure = error;
     }
   }
-  throw failure;
+  if (!(failure instanceof UnreachableError) || codeOf(failure.cause) !== 'ECONNREFUSED')
+    throw failure;
+  const hint = 'a server listens only at the address that "musterctl list-machines" shows';
+  throw new UnreachableError(`${failure.message}; ${hint}`, { cause: failure.cause });
 }
 
 function findAuthority(chain: readonly Buffer[], fingerprint: string, address: string): string {

@@ -4,7 +4,10 @@
  */
 export function within<T>(limitMs: number, call: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error(`no answer for ${Math.round(limitMs)} ms`)), limitMs);
+    const timer = setTimeout(
+      () => reject(new Error(`no answer for ${Math.round(limitMs)} ms`)),
+      limitMs,
+    );
     void call.then(resolve, reject).finally(() => clearTimeout(timer));
   });
 }

@@ -282,7 +282,7 @@ export class StoreIdentityCheck {
     const before = this.#distrust;
     // The problem that was found first says more.
     if (before !== null && problem === foundBefore) return;
-    const message = `the store is not trusted: ${problem}`;
+    const message = `the store is not trusted: ${problem}; see docs/guides/backup.md`;
     if (problem === null) this.#distrust = null;
     else if (before?.message !== message) {
       this.#distrust = new StoreUntrustedError(message);

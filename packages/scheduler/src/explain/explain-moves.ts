@@ -103,7 +103,9 @@ export function explainMove(
   const unit = from?.placed.get(name);
   if (from === undefined || unit === undefined) return 'it is on no machine that is present';
   if (from.rank < 0) return `musterd was stopped on its machine ${from.id}`;
-  if (!hosts.has(machine)) return `machine ${machine} is not present`;
+  const to = hosts.get(machine);
+  if (to === undefined) return `machine ${machine} is not present`;
+  if (to.rank < 0) return `machine ${machine} is away: its musterd was stopped, or it shuts down`;
   const group = groupOf(model, unit, from);
   // Data are left behind only for a user who names a sticky unit, not one of its followers.
   const asked = unit.requirements.isSticky

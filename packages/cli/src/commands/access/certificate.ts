@@ -39,9 +39,25 @@ export function addCertificate(program: Command, { terminal, connect }: Context)
       const revoked = await client.revokeCertificates(name);
       if (options.output !== 'text') return printData(terminal, options.output, revoked);
       terminal.print(`The certificates of ${hostname ?? name} (${role}) are revoked.`);
-      if (hostname === null) return;
+      if (hostname === null) return noteTokensOf(name, client, terminal);
       terminal.print('With a token it can join again: see `musterctl token list`.');
     });
+}
+
+/** An admin may have made tokens for other names, which the revocation does not touch. */
+async function noteTokensOf(
+  name: string,
+  client: ApiClient,
+  terminal: Context['terminal'],
+): Promise<void> {
+  const { tokens } = await client.tokens();
+  const ids = tokens
+    .filter(({ createdBy }) => createdBy.startsWith(`${name}@`))
+    .map(({ id }) => id);
+  if (ids.length === 0) return;
+  terminal.printError(
+    `warning: tokens that ${name} has made are still valid: ${ids.join(', ')}; see "musterctl token list" and "token revoke"`,
+  );
 }
 
 function cellsOf({ name, role, hostname, expiresAt, state }: HolderBody): string[] {

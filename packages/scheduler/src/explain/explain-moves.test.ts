@@ -1,0 +1,11 @@
+import { PlannedCluster } from '../testing/planned-cluster.ts';
+import { createExplainer } from './explainer.ts';
+
+test('a move to a machine whose musterd was stopped is refused with that reason', () => {
+  const cluster = new PlannedCluster().machine('m1').unit('a.service');
+  cluster.settle();
+  cluster.machine('m2', {}, 1).machine('m3');
+  expect(createExplainer().move(cluster.snapshot(), 'a.service', 'm2')).toMatch(
+    /^machine m2 is away/,
+  );
+});
