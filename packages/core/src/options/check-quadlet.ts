@@ -15,7 +15,6 @@ import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
 import type { Requirements } from './requirements.ts';
-import { dataWarning, mayLeaveDataBehind } from './sticky.ts';
 
 /**
  * Checks what a cluster asks of a Quadlet file. Its keys are left to podman's generator, because
@@ -49,7 +48,6 @@ export function checkQuadlet(
             ...imageWarnings(file, section),
             ...containerWarnings(file, name),
             ...startWarnings(file),
-            ...volumeWarnings(file, requirements),
             ...(type === 'pod' && requirements.onPartition === 'stop'
               ? ['OnPartition=stop of a pod does not kill its containers: each needs it as well']
               : []),
@@ -149,12 +147,4 @@ function containerWarnings(file: UnitFile, name: string): string[] {
     );
   }
   return warnings;
-}
-
-function volumeWarnings(file: UnitFile, requirements: Requirements): string[] {
-  if (!mayLeaveDataBehind(file, requirements)) return [];
-  return firstFewSentences(
-    namedFiles(file).filter((name) => name.endsWith('.volume')),
-    (name) => dataWarning(`Volume=${name}`),
-  );
 }

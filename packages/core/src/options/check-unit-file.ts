@@ -11,7 +11,7 @@ import { quadletSections } from '../quadlet/file-names.ts';
 import { declaredTypes } from '../quadlet/stored-text.ts';
 import { checkQuadlet } from './check-quadlet.ts';
 import { networkNameWarnings } from './network-name.ts';
-import { stateDirectoryWarnings } from './sticky.ts';
+import { dataWarnings } from './sticky.ts';
 import { credentialWarnings } from '../unit-file/named-credentials.ts';
 
 /**
@@ -48,7 +48,7 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
       ...misreadText(file),
       ...manualJobWarnings(file),
       ...networkNameWarnings(name, requirements.resources),
-      ...stateDirectoryWarnings(file, name, requirements),
+      ...dataWarnings(file, name, requirements),
       ...credentialWarnings(file, name),
       ...foreignSections(file, name),
       ...(requirements.needsQuadlet ? quadlet.warnings : systemdRefusals),

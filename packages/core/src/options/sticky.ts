@@ -1,6 +1,10 @@
-import { lastOption } from '../unit-file/parser.ts';
+import { splitArguments } from '../quadlet/images.ts';
+import { commandMounts, quadletMounts } from '../quadlet/mounts.ts';
+import type { WritableMount } from '../quadlet/mounts.ts';
+import { some } from '../text/first-few.ts';
+import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
-import { templateOf } from '../unit-file/unit-name.ts';
+import { expandSpecifiers, templateOf } from '../unit-file/unit-name.ts';
 import { fleetSection } from './option-values.ts';
 
 /** Reads `Sticky=`. A misspelt value is refused, because taking it for "no" could lose data. */
@@ -17,23 +21,76 @@ export function readSticky(
   };
 }
 
-interface Place {
-  readonly machineId: string | null;
-  readonly isGlobal: boolean;
+/** The directories that these specifiers stand for in the system's manager. */
+const directories: Readonly<Record<string, string>> = {
+  '%C': '/var/cache',
+  '%d': '/run/credentials',
+  '%E': '/etc',
+  '%h': '/root',
+  '%L': '/var/log',
+  '%S': '/var/lib',
+  '%T': '/tmp',
+  '%t': '/run',
+  '%V': '/var/tmp',
+};
+
+/** Paths that every machine has for itself, or whose content a unit can do without. */
+const withoutData = [
+  /^\/$/,
+  /^\/(?:boot|dev|lib|lib64|proc|run|sys|tmp|usr\/(?:bin|lib|lib64|sbin|share))(?:\/|$)/,
+  /^\/var\/(?:cache|lock|log|run|tmp)(?:\/|$)/,
+  /^\/etc\/(?:group|hostname|hosts|localtime|machine-id|passwd|resolv\.conf|ssl\/certs|timezone)$/,
+  /\.sock(?:et)?$/,
+];
+
+/**
+ * Returns the directories and volumes in which a unit keeps data on its machine, as far as its file
+ * tells. Equal paths and names of volumes are spelled alike.
+ */
+export function localData(file: UnitFile, name: string): WritableMount[] {
+  const commands = ['ExecStartPre', 'ExecStart'].flatMap((option) =>
+    optionValues(file, 'Service', option),
+  );
+  return [...serviceDirectories(file), ...commands.flatMap(commandMounts), ...quadletMounts(file)]
+    .map(({ option, source }) => ({ option, source: normalised(source, name) }))
+    .filter(({ source }) => !withoutData.some((pattern) => pattern.test(source)));
 }
 
-/** Whether the unit can move, and its file does not say what is to become of its data. */
-export function mayLeaveDataBehind(file: UnitFile, { machineId, isGlobal }: Place): boolean {
-  return machineId === null && !isGlobal && lastOption(file, fleetSection, 'Sticky') === null;
+function serviceDirectories(file: UnitFile): WritableMount[] {
+  return ['StateDirectory', 'BindPaths', 'ReadWritePaths', 'ReadWriteDirectories'].flatMap((key) =>
+    optionValues(file, 'Service', key)
+      .flatMap(splitArguments)
+      .flatMap((word) => {
+        const [path = '', , flags] = word.split(':');
+        if (path === '' || flags === 'ro') return [];
+        const source = key === 'StateDirectory' ? `%S/${path}` : path.replace(/^[-+]+/, '');
+        return [{ option: `${key}=${path}`, source }];
+      }),
+  );
 }
 
-export function dataWarning(option: string): string {
-  return `the data of ${option} stay on the machine, and elsewhere it begins empty: Sticky=yes in [X-Fleet] keeps the unit with them, and Sticky=no says that they may be lost`;
+function normalised(source: string, name: string): string {
+  const expanded = source.replace(/%./g, (each) => {
+    return directories[each] ?? expandSpecifiers(each === '%I' ? '%i' : each, name);
+  });
+  const parts = expanded.split('/').filter((part) => part !== '' && part !== '.');
+  return `${expanded.startsWith('/') ? '/' : ''}${parts.join('/')}`;
 }
 
-/** The template has this warning, so that it is not repeated for each instance. */
-export function stateDirectoryWarnings(file: UnitFile, name: string, place: Place): string[] {
-  const directory = lastOption(file, 'Service', 'StateDirectory');
-  if (directory === null || templateOf(name) !== null) return [];
-  return mayLeaveDataBehind(file, place) ? [dataWarning(`StateDirectory=${directory}`)] : [];
+/**
+ * Warns of data if the unit can move, and its file does not say what is to become of them. The
+ * template has these warnings, so that they are not repeated for each instance.
+ */
+export function dataWarnings(
+  file: UnitFile,
+  name: string,
+  { machineId, isGlobal }: { readonly machineId: string | null; readonly isGlobal: boolean },
+): string[] {
+  if (machineId !== null || isGlobal || templateOf(name) !== null) return [];
+  if (lastOption(file, fleetSection, 'Sticky') !== null) return [];
+  const options = [...new Set(localData(file, name).map(({ option }) => option))];
+  if (options.length === 0) return [];
+  return [
+    `the data of ${some(options)} stay on the machine, and elsewhere it begins empty: Sticky=yes in [X-Fleet] keeps the unit with them, and Sticky=no says that they may be lost`,
+  ];
 }
