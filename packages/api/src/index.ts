@@ -14,6 +14,7 @@ export { moveUnit } from './machines/move-unit.ts';
 export { forgetMachine } from './machines/write-losses.ts';
 export { writeCordon } from './machines/write-cordon.ts';
 export { writeDrain } from './machines/write-drain.ts';
+export { planUnits } from './units/explain-units.ts';
 export { destroyUnits, writeUnits } from './units/write-units.ts';
 export { applyProject, planProject } from './projects/apply-project.ts';
 export { renderRollout } from './projects/render-projects.ts';

@@ -233,6 +233,7 @@ export type { DueUnit, DueUnits } from './projects/due-units.ts';
 export { goesEarly, rolloutScope } from './projects/rollout-scope.ts';
 export { removalProgress, unitProgress } from './projects/unit-progress.ts';
 export { stronglyConnectedComponents } from './runtime/strongly-connected.ts';
+export { heirsOf, inheritedHomes, predecessorsOf } from './projects/heirs.ts';
 export { heldUnits } from './projects/rollout-order.ts';
 export { factsOf, forgetFacts, storedFacts } from './unit-facts/unit-facts.ts';
 export { causeCodes, causesOf, compactionRemedy } from './status/causes.ts';

@@ -11,7 +11,9 @@ import { assertHeeded } from '../http/assert-heeded.ts';
 import { UnitFileReader } from '../units/check-requests.ts';
 import { draftRevision } from './draft.ts';
 import type { Draft } from './draft.ts';
-import { placementOf, previewDraft, unitsInTheWay } from './placements.ts';
+import { forecastOf, placementOf, plannedMachines } from './placements.ts';
+import type { Forecast } from './placements.ts';
+import { planWarnings } from './plan-warnings.ts';
 import { refusalsOf } from './refusals.ts';
 import { planId, unitChanges } from './unit-changes.ts';
 
@@ -21,8 +23,11 @@ export interface ProjectWriter {
   readonly origin: Origin;
 }
 
-/** An apply that follows its plan need not parse and check the same files again. */
-const lastReaders = new WeakMap<ClusterSnapshot, UnitFileReader>();
+/** An apply that follows its plan need not check the same files and place the same units again. */
+const lastPlans = new WeakMap<
+  ClusterSnapshot,
+  { readonly reader: UnitFileReader; readonly id: string; readonly forecast: Forecast }
+>();
 
 const keptRevisions = 10;
 const catchUpMs = 5_000;
@@ -37,21 +42,19 @@ export async function planProject(
 ): Promise<ProjectPlanBody> {
   const snapshot = await currentSnapshot(units, name);
   const reader = new UnitFileReader();
-  lastReaders.set(snapshot, reader);
   const draft = draftRevision(snapshot, name, request, reader);
   const { project, wanted, next } = draft;
   const changes = unitChanges(draft);
-  const { first } = unitsInTheWay(explainer, draft);
-  const preview = previewDraft(explainer, draft, [...first]);
+  const forecast = forecastOf(explainer, draft);
+  const { early, preview } = forecast;
+  const id = planId(draft, changes);
+  lastPlans.set(snapshot, { reader, id, forecast });
+  const warningsOf = planWarnings(draft);
   const placements = new Map(preview.units.map((each) => [each.unit, placementOf(each)]));
-  const { others } =
-    first.size === draft.destroyed.length
-      ? preview
-      : previewDraft(explainer, draft, draft.destroyed);
   return {
     revision: snapshot.revision,
     project: name,
-    id: planId(draft, changes),
+    id,
     base: project.revision,
     hasChanges: next.isNeeded,
     number: next.isNeeded ? next.number : project.revision,
@@ -59,14 +62,18 @@ export async function planProject(
     subject: wanted.subject ?? null,
     restores: wanted.restores ?? null,
     changes: changes.map((change) => {
-      return {
+      const { unit } = change;
+      const inheritsFrom = draft.homes.get(unit)?.inheritedFrom;
+      const placed = {
         ...change,
-        isFirst: first.has(change.unit),
-        placement: placements.get(change.unit) ?? null,
+        isFirst: early.has(unit),
+        ...(inheritsFrom === undefined ? {} : { inheritsFrom }),
+        placement: placements.get(unit) ?? null,
       };
+      return { ...placed, warnings: [...change.warnings, ...warningsOf(placed)] };
     }),
-    others,
-    refusals: refusalsOf(draft),
+    others: preview.others,
+    refusals: refusalsOf(draft, preview),
   };
 }
 
@@ -84,12 +91,14 @@ export async function applyProject(
   let asked = request;
   for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
     const snapshot = await currentSnapshot(units, name);
-    const reader = lastReaders.get(snapshot) ?? new UnitFileReader();
-    lastReaders.delete(snapshot);
-    const draft = draftRevision(snapshot, name, asked, reader);
+    const last = lastPlans.get(snapshot);
+    lastPlans.delete(snapshot);
+    const draft = draftRevision(snapshot, name, asked, last?.reader ?? new UnitFileReader());
     const { project, next } = draft;
-    assertAllowed(draft);
-    const change = withSynced(draft, next.isNeeded ? switchOf(writer, draft) : null);
+    const isPlanned = last !== undefined && last.id === asked.plan;
+    const forecast = isPlanned ? last.forecast : forecastOf(writer.explainer, draft);
+    assertAllowed(draft, forecast);
+    const change = withSynced(draft, next.isNeeded ? switchOf(writer, draft, forecast) : null);
     await units.projects.storeFiles(filesToStore(draft));
     const revision = change === null ? snapshot.revision : await units.projects.switchTo(change);
     const number = next.isNeeded ? next.number : project.revision;
@@ -105,9 +114,9 @@ async function currentSnapshot(units: UnitRegistry, name: string): Promise<Clust
   return view.atLeast(Math.max(1, revision), catchUpMs);
 }
 
-function assertAllowed(draft: Draft): void {
+function assertAllowed(draft: Draft, { preview }: Forecast): void {
   if (draft.next.isNeeded) assertHeeded(draft.snapshot, 'projects');
-  const [first, ...more] = refusalsOf(draft);
+  const [first, ...more] = refusalsOf(draft, preview);
   if (first !== undefined) {
     throw new HttpError(
       409,
@@ -131,12 +140,15 @@ function filesToStore({ snapshot, last, wanted }: Draft): ReadonlyMap<string, st
   );
 }
 
-function switchOf({ explainer, origin }: ProjectWriter, draft: Draft): RevisionSwitch {
+function switchOf(
+  { origin }: ProjectWriter,
+  draft: Draft,
+  { first, needRoom, preview }: Forecast,
+): RevisionSwitch {
   const { snapshot, project } = draft;
   const { number, units, adopted } = draft.next;
   const { subject, restores } = draft.wanted;
   const dropped = new Map(draft.next.dropped);
-  const { first, needRoom } = unitsInTheWay(explainer, draft);
   for (const name of first) dropped.set(name, 'first');
   const stored = [...(snapshot.projectRevisions.get(project.name)?.keys() ?? [])];
   const expired = stored.filter(
@@ -158,6 +170,7 @@ function switchOf({ explainer, origin }: ProjectWriter, draft: Draft): RevisionS
       dropped,
       adopted,
       needRoom,
+      planned: plannedMachines(preview),
     },
     expired,
   };

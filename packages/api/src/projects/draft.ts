@@ -1,5 +1,11 @@
-import { dueUnits, wantedRevision } from '@muster/core';
-import type { ClusterSnapshot, DueUnits, Project, ProjectRevision } from '@muster/core';
+import { dueUnits, inheritedHomes, wantedRevision } from '@muster/core';
+import type {
+  ClusterSnapshot,
+  DueUnits,
+  HomeContent,
+  Project,
+  ProjectRevision,
+} from '@muster/core';
 import type { ProjectRequest } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 import type { UnitFileReader } from '../units/check-requests.ts';
@@ -21,6 +27,10 @@ export interface Draft extends DueUnits {
   readonly next: NextRevision;
   /** The units that would be destroyed. */
   readonly destroyed: readonly string[];
+  /** See `inheritedHomes`. */
+  readonly homes: ReadonlyMap<string, HomeContent | null>;
+  /** The units whose data these heirs take over. */
+  readonly predecessors: ReadonlySet<string>;
 }
 
 /** Pure. The draft is valid until the next await, as the snapshot is. */
@@ -50,7 +60,11 @@ export function draftRevision(
   const destroyed = [...next.dropped.keys()].filter((unit) => {
     return removals?.get(unit) !== 'never' && snapshot.units.has(unit);
   });
-  return { snapshot, request, reader, project, last, wanted, next, destroyed, ...due };
+  const dropped = [...next.dropped.keys()].flatMap((unit) => snapshot.units.get(unit) ?? []);
+  const homes = inheritedHomes(snapshot, { ...wanted, units: next.units, due: due.due, dropped });
+  const predecessors = new Set([...homes.values()].flatMap((home) => home?.inheritedFrom ?? []));
+  const effects = { ...due, destroyed, homes, predecessors };
+  return { snapshot, request, reader, project, last, wanted, next, ...effects };
 }
 
 function readProject(snapshot: ClusterSnapshot, name: string): Project {

@@ -8,33 +8,79 @@ const maxPlannedUnits = 20_000;
 const maxReasons = 3;
 
 /** Returns where the units of a draft would be in the end, if these others were destroyed. */
-export function previewDraft(
+function previewDraft(
   explainer: Explainer,
-  { snapshot, wanted, due }: Draft,
+  { snapshot, wanted, due, homes }: Draft,
   destroyed: readonly string[],
+  destroyedLater: readonly string[] = [],
 ): Preview {
-  if (due.length === 0 && destroyed.length === 0) return { units: [], others: [] };
+  if (due.length + destroyed.length + destroyedLater.length === 0) return { units: [], others: [] };
   const revision = snapshot.revision + 1;
-  const units = due.map(({ current, ...unit }) => ({
+  const written = due.map(({ current, ...unit }) => ({
     ...unit,
     restarts: current?.restarts ?? 0,
     origin: { by: 'plan' },
     createRevision: current?.createRevision ?? revision,
     modRevision: revision,
   }));
-  return explainer.preview(snapshot, { units, files: wanted.files, destroyed });
+  const isDue = new Set(due.map(({ name }) => name));
+  const waitingHeirs = [...homes.keys()].filter((name) => !isDue.has(name));
+  return explainer.preview(snapshot, {
+    units: [...written, ...waitingHeirs.flatMap((name) => snapshot.units.get(name) ?? [])],
+    files: wanted.files,
+    destroyed,
+    destroyedLater,
+    homes,
+    rolling: due.filter(({ current }) => current !== null).map(({ name }) => name),
+  });
+}
+
+/** What a rollout would do on the machines. */
+export interface Forecast {
+  /** The units that are destroyed before the others are up. */
+  readonly early: ReadonlySet<string>;
+  /** Those of them that only make room, and the units that need it. */
+  readonly first: ReadonlySet<string>;
+  readonly needRoom: readonly string[];
+  /** The cluster when the rollout is complete. */
+  readonly preview: Preview;
+}
+
+export function forecastOf(explainer: Explainer, draft: Draft): Forecast {
+  const inherited = draft.destroyed.filter((name) => draft.predecessors.has(name));
+  const room = unitsInTheWay(explainer, draft, inherited);
+  const early = new Set([...inherited, ...room.first]);
+  const late = draft.destroyed.filter((name) => !early.has(name));
+  return { ...room, early, preview: previewDraft(explainer, draft, [...early], late) };
+}
+
+/** Returns the machine of each unit that gets another one. A global unit has no choice. */
+export function plannedMachines({ units, others }: Preview): Map<string, string> {
+  const taken = [
+    ...units.map((each) => ({ unit: each.unit, takes: placementOf(each)?.machines ?? [] })),
+    ...others,
+  ];
+  return new Map(
+    taken.flatMap(({ unit, takes: [machine, second] }) =>
+      machine === undefined || second !== undefined ? [] : [[unit, machine]],
+    ),
+  );
 }
 
 /**
  * Finds the units that have to be destroyed first, because others have no place beside them. That
  * is so after a unit with a port or with `Conflicts=` was renamed.
+ * @param inherited - units that end early in any case, because others take over their data
  */
-export function unitsInTheWay(
+function unitsInTheWay(
   explainer: Explainer,
   draft: Draft,
-): { readonly first: ReadonlySet<string>; readonly needRoom: readonly string[] } {
+  inherited: readonly string[],
+): Pick<Forecast, 'first' | 'needRoom'> {
   const { snapshot } = draft;
-  let first = draft.destroyed.filter((name) => snapshot.assignments.has(name));
+  let first = draft.destroyed.filter(
+    (name) => snapshot.assignments.has(name) && !draft.predecessors.has(name),
+  );
   if (first.length === 0) return { first: new Set(), needRoom: [] };
   // A rollout that this one takes over may have left units without a place.
   const isDue = new Set(draft.due.map(({ name }) => name));
@@ -45,7 +91,7 @@ export function unitsInTheWay(
   });
   const all = { ...draft, due: [...draft.due, ...unplaced] };
   const pending = (destroyed: readonly string[]): string[] =>
-    previewDraft(explainer, all, destroyed)
+    previewDraft(explainer, all, [...inherited, ...destroyed])
       .units.filter(({ status }) => status === 'pending')
       .map(({ unit }) => unit);
   const most = pending([]);

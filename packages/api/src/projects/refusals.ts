@@ -1,17 +1,19 @@
 import { factsOf, firstFewSentences, ownerPhrase, parseUnitName, templateOf } from '@muster/core';
+import type { Preview } from '@muster/core';
 import { olderVersionProblem } from '../http/assert-heeded.ts';
 import type { Draft } from './draft.ts';
 import { isClaimed } from './next-revision.ts';
-import { stickyProblem } from '../units/sticky-files.ts';
+import { homeName, stickyProblem } from '../units/sticky-files.ts';
 
 /** So many units may always be pruned, even if they are most of a small project. */
 const fewUnits = 2;
 
 /** Says why a draft must not be applied, in one sentence for each reason. */
-export function refusalsOf(draft: Draft): readonly string[] {
+export function refusalsOf(draft: Draft, preview: Preview): readonly string[] {
   const older = draft.next.isNeeded ? olderVersionProblem(draft.snapshot, 'projects') : null;
   const reasons = [
-    older ?? ignoredSticky(draft),
+    older ?? ignoredSticky(draft) ?? ignoredHeir(draft),
+    ...firstFewSentences(strandedHeirs(draft, preview), (each) => each),
     ...firstFewSentences(foreignUnits(draft), (each) => each),
     tooMany(draft),
   ];
@@ -24,6 +26,28 @@ function ignoredSticky({ snapshot, due, wanted }: Draft): string | null {
       current?.hash !== hash && factsOf(name, wanted.files.get(hash)).isSticky,
   );
   return unit === undefined ? null : stickyProblem(snapshot, unit.name);
+}
+
+function ignoredHeir({ snapshot, predecessors: [predecessor] }: Draft): string | null {
+  const problem = predecessor === undefined ? null : olderVersionProblem(snapshot, 'heirs');
+  return problem === null
+    ? null
+    : `a new unit takes over the data of ${predecessor}, but ${problem}`;
+}
+
+/** A unit on a machine must not be ended for an heir that this machine would then refuse. */
+function strandedHeirs({ snapshot, homes, destroyed }: Draft, { units }: Preview): string[] {
+  return units.flatMap((explanation) => {
+    const { unit, status, machines } = explanation;
+    const home = homes.get(unit);
+    const ended = home?.inheritedFrom?.find(
+      (name) => destroyed.includes(name) && snapshot.assignments.has(name),
+    );
+    const there = machines.find(({ machine }) => machine === home?.machine);
+    if (home == null || ended === undefined) return [];
+    if (status !== 'pending' || there?.verdict !== 'refuses') return [];
+    return `${unit} takes over the data of ${ended}, but cannot run on ${homeName(snapshot, home)} (${there.reason}): correct its file, or first move or destroy ${ended}`;
+  });
 }
 
 function foreignUnits({ snapshot, project, last, next, request, due, blocked }: Draft): string[] {

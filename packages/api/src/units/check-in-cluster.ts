@@ -1,21 +1,23 @@
-import { mayNameCredentials } from '@muster/core';
+import { factsOf, mayNameCredentials } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
 import type { UnitResultBody } from '@muster/protocol';
 import { supplyWarnings } from '../credentials/credential-uses.ts';
-import type { UnitDecision } from './decide-unit-write.ts';
-import { assertStickyHeeded } from './sticky-files.ts';
+import type { StoredUnit, UnitDecision } from './decide-unit-write.ts';
+import { assertStickyHeeded, lostHomeWarnings } from './sticky-files.ts';
+import { unmatchedPeers } from './unmatched-peers.ts';
 
 /** By unit. */
 export type Warnings = ReadonlyMap<string, readonly string[]>;
 
 /**
  * Checks what the files need of the cluster. It reads the cluster only if they need something.
- * @returns each warning about a credential once, for the first unit that names it
+ * @returns warnings. One about a credential comes once, for the first unit that names it
  * @throws {HttpError} 409 when a musterd would ignore `Sticky=`
  */
 export async function checkInCluster(
   registry: UnitRegistry,
   decisions: readonly UnitDecision[],
+  stored: ReadonlyMap<string, StoredUnit>,
 ): Promise<Warnings> {
   const writing = decisions.filter((decision) => decision.type === 'write');
   await assertStickyHeeded(
@@ -27,16 +29,31 @@ export async function checkInCluster(
       set.desiredState === 'launched' || (isNewContent && set.desiredState === 'loaded');
     return mayStart && mayNameCredentials(set.file);
   });
-  if (starting.length === 0) return new Map();
+  const replacing = writing.filter(({ isNewContent, write: { name, set } }) => {
+    const before = isNewContent ? stored.get(name) : undefined;
+    if (before === undefined) return false;
+    return factsOf(name, before.file).isSticky || factsOf(name, set.file).machineOf.length > 0;
+  });
+  if (starting.length + replacing.length === 0) return new Map();
   const snapshot = (await registry.cluster()).snapshot();
   const said = new Set<string>();
-  return new Map(
+  const warnings = new Map(
     starting.map(({ write: { name, set } }) => {
       const fresh = supplyWarnings(snapshot, name, set.file).filter((each) => !said.has(each));
       for (const warning of fresh) said.add(warning);
       return [name, fresh];
     }),
   );
+  if (replacing.length === 0) return warnings;
+  const units = writing.map(({ write: { name, set } }) => ({ ...set, name }));
+  const files = new Map(units.map(({ hash, file }) => [hash, file]));
+  const peers = unmatchedPeers(snapshot, { units, files, destroyed: [] });
+  for (const { write } of replacing) {
+    const { name, set } = write;
+    const lost = lostHomeWarnings(snapshot, name, factsOf(name, set.file));
+    warnings.set(name, [...(warnings.get(name) ?? []), ...lost, ...(peers.get(name) ?? [])]);
+  }
+  return warnings;
 }
 
 export function withWarnings(result: UnitResultBody, warnings: Warnings): UnitResultBody {

@@ -1,7 +1,7 @@
 import { closestWithin, NotFoundError } from '@muster/core';
 import type { ClusterSnapshot, Explanation } from '@muster/core';
 import type { ExplanationBody, UnitsPlannedBody } from '@muster/protocol';
-import type { ApiContext } from '../http/context.ts';
+import type { ApiContext, PlanningWriter } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { silenceOf, snapshotFor } from '../lists/list-snapshot.ts';
@@ -26,26 +26,39 @@ export async function getExplanation(
 /** Answers what a write would do, without writing. */
 export async function postPlan(
   exchange: Exchange,
-  { units: registry, explainer, self, clock }: ApiContext,
+  { units, explainer, self, clock }: ApiContext,
 ): Promise<void> {
-  const { req, res } = exchange;
-  const { units: requests, destroy } = readPlanRequest(await readJson(exchange));
-  const dryRun = await dryRunUnits(registry, requests, originOf(req, self.hostname, clock.now()));
+  const request = readPlanRequest(await readJson(exchange));
+  const origin = originOf(exchange.req, self.hostname, clock.now());
+  sendJson(exchange.res, 200, await planUnits({ units, explainer, origin }, request));
+}
+
+export async function planUnits(
+  { units: registry, explainer, origin }: Pick<PlanningWriter, 'units' | 'explainer' | 'origin'>,
+  { units: requests, destroy }: ReturnType<typeof readPlanRequest>,
+): Promise<UnitsPlannedBody> {
+  const dryRun = await dryRunUnits(registry, requests, origin);
   const snapshot = (await registry.cluster()).snapshot();
   // A write would get a higher revision than everything that is stored.
   const next = snapshot.revision + 1;
+  const rolling = dryRun.filter(({ unit, file }) => file !== null && unit.rolling !== undefined);
   const { units, others } = explainer.preview(snapshot, {
-    units: dryRun.map(({ unit }) => {
-      const { createRevision } = unit;
-      return { ...unit, createRevision: createRevision === 0 ? next : createRevision };
+    units: dryRun.map(({ unit, file }) => {
+      // The preview shows where a rolling change ends, so no copy of it waits for its turn.
+      const { rolling: _, ...changed } = unit;
+      const createRevision = unit.createRevision === 0 ? next : unit.createRevision;
+      return { ...(file === null ? unit : changed), createRevision };
     }),
+    rolling: rolling.map(({ unit }) => unit.name),
     files: new Map(
       dryRun.flatMap(({ unit, file }) => (file === null ? [] : [[unit.hash, file] as const])),
     ),
-    destroyed: destroy,
+    // `scale` starts the missing instances before it destroys the others.
+    destroyed: [],
+    destroyedLater: destroy,
   });
   const explanations = new Map(units.map((each) => [each.unit, each]));
-  const body: UnitsPlannedBody = {
+  return {
     revision: snapshot.revision,
     units: dryRun.flatMap(({ result }) => {
       const explanation = explanations.get(result.name);
@@ -53,7 +66,6 @@ export async function postPlan(
     }),
     others,
   };
-  sendJson(res, 200, body);
 }
 
 /** For a unit that has a machine, leaves out why it is not on the others. */

@@ -1,5 +1,12 @@
 import { factsOf } from '@muster/core';
-import type { ClusterSnapshot, UnitRegistry, UnitWrite } from '@muster/core';
+import type {
+  ClusterSnapshot,
+  Home,
+  HomeContent,
+  UnitFacts,
+  UnitRegistry,
+  UnitWrite,
+} from '@muster/core';
 import { olderVersionProblem } from '../http/assert-heeded.ts';
 import { HttpError } from '../http/http-error.ts';
 
@@ -18,4 +25,25 @@ export async function assertStickyHeeded(
   if (sticky === undefined) return;
   const problem = stickyProblem((await registry.cluster()).snapshot(), sticky.name);
   if (problem !== null) throw new HttpError(409, 'older-version', problem);
+}
+
+export function destroyedDataWarning(snapshot: ClusterSnapshot, home: Home): string {
+  return `its data stay on ${homeName(snapshot, home)}, and only a unit of the same name returns to them`;
+}
+
+/** Warns if a unit with a home gets a file that lets it go elsewhere. */
+export function lostHomeWarnings(
+  snapshot: ClusterSnapshot,
+  name: string,
+  next: Pick<UnitFacts, 'isSticky'>,
+): string[] {
+  const home = snapshot.homes.get(name);
+  if (home === undefined || next.isSticky) return [];
+  return [
+    `its data are on ${homeName(snapshot, home)}, and without Sticky=yes it may begin empty on another machine`,
+  ];
+}
+
+export function homeName({ machines }: ClusterSnapshot, home: HomeContent): string {
+  return machines.get(home.machine)?.hostname ?? home.hostname ?? home.machine;
 }

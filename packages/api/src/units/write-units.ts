@@ -65,7 +65,7 @@ export async function writeUnits(
     // whole. A unit that is refused now was changed by another client: its result is a conflict.
     if (attempt === 1) {
       refuseIfAny(problemsOf(decided, reader));
-      warnings = await checkInCluster(registry, decided);
+      warnings = await checkInCluster(registry, decided, stored);
     }
     const done = await carryOut(registry, decided, reader);
     for (const [name, result] of done) results.set(name, withWarnings(result, warnings));
@@ -96,7 +96,7 @@ async function createUnread(
   });
   if (problemsOf(decided, reader).length > 0) return null;
   try {
-    const warnings = await checkInCluster(registry, decided);
+    const warnings = await checkInCluster(registry, decided, new Map());
     const result = (await carryOut(registry, decided, reader)).get(request.name);
     return result?.result === 'created' ? withWarnings(result, warnings) : null;
   } catch (error) {
@@ -137,7 +137,7 @@ export async function dryRunUnits(
     requestId: randomUUID(),
   });
   refuseIfAny(problemsOf(decided, reader));
-  const warnings = await checkInCluster(registry, decided);
+  const warnings = await checkInCluster(registry, decided, stored);
   return decided.flatMap((decision) => {
     if (decision.type === 'refused') return [];
     const { revision: _, ...result } = withWarnings(resultOf(decision, reader, 1), warnings);
@@ -271,15 +271,16 @@ async function carryOut(
   reader: UnitFileReader,
 ): Promise<Map<string, UnitResultBody>> {
   const results = new Map<string, UnitResultBody>();
-  const writing: WriteDecision[] = [];
+  const changing: WriteDecision[] = [];
   for (const decision of decisions) {
-    if (decision.type === 'write') writing.push(decision);
+    if (decision.type === 'write') changing.push(decision);
     else if (decision.type === 'nothing') {
       const { unit } = decision.stored;
       results.set(unit.name, resultOf(decision, reader, unit.modRevision));
     } else results.set(decision.problem.name, conflictOf(decision.problem));
   }
-  if (writing.length === 0) return results;
+  if (changing.length === 0) return results;
+  const writing = inPlacementOrder(changing);
   const written = await registry.write(writing.map(({ write }) => write));
   writing.forEach((decision, i) => {
     const outcome = written[i];
@@ -287,6 +288,18 @@ async function carryOut(
     results.set(decision.write.name, resultOf(decision, reader, revision));
   });
   return results;
+}
+
+/**
+ * The leader may plan between the transactions of a large request. It chooses the machines that a
+ * dry run has named if it gets the units by name, and knows of their followers by then.
+ */
+function inPlacementOrder(decisions: readonly WriteDecision[]): WriteDecision[] {
+  const keyed = decisions.map((decision) => {
+    const { name, set } = decision.write;
+    return { decision, key: `${factsOf(name, set.file).machineOf.length > 0 ? 0 : 1} ${name}` };
+  });
+  return keyed.sort((a, b) => (a.key < b.key ? -1 : 1)).map(({ decision }) => decision);
 }
 
 function resultOf(decision: Settled, reader: UnitFileReader, revision: number): UnitResultBody {

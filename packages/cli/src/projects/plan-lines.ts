@@ -97,6 +97,7 @@ function signatureOf(change: LocatedChange): string {
   return JSON.stringify([
     phrasesOf(change),
     change.byHand,
+    change.inheritsFrom === undefined,
     change.options.map((option) => ({ ...option, ...nowhere })),
     isUnplaced(change) ? change.placement?.reason : change.placement === null,
   ]);
@@ -122,6 +123,7 @@ function entryLines(entry: Entry, style: Style, namesAll: boolean): string[] {
   const details = [
     ...shown.flatMap((option) => optionLines(option, { isFull: isWhole, isRestarted })),
     ...(more === 0 ? [] : [`… and ${counted(more, 'more option')}`]),
+    ...heirLines(entry, style),
     ...placementLines(entry, style),
     ...(byHand === null || isUntouched(first) ? [] : [`a change by hand is lost: ${byHand}`]),
   ];
@@ -166,6 +168,18 @@ function paceText({ unit, atOnce, isGlobal }: LocatedChange): string | null {
   if (atOnce === 0) return 'the old copy runs until the new one is up elsewhere';
   if (isGlobal) return `${counted(atOnce, 'machine')} at a time`;
   return templateOf(unit) === null ? null : `${atOnce} at a time`;
+}
+
+function heirLines(entry: Entry, { isWhole }: Style): string[] {
+  const from = [...new Set(entry.flatMap(({ inheritsFrom = [] }) => inheritsFrom))];
+  if (from.length === 0) return [];
+  const names = nameList(from, isWhole ? Infinity : undefined);
+  const end = from.length === 1 ? 'has' : 'have';
+  return [
+    entry.length === 1
+      ? `takes over the data of ${names}, which ${end} to end first`
+      : `take over the data of ${names}, each after the old unit has ended`,
+  ];
 }
 
 function placementLines(entry: Entry, { machineOf, isFull }: PlanStyle): string[] {

@@ -40,7 +40,8 @@ export async function planUnits(
   { args, desiredState, destroy = [], options }: PlanRequest,
 ): Promise<void> {
   const client = context.connect();
-  const submission = { args, desiredState, replace: options.replace === true };
+  const { replace = false, rolling = false } = options;
+  const submission = { args, desiredState, replace, rolling };
   const { answer, storedOnly, loadedOnly } = await sendUnits(context, submission, (units) =>
     client.planUnits({ units, destroy }),
   );

@@ -1,4 +1,5 @@
 import type { ClusterSnapshot } from './cluster-view.ts';
+import type { HomeContent } from '../model/home.ts';
 import type { Unit } from '../model/unit.ts';
 import type { EtcdMember } from '../model/update.ts';
 import type { MoveOrder, RebalancePlan, RequestedMove } from '../model/move.ts';
@@ -170,6 +171,12 @@ export interface Explainer {
       readonly units: readonly Unit[];
       readonly files: ReadonlyMap<string, string>;
       readonly destroyed: readonly string[];
+      /** Units that would be destroyed only after `units` have been placed. */
+      readonly destroyedLater?: readonly string[];
+      /** Homes that would be stored as well. null removes one. */
+      readonly homes?: ReadonlyMap<string, HomeContent | null>;
+      /** Those of `units` whose new file would come as a rolling change. */
+      readonly rolling?: readonly string[];
     },
   ): Preview;
   /** Says why units wait for their turn in a rolling change. Others are left out. */

@@ -7,7 +7,7 @@ import type { Loss } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Project } from '../model/project.ts';
 import type { Revision } from '../model/unit.ts';
-import type { UnitWrite } from './unit-registry.ts';
+import type { HomeWrite, UnitWrite } from './unit-registry.ts';
 
 /**
  * A new placement of one unit. It is written completely, or not at all if a record that it was
@@ -65,6 +65,7 @@ export interface TaskChange {
 /** A write of a rollout. It is made only while the project has the mod revision of `project`. */
 export type RolloutStep = { readonly project: Project } & (
   | { readonly type: 'units'; readonly writes: readonly UnitWrite[] }
+  | { readonly type: 'homes'; readonly writes: readonly HomeWrite[] }
   /** Stores `project`. */
   | { readonly type: 'progress' }
   /** Removes the project with these revisions. */

@@ -11,6 +11,11 @@ export interface Home {
   readonly hostname?: string;
   /** The user who has moved the unit. Absent if the leader chose the machine. */
   readonly origin?: Origin;
+  /**
+   * The units whose data this one takes over, as after a rename. It is not placed before they are
+   * destroyed and have ended. Its first assignment removes the field.
+   */
+  readonly inheritedFrom?: readonly string[];
   readonly modRevision: Revision;
 }
 

@@ -32,8 +32,9 @@ export interface Capacity {
  * - 3: `updates/<group>`, and reboots in `maintenance/<machine>`
  * - 4: assignments with the role `successor`
  * - 5: `address/<unit>/<machine>`, `home/<unit>` and `credential/<name>`
+ * - 6: `inheritedFrom` in `home/<unit>`
  */
-export const recordVersion = 5;
+export const recordVersion = 6;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so

@@ -10,6 +10,7 @@ const firstVersions = {
   names: 5,
   credentials: 5,
   sticky: 5,
+  heirs: 6,
 } as const;
 
 export type Feature = keyof typeof firstVersions;

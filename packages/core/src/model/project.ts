@@ -70,6 +70,11 @@ export interface ProjectRevision extends RevisionContent {
   readonly restores?: number;
   /** The units for which others are destroyed `first`. */
   readonly needRoom: readonly string[];
+  /**
+   * Unit → the machine that the plan has named for it. Until the rollout is complete, the leader
+   * prefers that machine. Otherwise the choice would depend on the order in which units come up.
+   */
+  readonly planned?: ReadonlyMap<string, string>;
   /** A unit that was created later than this is not the one that `dropped` means. */
   readonly createRevision: Revision;
 }

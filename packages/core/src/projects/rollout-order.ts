@@ -4,6 +4,7 @@ import type { Unit } from '../model/unit.ts';
 import { stronglyConnectedComponents } from '../runtime/strongly-connected.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 import type { DueUnit, DueUnits } from './due-units.ts';
+import { predecessorsOf } from './heirs.ts';
 import { lastCompleted } from './rollout-scope.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
 import type { UnitFacts } from '../unit-facts/unit-facts.ts';
@@ -18,7 +19,8 @@ export interface Rollout extends DueUnits {
 
 /**
  * Finds the due units that have to wait, because `After=` or `Before=` puts another changed unit of
- * the project first. As in systemd, an order that is a cycle is ignored.
+ * the project first. As in systemd, an order that is a cycle is ignored. Instances that inherit
+ * data wait for each other as well.
  * @returns unit → the unit that it waits for
  */
 export function heldUnits(
@@ -52,12 +54,37 @@ export function heldUnits(
       }
     }
   }
+  holdHeirs(snapshot, rollout, held);
   // The loop also visits the units that it adds.
   for (const name of held.keys()) {
     for (const companion of companions.get(name) ?? [])
       if (!held.has(companion)) held.set(companion, name);
   }
   return held;
+}
+
+/**
+ * An heir ends its predecessor, so the instances of a renamed template are created one after the
+ * other. Additional ones come last, because they could take the machine of an heir.
+ */
+function holdHeirs(
+  snapshot: ClusterSnapshot,
+  { revision, due, unproven }: Rollout,
+  held: Map<string, string>,
+): void {
+  const isHeir = (name: string): boolean =>
+    revision.units.has(name) && predecessorsOf(snapshot, name).length > 0;
+  for (const template of new Set([...snapshot.homes.keys()].filter(isHeir).map(templateOf))) {
+    if (template === null) continue;
+    const isInstance = (name: string): boolean => templateOf(name) === template;
+    const ready = due.filter(({ name }) => isInstance(name) && !held.has(name));
+    const created = ready.filter(({ current }) => current === null).map(({ name }) => name);
+    const first =
+      [...unproven].find(isInstance) ??
+      ready.find(({ current }) => current !== null)?.name ??
+      created.find(isHeir);
+    for (const name of created) if (first !== undefined && name !== first) held.set(name, first);
+  }
 }
 
 /** Whether `MachineOf=` names the unit. */

@@ -4,6 +4,7 @@ import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 import { isDropped } from './due-units.ts';
+import { heirsOf } from './heirs.ts';
 import { unitProgress } from './unit-progress.ts';
 
 /** The units that decide whether a rollout is complete. */
@@ -40,8 +41,8 @@ export function rolloutScope(
 }
 
 /**
- * Whether a unit is destroyed before the others are up: one of them needs its place, or it is an
- * instance that is down and would use up their `MaxUnavailable=` for ever.
+ * Whether a unit is destroyed before the others are up: one of them needs its place or its data, or it
+ * is an instance that is down and would use up their `MaxUnavailable=` for ever.
  */
 export function goesEarly(
   snapshot: ClusterSnapshot,
@@ -49,6 +50,12 @@ export function goesEarly(
   unit: Unit,
 ): boolean {
   const { name, desiredState } = unit;
+  const heirs = heirsOf(snapshot, name).filter((heir) => revision.units.has(heir));
+  if (heirs.length > 0) {
+    return heirs.some(
+      (heir) => (snapshot.units.get(heir)?.desiredState ?? 'inactive') !== 'inactive',
+    );
+  }
   if (revision.dropped.get(name) === 'first') {
     // The unit that needs the place may itself wait for another one, which can still fail.
     const unwritten = snapshot.projects.get(revision.project)?.unwritten ?? [];

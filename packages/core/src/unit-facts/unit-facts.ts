@@ -5,6 +5,7 @@ import { parseRequirements } from '../options/requirements.ts';
 import type { Requirements } from '../options/requirements.ts';
 import type { Need } from '../options/resources.ts';
 import { isOneshot, mayEnd } from '../options/service-type.ts';
+import { localData } from '../options/sticky.ts';
 import { mayNameCredentials, namedCredentials } from '../unit-file/named-credentials.ts';
 import type { NamedCredential } from '../unit-file/named-credentials.ts';
 import { optionValues, parseIfValid } from '../unit-file/parser.ts';
@@ -15,6 +16,7 @@ import { expandSpecifiers } from '../unit-file/unit-name.ts';
 interface Reading {
   readonly requirements: Requirements;
   readonly credentials: readonly NamedCredential[];
+  readonly data: readonly string[];
   readonly isOneshot: boolean;
   readonly endsWhenDone: boolean;
   readonly after: readonly string[];
@@ -86,6 +88,17 @@ export class UnitFacts {
     return this.#source.text.includes('\nSticky=') && this.requirements.isSticky;
   }
 
+  get machineOf(): readonly string[] {
+    return /^(?:X-Condition)?MachineOf=|^(?:Pod|Network)=/m.test(this.#source.text)
+      ? this.requirements.machineOf
+      : [];
+  }
+
+  /** The directories and volumes in which the unit keeps data on its machine. */
+  get data(): readonly string[] {
+    return this.#read().data;
+  }
+
   /** The amounts that the unit reserves on its machine. */
   get needs(): readonly Need[] {
     const { text } = this.#source;
@@ -144,6 +157,7 @@ function read(name: string, file: UnitFile): Reading {
   return {
     requirements: parseRequirements(file, name).requirements,
     credentials: namedCredentials(file, name),
+    data: localData(file, name).map(({ source }) => source),
     isOneshot: name.endsWith('.service') && isOneshot(file),
     endsWhenDone: mayEnd(file),
     after: unitsIn('After'),

@@ -1,4 +1,11 @@
-import { applyProject, createForwarder, planProject, renderRollout, writeUnits } from '@muster/api';
+import {
+  applyProject,
+  createForwarder,
+  planProject,
+  planUnits,
+  renderRollout,
+  writeUnits,
+} from '@muster/api';
 import type { ClusterSnapshot } from '@muster/core';
 import type {
   AppliedBody,
@@ -6,6 +13,7 @@ import type {
   ProjectRequest,
   RolloutBody,
   UnitRequest,
+  UnitsPlannedBody,
 } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { MemoryCluster } from '../in-memory.ts';
@@ -61,6 +69,10 @@ export class ProjectCluster extends MemoryCluster {
       if (rollout.state !== 'rolling') return rollout;
       if (ms > 120_000) throw new Error(`the rollout does not end: ${JSON.stringify(rollout)}`);
     }
+  }
+
+  dryRun(request: Parameters<typeof planUnits>[1]): Promise<UnitsPlannedBody> {
+    return planUnits(this.#writer(), request);
   }
 
   async byHand(...requests: readonly UnitRequest[]): Promise<void> {

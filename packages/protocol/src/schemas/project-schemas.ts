@@ -95,6 +95,12 @@ const unitChange = Type.Object(
         'For a restart: how many instances or copies may be down at once. 0: it starts on another machine first.',
     }),
     isFirst: Type.Boolean({ description: 'It is destroyed first: a new unit needs its place.' }),
+    inheritsFrom: Type.Optional(
+      Type.Array(Type.String(), {
+        description:
+          'The units whose data and home it takes over. It starts after they have ended.',
+      }),
+    ),
     options: Type.Array(
       Type.Object({
         section: Type.String(),

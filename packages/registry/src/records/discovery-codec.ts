@@ -26,8 +26,8 @@ export function parseAddress(
 /** @param home - null removes the record */
 export function homeOperation(key: string, home: HomeContent | null, nonce: string): Put | Delete {
   if (home === null) return remove(key);
-  const { machine, hostname, origin } = home;
-  const value = JSON.stringify({ machine, hostname, origin, nonce });
+  const { machine, hostname, origin, inheritedFrom } = home;
+  const value = JSON.stringify({ machine, hostname, origin, inheritedFrom, nonce });
   return put(key, value);
 }
 
@@ -37,6 +37,7 @@ export function parseHome(unit: string, stored: StoredKey): Parsed<Home> {
     machine: f.matching('machine', /./, 'an id'),
     ...f.optionalTexts('hostname'),
     ...f.optionalPart('origin', readOrigin),
+    ...f.optionalLists('inheritedFrom'),
     modRevision: stored.modRevision,
   }));
 }

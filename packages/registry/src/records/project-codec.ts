@@ -33,7 +33,18 @@ export function encodeRevision(
   );
   const dropped = objectOf(revision.dropped, (removal) => ({ removal }));
   const adopted = objectOf(revision.adopted, (incarnation) => ({ incarnation }));
-  return JSON.stringify({ origin, subject, restores, units, dropped, adopted, needRoom, nonce });
+  const planned = byMachine(revision.planned ?? new Map());
+  return JSON.stringify({
+    origin,
+    subject,
+    restores,
+    units,
+    dropped,
+    adopted,
+    needRoom,
+    planned,
+    nonce,
+  });
 }
 
 export function parseRevision(
@@ -50,8 +61,25 @@ export function parseRevision(
     dropped: f.map('dropped', (each) => each.oneOf('removal', removals)),
     adopted: f.map('adopted', (each) => each.count('incarnation')),
     needRoom: f.listOfTexts('needRoom'),
+    ...f.optionalPart('planned', readPlanned),
     createRevision: stored.createRevision,
   }));
+}
+
+/** Each machine is named once, which keeps the record small. undefined: there is none. */
+function byMachine(planned: ReadonlyMap<string, string>): object | undefined {
+  const machines = new Map<string, string[]>();
+  for (const [unit, machine] of planned) {
+    const units = machines.get(machine) ?? [];
+    units.push(unit);
+    machines.set(machine, units);
+  }
+  return machines.size === 0 ? undefined : objectOf(machines, (units) => ({ units }));
+}
+
+function readPlanned(f: Fields): ReadonlyMap<string, string> {
+  const machines = f.each((each) => each.listOfTexts('units'));
+  return new Map(machines.flatMap(([machine, units]) => units.map((unit) => [unit, machine])));
 }
 
 function readUnit(f: Fields): ProjectUnit {

@@ -4,6 +4,7 @@ import { newNonce } from '../store/nonce.ts';
 import { put, remove } from '../store/store.ts';
 import { etcdLimits, recordWrite } from './conditional-writes.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
+import { homeOperation } from './discovery-codec.ts';
 import type { Keys } from './keys.ts';
 import { encodeProject, encodeRevision } from './project-codec.ts';
 import { unitChange } from './unit-writes.ts';
@@ -21,7 +22,12 @@ export function switchChange(
 ): ConditionalWrite {
   if (revision === null) return projectChange(keys, project);
   const nonce = newNonce();
-  const value = encodeRevision(revision, nonce);
+  const whole = encodeRevision(revision, nonce);
+  // A project that only just fits is rolled out without the machines of its plan.
+  const value =
+    Buffer.byteLength(whole) <= etcdLimits.maxBytes
+      ? whole
+      : encodeRevision({ ...revision, planned: new Map() }, nonce);
   if (Buffer.byteLength(value) > etcdLimits.maxBytes) {
     throw new InvalidInputError(
       `the list of the ${revision.units.size} units of project ${project.name} is larger than the ${etcdLimits.maxBytes} bytes that etcd writes at once: split the project`,
@@ -52,6 +58,12 @@ export function rolloutChanges(keys: Keys, step: RolloutStep): ConditionalWrite[
         // The revision keeps the files stored.
         const ops = change.ops.filter((op) => op.key === keys.unit(write.name));
         return { ...change, ops, expect: new Map([...change.expect, ...expect]) };
+      });
+    case 'homes':
+      return step.writes.map(({ unit, home, expect: revision }) => {
+        const nonce = newNonce();
+        const ops = [homeOperation(keys.home(unit), home, nonce)];
+        return { expect: new Map([[keys.home(unit), revision], ...expect]), ops, nonce };
       });
     case 'progress':
       return [projectChange(keys, project)];

@@ -11,6 +11,7 @@ export const cordon: Constraint = {
     const { cordon: by, task } = maintenance;
     const isDrained = task !== undefined;
     if (hasPlace(snapshot, name, id) || isGoingBack(snapshot, name, id)) return null;
+    if (isInherited(snapshot, name, id)) return null;
     if (!isDrained && hasJustFailed(snapshot, name, id)) return null;
     if (by !== undefined) {
       const why = by.reason === undefined ? '' : `: ${by.reason}`;
@@ -26,6 +27,12 @@ export const cordon: Constraint = {
 function hasPlace({ assignments }: ClusterSnapshot, name: string, machine: string): boolean {
   const stored = assignments.get(name)?.get(machine);
   return stored !== undefined && stored.isLeaving !== true && stored.role !== 'successor';
+}
+
+/** An heir has the place of the unit whose data it takes over. */
+function isInherited({ homes }: ClusterSnapshot, name: string, machine: string): boolean {
+  const home = homes.get(name);
+  return home?.inheritedFrom !== undefined && home.machine === machine;
 }
 
 /** A user has moved the unit away, but it did not run where it came to. */

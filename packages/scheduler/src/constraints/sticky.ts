@@ -1,14 +1,15 @@
-import { movesUnderWay } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import { movesUnderWay, predecessorsOf } from '@muster/core';
+import type { ClusterSnapshot, Refusal } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
+import { blockedBy } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
 
 /** `Sticky=yes`: only the machine with the unit's data takes it, or one that a user moves it to. */
 export const sticky: Constraint = {
   reject: (unit, { id }, { snapshot }) => {
     const home = homeOf(snapshot, unit);
-    if (home === null || home === id || chosenMachine(snapshot, unit.name, home) === id)
-      return null;
+    if (home === id) return predecessorRefusal(snapshot, unit.name, id);
+    if (home === null || chosenMachine(snapshot, unit.name, home) === id) return null;
     return { reason: dataPhrase(snapshot, unit.name, home) };
   },
   // A user has given the unit another home while this machine was absent.
@@ -17,6 +18,22 @@ export const sticky: Constraint = {
     return home === undefined || home === id ? null : dataPhrase(snapshot, name, home);
   },
 };
+
+/** An heir never runs beside a unit whose data it takes over, nor while that could be started. */
+function predecessorRefusal(
+  snapshot: ClusterSnapshot,
+  name: string,
+  machine: string,
+): Refusal | null {
+  const { units, assignments, states } = snapshot;
+  for (const other of predecessorsOf(snapshot, name)) {
+    if (units.has(other))
+      return blockedBy(other, 'has the same data, and has to be destroyed first');
+    if ([assignments, states].some((records) => records.get(other)?.has(machine) === true))
+      return blockedBy(other, 'has the same data, and has still to end');
+  }
+  return null;
+}
 
 /**
  * Returns the machine that has the data of a sticky unit. A unit that has just gained the option has

@@ -13,6 +13,7 @@ import type {
 import { explainUnit } from './explain-unit.ts';
 import { dryRun } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
+import { rollingMoves } from './rolling-moves.ts';
 import type { UnitSpecCache } from '../model/model.ts';
 
 /** The units as they would be stored, and those that would be destroyed. */
@@ -39,9 +40,21 @@ export function previewUnits(
   request: PreviewRequest,
   cache: UnitSpecCache,
 ): Preview {
-  const names = new Set([...request.units.map(({ name }) => name), ...request.destroyed]);
-  const before = runUntilSettled(snapshot, cache, new Set());
-  const after = runUntilSettled(withUnits(snapshot, request), cache, names);
+  const { destroyed, destroyedLater = [] } = request;
+  const names = new Set([
+    ...request.units.map(({ name }) => name),
+    ...destroyed,
+    ...destroyedLater,
+  ]);
+  const present = withoutEnding(snapshot);
+  const before = runUntilSettled(present, cache, new Set());
+  const changed = runUntilSettled(withUnits(present, request), cache, names);
+  const moved = rollingMoves(changed.outcome.model, snapshot, request.rolling ?? []);
+  const last = { units: [], files: new Map(), destroyed: destroyedLater };
+  const after =
+    moved === null && destroyedLater.length === 0
+      ? changed
+      : runUntilSettled(withUnits(moved ?? changed.snapshot, last), cache, names);
   return {
     units: request.units.flatMap(({ name }) => {
       const explanation = explainUnit(after.outcome, after.snapshot, name);
@@ -51,15 +64,33 @@ export function previewUnits(
   };
 }
 
+/** The snapshot after destroyed units have ended on the machines that are present. */
+function withoutEnding(snapshot: ClusterSnapshot): ClusterSnapshot {
+  const { units, machines } = snapshot;
+  const assignments = new Map(snapshot.assignments);
+  const states = new Map(snapshot.states);
+  for (const name of snapshot.states.keys()) if (!units.has(name)) states.delete(name);
+  for (const [name, copies] of snapshot.assignments) {
+    if (units.has(name)) continue;
+    setOrDelete(assignments, name, new Map([...copies].filter(([id]) => !machines.has(id))));
+  }
+  return { ...snapshot, assignments, states };
+}
+
 /** The snapshot with the request stored, before the leader has acted on it. */
 function withUnits(
   snapshot: ClusterSnapshot,
-  { units, files, destroyed }: PreviewRequest,
+  { units, files, destroyed, homes: changedHomes }: PreviewRequest,
 ): ClusterSnapshot {
   const wanted = new Map(snapshot.units);
   for (const name of destroyed) wanted.delete(name);
   for (const unit of units) wanted.set(unit.name, unit);
-  return { ...snapshot, units: wanted, files: new Map([...files, ...snapshot.files]) };
+  const homes = new Map(snapshot.homes);
+  for (const [unit, home] of changedHomes ?? []) {
+    if (home === null) homes.delete(unit);
+    else homes.set(unit, { ...home, unit, modRevision: snapshot.revision + 1 });
+  }
+  return { ...snapshot, units: wanted, homes, files: new Map([...files, ...snapshot.files]) };
 }
 
 /** @param checkAllFor - see `dryRun` */
@@ -97,7 +128,11 @@ function carryOut(snapshot: ClusterSnapshot, changes: readonly PlacementChange[]
       if (stored.isLeaving === true) byMachine.delete(stored.machine);
     }
     setOrDelete(assignments, unit, byMachine);
-    const reported = [...(states.get(unit) ?? [])].filter(([machine]) => byMachine.has(machine));
+    // A copy that has its new file has given up the ports and resources of the old one.
+    const reported = [...(states.get(unit) ?? [])].flatMap(([machine, state]) => {
+      const hash = byMachine.get(machine)?.hash;
+      return hash === undefined ? [] : [[machine, { ...state, hash }] as const];
+    });
     setOrDelete(states, unit, new Map(reported));
     const kept = placement && placementWithout(placement, byMachine, snapshot.revision);
     if (kept === null) placements.delete(unit);

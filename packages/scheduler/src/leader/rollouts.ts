@@ -18,8 +18,8 @@ interface RolloutsOptions {
   readonly log: Log;
 }
 
-/** A rollout needs four writes in a row at most. More are only due to conflicts. */
-const maxSteps = 6;
+/** A rollout needs five writes in a row at most. More are only due to conflicts. */
+const maxSteps = 7;
 const retryMs = 2_000;
 /** A decision looks at every unit of a rollout, so that a large one is not decided in each pass. */
 const restMsPerUnit = 0.25;
@@ -112,8 +112,10 @@ export class Rollouts {
 }
 
 /** Whether the snapshot has the writes of this step, or those that they were in conflict with. */
-function isOutdated(step: RolloutStep, { projects, units }: ClusterSnapshot): boolean {
+function isOutdated(step: RolloutStep, { projects, units, homes }: ClusterSnapshot): boolean {
   if (projects.get(step.project.name)?.modRevision !== step.project.modRevision) return true;
+  if (step.type === 'homes')
+    return step.writes.every(({ unit, expect }) => (homes.get(unit)?.modRevision ?? 0) !== expect);
   if (step.type !== 'units') return false;
   return step.writes.every(({ name, expect }) => (units.get(name)?.modRevision ?? 0) !== expect);
 }

@@ -188,7 +188,7 @@ function sum(costs: readonly Costs[]): Scorer['optimum'] {
     total.spread += spread;
   }
   // Followers belong to the group, so that none is left behind.
-  return { failedOn: -1, existingCopy: 2, followers: 0, reboot: 0, ...total };
+  return { failedOn: -1, existingCopy: 2, unplanned: 0, followers: 0, reboot: 0, ...total };
 }
 
 function together(

@@ -9,6 +9,7 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import { hostsFor } from '../selection/feasible-hosts.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
+import { plannedMachine } from '../selection/planned-machine.ts';
 import { bestOf, scorerFor } from '../selection/score.ts';
 import type { DownBudget } from './down-budget.ts';
 import { orderFor } from './move-group.ts';
@@ -233,14 +234,16 @@ function isService(name: string): boolean {
 }
 
 /** The best other machine that takes the whole group; null: there is none. */
-function findTarget(
+export function findTarget(
   model: Model,
   group: MoveGroup,
   { from, isTarget }: { readonly from: Host } & Pick<Leaving, 'isTarget'>,
 ): Host | null {
+  const [unit] = group;
+  const planned = plannedMachine(model.snapshot, unit.name);
   return bestOf(
     [hostsFor({ model }, group)],
-    scorerFor(model, { unit: group[0], toReboot: machinesToReboot(model) }),
+    scorerFor(model, { unit, planned, toReboot: machinesToReboot(model) }),
     (host) =>
       host !== from && isTarget(host.id) && groupRejectionReason({ model }, group, host) === null,
   );

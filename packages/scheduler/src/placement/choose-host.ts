@@ -6,6 +6,7 @@ import { refusalFor } from '../constraints/constraint.ts';
 import { rejectionReason } from '../constraints/filter.ts';
 import { hostsFor, hostsWith } from '../selection/feasible-hosts.ts';
 import { groupRejectionReason, fittingUnits, canTakeAll } from '../selection/group-filter.ts';
+import { plannedMachine } from '../selection/planned-machine.ts';
 import { bestOf, compareScores, scorerFor } from '../selection/score.ts';
 import type { Score, Scorer } from '../selection/score.ts';
 import { dependentGroups, mutualPeersOf } from './affinity-groups.ts';
@@ -66,6 +67,9 @@ export function chooseHost(
     (together.length === 1
       ? rejectionReason(plan, unit, host)
       : groupRejectionReason(plan, together, host));
+  const planned = plannedMachine(plan.model.snapshot, unit.name);
+  const clearing = planned === undefined ? null : whileClearing(plan, planned, refuse);
+  if (clearing !== null && unplacedUnit.absentHolder === null) return clearing;
   const copyScoring = {
     existingCopyOn: existingCopyScorer(plan, unplacedUnit),
     minExistingCopy: 0 as const,
@@ -73,7 +77,7 @@ export function chooseHost(
   if (unit.replaces.length > 0) {
     return chooseWithPreemption(plan, unit, {
       refuse,
-      scorer: scorerFor(plan.model, { unit, failedOn, ...copyScoring }),
+      scorer: scorerFor(plan.model, { unit, failedOn, planned, ...copyScoring }),
     });
   }
   if (reservedHost !== undefined && refuse(reservedHost) === null)
@@ -82,6 +86,7 @@ export function chooseHost(
   const scorer = scorerFor(plan.model, {
     unit,
     failedOn,
+    planned,
     ...(released.length === 0 ? {} : copyScoring),
   });
   const candidates = (): Iterable<Host>[] => [
@@ -99,6 +104,16 @@ export function chooseHost(
     best,
     taken.filter((other) => other !== unit),
   );
+}
+
+/** A unit waits for the machine of its plan while a destroyed unit that is in its way ends there. */
+function whileClearing({ model }: PlanState, machine: string, refuse: Refuse): Choice | null {
+  const host = model.hosts.get(machine);
+  if (host === undefined || host.rank < 0 || host.terminating.size === 0) return null;
+  const refusal = refuse(host);
+  const other = refusal?.blockedBy;
+  if (refusal === null || other === undefined || model.snapshot.units.has(other)) return null;
+  return { best: null, refusals: [{ machine, ...refusal }] };
 }
 
 /**

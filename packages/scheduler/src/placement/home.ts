@@ -23,7 +23,8 @@ export function homeChange(
   const decides =
     stored === undefined ? snapshot.machines.has(holder ?? '') : before?.role !== 'holder';
   const machine = (decides ? holder : undefined) ?? homeOf(snapshot, unit);
-  if (machine === null || machine === stored?.machine) return { homeRevision };
+  const hasInherited = holder !== undefined && stored?.inheritedFrom !== undefined;
+  if (machine === null || (machine === stored?.machine && !hasInherited)) return { homeRevision };
   const hostname = snapshot.machines.get(machine)?.hostname;
   return { homeRevision, home: { machine, ...(hostname === undefined ? {} : { hostname }) } };
 }

@@ -1,14 +1,15 @@
-import { isDown } from '@muster/core';
+import { heirsOf, isDown } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import { assignmentsOf } from './plan-state.ts';
+import { assignmentsOf, isForgotten } from './plan-state.ts';
 import type { PlanState } from './plan-state.ts';
 import { answeringState } from '../hosts/unit-status.ts';
 
 /**
  * Whether an assignment has to stay, marked as leaving, until the machine reports that the unit has
- * ended. This is always so for a unit with `OnPartition=stop`. For any other, even a destroyed one,
- * it is so if the machine has not answered the assignment: there is no state yet whose end the
- * leader could see. See docs/internals/partition-proof.md.
+ * ended. This is always so for a unit with `OnPartition=stop`, and for one whose data an heir
+ * waits for. For any other, even a destroyed one, it is so if the machine has not answered the
+ * assignment: there is no state yet whose end the leader could see.
+ * See docs/internals/partition-proof.md.
  */
 export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
   const { model } = plan;
@@ -18,6 +19,11 @@ export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
   }
   const isBound = stored.onPartition === 'stop';
   const present = model.snapshot.machines.get(machine);
+  const hasHeir =
+    !model.snapshot.units.has(unit) &&
+    heirsOf(model.snapshot, unit).some((heir) => model.snapshot.units.has(heir));
+  // The heir can run only on this machine, so it waits for its return in any case.
+  if (present === undefined && hasHeir) return !isForgotten(plan, machine);
   if (present === undefined) return isBound && !isCertainlyGone(plan, machine);
   const state = answeringState(model, unit, machine);
   if (isLeaving === true) {
@@ -25,7 +31,7 @@ export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
     // instead.
     return !isDown(state) && state?.problem == null;
   }
-  if (isBound) return true;
+  if (isBound || hasHeir) return true;
   return state === null && present.awaySince === null;
 }
 

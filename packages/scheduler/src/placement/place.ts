@@ -1,3 +1,4 @@
+import { predecessorsOf } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { markIncoming, addUnit, removeUnit } from '../hosts/host.ts';
 import { replacedOn } from '../constraints/replaces.ts';
@@ -36,6 +37,7 @@ export function placeUnit(plan: PlanState, unplacedUnit: UnplacedUnit): void {
   if (best === null) {
     plan.unplaced.push(unplacedOf(plan, unit, refusals));
     if (endingOn.length > 0) reserveBestHost(plan, unplacedUnit, reservedHost);
+    reserveInheritedHome(plan, unit);
     return;
   }
   const { host, availability } = best;
@@ -230,6 +232,14 @@ function reserveHost(plan: PlanState, unit: UnitSpec, host: Host): void {
   addUnit(host, unit);
   markIncoming(host, unit.name);
   plan.reservations.set(unit.name, host);
+}
+
+/** No other unit may take the room that a predecessor leaves for its heir. */
+function reserveInheritedHome(plan: PlanState, unit: UnitSpec): void {
+  const { snapshot, hosts } = plan.model;
+  if (predecessorsOf(snapshot, unit.name).length === 0) return;
+  const host = hosts.get(homeOf(snapshot, unit) ?? '');
+  if (host !== undefined) reserveHost(plan, unit, host);
 }
 
 /**

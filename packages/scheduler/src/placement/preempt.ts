@@ -8,6 +8,7 @@ import type { Host } from '../hosts/host.ts';
 import type { PlanState } from './plan-state.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
 import { hostsFor } from '../selection/feasible-hosts.ts';
+import { plannedMachine } from '../selection/planned-machine.ts';
 import { bestOf, scorerFor } from '../selection/score.ts';
 
 /** A unit that has to leave its machine, and the machine that can take it. */
@@ -206,7 +207,7 @@ function hostFor(plan: PlanState, group: readonly UnitSpec[], from: Host): Host 
   if (unit === undefined) return null;
   return bestOf(
     [hostsFor(plan, group)],
-    scorerFor(plan.model, { unit }),
+    scorerFor(plan.model, { unit, planned: plannedMachine(plan.model.snapshot, unit.name) }),
     (host) => host !== from && groupRejectionReason(plan, group, host) === null,
   );
 }

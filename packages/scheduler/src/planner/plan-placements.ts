@@ -1,4 +1,4 @@
-import { isHolder } from '@muster/core';
+import { isHolder, predecessorsOf } from '@muster/core';
 import type { Assignment, Refusal, Unit } from '@muster/core';
 import { recordChange } from '../placement/changes.ts';
 import { assignmentsOf, isForgotten } from '../placement/plan-state.ts';
@@ -85,8 +85,12 @@ export function planPlacements(model: Model, options: PlanOptions): Plan {
   };
 }
 
-/** Whether the unit should be on a machine, but has left one on which it still has to end. */
+/**
+ * Whether the unit should be on a machine, but has left one on which it still has to end, or takes
+ * over from a predecessor.
+ */
 function isMoving(model: Model, { name, desiredState }: Unit): boolean {
+  if (predecessorsOf(model.snapshot, name).length > 0) return true;
   return desiredState !== 'inactive' && model.snapshot.states.has(name) && !hasHolder(model, name);
 }
 

@@ -2,6 +2,8 @@ import {
   dueUnits,
   goesEarly,
   heldUnits,
+  inheritedHomes,
+  isDropped,
   removalProgress,
   rolloutScope,
   storedFacts,
@@ -9,7 +11,15 @@ import {
   wantedRevision,
   owedRuns,
 } from '@muster/core';
-import type { ClusterSnapshot, Project, ProjectRevision, RolloutStep, Unit } from '@muster/core';
+import type {
+  ClusterSnapshot,
+  DueUnit,
+  HomeWrite,
+  Project,
+  ProjectRevision,
+  RolloutStep,
+  Unit,
+} from '@muster/core';
 import { writeOf } from './unit-writes.ts';
 import { UpTimer } from '../placement/up-timer.ts';
 import type { Arrivals } from '../placement/up-timer.ts';
@@ -35,8 +45,8 @@ interface Readiness {
 const placementMs = 2_000;
 
 /**
- * Decides the next write of a rollout that is not complete: first the units, then `written`, then,
- * when all of them are up, the units that have to go, and at last `done`. Pure.
+ * Decides the next write of a rollout that is not complete: first the homes of heirs, the units and
+ * `written`, then, when all of them are up, the units that have to go, and at last `done`. Pure.
  */
 export function nextStep(
   snapshot: ClusterSnapshot,
@@ -83,6 +93,8 @@ function writingStep(
   unproven: ReadonlySet<string>,
 ): RolloutStep | null {
   const { due, blocked } = dueUnits(snapshot, project, revision);
+  const homes = homeWrites(snapshot, revision, due);
+  if (homes.length > 0) return { type: 'homes', project, writes: homes };
   const held = heldUnits(snapshot, { project, revision, due, blocked, unproven });
   const writes = due
     .filter(({ name }) => !held.has(name))
@@ -93,6 +105,25 @@ function writingStep(
     project.written === revision.number && unwritten.join() === project.unwritten.join();
   if (isNoted) return null;
   return { type: 'progress', project: { ...project, written: revision.number, unwritten } };
+}
+
+/** An heir has its home before it exists, so that no leader can place it elsewhere. */
+function homeWrites(
+  snapshot: ClusterSnapshot,
+  revision: ProjectRevision,
+  due: readonly DueUnit[],
+): HomeWrite[] {
+  const dropped = [...revision.dropped.keys()]
+    .flatMap((name) => snapshot.units.get(name) ?? [])
+    .filter((unit) => isDropped(revision, unit));
+  const change = { units: revision.units, files: snapshot.files, due, dropped };
+  return [...inheritedHomes(snapshot, change)].flatMap(([unit, home]) => {
+    const stored = snapshot.homes.get(unit);
+    const isStored =
+      stored?.machine === home?.machine &&
+      stored?.inheritedFrom?.join() === home?.inheritedFrom?.join();
+    return isStored ? [] : [{ unit, home, expect: stored?.modRevision ?? 0 }];
+  });
 }
 
 function readinessOf(

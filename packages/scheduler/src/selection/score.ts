@@ -1,9 +1,10 @@
-import { meetsMetadataTest, metadataValue, templateOf } from '@muster/core';
+import { meetsMetadataTest, metadataValue, predecessorsOf, templateOf } from '@muster/core';
 import type { Preferences, Spread } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { describeLoad, loadOf } from '../hosts/load.ts';
 import type { Model } from '../model/model.ts';
+import { plannedMachine } from './planned-machine.ts';
 
 /**
  * How well a machine suits a unit that it can take. The fields are compared in this order, and
@@ -19,6 +20,8 @@ export interface Score {
   readonly failedOn: number;
   /** 0: a copy of the unit runs there. 1: other units are leaving there for it. 2: neither. */
   readonly existingCopy: number;
+  /** 1: the plan of a rollout has named another machine. */
+  readonly unplanned: number;
   /**
    * Followers of the unit there, as a negative number. On any other machine it would be without
    * them.
@@ -45,6 +48,8 @@ export interface Scored {
   readonly unit: UnitSpec;
   /** Machines on which the unit has failed, the latest last. */
   readonly failedOn?: readonly string[];
+  /** See `plannedMachine`. */
+  readonly planned?: string | undefined;
   /** For a move: the machines that wait for a reboot. */
   readonly toReboot?: ReadonlySet<string>;
   readonly existingCopyOn?: (host: Host) => Score['existingCopy'];
@@ -90,6 +95,7 @@ export function scorerFor(
   const neutral: Scorer['optimum'] = {
     failedOn: -1,
     existingCopy: 2,
+    unplanned: 0,
     followers: 0,
     disk: 0,
     preference: 0,
@@ -117,7 +123,7 @@ export function scorerFor(
 
 function termsFor(
   model: Pick<Model, 'groupCounts' | 'index' | 'hosts' | 'snapshot' | 'affinity'>,
-  { unit, failedOn = [], existingCopyOn, minExistingCopy = 2 }: Scored,
+  { unit, failedOn = [], existingCopyOn, minExistingCopy = 2, planned }: Scored,
 ): Term[] {
   const { groupCounts, index, hosts } = model;
   const { preferences } = unit.requirements;
@@ -127,6 +133,9 @@ function termsFor(
   }
   if (existingCopyOn !== undefined) {
     terms.push({ name: 'existingCopy', on: existingCopyOn, optimum: () => minExistingCopy });
+  }
+  if (planned !== undefined) {
+    terms.push({ name: 'unplanned', on: ({ id }) => (id === planned ? 0 : 1), optimum: () => 0 });
   }
   const followers = followersOf(unit, model);
   if (followers !== null) {
@@ -172,6 +181,7 @@ export function compareBeforeLoad(a: Scorer['optimum'], b: Scorer['optimum']): n
   return (
     a.failedOn - b.failedOn ||
     a.existingCopy - b.existingCopy ||
+    a.unplanned - b.unplanned ||
     a.followers - b.followers ||
     a.disk - b.disk ||
     a.preference - b.preference ||
@@ -225,6 +235,10 @@ export function scoreReason(
   unit: UnitSpec,
   host: Host,
 ): string {
+  const predecessors = predecessorsOf(model.snapshot, unit.name);
+  if (predecessors.length > 0) return `the data of ${predecessors.join(', ')} are there`;
+  if (plannedMachine(model.snapshot, unit.name) === host.id)
+    return 'the plan of its rollout chose it';
   const load = describeLoad(host);
   const byLoad = `${isPacked(model.snapshot) ? 'fullest' : 'least loaded'}${load === null ? '' : ` (${load})`}`;
   const by = [

@@ -13,7 +13,7 @@ import type { ConfirmOptions } from '../../output/confirm.ts';
 import { applyProject } from '../../projects/apply-project.ts';
 import { withoutFiles } from '../../projects/located-plan.ts';
 import { parseProject } from '../../projects/project-options.ts';
-import { foldNames } from '../../output/fold-names.ts';
+import { printDataNotice } from '../../units/data-notice.ts';
 
 interface Options extends BlockOptions, ConfirmOptions {
   readonly project?: string;
@@ -63,11 +63,7 @@ async function destroyUnits(
   printProjectNotice(context, results);
   const ended = new Map(results.map(({ name, result }) => [name, result]));
   const sticky = results.filter(({ isSticky }) => isSticky === true).map(({ name }) => name);
-  if (sticky.length > 0) {
-    context.terminal.printError(
-      `note: any data of ${foldNames(sticky).join(', ')} stay on the machine, and a unit of the same name returns to them`,
-    );
-  }
+  if (sticky.length > 0) printDataNotice(context, await client.homes(), sticky);
   const { waited, triggered } = sortUnits(
     units.map((unit) => ({ ...unit, result: ended.get(unit.name) ?? 'absent' })),
     programDefaults[context.programName],

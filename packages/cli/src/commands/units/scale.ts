@@ -9,6 +9,7 @@ import type { ConfirmOptions } from '../../output/confirm.ts';
 import type { Context } from '../../connection/context.ts';
 import { UsageError } from '../../args/errors.ts';
 import { programDefaults } from '../../args/program-defaults.ts';
+import { printDataNotice } from '../../units/data-notice.ts';
 import { planScale } from '../../units/plan-scale.ts';
 import type { ScalePlan } from '../../units/plan-scale.ts';
 import { planUnits } from '../../units/plan-units.ts';
@@ -56,6 +57,8 @@ async function scale(
     context.terminal.printError(`${name} has ${count} instances already`);
     return;
   }
+  if (plan.destroy.length > 0)
+    printDataNotice(context, await context.connect().homes(), plan.destroy);
   if (options.dryRun === true) {
     const { destroy } = plan;
     return planUnits(context, { args, destroy, desiredState: 'launched', options });

@@ -1,0 +1,30 @@
+import { isHolder, storedFacts } from '@muster/core';
+import type { UnitChangeBody } from '@muster/protocol';
+import { destroyedDataWarning, lostHomeWarnings } from '../units/sticky-files.ts';
+import { unmatchedPeers } from '../units/unmatched-peers.ts';
+import type { Draft } from './draft.ts';
+
+/** Returns a function that warns of what a change means for data, and for the next failover. */
+export function planWarnings(draft: Draft): (change: UnitChangeBody) => string[] {
+  const { snapshot, wanted, due, destroyed, predecessors } = draft;
+  const hashes = new Map(due.map(({ name, hash }) => [name, hash]));
+  const peers = unmatchedPeers(snapshot, { units: due, files: wanted.files, destroyed });
+  const ofData = ({ unit, action, to }: UnitChangeBody): string[] => {
+    const home = snapshot.homes.get(unit);
+    if (home === undefined) return [];
+    if (action === 'destroy') {
+      const hasNoData = home.inheritedFrom !== undefined || predecessors.has(unit);
+      return hasNoData ? [] : [destroyedDataWarning(snapshot, home)];
+    }
+    const hash = hashes.get(unit);
+    if (hash === undefined || (to === 'inactive' && action === 'create')) return [];
+    return lostHomeWarnings(snapshot, unit, storedFacts(wanted, unit, hash));
+  };
+  const ofPlace = ({ unit, action, placement }: UnitChangeBody): string[] => {
+    if (action !== 'update' || placement?.machines.length !== 0 || peers.has(unit)) return [];
+    const copies = [...(snapshot.assignments.get(unit)?.values() ?? [])];
+    const isPlaced = copies.some((copy) => isHolder(copy) && snapshot.machines.has(copy.machine));
+    return isPlaced ? [`no machine can take it with its new file: ${placement.reason}`] : [];
+  };
+  return (change) => [...ofData(change), ...(peers.get(change.unit) ?? []), ...ofPlace(change)];
+}

@@ -1,0 +1,23 @@
+import type { HomesBody } from '@muster/protocol';
+import type { Context } from '../connection/context.ts';
+import { foldNames, groupsOf } from '../output/fold-names.ts';
+import { printable } from '../output/plain-text.ts';
+
+/** Names the machines on which these units leave data when they are destroyed. */
+export function printDataNotice(
+  { terminal }: Pick<Context, 'terminal'>,
+  homes: HomesBody['homes'],
+  units: readonly string[],
+): void {
+  const names = new Set(units);
+  const left = homes.filter(({ unit }) => names.has(unit));
+  for (const group of groupsOf(left, ({ machine }) => machine)) {
+    const [{ machine, hostname }] = group;
+    const list = foldNames(group.map(({ unit }) => unit)).join(', ');
+    terminal.printError(
+      printable(
+        `note: any data of ${list} stay on ${hostname ?? machine}, and a unit of the same name returns to them`,
+      ),
+    );
+  }
+}

@@ -1,0 +1,160 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import { isHolder } from '../model/assignment.ts';
+import type { HomeContent } from '../model/home.ts';
+import type { RevisionContent } from '../model/project.ts';
+import type { Unit } from '../model/unit.ts';
+import { storedFacts } from '../unit-facts/unit-facts.ts';
+import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
+import type { DueUnit } from './due-units.ts';
+
+/** What a revision has left to do. */
+interface Change extends Pick<RevisionContent, 'units'> {
+  readonly due: readonly DueUnit[];
+  /** The texts of `units`. */
+  readonly files: ClusterSnapshot['files'];
+  /** The units that the revision does not want any more, whether or not it destroys them. */
+  readonly dropped: readonly Unit[];
+}
+
+/** A dropped unit with the directories and volumes that it has on one machine. */
+interface Predecessor {
+  readonly unit: Unit;
+  readonly machine: string;
+  readonly data: readonly string[];
+}
+
+/**
+ * Finds the heirs of a revision: new sticky units that use a directory or volume of a dropped unit,
+ * as after a rename. Pure, and the same for the plan and for each step of the leader.
+ * @returns heir → its home. null: the revision wants its predecessor again, so it is no heir any more.
+ */
+export function inheritedHomes(
+  snapshot: ClusterSnapshot,
+  change: Change,
+): ReadonlyMap<string, HomeContent | null> {
+  const homes = new Map<string, HomeContent | null>();
+  if (change.dropped.length === 0 && snapshot.homes.size === 0) return homes;
+  const newcomers = newStickyUnits(snapshot, change);
+  if (newcomers.size === 0) return homes;
+  const index = indexByData(change.dropped.flatMap((unit) => predecessorOf(snapshot, unit) ?? []));
+  const choices = [...newcomers].map(([name, data]) => {
+    const candidates = sharing(index, data).filter((each) => mayPrecede(snapshot, each, name));
+    return { name, candidates, namesake: candidates.find((each) => isSameInstance(each, name)) };
+  });
+  // Each instance of a template gets the data of another unit.
+  const taken = new Set<string>();
+  const keyOf = (heir: string, { unit }: Predecessor): string =>
+    `${templateOf(heir) ?? heir} ${unit.name}`;
+  for (const { name, namesake } of choices) if (namesake) taken.add(keyOf(name, namesake));
+  for (const { name, candidates, namesake } of choices) {
+    const chosen = namesake ?? candidates.find((each) => !taken.has(keyOf(name, each)));
+    if (chosen !== undefined) {
+      taken.add(keyOf(name, chosen));
+      homes.set(name, homeFrom(snapshot, name, chosen, candidates));
+    } else if (predecessorsOf(snapshot, name).some((each) => change.units.has(each))) {
+      homes.set(name, null);
+    }
+  }
+  return homes;
+}
+
+/** Returns the units that have to end before this one may have their data. */
+export function predecessorsOf(
+  { homes }: Pick<ClusterSnapshot, 'homes'>,
+  name: string,
+): readonly string[] {
+  return homes.get(name)?.inheritedFrom ?? [];
+}
+
+/** Returns the units that wait for the data of this one. They may not be created yet. */
+export function heirsOf({ homes }: Pick<ClusterSnapshot, 'homes'>, name: string): string[] {
+  const heirs: string[] = [];
+  for (const { unit, inheritedFrom } of homes.values())
+    if (inheritedFrom?.includes(name) === true) heirs.push(unit);
+  return heirs;
+}
+
+/** Returns the data of units that are still to be created, or wait as heirs. Sorted by name. */
+function newStickyUnits(snapshot: ClusterSnapshot, change: Change): Map<string, readonly string[]> {
+  const created = change.due.filter(({ current }) => current === null).map(({ name }) => name);
+  const waiting = [...snapshot.homes.keys()].filter(
+    (name) => predecessorsOf(snapshot, name).length > 0,
+  );
+  const found = new Map<string, readonly string[]>();
+  for (const name of [...created, ...waiting].sort()) {
+    const hash = change.units.get(name)?.hash;
+    const facts = hash === undefined ? null : storedFacts(change, name, hash);
+    if (facts?.isSticky === true && !parseUnitName(name).isTemplate) found.set(name, facts.data);
+  }
+  return found;
+}
+
+/** A unit that is not sticky has its data where it runs. null: no single machine has any. */
+function predecessorOf(snapshot: ClusterSnapshot, unit: Unit): Predecessor | null {
+  const { name, hash } = unit;
+  const copies = [...(snapshot.assignments.get(name)?.values() ?? [])];
+  const machine = (snapshot.homes.get(name) ?? copies.find(isHolder))?.machine;
+  if (machine === undefined || storedFacts(snapshot, name, hash).isGlobal) return null;
+  const data = [unit, ...copies].flatMap((each) => storedFacts(snapshot, name, each.hash).data);
+  return { unit, machine, data };
+}
+
+/** An heir keeps to its choice: a unit that was passed over then does not count later. */
+function mayPrecede({ homes }: ClusterSnapshot, { unit }: Predecessor, heir: string): boolean {
+  const home = homes.get(heir);
+  if (home?.inheritedFrom === undefined) return true;
+  return home.inheritedFrom.includes(unit.name) || unit.createRevision > home.modRevision;
+}
+
+function isSameInstance({ unit }: Predecessor, heir: string): boolean {
+  const { instance } = parseUnitName(heir);
+  return instance !== null && parseUnitName(unit.name).instance === instance;
+}
+
+/** The heir waits for all that share its data there, also for those that these still wait for. */
+function homeFrom(
+  snapshot: ClusterSnapshot,
+  heir: string,
+  { unit, machine }: Predecessor,
+  candidates: readonly Predecessor[],
+): HomeContent {
+  const there = candidates.filter((each) => each.machine === machine).map(({ unit }) => unit.name);
+  const ending = [heir, ...there]
+    .flatMap((name) => predecessorsOf(snapshot, name))
+    .filter((name) => name !== heir && !snapshot.units.has(name));
+  const { hostname } = snapshot.machines.get(machine) ?? snapshot.homes.get(unit.name) ?? {};
+  const inheritedFrom = [...new Set([...there, ...ending])].sort();
+  return { machine, ...(hostname === undefined ? {} : { hostname }), inheritedFrom };
+}
+
+/** `PATH` → the units that use it, and `PATH/` → those that use something below it. */
+type DataIndex = ReadonlyMap<string, ReadonlySet<Predecessor>>;
+
+function indexByData(predecessors: readonly Predecessor[]): DataIndex {
+  const index = new Map<string, Set<Predecessor>>();
+  for (const each of predecessors.toSorted((a, b) => (a.unit.name < b.unit.name ? -1 : 1))) {
+    const above = each.data.flatMap(parentsOf).map((parent) => `${parent}/`);
+    for (const key of [...each.data, ...above])
+      index.set(key, (index.get(key) ?? new Set<Predecessor>()).add(each));
+  }
+  return index;
+}
+
+/** Returns the units with these data. Those with the very same, and with the rarest, come first. */
+function sharing(index: DataIndex, data: readonly string[]): Predecessor[] {
+  const usersOf = (keys: readonly string[]): Predecessor[] =>
+    keys
+      .map((key) => [...(index.get(key) ?? [])])
+      .sort((a, b) => a.length - b.length)
+      .flat();
+  const nested = data.flatMap((path) => [`${path}/`, ...parentsOf(path)]);
+  return [...new Set([...usersOf(data), ...usersOf(nested)])];
+}
+
+/** No real path is deeper, and the cost of a deeper one would grow with its square. */
+const maxDepth = 32;
+
+function parentsOf(path: string): string[] {
+  const parts = path.split('/', maxDepth);
+  return parts.slice(2).map((_, i) => parts.slice(0, i + 2).join('/'));
+}

@@ -1,0 +1,12 @@
+import { isRolledOut, wantedRevision } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core';
+
+/** Returns the machine that the plan of an unfinished rollout has named for the unit. */
+export function plannedMachine(snapshot: ClusterSnapshot, name: string): string | undefined {
+  for (const project of snapshot.projects.values()) {
+    if (isRolledOut(project)) continue;
+    const machine = wantedRevision(snapshot, project)?.planned?.get(name);
+    if (machine !== undefined) return machine;
+  }
+  return undefined;
+}
