@@ -235,8 +235,19 @@ describe('a sticky unit', () => {
     expect(store.value(key)).toContain(m2);
   });
 
+  test.each([[['--dry-run']], [[]]])('scale %j names the machine with the data', async (flags) => {
+    await request('PUT', '/v1/units/pg@1.service', { file: sticky, desiredState: 'inactive' });
+    await cli.cluster.units.writeHomes([
+      { unit: 'pg@1.service', home: { machine: m2, hostname: 'host-56' }, expect: 0 },
+    ]);
+    const { err } = await cli.musterctl('scale', 'pg@', '0', ...flags);
+    expect(err).toContain('any data of pg@1.service stay on host-56');
+  });
+
   test('keeps its home through destroy and leave, until the machine is forgotten', async () => {
-    expect((await cli.musterctl('destroy', 'db')).err).toContain('any data of db.service stay');
+    expect((await cli.musterctl('destroy', 'db')).err).toContain(
+      'any data of db.service stay on host-12',
+    );
     await cli.cluster.removeMachine(m1);
     const { units } = cli.cluster;
     expect(await cli.musterctl('machine', 'forget', 'host-12')).toMatchObject({

@@ -67,6 +67,7 @@ export async function planProject(
       const placed = {
         ...change,
         isFirst: early.has(unit),
+        ...(draft.predecessors.has(unit) ? { hasHeir: true as const } : {}),
         ...(inheritsFrom === undefined ? {} : { inheritsFrom }),
         placement: placements.get(unit) ?? null,
       };

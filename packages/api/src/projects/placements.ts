@@ -10,7 +10,7 @@ const maxReasons = 3;
 /** Returns where the units of a draft would be in the end, if these others were destroyed. */
 function previewDraft(
   explainer: Explainer,
-  { snapshot, wanted, due, homes }: Draft,
+  { snapshot, project, wanted, due, homes }: Draft,
   destroyed: readonly string[],
   destroyedLater: readonly string[] = [],
 ): Preview {
@@ -25,14 +25,19 @@ function previewDraft(
   }));
   const isDue = new Set(due.map(({ name }) => name));
   const waitingHeirs = [...homes.keys()].filter((name) => !isDue.has(name));
-  return explainer.preview(snapshot, {
-    units: [...written, ...waitingHeirs.flatMap((name) => snapshot.units.get(name) ?? [])],
-    files: wanted.files,
-    destroyed,
-    destroyedLater,
-    homes,
-    rolling: due.filter(({ current }) => current !== null).map(({ name }) => name),
-  });
+  // The plan of a rollout that this one takes over does not count any more.
+  const projects = new Map([...snapshot.projects].filter(([name]) => name !== project.name));
+  return explainer.preview(
+    { ...snapshot, projects },
+    {
+      units: [...written, ...waitingHeirs.flatMap((name) => snapshot.units.get(name) ?? [])],
+      files: wanted.files,
+      destroyed,
+      destroyedLater,
+      homes,
+      rolling: due.filter(({ current }) => current !== null).map(({ name }) => name),
+    },
+  );
 }
 
 /** What a rollout would do on the machines. */

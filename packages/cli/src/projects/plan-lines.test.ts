@@ -45,6 +45,26 @@ function text(all: LocatedChange[][], isFull = false): string {
   return planLines(plan, { machineOf: (id) => id, hasColour: false, isFull }).join('\n');
 }
 
+test('a plan says who takes over whose data', () => {
+  const heir = { action: 'create', from: null, path: null } as const;
+  expect(
+    text([
+      changes('pg', { ...heir, inheritsFrom: ['db.service'] }),
+      changes('new@1', { ...heir, inheritsFrom: ['old@1.service'] }),
+      changes('new@2', { ...heir, inheritsFrom: ['old@2.service'] }),
+      changes('old@{1,2}', { action: 'leave', hasHeir: true }),
+      changes('db', { action: 'destroy', to: null, isFirst: true, hasHeir: true }),
+    ])
+      .split('\n')
+      .filter((line) => line.includes('data')),
+  ).toEqual([
+    '      takes over the data of db.service, which has to end first',
+    '      take over the data of old@{1,2}.service, each after the old unit has ended',
+    '  old@{1,2}.service: a new unit waits for the data',
+    '  db.service: first, and a new unit gets the data',
+  ]);
+});
+
 test('a plan has a section for each kind of change', () => {
   const options = [option(['1G'], ['2G'])];
   expect(

@@ -149,6 +149,13 @@ function isUntouched({ action }: LocatedChange): boolean {
 
 function phrasesOf(change: LocatedChange): string[] {
   const { action, from, to, byHand } = change;
+  if (change.hasHeir === true) {
+    return [
+      action === 'destroy'
+        ? 'first, and a new unit gets the data'
+        : 'a new unit waits for the data',
+    ];
+  }
   if (isUntouched(change)) return byHand === null ? [] : [byHand];
   const phrases = [
     change.isAdopted ? 'taken over' : null,

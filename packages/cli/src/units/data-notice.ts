@@ -3,14 +3,19 @@ import type { Context } from '../connection/context.ts';
 import { foldNames, groupsOf } from '../output/fold-names.ts';
 import { printable } from '../output/plain-text.ts';
 
-/** Names the machines on which these units leave data when they are destroyed. */
+/**
+ * Names the machines on which these units leave data when they are destroyed.
+ * @param homes - null: they could not be read
+ */
 export function printDataNotice(
   { terminal }: Pick<Context, 'terminal'>,
-  homes: HomesBody['homes'],
+  homes: HomesBody['homes'] | null,
   units: readonly string[],
 ): void {
   const names = new Set(units);
-  const left = homes.filter(({ unit }) => names.has(unit));
+  const left =
+    homes?.filter(({ unit }) => names.has(unit)) ??
+    units.map((unit) => ({ unit, machine: 'the machine', hostname: null }));
   for (const group of groupsOf(left, ({ machine }) => machine)) {
     const [{ machine, hostname }] = group;
     const list = foldNames(group.map(({ unit }) => unit)).join(', ');

@@ -7,7 +7,11 @@ import type { Units } from './project-cluster.ts';
 async function withCluster(size: number, run: (cluster: ProjectCluster) => Promise<void>) {
   const cluster = new ProjectCluster(size);
   await cluster.start();
-  await run(cluster).finally(() => cluster.stop());
+  try {
+    await run(cluster);
+  } finally {
+    await cluster.stop();
+  }
 }
 
 async function placesIn(cluster: ProjectCluster): Promise<Record<string, readonly string[]>> {
@@ -140,7 +144,7 @@ describe('a dry run names the machines that units then get', () => {
       const units = [
         ...template('web', 100),
         ...template('with', 20, 'v1', 'MachineOf=web@%i.service'),
-      ].map(({ isCounted: _, ...unit }) => unit);
+      ];
       const expected = await dryRun(cluster, units);
       const registry = cluster.machine(1).registry.units;
       const write = registry.write.bind(registry);
@@ -195,13 +199,12 @@ describe('a plan warns of a unit that could not be placed again', () => {
     ['MachineOf=wbe*.service', 'side.service: MachineOf=wbe*.service matches no unit'],
     ['MachineID=01234567', 'side.service: no machine can take it with its new file'],
     ['MachineMetadata=disk=sdd', 'side.service: no machine can take it with its new file'],
-    ['MachineOf=we*.service', null],
   ])('%s', (fleet, warning) =>
     withCluster(2, async (cluster) => {
       await cluster.apply({ units: [service('web'), side('MachineOf=web.service')] });
-      expect(warningsOf(await cluster.plan({ units: [service('web'), side(fleet)] }))).toEqual(
-        warning === null ? [] : [expect.stringContaining(warning)],
-      );
+      const planWith = (option: string) => cluster.plan({ units: [service('web'), side(option)] });
+      expect(warningsOf(await planWith('MachineOf=we*.service'))).toEqual([]);
+      expect(warningsOf(await planWith(fleet))).toEqual([expect.stringContaining(warning)]);
     }),
   );
 

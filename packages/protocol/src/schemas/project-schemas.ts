@@ -95,6 +95,9 @@ const unitChange = Type.Object(
         'For a restart: how many instances or copies may be down at once. 0: it starts on another machine first.',
     }),
     isFirst: Type.Boolean({ description: 'It is destroyed first: a new unit needs its place.' }),
+    hasHeir: Type.Optional(
+      Type.Literal(true, { description: 'Another unit waits to take over its data.' }),
+    ),
     inheritsFrom: Type.Optional(
       Type.Array(Type.String(), {
         description:

@@ -4,7 +4,6 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { describeLoad, loadOf } from '../hosts/load.ts';
 import type { Model } from '../model/model.ts';
-import { plannedMachine } from './planned-machine.ts';
 
 /**
  * How well a machine suits a unit that it can take. The fields are compared in this order, and
@@ -237,8 +236,6 @@ export function scoreReason(
 ): string {
   const predecessors = predecessorsOf(model.snapshot, unit.name);
   if (predecessors.length > 0) return `the data of ${predecessors.join(', ')} are there`;
-  if (plannedMachine(model.snapshot, unit.name) === host.id)
-    return 'the plan of its rollout chose it';
   const load = describeLoad(host);
   const byLoad = `${isPacked(model.snapshot) ? 'fullest' : 'least loaded'}${load === null ? '' : ` (${load})`}`;
   const by = [

@@ -63,7 +63,10 @@ async function destroyUnits(
   printProjectNotice(context, results);
   const ended = new Map(results.map(({ name, result }) => [name, result]));
   const sticky = results.filter(({ isSticky }) => isSticky === true).map(({ name }) => name);
-  if (sticky.length > 0) printDataNotice(context, await client.homes(), sticky);
+  if (sticky.length > 0) {
+    // The units are destroyed by now, so a failed read must not end the command.
+    printDataNotice(context, await client.homes().catch(() => null), sticky);
+  }
   const { waited, triggered } = sortUnits(
     units.map((unit) => ({ ...unit, result: ended.get(unit.name) ?? 'absent' })),
     programDefaults[context.programName],
