@@ -48,8 +48,10 @@ beforeAll(async () => {
 afterAll(() => cluster?.lab.down());
 
 test('with a full state directory, units are stopped and the files stay current', async () => {
+  const lease = await sh(`cat ${state}/lease.json`);
   await sh(`cat /dev/zero >${state}/fill 2>/dev/null; systemctl restart musterd`);
   await until(`cannot write ${state}: no space left on device`, status);
+  expect(await sh(`cat ${state}/lease.json`)).not.toBe(lease);
   await expectToStop('full.service');
   // A graceful stop writes the last assignments.
   await sh('systemctl stop musterd');
@@ -67,10 +69,11 @@ test('with a read-only state directory, the next musterd continues the lease', a
   await sh(`mount -o remount,rw ${state}`);
 });
 
-test('with a full /run, units are stopped, and the guard of another version keeps its lease', async () => {
+test('with a full /run, units are stopped, and those with OnPartition=stop run on', async () => {
   const before = await cluster.running(['bound.service']);
-  await sh(`systemctl stop musterd; echo '# older' >>/run/muster/lease-guard
-    mount -o remount,size=12M /run; cat /dev/zero >/run/fill 2>/dev/null; systemctl start musterd`);
+  await sh(
+    `systemctl stop musterd; mount -o remount,size=12M /run; cat /dev/zero >/run/fill 2>/dev/null; systemctl start musterd`,
+  );
   await until('cannot write /run/muster: no space left on device', status);
   // The graceful stop has left a deadline of minutes, which is too late for the new lease.
   const left =

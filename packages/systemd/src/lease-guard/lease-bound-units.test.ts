@@ -1,4 +1,13 @@
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LeaseBoundUnits } from './lease-bound-units.ts';
@@ -99,4 +108,25 @@ test('a mark that cannot be written is written later, and lists still work', () 
   mkdirSync(marks);
   units.update([]);
   expect([...units.fenced().keys()]).toEqual(['a.service']);
+});
+
+test('the guard of another version that cannot be replaced still gets its deadlines', () => {
+  const script = join(scratch, 'muster/lease-guard');
+  writeFileSync(script, 'older');
+  // This makes the write fail, as a full /run does.
+  mkdirSync(`${script}.${process.pid}.tmp`);
+  units = open();
+  units.limitDeadlines({ stopAt: 500, killAt: 800 });
+  expect(readFileSync(join(scratch, 'muster/lease'), 'utf8').trim()).toBe('50 80');
+  rmSync(`${script}.${process.pid}.tmp`, { recursive: true });
+  units.list();
+  expect(readFileSync(script, 'utf8')).not.toBe('older');
+});
+
+test('a new process does not write the record of links again, because /run may be full', async () => {
+  await write(`${free}[Install]\nWantedBy=other.target\n`);
+  const inode = (): number => statSync(join(scratch, 'units/.muster-links/a.service')).ino;
+  const before = inode();
+  open();
+  expect(inode()).toBe(before);
 });
