@@ -16,8 +16,9 @@ import type { Known } from './act/first-starts.ts';
 import { JobEnds } from './act/job-ends.ts';
 import { Healing } from './decide/healing.ts';
 import { SelfFencing, clearFencedMarks } from './outages/self-fencing.ts';
-import { isUp, planUnit } from './decide/plan.ts';
-import type { UnitInput, UnitTask } from './decide/plan.ts';
+import { isUp } from './decide/is-up.ts';
+import { planUnit } from './decide/plan.ts';
+import type { UnitInput, UnitTask } from './decide/unit-task.ts';
 import { isStartRequested } from './decide/requested-start.ts';
 import type { PassEvents } from './report/observed-states.ts';
 import { Publisher } from './report/publisher.ts';
@@ -170,12 +171,9 @@ export class Agent {
     const checkpoints = this.#checkpoints;
     if (checkpoints === null) return;
     const snapshot = registry.snapshot();
-    const inputs = this.#inputs.read(
-      snapshot,
-      byName(await systemd.listUnits()),
-      checkpoints,
-      this.#files,
-    );
+    const loaded = byName(await systemd.listUnits());
+    await this.#inputs.readMarks(snapshot, systemd);
+    const inputs = this.#inputs.read(snapshot, loaded, checkpoints, this.#files);
     await this.#publisher.publish(inputs, {
       ...this.#events(snapshot, [], checkpoints),
       healed: new Set(),
@@ -237,6 +235,7 @@ export class Agent {
     await this.#jobs.recordLost(loaded, checkpoints);
     this.#applier.forgetEnded((unit) => isUp(loaded.get(unit) ?? null));
     if (this.#areFilesDue()) await this.#readFiles();
+    await this.#inputs.readMarks(snapshot, systemd);
     const inputs = this.#inputs.read(snapshot, loaded, checkpoints, this.#files);
     this.#applier.keepOnly(this.#inputs);
     await this.#healing.read(inputs, source.reader);

@@ -124,3 +124,16 @@ error: 1 of the arguments could not be done
     );
   }
 });
+
+test.each([
+  ['restart', 'Type=oneshot\n', 'nightly.timer', 'Unit=job.service\n'],
+  ['start', '', 'job.timer', ''],
+])('%s says that the service of a timer will run again', async (verb, type, timer, unit) => {
+  cli().unitFile('job.service', `${simple}${type}`);
+  cli().unitFile(timer, `[Timer]\nOnCalendar=daily\n${unit}[X-Fleet]\nMachineOf=job.service\n`);
+  await musterctl('load', 'job.service');
+  await musterctl('start', timer);
+  expect((await musterctl(verb, 'job.service')).err).toBe(
+    `warning: job.service: it is launched now, so it will run again at each reboot or failover: when this run has ended, \`musterctl stop job.service\` leaves it to ${timer} again\n`,
+  );
+});

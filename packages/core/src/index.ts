@@ -118,7 +118,13 @@ export type {
 } from './interfaces/systemd.ts';
 export type { CallObserver, CallResult, PassEnd } from './runtime/call-observer.ts';
 export { ReconcileLoop } from './runtime/reconcile-loop.ts';
-export { companionNames, companionWarnings, isTrigger } from './options/companions.ts';
+export {
+  companionNames,
+  companionWarnings,
+  isTrigger,
+  onceMisuses,
+  triggeredUnit,
+} from './options/companions.ts';
 export type { KnownUnit } from './options/companions.ts';
 export { checkUnitFile } from './options/check-unit-file.ts';
 export { refusedManualJobs } from './unit-file/manual-jobs.ts';
@@ -180,6 +186,7 @@ export {
   countRestart,
   countersFor,
   hasCountersOf,
+  keptRerun,
 } from './model/restart-counters.ts';
 export { waitsForTurn } from './model/rolling.ts';
 export type { UnitCounts } from './model/restart-counters.ts';
@@ -259,7 +266,7 @@ export {
 } from './model/update.ts';
 export type { EtcdMember, MachineSystem, UpdateGroup } from './model/update.ts';
 export type { EtcdMembers } from './interfaces/etcd-members.ts';
-export { olderMachines } from './model/older-machines.ts';
+export { knowsFeature, olderMachines } from './model/older-machines.ts';
 export type { Feature } from './model/older-machines.ts';
 export { rebootFacts, updateGroupOf } from './updates/reboot-facts.ts';
 export { parseWindow } from './updates/window.ts';
@@ -291,6 +298,8 @@ export {
   quadletTypeIn,
 } from './quadlet/stored-text.ts';
 export type { Address, ReachablePort } from './model/address.ts';
+export { failedRunPhrase, isJobDone, runOutcomes, runStages } from './model/run.ts';
+export type { Run, RunMark, Runs, RunStage } from './model/run.ts';
 export type { Home, HomeContent } from './model/home.ts';
 export {
   credentialNameProblem,

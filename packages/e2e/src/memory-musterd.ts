@@ -11,6 +11,7 @@ import {
 import type { CredentialFiles, ShutdownEnd } from '@muster/agent';
 import { DuplicateMachineError } from '@muster/core';
 import type {
+  Campaign,
   AssignmentStore,
   Clock,
   Containers,
@@ -46,6 +47,8 @@ export interface MusterdParts {
   readonly log: Log;
   /** Called after each plan of a leader: whether a plan from scratch is the same. */
   readonly planChecked?: (isRight: boolean) => void;
+  /** Lets a test change what the leader writes. */
+  readonly alterCampaign?: (campaign: Campaign) => Campaign;
   readonly machine: {
     readonly id: string;
     readonly bootId: string;
@@ -140,13 +143,16 @@ function credentialsOf({
   return new CredentialKeeper({ ...sources, files, fetch: fetchFromStore(store), clock, log });
 }
 
-function schedulerOf({ registry, clock, log, machine, planChecked }: MusterdParts): Scheduler {
+function schedulerOf(parts: MusterdParts): Scheduler {
+  const { registry, clock, log, machine, planChecked, alterCampaign = (same) => same } = parts;
   return new Scheduler({
-    campaign: registry.campaign({
-      machine: machine.id,
-      apiUrl: null,
-      ttlSeconds: leaderTtlSeconds,
-    }),
+    campaign: alterCampaign(
+      registry.campaign({
+        machine: machine.id,
+        apiUrl: null,
+        ttlSeconds: leaderTtlSeconds,
+      }),
+    ),
     openView: () => registry.units.cluster(),
     contact: registry.contact,
     leases: registry.leases,

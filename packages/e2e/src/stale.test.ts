@@ -50,6 +50,7 @@ class Stage {
       say: () => undefined,
       observer: {
         state: () => undefined,
+        ran: () => undefined,
         jobRequested: (_, unit, job) => this.jobs.push(`${id} ${job} ${unit}`),
         checkpointSaved: () => undefined,
         writeRefused: () => undefined,

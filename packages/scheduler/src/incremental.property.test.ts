@@ -321,6 +321,7 @@ const plain = {
     resources: null,
     isSticky: false,
     needsQuadlet: false,
+    isOnce: false,
     availability: defaultAvailability,
   },
   conflicts: [],

@@ -3,7 +3,7 @@ import { VirtualClock } from '@muster/core/testing';
 import { FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
 import { Applier } from './applier.ts';
 import { Checkpoints } from './checkpoints.ts';
-import type { UnitTask } from '../decide/plan.ts';
+import type { UnitTask } from '../decide/unit-task.ts';
 
 const checkpoint: UnitCheckpoint = {
   unit: 'a.service',

@@ -2,6 +2,7 @@ import {
   backoffMs,
   CredentialNotSetError,
   HostUnitError,
+  isJobDone,
   messageOf,
   MusterError,
   StoreUnavailableError,
@@ -12,7 +13,7 @@ import type { Checkpoints } from './checkpoints.ts';
 import { logTasks } from './log-tasks.ts';
 import type { AgentObserver } from './observer.ts';
 import { checkpointBefore } from '../decide/checkpoint-before.ts';
-import type { JobType, UnitTask } from '../decide/plan.ts';
+import type { JobType, UnitTask } from '../decide/unit-task.ts';
 import type { Problem } from '../decide/states.ts';
 import type { SortedTasks } from '../decide/hold-back.ts';
 
@@ -181,6 +182,7 @@ export class Applier {
     await each((task) => this.#write(task, state));
     await each((task) => this.#remove(task, state));
     await this.#reload(tasks, { state, failed, attempt });
+    await each((task) => this.#mark(task));
     const isIncomplete = new Set(failed);
     const ending = tasks.filter(
       (t) => t.job === 'stop' || (t.job === 'restart' && !failed.has(t.unit)),
@@ -219,6 +221,15 @@ export class Applier {
     });
     if (written.type === 'refused') throw new RefusedHere(written.reason);
     state.files.set(task.unit, task.write);
+  }
+
+  /** This follows the reload, so that a permission is never used with the file of another content. */
+  async #mark({ unit, mark }: UnitTask): Promise<void> {
+    if (mark === undefined) return;
+    const { systemd } = this.#options;
+    // After an undo, systemd still has the failure of another content.
+    if (isJobDone(mark?.stage)) await systemd.resetFailed(unit);
+    await systemd.setRunMark(unit, mark);
   }
 
   async #remove(task: UnitTask, state: AgentState): Promise<void> {

@@ -1,6 +1,6 @@
 import { parseIfValid, runtimeHash } from '@muster/core';
 import type { AgentRegistry, Log } from '@muster/core';
-import type { UnitInput } from '../decide/plan.ts';
+import type { UnitInput } from '../decide/unit-task.ts';
 
 /**
  * Finds out which changed unit files need no restart. Both versions are read from etcd by their

@@ -1,7 +1,7 @@
 import type { AgentRegistry, AgentSnapshot, Assignment, JobEnd, Systemd } from '@muster/core';
 import { addedAssignments } from '../decide/added-assignments.ts';
 import { planUnit } from '../decide/plan.ts';
-import type { UnitInput, UnitTask } from '../decide/plan.ts';
+import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
 import { readContent } from '../decide/unit-options.ts';
 import type { Provider } from '../prepare/provider.ts';
 import type { AgentState } from './applier.ts';
@@ -102,9 +102,9 @@ export class FirstStarts {
   }
 }
 
-function isOrdinary({ role, desiredState, isLeaving, onPartition }: Assignment): boolean {
+function isOrdinary({ role, desiredState, isLeaving, onPartition, run }: Assignment): boolean {
   const isLaunched = role === 'holder' && desiredState === 'launched' && isLeaving !== true;
-  return isLaunched && onPartition !== 'stop';
+  return isLaunched && onPartition !== 'stop' && run === undefined;
 }
 
 function isUnknown({ checkpoint, fileHash, loaded }: UnitInput): boolean {

@@ -1,5 +1,5 @@
 import type { JobEnd, LoadedUnit } from '@muster/core';
-import type { JobType } from '../decide/plan.ts';
+import type { JobType } from '../decide/unit-task.ts';
 import type { AgentState, Applier, ApplierOptions, AwaitedJob } from './applier.ts';
 import type { Checkpoints } from './checkpoints.ts';
 

@@ -1,4 +1,4 @@
-import type { UnitTask } from '../decide/plan.ts';
+import type { UnitTask } from '../decide/unit-task.ts';
 import { logTasks } from './log-tasks.ts';
 
 const task = (unit: string, job: UnitTask['job']): UnitTask => ({

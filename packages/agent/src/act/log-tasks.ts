@@ -1,5 +1,5 @@
 import type { Log } from '@muster/core';
-import type { UnitTask } from '../decide/plan.ts';
+import type { UnitTask } from '../decide/unit-task.ts';
 
 /** More tasks of one kind share a line, which spares musterd and journald much work in a launch. */
 const maxLines = 20;

@@ -1,5 +1,5 @@
 import type { PassEnd } from '@muster/core';
-import type { JobType } from '../decide/plan.ts';
+import type { JobType } from '../decide/unit-task.ts';
 
 /** Counts what the agent does, for metrics. Must not throw. */
 export interface AgentObserver {

@@ -1,6 +1,6 @@
-import type { AgentSnapshot, Assignment, LoadedUnit } from '@muster/core';
+import type { AgentSnapshot, Assignment, LoadedUnit, RunMark, Systemd } from '@muster/core';
 import type { Checkpoints } from './checkpoints.ts';
-import type { UnitInput } from '../decide/plan.ts';
+import type { UnitInput } from '../decide/unit-task.ts';
 
 /** The inputs of a pass. If they are all the same as in the last pass, there is nothing to do. */
 export interface PassInputs {
@@ -27,6 +27,7 @@ export function byName(units: readonly LoadedUnit[]): Map<string, LoadedUnit> {
 
 /** Collects the inputs of units. One that has not changed is the same object as in the last call. */
 export class UnitInputs {
+  #marks: ReadonlyMap<string, RunMark | null> = new Map();
   #previous = new Map<string, UnitInput>();
   /** In the last call of `read`, a unit has come, has gone or had a new assignment. */
   hasNewAssignments = false;
@@ -34,6 +35,17 @@ export class UnitInputs {
   /** Returns whether the last call of `read` had this unit. */
   has(unit: string): boolean {
     return this.#previous.has(unit);
+  }
+
+  /** Reads the marks of jobs with `Once=yes` for `read`. Call it after the units were listed. */
+  async readMarks(
+    { assignments }: AgentSnapshot,
+    systemd: Pick<Systemd, 'runMark'>,
+  ): Promise<void> {
+    const marks = new Map<string, RunMark | null>();
+    for (const { unit, run } of assignments)
+      if (run !== undefined) marks.set(unit, await systemd.runMark(unit));
+    this.#marks = marks;
   }
 
   /** Returns what is known of each unit that is assigned here or has left something here, sorted. */
@@ -52,6 +64,7 @@ export class UnitInputs {
         checkpoint: checkpoints.get(unit),
         fileHash: files.get(unit) ?? null,
         loaded: listed.get(unit) ?? null,
+        mark: this.#marks.get(unit) ?? null,
       };
       const previous = this.#previous.get(unit);
       if (previous?.assignment === assignment) kept += 1;
@@ -71,6 +84,8 @@ function isSameInput(a: UnitInput, b: UnitInput): boolean {
   return (
     a.assignment === b.assignment &&
     a.checkpoint === b.checkpoint &&
+    a.mark?.run === b.mark?.run &&
+    a.mark?.stage === b.mark?.stage &&
     a.fileHash === b.fileHash &&
     a.loaded?.loadState === b.loaded?.loadState &&
     a.loaded?.activeState === b.loaded?.activeState &&

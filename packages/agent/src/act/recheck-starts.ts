@@ -1,6 +1,6 @@
 import type { Systemd } from '@muster/core';
-import { isUp } from '../decide/plan.ts';
-import type { UnitInput } from '../decide/plan.ts';
+import { isUp } from '../decide/is-up.ts';
+import type { UnitInput } from '../decide/unit-task.ts';
 import { isStartRequested } from '../decide/requested-start.ts';
 import { byName } from './pass-inputs.ts';
 

@@ -1,6 +1,7 @@
 import type { Applier } from './applier.ts';
 import type { FileComparison } from './file-comparison.ts';
-import type { MachineFacts, planUnit, UnitInput, UnitTask } from '../decide/plan.ts';
+import type { planUnit } from '../decide/plan.ts';
+import type { MachineFacts, UnitInput, UnitTask } from '../decide/unit-task.ts';
 
 /**
  * Finds the tasks of a pass. An active unit that needed no task is not planned again until its input
@@ -29,7 +30,8 @@ export class TaskPlanner {
       if (compared === null || this.#applier.isDelayed(unit, revision)) continue;
       const task = plan(compared, facts);
       const isActive = loaded?.activeState === 'active' && loaded.job === null;
-      if (task !== null) found.push({ task, revision });
+      // The assignment of a finished job is newer than those of the units that require it.
+      if (task !== null) found.push({ task, revision: task.mark === undefined ? revision : 0 });
       else if (isOrdinary && isActive) this.#steady.set(input, plan);
     }
     return found.sort((a, b) => a.revision - b.revision).map(({ task }) => task);

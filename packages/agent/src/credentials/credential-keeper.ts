@@ -14,7 +14,7 @@ import type {
   Unsubscribe,
   WatchedRecords,
 } from '@muster/core';
-import type { UnitInput } from '../decide/plan.ts';
+import type { UnitInput } from '../decide/unit-task.ts';
 import { CredentialUse } from './credential-use.ts';
 import type { CredentialNeeds } from './credential-use.ts';
 import { HeldValues } from './held-values.ts';

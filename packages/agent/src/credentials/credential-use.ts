@@ -1,6 +1,6 @@
 import { mayNameCredentials, namedCredentials, parseUnitFile } from '@muster/core';
 import type { AgentRegistry, NamedCredential } from '@muster/core';
-import type { UnitInput } from '../decide/plan.ts';
+import type { UnitInput } from '../decide/unit-task.ts';
 
 export type CredentialNeeds = readonly NamedCredential[];
 

@@ -1,6 +1,6 @@
 import type { UnitCheckpoint } from '@muster/core';
 import { credentialRevisions } from './new-credentials.ts';
-import type { UnitTask } from './plan.ts';
+import type { UnitTask } from './unit-task.ts';
 
 /**
  * Returns the checkpoint to save before a job is requested. After a crash, the next musterd sees

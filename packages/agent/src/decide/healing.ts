@@ -1,7 +1,7 @@
 import { expandSpecifiers } from '@muster/core';
 import type { AgentRegistry, JobEnd, LoadedUnit, Log } from '@muster/core';
-import { isEnding, isUp } from './plan.ts';
-import type { UnitInput } from './plan.ts';
+import { isEnding, isUp } from './is-up.ts';
+import type { UnitInput } from './unit-task.ts';
 import { readContent } from './unit-options.ts';
 import type { Content } from './unit-options.ts';
 

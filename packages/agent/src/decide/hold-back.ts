@@ -1,6 +1,6 @@
 import { CredentialNotSetError, StoreUnavailableError } from '@muster/core';
-import { isUp } from './plan.ts';
-import type { UnitInput, UnitTask } from './plan.ts';
+import { isUp } from './is-up.ts';
+import type { UnitInput, UnitTask } from './unit-task.ts';
 import { readDependencies } from './unit-options.ts';
 
 /** Why the task of a unit cannot be carried out yet. */
@@ -28,7 +28,10 @@ export function holdBack(
   inputs: ReadonlyMap<string, UnitInput>,
   texts: ReadonlyMap<string, string>,
 ): SortedTasks {
-  const obstacles = withDependents(tasks, ownObstacles, inputs, texts);
+  const own = new Map(ownObstacles);
+  for (const { unit, awaitsLeader } of tasks)
+    if (awaitsLeader === true) own.set(unit, { error: null, isNew: false });
+  const obstacles = withDependents(tasks, own, inputs, texts);
   const ready: UnitTask[] = [];
   const waiting: UnitTask[] = [];
   const failed: SortedTasks['failed'][number][] = [];
@@ -44,7 +47,10 @@ export function holdBack(
   return { ready, waiting, failed };
 }
 
-/** systemd would refuse to start a unit that needs one without a file, such as its timer. */
+/**
+ * systemd would refuse to start a unit that needs one without a file, such as its timer, or
+ * a job with `Once=yes` that has no mark yet.
+ */
 function withDependents(
   tasks: readonly UnitTask[],
   ownObstacles: ReadonlyMap<string, Obstacle>,
@@ -58,9 +64,12 @@ function withDependents(
     if (text === undefined || job === null || job === 'stop' || obstacles.has(unit)) return [];
     return { unit, ...readDependencies(text, unit) };
   });
+  const unmarked = new Set(
+    tasks.filter((task) => task.awaitsLeader === true || task.mark != null).map(({ unit }) => unit),
+  );
   // The loop also visits the entries that it adds.
   for (const [missing, { error }] of obstacles) {
-    if (inputs.get(missing)?.fileHash !== null) continue;
+    if (inputs.get(missing)?.fileHash !== null && !unmarked.has(missing)) continue;
     for (const { unit, needed, wanted } of starts) {
       const waits = needed.includes(missing) || (error === null && wanted.includes(missing));
       if (!waits || obstacles.has(unit)) continue;
@@ -78,6 +87,8 @@ function runsDestroyed({ assignment, checkpoint, loaded }: UnitInput): boolean {
 
 /** The checkpoint records the stop, but neither the new file nor an answer to the assignment. */
 function onlyStop(task: UnitTask, { checkpoint: before }: UnitInput): UnitTask {
+  // The old file must not use up the permission that is meant for the new one.
+  const mark = task.mark?.stage === 'permitted' ? undefined : task.mark;
   const checkpoint =
     task.checkpoint === null || before === null
       ? null
@@ -87,11 +98,12 @@ function onlyStop(task: UnitTask, { checkpoint: before }: UnitInput): UnitTask {
           hash: before.hash,
           answers: before.answers,
         };
-  return { ...task, job: 'stop', write: null, reload: false, checkpoint };
+  return { ...task, job: 'stop', write: null, reload: false, checkpoint, mark };
 }
 
 /** The unit is inactive, and still has the file with which it ran. */
 function canResume({ assignment, checkpoint, loaded, fileHash }: UnitInput): boolean {
+  if (assignment?.run !== undefined) return false;
   const isIntact =
     checkpoint?.hash === fileHash && checkpoint.incarnation === assignment?.incarnation;
   return (

@@ -1,87 +1,12 @@
 import { getsNoFile, waitsForRestart } from '@muster/core';
-import type { Assignment, JobEnd, LoadedUnit, Revision, UnitCheckpoint } from '@muster/core';
+import type { Assignment, UnitCheckpoint } from '@muster/core';
 import { credentialRevisions, needsNewCredentials } from './new-credentials.ts';
+import { isEnding, isUp } from './is-up.ts';
+import { awaitsLeader, jobForRun, nextMark } from './once.ts';
+import { planReleased, planRemoval, recordOnly } from './plan-ends.ts';
 import { isStartRequested } from './requested-start.ts';
 import { isSameCheckpoint } from './same-checkpoint.ts';
-
-export type JobType = JobEnd['type'];
-
-/** What is known about one unit. Together with `MachineFacts` it decides the unit's next step. */
-export interface UnitInput {
-  readonly unit: string;
-  /** null: the unit is not assigned to this machine, or no longer. */
-  readonly assignment: Assignment | null;
-  /** null: the agent has not done anything with the unit in this boot. */
-  readonly checkpoint: UnitCheckpoint | null;
-  /** Hash of muster's unit file on disk. null: there is none. '': it was changed by hand. */
-  readonly fileHash: string | null;
-  /** null: systemd has not loaded the unit. */
-  readonly loaded: LoadedUnit | null;
-  /** Older unit files from which the assigned one differs in nothing that needs a restart. */
-  readonly equivalentHashes?: readonly string[];
-}
-
-export interface MachineFacts {
-  readonly bootId: string;
-  /** The machine shuts down, and nothing may be started. */
-  readonly isStopping: boolean;
-  /**
-   * The machine has its lease, and the assignments are not older than it. Otherwise the leader may
-   * have withdrawn them long ago. The agent then only starts units again that went down by
-   * themselves.
-   */
-  readonly isHeld: boolean;
-  /** Units that were stopped because the lease was lost. See `Systemd.fenced`. */
-  readonly fenced: ReadonlySet<string>;
-  /** Returns whether a launched unit must be started whenever it is down. See `Healing`. */
-  readonly mustStayUp: (unit: string, hash: string) => boolean;
-}
-
-/** The next step of one unit. */
-export interface UnitTask {
-  readonly unit: string;
-  /** One phrase for the log. */
-  readonly reason: string;
-  /** Hash of the unit file to write. */
-  readonly write: string | null;
-  /** The text to write, which `Preparations` adds. For a Quadlet file: the generated service. */
-  readonly text?: string;
-  /** systemd has to read the unit file again before the job (daemon-reload). */
-  readonly reload: boolean;
-  /**
-   * Resets systemd's start limit before the job (`systemctl reset-failed`). The limit is meant for
-   * automatic restarts, and must not refuse a start that a user requests.
-   */
-  readonly resetsFailed: boolean;
-  readonly job: JobType | null;
-  /** MUSTER_EPOCH for the unit's next start. null: it gets none. */
-  readonly epoch: Revision | null;
-  /** Removes the unit file and the checkpoint. Only for a unit that does not run. */
-  readonly remove: boolean;
-  /** The checkpoint to save when everything else is done. null: none. */
-  readonly checkpoint: UnitCheckpoint | null;
-  /** The agent starts the unit again without a request. This is repeated with growing delays. */
-  readonly isHealing: boolean;
-  /** The unit was stopped for a lost lease, and has got new content since. */
-  readonly wasFenced?: true;
-  /** Mod revision of the assignment that the task follows from. 0: there is none. */
-  readonly revision: number;
-}
-
-/** Returns whether the unit runs, starts or stops. */
-export function isUp(loaded: LoadedUnit | null): boolean {
-  if (loaded === null) return false;
-  return loaded.activeState !== 'inactive' && loaded.activeState !== 'failed';
-}
-
-/**
- * Returns whether the unit is stopping and will stay down. During a restart the unit is
- * `deactivating` as well, but systemd starts it again. To stop it, the agent has to request a stop,
- * which replaces the restart.
- */
-export function isEnding({ activeState, job }: LoadedUnit): boolean {
-  return job === 'stop' || (activeState === 'deactivating' && job === null);
-}
+import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
 
 /**
  * Decides the next step of one unit. null: there is nothing to do. Pure.
@@ -91,8 +16,20 @@ export function isEnding({ activeState, job }: LoadedUnit): boolean {
  * files, and launched units that must stay up (`Healing`).
  */
 export function planUnit(input: UnitInput, facts: MachineFacts): UnitTask | null {
-  const task = nextStep(input, facts);
+  const task = withMark(nextStep(input, facts), input, facts);
   return facts.isHeld || task?.isHealing === true ? task : null;
+}
+
+/** Adds what a job with `Once=yes` needs, even if nothing else is to be done. */
+function withMark(task: UnitTask | null, input: UnitInput, facts: MachineFacts): UnitTask | null {
+  const { unit, assignment } = input;
+  if (assignment?.run === undefined) return task;
+  const plain = recordOnly(unit, assignment, 'its run has changed');
+  if (awaitsLeader(input, facts.bootId)) return { ...plain, awaitsLeader: true };
+  const mark = nextMark(input, facts.bootId);
+  // Without the task, the unit file may still be that of another content.
+  if (mark === undefined || (task === null && mark?.stage === 'permitted')) return task;
+  return { ...(task ?? plain), mark };
 }
 
 function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
@@ -162,6 +99,10 @@ function requestForLaunched(
   facts: MachineFacts,
 ): RunRequest {
   const { checkpoint, loaded } = input;
+  if (assignment.run !== undefined) {
+    const job = jobForRun(input, assignment, facts);
+    return job === null ? noJob : request(job, 'its run with Once=yes is due');
+  }
   if (checkpoint === null) return request('start', 'launched here');
   // If a job is pending, musterd ended before it could save systemd's answer. The unit's state
   // shows whether systemd had accepted the job.
@@ -249,7 +190,8 @@ function requestForLoaded({ checkpoint, loaded }: UnitInput, assignment: Assignm
     return isStopRequested ? request('stop', 'stop requested') : noJob;
   }
   const isRestartPending = checkpoint.desiredState === 'loaded' && checkpoint.pending === 'restart';
-  const hasOldCredentials = needsNewCredentials(assignment, checkpoint, loaded);
+  const hasOldCredentials =
+    assignment.run === undefined && needsNewCredentials(assignment, checkpoint, loaded);
   if (wasLaunched && !(isRestartPending && hasOldCredentials))
     return request('stop', 'desired state is loaded');
   // What runs belongs to the destroyed unit, even if a timer or a person started it.
@@ -261,24 +203,6 @@ function requestForLoaded({ checkpoint, loaded }: UnitInput, assignment: Assignm
 /** Returns whether the unit was taken away and assigned again while the agent could not see it. */
 function wasReassigned({ stay }: UnitCheckpoint, { createRevision }: Assignment): boolean {
   return stay !== undefined && createRevision !== undefined && stay !== createRevision;
-}
-
-/** A released unit may run on, but is never started. Only the checkpoint is updated. */
-function planReleased({ unit, checkpoint }: UnitInput, assignment: Assignment): UnitTask | null {
-  if (checkpoint === null || checkpoint.answers === assignment.modRevision) return null;
-  return {
-    unit,
-    reason: 'released: it runs on until its replacement is ready',
-    write: null,
-    reload: false,
-    resetsFailed: false,
-    job: null,
-    epoch: null,
-    remove: false,
-    checkpoint: { ...checkpoint, answers: assignment.modRevision },
-    isHealing: false,
-    revision: assignment.modRevision,
-  };
 }
 
 /**
@@ -316,35 +240,6 @@ function planLeaving(
   };
 }
 
-function planRemoval({ unit, checkpoint, fileHash, loaded }: UnitInput): UnitTask | null {
-  const base = {
-    unit,
-    write: null,
-    reload: false,
-    resetsFailed: false,
-    epoch: null,
-    checkpoint: null,
-    isHealing: false,
-    revision: 0,
-  };
-  if (isUp(loaded) || loaded?.job === 'start' || loaded?.job === 'restart') {
-    // When the unit has ended, the agent plans again.
-    if (loaded !== null && isEnding(loaded)) return null;
-    // If the unit is assigned again before it has ended, the pending stop makes the agent start it.
-    const stopping = checkpoint === null ? null : { ...checkpoint, pending: 'stop' as const };
-    return {
-      ...base,
-      reason: 'not assigned here',
-      job: 'stop',
-      remove: false,
-      checkpoint: stopping,
-    };
-  }
-  if (loaded?.job != null) return null;
-  if (fileHash === null && checkpoint === null) return null;
-  return { ...base, reason: 'not assigned here', job: null, remove: true };
-}
-
 function checkpointAfter({
   input,
   assignment,
@@ -374,6 +269,7 @@ function checkpointAfter({
     ...(running === undefined || running === assignment.hash ? {} : { runsWith: running }),
     ...(assignment.starts === undefined ? {} : { starts: assignment.starts }),
     ...(assignment.createRevision === undefined ? {} : { stay: assignment.createRevision }),
+    ...(assignment.run == null ? {} : { run: assignment.run.id }),
     ...credentialRevisions(assignment.credentialRevision, checkpoint?.providedRevision),
   };
 }

@@ -1,7 +1,7 @@
 import type { Assignment, LoadedUnit, UnitCheckpoint } from '@muster/core';
 import fc from 'fast-check';
 import { planUnit } from './plan.ts';
-import type { JobType } from './plan.ts';
+import type { JobType } from './unit-task.ts';
 
 // A new request has its effect whatever the checkpoint says, and in whatever state the unit is.
 

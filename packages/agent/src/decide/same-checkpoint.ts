@@ -6,6 +6,7 @@ export function isSameCheckpoint(a: UnitCheckpoint, b: UnitCheckpoint): boolean 
     a.answers === b.answers &&
     a.incarnation === b.incarnation &&
     a.stay === b.stay &&
+    a.run === b.run &&
     a.hash === b.hash &&
     a.runsWith === b.runsWith &&
     a.desiredState === b.desiredState &&

@@ -1,7 +1,8 @@
 import { conditionNotMet, waitsForRestart } from '@muster/core';
 import type { ProblemDetails, ProcessExit, StateReport, UnitRun } from '@muster/core';
-import { isUp } from './plan.ts';
-import type { UnitInput } from './plan.ts';
+import { isUp } from './is-up.ts';
+import { withRun } from './once.ts';
+import type { UnitInput } from './unit-task.ts';
 
 /** Why an assignment could not be carried out. */
 export interface Problem {
@@ -47,7 +48,7 @@ export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
   const exit = deriveExit(loaded, evidence);
   const flaps = evidence.flapping !== null && activeState !== 'failed';
   const isSame = previous?.activeState === activeState && previous.invocationId === invocationId;
-  return {
+  const report: StateReport = {
     unit,
     loadState: loaded?.loadState ?? (fileHash === null ? 'not-found' : 'loaded'),
     activeState,
@@ -66,6 +67,7 @@ export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
     // Further attempts after a failure are not reported, because each would cost two writes.
     ...(pulling === undefined || evidence.problem !== null ? {} : { pulling }),
   };
+  return withRun(report, input);
 }
 
 /**
@@ -151,6 +153,8 @@ export function sameReport(a: StateReport, b: StateReport): boolean {
     a.exit?.code === b.exit?.code &&
     a.exit?.status === b.exit?.status &&
     (a.flapping === undefined) === (b.flapping === undefined) &&
+    a.mark?.run === b.mark?.run &&
+    a.mark?.stage === b.mark?.stage &&
     a.pulling === b.pulling &&
     a.problem === b.problem &&
     a.since === b.since &&

@@ -1,5 +1,5 @@
 import type { Clock, LoadedUnit, Log, Systemd } from '@muster/core';
-import { isUp } from '../decide/plan.ts';
+import { isUp } from '../decide/is-up.ts';
 
 export interface MachineShutdownOptions {
   readonly systemd: Pick<Systemd, 'isStopping' | 'files' | 'listUnits' | 'stop'>;

@@ -3,7 +3,7 @@ import { StoreUnavailableError } from '@muster/core';
 import type { Assignment, UnitCheckpoint } from '@muster/core';
 import fc from 'fast-check';
 import { planUnit } from '../decide/plan.ts';
-import type { MachineFacts, UnitInput } from '../decide/plan.ts';
+import type { MachineFacts, UnitInput } from '../decide/unit-task.ts';
 import { OutageTimer } from './outage-timer.ts';
 import { planOffline, offlineStartBarrier, OfflineStart } from './offline-start.ts';
 

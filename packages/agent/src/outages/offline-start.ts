@@ -12,7 +12,7 @@ import type {
   Unsubscribe,
 } from '@muster/core';
 import { planUnit } from '../decide/plan.ts';
-import type { MachineFacts, UnitInput, UnitTask } from '../decide/plan.ts';
+import type { MachineFacts, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import { OutageTimer } from './outage-timer.ts';
 
 /** A source of assignments: etcd, or the copy on disk. */

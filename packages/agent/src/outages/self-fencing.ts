@@ -1,6 +1,6 @@
 import { earlier, leaseDeadlines } from '@muster/core';
 import type { AgentRegistry, Clock, LeaseDeadlines, LoadedUnit, Log, Systemd } from '@muster/core';
-import { isEnding, isUp } from '../decide/plan.ts';
+import { isEnding, isUp } from '../decide/is-up.ts';
 
 export interface SelfFencingOptions {
   readonly registry: AgentRegistry;

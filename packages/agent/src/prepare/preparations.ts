@@ -1,9 +1,9 @@
 import { getsNoFile } from '@muster/core';
 import type { AgentRegistry, Revision } from '@muster/core';
-import { isUp } from '../decide/plan.ts';
+import { isUp } from '../decide/is-up.ts';
 import { holdBack } from '../decide/hold-back.ts';
 import type { Obstacle, SortedTasks } from '../decide/hold-back.ts';
-import type { UnitInput, UnitTask } from '../decide/plan.ts';
+import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { Attempt, Provide, Provider } from './provider.ts';
 import { hashToPrepare, TaskTexts } from './task-texts.ts';
 

@@ -1,5 +1,5 @@
 import type { Revision, Unsubscribe } from '@muster/core';
-import type { UnitInput, UnitTask } from '../decide/plan.ts';
+import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
 
 /** Gets one kind of thing that units need before they start. providers.ts lists all of them. */
 export interface Provider {

@@ -1,6 +1,6 @@
 import { StoreUnavailableError } from '@muster/core';
 import type { AgentRegistry } from '@muster/core';
-import type { UnitTask } from '../decide/plan.ts';
+import type { UnitTask } from '../decide/unit-task.ts';
 
 /** Returns the hash of the file that the task writes or starts. Healing does not wait for podman. */
 export function hashToPrepare({ write, job, checkpoint, isHealing }: UnitTask): string | null {

@@ -3,7 +3,7 @@ import type { Clock, Log, StateReport, Systemd, UnitRun } from '@muster/core';
 import type { AwaitedJob } from '../act/applier.ts';
 import { flapping, isCounterDue, noFlaps, recordCounter, recordRestarts } from './flaps.ts';
 import type { Flaps } from './flaps.ts';
-import type { UnitInput } from '../decide/plan.ts';
+import type { UnitInput } from '../decide/unit-task.ts';
 import { deriveState, sameReport } from '../decide/states.ts';
 import type { Problem } from '../decide/states.ts';
 

@@ -3,7 +3,7 @@ import { allowPublish } from './damping.ts';
 import type { PublishedState } from './damping.ts';
 import { ObservedStates } from './observed-states.ts';
 import type { PassEvents } from './observed-states.ts';
-import type { UnitInput } from '../decide/plan.ts';
+import type { UnitInput } from '../decide/unit-task.ts';
 import { sameReport } from '../decide/states.ts';
 
 export interface PublisherOptions {

@@ -57,13 +57,19 @@ async function writeMove(
     assertHeeded(snapshot, 'sticky');
     assertConsent(wish, sticky, snapshot.machines.get(move.from)?.hostname ?? move.from);
   }
+  const runAgain = explainer
+    .drain(snapshot, move.from, false)
+    .flatMap(({ unit, runsAgain }) =>
+      runsAgain === true && move.units.includes(unit) ? unit : [],
+    );
   const next = { ...move, reason: `moved by ${by}`, asker: { type: 'user' as const, by } };
   const written = await registry.writeMoves(
     [...(stored?.moves ?? []), { ...next, failedOn: [] }],
     stored?.modRevision ?? 0,
   );
   if (written.type === 'conflict') return null;
-  return { revision: written.revision, result: 'begun', units: move.units };
+  const begun = { revision: written.revision, result: 'begun' as const, units: move.units };
+  return runAgain.length === 0 ? begun : { ...begun, runAgain };
 }
 
 /** No copy has to be moved. The leader places the unit at its home, now or when it is started. */

@@ -3,6 +3,7 @@ import type { Preview } from '@muster/core';
 import { olderVersionProblem } from '../http/assert-heeded.ts';
 import type { Draft } from './draft.ts';
 import { isClaimed } from './next-revision.ts';
+import { onceProblem } from '../units/once-files.ts';
 import { homeName, stickyProblem } from '../units/sticky-files.ts';
 
 /** So many units may always be pruned, even if they are most of a small project. */
@@ -12,7 +13,7 @@ const fewUnits = 2;
 export function refusalsOf(draft: Draft, preview: Preview): readonly string[] {
   const older = draft.next.isNeeded ? olderVersionProblem(draft.snapshot, 'projects') : null;
   const reasons = [
-    older ?? ignoredSticky(draft) ?? ignoredHeir(draft),
+    older ?? ignoredSticky(draft) ?? ignoredHeir(draft) ?? brokenOnce(draft),
     ...firstFewSentences(strandedHeirs(draft, preview), (each) => each),
     ...firstFewSentences(foreignUnits(draft), (each) => each),
     tooMany(draft),
@@ -48,6 +49,13 @@ function strandedHeirs({ snapshot, homes, destroyed }: Draft, { units }: Preview
     if (status !== 'pending' || there?.verdict !== 'refuses') return [];
     return `${unit} takes over the data of ${ended}, but cannot run on ${homeName(snapshot, home)} (${there.reason}): correct its file, or first move or destroy ${ended}`;
   });
+}
+
+function brokenOnce({ snapshot, due, wanted, destroyed }: Draft): string | null {
+  const files = new Map<string, string | null>(destroyed.map((name) => [name, null]));
+  for (const { name, current, hash } of due)
+    if (current?.hash !== hash) files.set(name, wanted.files.get(hash) ?? null);
+  return onceProblem(snapshot, files);
 }
 
 function foreignUnits({ snapshot, project, last, next, request, due, blocked }: Draft): string[] {

@@ -12,6 +12,7 @@ import {
 import type { DueUnit, Unit, UnitFile } from '@muster/core';
 import type { UnitChangeBody } from '@muster/protocol';
 import type { Draft } from './draft.ts';
+import { withOnceNotes } from './once-changes.ts';
 import { supplyWarnings } from '../credentials/credential-uses.ts';
 
 const nothing = {
@@ -51,7 +52,7 @@ export function unitChanges(draft: Draft): UnitChangeBody[] {
     else if (next.dropped.has(unit)) changes.set(unit, { ...common, action: 'leave' });
     else if (byHand !== null) changes.set(unit, { ...common, action: 'keep', byHand });
   }
-  return [...changes.values()].sort((a, b) => (a.unit < b.unit ? -1 : 1));
+  return withOnceNotes(draft, [...changes.values()]).sort((a, b) => (a.unit < b.unit ? -1 : 1));
 }
 
 /** Identifies what would be done to which unit. Where units would go is no part of it. */

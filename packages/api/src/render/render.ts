@@ -297,6 +297,7 @@ function renderOlder(
   const feature = newestFeature(snapshot);
   const older = feature === null ? [] : olderMachines(snapshot, feature);
   if (older.length === 0) return {};
+  if (feature === 'once') return { olderMachines: older, ignoredByOlder: 'units with Once=yes' };
   return {
     olderMachines: older,
     ...(feature === 'sticky' ? { ignoredByOlder: 'credentials and Sticky=' } : {}),
@@ -311,7 +312,10 @@ function newestFeature({
   moves,
   homes,
   credentials,
+  runs,
+  units,
 }: ClusterSnapshot): Feature | null {
+  if ([...runs.keys()].some((name) => units.has(name))) return 'once';
   if (homes.size > 0 || credentials.size > 0) return 'sticky';
   const hasReboots = [...maintenance.values()].some(({ task }) => task?.type === 'reboot');
   if (hasReboots || updateGroups.size > 0) return 'reboots';

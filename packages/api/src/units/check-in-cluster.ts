@@ -5,6 +5,10 @@ import { supplyWarnings } from '../credentials/credential-uses.ts';
 import type { StoredUnit, UnitDecision } from './decide-unit-write.ts';
 import { assertStickyHeeded, lostHomeWarnings } from './sticky-files.ts';
 import { unmatchedPeers } from './unmatched-peers.ts';
+import { HttpError } from '../http/http-error.ts';
+import { mayConcernOnce, onceProblem, timerWarnings } from './once-files.ts';
+
+type Writing = readonly Extract<UnitDecision, { type: 'write' }>[];
 
 /** By unit. */
 export type Warnings = ReadonlyMap<string, readonly string[]>;
@@ -12,7 +16,7 @@ export type Warnings = ReadonlyMap<string, readonly string[]>;
 /**
  * Checks what the files need of the cluster. It reads the cluster only if they need something.
  * @returns warnings. One about a credential comes once, for the first unit that names it
- * @throws {HttpError} 409 when a musterd would ignore `Sticky=`
+ * @throws {HttpError} 409 when a musterd would ignore `Sticky=`, or `Once=` would not work
  */
 export async function checkInCluster(
   registry: UnitRegistry,
@@ -24,6 +28,30 @@ export async function checkInCluster(
     registry,
     writing.filter(({ isNewContent }) => isNewContent).map(({ write }) => write),
   );
+  await assertOnceWorks(registry, writing);
+  const launched = writing
+    .filter(({ wasLoaded }) => wasLoaded === true)
+    .map(({ write }) => ({ name: write.name, text: write.set.file }));
+  const warnings = new Map(await fileWarnings(registry, writing, stored));
+  for (const [name, warning] of await timerWarnings(registry, launched))
+    warnings.set(name, [...(warnings.get(name) ?? []), warning]);
+  return warnings;
+}
+
+async function assertOnceWorks(registry: UnitRegistry, writing: Writing): Promise<void> {
+  const fresh = writing.filter(({ isNewContent }) => isNewContent);
+  const files = new Map(fresh.map(({ write }) => [write.name, write.set.file]));
+  if (![...files].some(([name, text]) => mayConcernOnce(name, text))) return;
+  const problem = onceProblem((await registry.cluster()).snapshot(), files);
+  if (problem !== null) throw new HttpError(409, 'refused', problem);
+}
+
+/** Warns of credentials, homes and peers that the files will not find. */
+async function fileWarnings(
+  registry: UnitRegistry,
+  writing: Writing,
+  stored: ReadonlyMap<string, StoredUnit>,
+): Promise<Warnings> {
   const starting = writing.filter(({ isNewContent, write: { set } }) => {
     const mayStart =
       set.desiredState === 'launched' || (isNewContent && set.desiredState === 'loaded');

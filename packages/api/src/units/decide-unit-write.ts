@@ -1,4 +1,11 @@
-import { countOnMachines, countRestart, endsWhenDone, factsOf, parseIfValid } from '@muster/core';
+import {
+  countOnMachines,
+  countRestart,
+  endsWhenDone,
+  factsOf,
+  keptRerun,
+  parseIfValid,
+} from '@muster/core';
 import type { DesiredState, Origin, Unit, UnitCounts, UnitWrite } from '@muster/core';
 import type { UnitProblem } from '../http/http-error.ts';
 import type { UnitPlacements } from './unit-placements.ts';
@@ -68,6 +75,8 @@ export type UnitDecision =
       readonly write: Written;
       /** The unit gets other content, which has to be checked before it is written. */
       readonly isNewContent: boolean;
+      /** The write launches a unit that was only loaded, as the service of a timer is. */
+      readonly wasLoaded?: true;
     }
   | { readonly type: 'nothing'; readonly stored: StoredUnit }
   | { readonly type: 'refused'; readonly problem: UnitProblem };
@@ -99,10 +108,13 @@ export function decideUnitWrite(request: CheckedRequest, context: UnitContext): 
   ) {
     return { type: 'nothing', stored: current };
   }
+  const isLaunchedFromLoaded =
+    current?.unit.desiredState === 'loaded' && wanted.desiredState === 'launched';
   const project = current === null ? context.templateProject : current.unit.project;
   return {
     type: 'write',
     isNewContent: content.hash !== current?.unit.hash,
+    ...(isLaunchedFromLoaded ? { wasLoaded: true } : {}),
     write: {
       name: request.name,
       expect: current?.unit.modRevision ?? 0,
@@ -110,12 +122,23 @@ export function decideUnitWrite(request: CheckedRequest, context: UnitContext): 
         hash: content.hash,
         file: content.text,
         ...wanted,
+        ...rerunPart(request, current?.unit, { ...content, ...wanted }),
         ...rollingPart(request, context, { hash: content.hash, ...wanted }),
         ...(project === undefined ? {} : { project }),
         origin: context.origin,
       },
     },
   };
+}
+
+/** Of all requests, only a restart makes a job with `Once=yes` run again. */
+function rerunPart(
+  { name, restart }: CheckedRequest,
+  before: Unit | undefined,
+  next: UnitContent & Target,
+): Pick<Unit, 'rerun'> {
+  const isRerun = before !== undefined && restart !== false && factsOf(name, next.text).isOnce;
+  return isRerun ? { rerun: before.modRevision } : keptRerun(before, next);
 }
 
 /**

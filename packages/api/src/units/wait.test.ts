@@ -81,6 +81,7 @@ class View {
       maintenance: new Map(),
       addresses: new Map(),
       homes: new Map(),
+      runs: new Map(),
       credentials: new Map(),
       lastCordon: 0,
       updateGroups: new Map(),

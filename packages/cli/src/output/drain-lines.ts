@@ -13,11 +13,14 @@ export function drainPlanLines(
   const order = ['moves', 'goes', 'waits', 'held', 'failed', 'stays'];
   const rows = units
     .toSorted((a, b) => order.indexOf(a.type) - order.indexOf(b.type))
-    .map(({ unit, type, to, order: how, reason }) => [
+    .map(({ unit, type, to, order: how, reason, runsAgain }) => [
       unit,
       to === null ? '-' : nameOf(to),
       how ?? type,
-      withMachineLabels(reason ?? '', nameOf),
+      withMachineLabels(
+        [reason, runsAgain === true ? repetition(to) : null].filter(Boolean).join('; '),
+        nameOf,
+      ),
     ]);
   return formatTable(['UNIT', 'TO', 'ORDER', 'NOTE'], rows, hasColour);
 }
@@ -30,4 +33,8 @@ export function obstacleLines(
 ): string[] {
   if (obstacle === null) return [];
   return [`The ${what} cannot begin now: ${printable(withMachineLabels(obstacle, nameOf))}`];
+}
+
+function repetition(to: string | null): string {
+  return `the job will run again ${to === null ? 'after a reboot' : 'there'}, unless it gets Once=yes`;
 }

@@ -12,6 +12,7 @@ import { knownUnits } from './known-units.ts';
 import { ownUnits } from './own-units.ts';
 import { openReporter } from '../progress/report-option.ts';
 import { printProjectNotice } from './project-notice.ts';
+import { printWarnings } from './print-warnings.ts';
 import { selectUnits } from './select-units.ts';
 import { templateHint } from './template-hint.ts';
 import type { UnitReporter } from '../progress/unit-reporter.ts';
@@ -57,7 +58,8 @@ export async function changeUnits(context: Context, plan: ChangePlan): Promise<v
     const hasRequestedState = each.result === 'updated' && chosen.inRequestedState.has(each.name);
     return hasRequestedState ? { ...each, result: 'unchanged' as const } : each;
   });
-  if (verb !== 'restart') printProjectNotice(context, results);
+  if (verb === 'restart') printWarnings(context, results);
+  else printProjectNotice(context, results);
   const mayWait = ({ name }: UnitResultBody): boolean =>
     options.block && !chosen.unplaced.has(name);
   const { waited, triggered } = sortUnits(results, programDefaults[programName], mayWait);

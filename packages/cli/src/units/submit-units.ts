@@ -17,6 +17,7 @@ import { describeRefusal } from './submit-refusal.ts';
 import { addTemplates, findSources, unreadDropIns } from './unit-sources.ts';
 import type { UnitSource } from './unit-sources.ts';
 import { waitForUnits } from './wait-for-units.ts';
+import { printWarnings } from './print-warnings.ts';
 import { askGenerator } from './ask-generator.ts';
 import { readUnitFile } from './read-unit-file.ts';
 import { isPattern } from '../directory/file-names.ts';
@@ -103,9 +104,7 @@ export async function sendUnits<
     }),
   );
   const answer = await sendOrExplain(context, send, { requests, sources });
-  for (const { name, warnings } of answer.units) {
-    for (const warning of warnings) context.terminal.printError(`warning: ${name}: ${warning}`);
-  }
+  printWarnings(context, answer.units);
   // This is only a warning, because the machines may have a newer podman.
   for (const [name, refusal] of askGenerator(requests.map(({ name, file = '' }) => [name, file]))) {
     context.terminal.printError(`warning: ${name}: ${refusal}`);

@@ -2,6 +2,8 @@ import {
   checkUnitFile,
   checkUnitName,
   companionWarnings,
+  onceMisuses,
+  parseRequirements,
   locateOptions,
   parseUnitFile,
   reservedNameProblem,
@@ -57,7 +59,15 @@ export function verifyUnit(
     const { problems, warnings, systemdRefusals } = checkUnitFile(file, name);
     const unknown = new Set(unknownFleetOptions(file));
     const lineFor = (message: string): number | null => lineOf(message, located);
-    const refusals = [...problems, ...(podmanRefusal === undefined ? [] : [podmanRefusal])];
+    const misuses = onceMisuses(file, name, (unit) => {
+      const known = findUnit(unit);
+      return known && parseRequirements(known.file, unit).requirements.isOnce;
+    });
+    const refusals = [
+      ...problems,
+      ...misuses,
+      ...(podmanRefusal === undefined ? [] : [podmanRefusal]),
+    ];
     const ownWarnings = [
       ...warnings,
       ...companionWarnings(file, name, findUnit),

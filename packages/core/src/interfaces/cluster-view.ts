@@ -7,6 +7,7 @@ import type { Home } from '../model/home.ts';
 import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
+import type { Runs } from '../model/run.ts';
 import type { Revision, Unit } from '../model/unit.ts';
 import type { UpdateGroup } from '../model/update.ts';
 import type { UnitState } from '../model/unit-state.ts';
@@ -37,6 +38,8 @@ export interface ClusterSnapshot {
   readonly addresses: ByUnitAndMachine<Address>;
   /** By unit, also of units that do not exist. A home that cannot be parsed is only in `corrupt`. */
   readonly homes: ReadonlyMap<string, Home>;
+  /** By unit, also of units that do not exist. */
+  readonly runs: ReadonlyMap<string, Runs>;
   readonly credentials: ReadonlyMap<string, Credential>;
   readonly leader: Leader | null;
   /** null: the brake has never stopped failover in this cluster. */
@@ -98,7 +101,7 @@ export interface ClusterView {
 export interface ChangedRecords {
   /** true: any record may have changed, and the sets below say nothing. */
   readonly isAll: boolean;
-  /** Names of units whose `Unit`, `Placement` or `Home` may have changed. */
+  /** Names of units whose `Unit`, `Placement`, `Home` or `Runs` may have changed. */
   readonly units: ReadonlySet<string>;
   /** Ids of machines whose `Machine`, `MachineSettings` or `Maintenance` may have changed. */
   readonly machines: ReadonlySet<string>;

@@ -138,6 +138,10 @@ export interface UnitDeparture {
   readonly rebootRefusal?: string;
   /** The unit does not leave, is not global, and runs there. */
   readonly isLeftRunning: boolean;
+  /** It is a finished job without `Once=yes`, so a move or a reboot runs it again. */
+  readonly runsAgain?: true;
+  /** A finished job stays in a drain, but this machine takes it over when its own one shuts down. */
+  readonly takenOverBy?: string;
 }
 
 /** A unit that waits for its turn in a rolling change. */

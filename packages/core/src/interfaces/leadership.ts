@@ -6,6 +6,7 @@ import type { HomeContent } from '../model/home.ts';
 import type { Loss } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Project } from '../model/project.ts';
+import type { Runs } from '../model/run.ts';
 import type { Revision } from '../model/unit.ts';
 import type { HomeWrite, UnitWrite } from './unit-registry.ts';
 
@@ -39,6 +40,8 @@ export interface PlacementChange {
   readonly homeRevision?: Revision;
   /** The new home. null removes it. Either compares `homeRevision`, which then defaults to 0. */
   readonly home?: HomeContent | null;
+  /** The new `runs/<unit>`, with the mod revision that it was decided from, or 0. */
+  readonly runs?: Runs;
   /** The complete new record. null: it is removed, because the unit is on no machine. */
   readonly placement: Omit<Placement, 'modRevision'> | null;
 }

@@ -103,6 +103,8 @@ export interface UnitCheckpoint {
   readonly restarts: number;
   /** Absent means 0. */
   readonly starts?: number;
+  /** Only for a job with `Once=yes`: the `id` of the run in that assignment. */
+  readonly run?: Revision;
   /** As in the assignment. */
   readonly credentialRevision?: Revision;
   /**

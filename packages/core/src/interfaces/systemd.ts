@@ -1,5 +1,6 @@
 import type { ProcessExit } from '../model/exit-status.ts';
 import type { LeaseDeadlines } from '../model/lease-term.ts';
+import type { RunMark } from '../model/run.ts';
 import type { Revision } from '../model/unit.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 
@@ -153,6 +154,17 @@ export interface Systemd {
   fenced(): Promise<ReadonlyMap<string, number>>;
   /** @param mark - the mark to remove, as `fenced` returned it; a newer mark stays */
   clearFenced(name: string, mark?: number): Promise<void>;
+  /**
+   * Returns how far the run of an own job with `Once=yes` has come. null: it has no mark. Whoever
+   * starts such a job, systemd runs it only if it is `permitted`, and moves the mark on by itself. It
+   * skips a job that is done, and refuses any other, so that units that require the job fail.
+   */
+  runMark(name: string): Promise<RunMark | null>;
+  /**
+   * Replaces the mark of a job. null removes it, as `removeFile` does. A run that has begun is
+   * neither permitted again nor withdrawn: its mark stays.
+   */
+  setRunMark(name: string, mark: RunMark | null): Promise<void>;
   /**
    * If few jobs were requested together, the start of a service may last until it is known whether its
    * program could be executed. `listUnits` shows the job for that long.

@@ -36,6 +36,7 @@ export interface UnitWrite {
     readonly file: string;
     readonly desiredState: DesiredState;
     readonly restarts: number;
+    readonly rerun?: Revision;
     readonly perMachine?: Unit['perMachine'];
     readonly rolling?: Unit['rolling'];
     readonly project?: Unit['project'];

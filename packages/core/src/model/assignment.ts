@@ -1,3 +1,4 @@
+import type { Run } from './run.ts';
 import type { DesiredState, Revision } from './unit.ts';
 
 /**
@@ -51,6 +52,11 @@ export interface Assignment {
    * global, on another one. The change then fails if an unmet condition skips the unit.
    */
   readonly wasUp?: true;
+  /**
+   * Only for a job with `Once=yes`: the run of its content, as in `runs/<unit>`. null: there is none
+   * yet, and the job must not start.
+   */
+  readonly run?: Run | null;
   /** One phrase for people: why the unit is on this machine. */
   readonly reason: string;
   /** When the leader wrote this record, in ms since the epoch. Absent if it was not recorded. */

@@ -32,7 +32,8 @@ export interface Capacity {
  * - 3: `updates/<group>`, and reboots in `maintenance/<machine>`
  * - 4: assignments with the role `successor`
  * - 5: `address/<unit>/<machine>`, `home/<unit>` and `credential/<name>`
- * - 6: `inheritedFrom` in `home/<unit>`
+ * - 6: `inheritedFrom` in `home/<unit>`;
+ *   `runs/<unit>`, and units and assignments with `Once=yes`
  */
 export const recordVersion = 6;
 

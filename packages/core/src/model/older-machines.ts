@@ -11,9 +11,18 @@ const firstVersions = {
   credentials: 5,
   sticky: 5,
   heirs: 6,
+  once: 6,
 } as const;
 
 export type Feature = keyof typeof firstVersions;
+
+/** Whether the musterd of a machine, or of the leader, knows the records of a feature. */
+export function knowsFeature(
+  { recordVersion = 0 }: { readonly recordVersion?: number },
+  feature: Feature,
+): boolean {
+  return recordVersion >= firstVersions[feature];
+}
 
 /**
  * Returns the ids of machines whose musterd does not know the records of a feature, and would
@@ -26,9 +35,9 @@ export function olderMachines(
   }: { readonly machines: ReadonlyMap<string, Machine>; readonly leader: Leader | null },
   feature: Feature,
 ): readonly string[] {
-  const isOld = (each: { readonly recordVersion?: number }): boolean =>
-    (each.recordVersion ?? 0) < firstVersions[feature];
-  const old = [...machines.values()].filter(isOld).map(({ id }) => id);
-  if (leader !== null && isOld(leader)) old.push(leader.machine);
+  const old = [...machines.values()]
+    .filter((each) => !knowsFeature(each, feature))
+    .map(({ id }) => id);
+  if (leader !== null && !knowsFeature(leader, feature)) old.push(leader.machine);
   return [...new Set(old)].sort();
 }

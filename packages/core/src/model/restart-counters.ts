@@ -61,3 +61,12 @@ function ownCounts(perMachine: UnitCounts['perMachine'], machine: string): Machi
   if (perMachine === undefined || !Object.hasOwn(perMachine, machine)) return none;
   return perMachine[machine] ?? none;
 }
+
+/** Returns the request to run a job with `Once=yes` again, if it outlasts this change of the unit. */
+export function keptRerun(
+  before: Unit | null | undefined,
+  { hash, desiredState }: Pick<Unit, 'hash' | 'desiredState'>,
+): Pick<Unit, 'rerun'> {
+  if (before?.rerun === undefined) return {};
+  return before.hash === hash && desiredState === 'launched' ? { rerun: before.rerun } : {};
+}

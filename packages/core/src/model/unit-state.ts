@@ -1,4 +1,5 @@
 import type { ProcessExit } from './exit-status.ts';
+import type { RunMark } from './run.ts';
 import type { Revision } from './unit.ts';
 
 /**
@@ -34,6 +35,8 @@ export interface UnitState {
    * kept up to date.
    */
   readonly flapping?: number;
+  /** Only for a job with `Once=yes`: how far its latest run has come on this machine. */
+  readonly mark?: RunMark;
   /** The image that has to be pulled before the agent carries out the assignment. */
   readonly pulling?: string;
   /** One sentence: why muster refused or failed to carry out the assignment. null if it did not. */

@@ -47,6 +47,12 @@ export interface Unit {
    * before its agent has seen that it had to stop.
    */
   readonly restarts: number;
+  /**
+   * A user has asked a job with `Once=yes` to run again. `restarts` cannot say that, because it also
+   * counts stops. This is the mod revision of the record that the request has replaced, so it grows
+   * even if the unit is destroyed in between. A stop or another file removes it.
+   */
+  readonly rerun?: Revision;
   /** By machine id. Absent if no request named single machines. */
   readonly perMachine?: Readonly<Record<string, MachineCounts>>;
   /**

@@ -61,6 +61,38 @@ export function companionWarnings(
   return firstFewSentences(missing, (each) => (isGlobal ? handlerWarning(each) : warningFor(each)));
 }
 
+/** Returns the unit that a timer, path or socket starts. null: this is none of them. */
+export function triggeredUnit(file: UnitFile, name: string): string | null {
+  const started = triggeredBy(file, name);
+  return started === null ? null : (started.unit ?? started.template);
+}
+
+/**
+ * Finds what this unit asks of a job with `Once=yes` that such a job cannot give.
+ * @param isOnce - returns null if the unit is not known
+ */
+export function onceMisuses(
+  file: UnitFile,
+  name: string,
+  isOnce: (unit: string) => boolean | null,
+): string[] {
+  const isJob = (unit: string): boolean =>
+    isOnce(unit) ?? isOnce(templateOf(unit) ?? unit) ?? false;
+  const started = triggeredUnit(file, name);
+  return [
+    ...(started !== null && isJob(started)
+      ? [`${name} starts ${started}, which has Once=yes and never runs again: remove that option`]
+      : []),
+    ...['BindsTo', 'Requisite'].flatMap((option) =>
+      firstFewSentences(
+        readNames(file, name, 'Unit', [option]).filter(isJob),
+        (job) =>
+          `${option}=${job} of ${name} needs an active unit, and a job with Once=yes is inactive after a reboot: use Requires=`,
+      ),
+    ),
+  ];
+}
+
 /** Returns whether the other unit is certainly on this unit's machine. */
 function isBeside(
   unit: string | null,

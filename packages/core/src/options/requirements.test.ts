@@ -17,6 +17,7 @@ const none: Requirements = {
   preferences: null,
   resources: null,
   isSticky: false,
+  isOnce: false,
   needsQuadlet: false,
   availability: defaultAvailability,
 };

@@ -11,6 +11,7 @@ import { fleetSection, fleetValues, lastFleetValue, readNames, unique } from './
 import { isPeer, readPeer } from './machine-of.ts';
 import { misspeltFleetSections } from './misread-text.ts';
 import { reachablePorts } from './network-name.ts';
+import { readOnce } from './service-type.ts';
 import { readSticky } from './sticky.ts';
 import { preferenceOptions, readPreferences } from './preferences.ts';
 import type { Preferences } from './preferences.ts';
@@ -47,6 +48,8 @@ export interface Requirements extends PodmanNeeds {
   readonly isGlobal: boolean;
   /** `Sticky=`: the unit stays on the machine that has its data. Never true for a global unit. */
   readonly isSticky: boolean;
+  /** `Once=`: the unit is a job that runs once in the cluster for each content. */
+  readonly isOnce: boolean;
   /** null: a failed unit stays on its machine. Always null if it can run on no other machine. */
   readonly reschedule: Reschedule | null;
   readonly onPartition: OnPartition;
@@ -102,6 +105,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const isOfPeers = (unit: string): boolean => peers.some((peer) => isPeer(peer, unit));
   const { preferences, ...preferenceFindings } = readPreferences(file, name, isFixed);
   const { isSticky, ...sticky } = readSticky(valueOf('Sticky'), isGlobal);
+  const { isOnce, ...once } = readOnce(file, name, { isGlobal, reschedules: reschedule !== null });
   const requirements: Requirements = {
     machineId,
     metadata: metadata.metadata,
@@ -114,7 +118,8 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     replaces: readNames(file, name, fleetSection, ['Replaces']),
     isGlobal,
     isSticky,
-    reschedule: isFixed || isSticky ? null : reschedule,
+    isOnce,
+    reschedule: isFixed || isSticky || isOnce ? null : reschedule,
     onPartition: partition.onPartition,
     availability: availability.availability,
     preferences,
@@ -134,9 +139,15 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
       ...resources.problems,
       ...availability.problems,
       ...sticky.problems,
+      ...once.problems,
       ...(machineOf.includes(name) ? [`MachineOf=${name} names the unit itself`] : []),
     ],
-    disregarded: [...resources.problems, ...availability.problems, ...sticky.problems],
+    disregarded: [
+      ...resources.problems,
+      ...availability.problems,
+      ...sticky.problems,
+      ...once.problems,
+    ],
     warnings: [
       ...unknownFleetOptions(file),
       ...machineIdWarnings(machineIds, name),
@@ -172,6 +183,7 @@ const fleetOptions = [
   'Replaces',
   'Global',
   'Sticky',
+  'Once',
   ...rescheduleOptions,
   'OnPartition',
   ...availabilityOptions,

@@ -1,6 +1,10 @@
 import { lastOption } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { quadletTypeIn } from '../quadlet/stored-text.ts';
+import { fleetSection } from './option-values.ts';
+
+const yes = /^(?:1|yes|y|true|t|on)$/i;
+const no = /^(?:0|no|n|false|f|off)$/i;
 
 /** Like in systemd, a service with neither `Type=` nor a command is a oneshot. */
 export function isOneshot(file: UnitFile): boolean {
@@ -11,20 +15,58 @@ export function isOneshot(file: UnitFile): boolean {
 
 /** Returns whether the service stays active when its processes have ended. */
 export function remainsAfterExit(file: UnitFile): boolean {
-  return /^(?:1|yes|y|true|t|on)$/i.test(lastOption(file, 'Service', 'RemainAfterExit') ?? '');
+  return yes.test(lastOption(file, 'Service', 'RemainAfterExit') ?? '');
 }
 
 /**
  * Returns whether the unit becomes inactive when its work is done, like a oneshot. Any other
- * inactive unit is down and can be started again.
+ * inactive unit is down and can be started again. With `Once=yes`, even `RemainAfterExit=yes` keeps
+ * a job active only in the boot in which it ran.
  */
 export function endsWhenDone(file: UnitFile): boolean {
   const isService = file.options.some(({ section }) => section === 'Service');
-  return isService && isOneshot(file) && !remainsAfterExit(file);
+  if (!isService || !isOneshot(file)) return false;
+  return !remainsAfterExit(file) || yes.test(lastOption(file, fleetSection, 'Once') ?? '');
 }
 
 /** As `endsWhenDone`, but also for a timer that becomes inactive when it has elapsed for the last time. */
 export function mayEnd(file: UnitFile): boolean {
   const remains = lastOption(file, 'Timer', 'RemainAfterElapse') ?? '';
-  return endsWhenDone(file) || /^(?:0|no|n|false|f|off)$/i.test(remains);
+  return endsWhenDone(file) || no.test(remains);
+}
+
+/** Reads `Once=`. A misspelt value is refused, because taking it for "no" could repeat the job. */
+export function readOnce(
+  file: UnitFile,
+  name: string,
+  { isGlobal, reschedules }: { readonly isGlobal: boolean; readonly reschedules: boolean },
+): { isOnce: boolean; problems: string[] } {
+  const value = lastOption(file, fleetSection, 'Once');
+  const refused = (problem: string) => ({ isOnce: false, problems: [problem] });
+  if (value === null || no.test(value)) return { isOnce: false, problems: [] };
+  if (!yes.test(value)) return refused(`Once=${value} is neither yes nor no`);
+  if (!name.endsWith('.service') || !isOneshot(file))
+    return refused('Once=yes is for a job that ends: it needs a service with Type=oneshot');
+  if (isGlobal)
+    return refused('Once=yes runs a job on one machine, and Global= on all: remove one of them');
+  const restart = lastOption(file, 'Service', 'Restart') ?? 'no';
+  const repeating = [
+    ...(restart === 'no' ? [] : [`Restart=${restart}`]),
+    ...(reschedules ? ['Reschedule=on-failure'] : []),
+  ];
+  const roots = ['RootDirectory', 'RootImage'].filter(
+    (option) => lastOption(file, 'Service', option) !== null,
+  );
+  return {
+    isOnce: true,
+    problems: [
+      ...repeating.map(
+        (option) => `Once=yes never repeats a failed run, and ${option} would: remove one of them`,
+      ),
+      ...roots.map(
+        (option) =>
+          `Once=yes notes the run in a file of the machine, which ${option}= hides: remove one of them`,
+      ),
+    ],
+  };
 }

@@ -1,6 +1,7 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Assignment } from '../model/assignment.ts';
 import { hasCountersOf } from '../model/restart-counters.ts';
+import { failedRunPhrase, isJobDone } from '../model/run.ts';
 import { waitsForTurn } from '../model/rolling.ts';
 import type { Unit } from '../model/unit.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
@@ -30,6 +31,8 @@ export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgres
       .map((copy) => copyProgress(snapshot, unit, copy))
       .find(({ state }) => state === 'failed');
     if (failed !== undefined) return failed;
+    const ended = progressOfRun(unit, stored);
+    if (ended !== null) return ended;
     const absent = stored.map(({ machine }) => machine).sort();
     if (absent.length > 0) return progress('skipped', absent, 'its machine is absent or away');
     if (storedFacts(snapshot, unit.name, unit.hash).isGlobal)
@@ -42,6 +45,17 @@ export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgres
     if (found !== undefined) return found;
   }
   return progress('done', copies.map(({ machine }) => machine).sort());
+}
+
+/** A job with `Once=yes` needs no agent to tell how it has fared. null: it is none, or has no run. */
+function progressOfRun(unit: Unit, stored: readonly Assignment[]): UnitProgress | null {
+  const copy = stored.find((each) => isHolder(each) && each.hash === unit.hash);
+  const run = unit.desiredState === 'launched' ? copy?.run : null;
+  if (run == null || run.rerun < (unit.rerun ?? 0)) return null;
+  const here = [run.machine];
+  if (isJobDone(run.outcome)) return progress('done', here);
+  if (run.outcome !== 'open') return progress('failed', here, failedRunPhrase(unit.name, run));
+  return progress('changing', here, 'its machine has not reported the end of its run');
 }
 
 /** For a unit that has to leave all machines. */

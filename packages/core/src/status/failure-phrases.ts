@@ -10,7 +10,7 @@ interface Attempts {
 }
 
 /** Returns how the unit failed, such as `203/EXEC` or `start-limit-hit, 1/FAILURE`, or null. */
-export function failureStatus(state: UnitState): string | null {
+export function failureStatus(state: Omit<UnitState, 'machine' | 'modRevision'>): string | null {
   const { unit, activeState, subState, result, exit } = state;
   if (activeState === 'failed') return failureText(unit, result ?? subState, exit ?? null);
   if (result !== null && result !== 'success') return failureText(unit, result, exit ?? null);

@@ -6,6 +6,7 @@ import type { Requirements } from '../options/requirements.ts';
 import type { Need } from '../options/resources.ts';
 import { isOneshot, mayEnd } from '../options/service-type.ts';
 import { localData } from '../options/sticky.ts';
+import { runtimeHash } from '../unit-file/compare.ts';
 import { mayNameCredentials, namedCredentials } from '../unit-file/named-credentials.ts';
 import type { NamedCredential } from '../unit-file/named-credentials.ts';
 import { optionValues, parseIfValid } from '../unit-file/parser.ts';
@@ -17,7 +18,7 @@ interface Reading {
   readonly requirements: Requirements;
   readonly credentials: readonly NamedCredential[];
   readonly data: readonly string[];
-  readonly isOneshot: boolean;
+  readonly jobContent: string | null;
   readonly endsWhenDone: boolean;
   readonly after: readonly string[];
   readonly before: readonly string[];
@@ -99,6 +100,23 @@ export class UnitFacts {
     return this.#read().data;
   }
 
+  /** Whether it is a oneshot that is not global, and whose file does not say if it may run again. */
+  get mayRunAgainUnasked(): boolean {
+    return this.isOneshot && !this.isGlobal && !this.#source.text.includes('\nOnce=');
+  }
+
+  get isOnce(): boolean {
+    return this.#source.text.includes('\nOnce=') && this.requirements.isOnce;
+  }
+
+  /**
+   * Identifies what a oneshot does. It changes with every option whose change needs a restart, but
+   * not with `[X-Fleet]`. null: the unit is no oneshot.
+   */
+  get jobContent(): string | null {
+    return this.#read().jobContent;
+  }
+
   /** The amounts that the unit reserves on its machine. */
   get needs(): readonly Need[] {
     const { text } = this.#source;
@@ -114,7 +132,7 @@ export class UnitFacts {
   }
 
   get isOneshot(): boolean {
-    return this.#read().isOneshot;
+    return this.jobContent !== null;
   }
 
   /** Whether the unit is finished when it has ended successfully. Other units should stay up. */
@@ -154,11 +172,13 @@ function read(name: string, file: UnitFile): Reading {
     optionValues(file, 'Unit', option).flatMap((value) =>
       expandSpecifiers(value, name).split(/\s+/),
     );
+  const isJob = name.endsWith('.service') && isOneshot(file);
+  const options = isJob ? file.options.filter(({ section }) => section !== 'X-Fleet') : null;
   return {
     requirements: parseRequirements(file, name).requirements,
     credentials: namedCredentials(file, name),
     data: localData(file, name).map(({ source }) => source),
-    isOneshot: name.endsWith('.service') && isOneshot(file),
+    jobContent: options && runtimeHash({ options }),
     endsWhenDone: mayEnd(file),
     after: unitsIn('After'),
     before: unitsIn('Before'),

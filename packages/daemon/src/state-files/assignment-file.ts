@@ -31,11 +31,14 @@ export interface AssignmentFileOptions {
   readonly log: Log;
 }
 
-/** The version of the file format. Files with another version are ignored. */
-const format = 1;
+/**
+ * The versions of the file format. Files with another version are ignored. So a musterd that does
+ * not know `Once=` starts nothing from a file that has such a job.
+ */
+const formats = { plain: 1, withOnce: 2 };
 
 interface Content {
-  readonly format: typeof format;
+  readonly format: number;
   readonly cluster: string;
   readonly home: AssignmentOwner;
   readonly assignments: readonly Assignment[];
@@ -86,7 +89,7 @@ export class AssignmentFile implements AssignmentStore {
     // Without a known cluster there cannot be any assignments.
     if (known === null) return;
     const content: Content = {
-      format,
+      format: assignments.some(({ run }) => run !== undefined) ? formats.withOnce : formats.plain,
       cluster: known.clusterId,
       home: this.#home,
       assignments,
@@ -123,5 +126,9 @@ function parseSealed(value: unknown): Sealed | null {
 /** A correct digest proves that musterd wrote the content, so the fields are not checked again. */
 function isSealed(value: unknown): value is Sealed {
   if (!isRecord(value) || !isRecord(value['content'])) return false;
-  return value['content']['format'] === format && value['sha256'] === digest(value['content']);
+  const { format } = value['content'];
+  return (
+    (format === formats.plain || format === formats.withOnce) &&
+    value['sha256'] === digest(value['content'])
+  );
 }

@@ -127,6 +127,7 @@ export class ClusterInMemory {
       maintenance: new Map(),
       addresses: new Map(),
       homes: new Map(),
+      runs: new Map(),
       credentials: new Map(),
       lastCordon: 0,
       updateGroups: new Map(),

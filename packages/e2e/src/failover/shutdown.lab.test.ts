@@ -129,6 +129,37 @@ describe.each(labSystems)('on %s', (system) => {
     await cluster.settled();
   });
 
+  test('a job with Once=yes is not repeated by a reboot, or by a service that requires it', async () => {
+    const job = (last: string) => ({
+      name: 'job.service',
+      replace: true,
+      file: `[Service]\nType=oneshot\nDynamicUser=yes\nEnvironment=PATH=/nowhere\nExecStartPre=+/bin/sh -c 'echo ran %n 0 >> ${journal}'\nExecStart=/bin/${last}\n[X-Fleet]\nOnce=yes\n`,
+    });
+    const after = 'MachineOf=job.service\n[Unit]\nRequires=job.service\nAfter=job.service';
+    const runs = async (machines: readonly number[]): Promise<number> =>
+      (await Promise.all(machines.map(signs))).flat().filter(({ what }) => what === 'ran').length;
+    await cluster.launch([job('true'), service('app.service', after)]);
+    const first = await placeOf('app.service');
+    await cluster.lab.sh(first, 'systemctl start job.service; systemctl restart app.service');
+    expect(await runs([1, 2, 3])).toBe(1);
+    const began = await uptime(first);
+    await cluster.lab.sh(first, 'systemctl reboot');
+    await upElsewhere(['app.service'], first, began);
+    await cluster.settled();
+    await cluster.wait(['job.service', 'app.service'], { until: 'launched' });
+    expect(await runs(others(first))).toBe(0);
+    await cluster.launch([{ name: 'job.service', restart: true }]);
+    expect(await runs(others(first))).toBe(1);
+    await expect(cluster.launch([job('false')])).rejects.toThrow('its run has failed (1/FAILURE)');
+    const { machine } = (await cluster.states()).find(({ unit }) => unit === 'job.service') ?? {};
+    const second = cluster.numbers.get(machine ?? '') ?? 0;
+    await expect(cluster.lab.sh(second, 'systemctl restart app.service')).rejects.toThrow(
+      'dependency',
+    );
+    expect(await runs(others(first))).toBe(2);
+    await cluster.destroy(['job.service', 'app.service']);
+  });
+
   /**
    * Starts units that can run only on this machine, and waits until they have logged their start.
    */

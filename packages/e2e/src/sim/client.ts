@@ -93,6 +93,7 @@ async function write(
   if (spec === undefined) throw new Error(`there is no version ${version} of ${unit}`);
   if (type === 'restart') {
     if (found?.file == null) return 'there is none';
+    if (spec.isOnce) return request(units, { name: unit, restart: true });
     const { hash, desiredState } = found.unit;
     const set = { hash, desiredState, origin, file: found.file, ...countRestart(found.unit) };
     const [result] = await units.write([{ name: unit, expect, set }]);

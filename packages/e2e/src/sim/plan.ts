@@ -75,6 +75,14 @@ const operationKinds = {
 
 /** The scenario `sticky` has more of what takes a unit off its machine. */
 const stickyOperations = { ...operationKinds, move: 7, forget: 7, renew: 3, 'forced-drain': 2 };
+/** Each restart allows another run, so with many of them a repeated run would go unnoticed. */
+const onceOperations = { ...stickyOperations, restart: 0.3, 'rolling-restart': 0.2 };
+const operationsOf = {
+  all: operationKinds,
+  sticky: stickyOperations,
+  once: onceOperations,
+  'lost-server': operationKinds,
+};
 const stickyFaults: readonly FaultKind[] = ['power-cut', 'shutdown', 'cut', 'held-write'];
 
 /** A client's request. */
@@ -131,20 +139,20 @@ function drawRound(
   { machines, repertoire, without, scenario, isFirst }: PlanOptions & { isFirst: boolean },
 ): Round {
   const weights = drawWeights(random);
-  const isSticky = scenario === 'sticky';
-  if (isSticky) for (const kind of stickyFaults) weights[kind] += 40;
-  const faultEveryMs = isSticky ? 12_000 : random.spread(8_000, 120_000);
+  const isDense = scenario === 'sticky' || scenario === 'once';
+  if (isDense) for (const kind of stickyFaults) weights[kind] += 40;
+  const faultEveryMs = isDense ? 12_000 : random.spread(8_000, 120_000);
   const faults = drawTimes(random, faultEveryMs, ms).map((at): Fault => {
     const kind = random.weighted<FaultKind>(weights);
     return {
       kind,
       at,
-      ms: isSticky ? random.between(2_000, 30_000) : durationOf(kind, random),
+      ms: isDense ? random.between(2_000, 30_000) : durationOf(kind, random),
       machine: random.below(machines),
       seed: random.below(0x1_0000_0000),
     };
   });
-  const operations = drawTimes(random, isSticky ? 3_000 : random.spread(5_000, 90_000), ms).map(
+  const operations = drawTimes(random, isDense ? 3_000 : random.spread(5_000, 90_000), ms).map(
     (at) => drawOperation(random, at, { machines, repertoire, scenario }),
   );
   return {
@@ -208,9 +216,7 @@ function drawOperation(
 ): Operation {
   const units = [...repertoire.specs.keys()];
   return {
-    type: random.weighted<Operation['type']>(
-      scenario === 'sticky' ? stickyOperations : operationKinds,
-    ),
+    type: random.weighted<Operation['type']>(operationsOf[scenario]),
     at,
     unit: random.pick(units),
     desiredState: random.weighted<DesiredState>({ launched: 8, loaded: 1, inactive: 1 }),

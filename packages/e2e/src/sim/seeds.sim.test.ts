@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import type { Defect } from './faults/planted.ts';
 import { simulate } from './simulation.ts';
 
 // A run takes a few seconds, but longer if the machine is busy.
@@ -30,6 +31,31 @@ test('sticky units change their machine by move and by forget, and in no other w
     for (const [what, count] of Object.entries(counts)) if (count > 0) seen.add(what);
   }
   expect([...seen]).toEqual(expect.arrayContaining(['new homes by move', 'new homes by forget']));
+});
+
+describe('jobs with Once=yes', () => {
+  const seeds = [1, 2, 3, 4];
+  const options = { minutes: 3, scenario: 'once', without: new Set<never>(), print: null } as const;
+
+  test.each(seeds)('run, but never again unasked: seed %i', async (seed) => {
+    const { violation, trace, counts } = await simulate({ ...options, seed });
+    expect({ violation, trace }).toEqual({ violation: null, trace: [] });
+    expect(counts['runs with Once=yes']).toBeGreaterThan(0);
+  });
+
+  test('O1 catches a leader that forgets the runs that were cut off', async () => {
+    const defect: Defect = (change) => {
+      if (change.runs === undefined) return change;
+      const runs = change.runs.runs.filter(
+        ({ outcome }) => outcome !== 'lost' && outcome !== 'failed',
+      );
+      return { ...change, runs: { ...change.runs, runs } };
+    };
+    const seen: unknown[] = [];
+    for (const seed of seeds)
+      seen.push((await simulate({ ...options, seed, defect })).violation?.invariant);
+    expect(seen).toContain('O1');
+  });
 });
 
 test('servers are lost with their members of etcd, and L1 is checked for them', async () => {

@@ -10,7 +10,7 @@ export interface Shape {
 
 /** Half of the seeds of the scenario `all` have servers. */
 export function drawShape(random: Random, scenario: Scenario): Shape {
-  if (scenario === 'sticky') return shapeOf(2 + random.below(2), 0);
+  if (scenario === 'sticky' || scenario === 'once') return shapeOf(2 + random.below(2), 0);
   if (scenario === 'all' && random.chance(0.5)) return shapeOf(2 + random.below(4), 0);
   return random.chance(0.7) ? shapeOf(3 + random.below(3), 3) : shapeOf(5 + random.below(2), 5);
 }

@@ -26,6 +26,8 @@ import { Trace } from './trace.ts';
 import { FaultHistory } from './faults/fault-history.ts';
 import { World } from './world.ts';
 import { HomeChecker } from './checks/home-checker.ts';
+import { OnceChecker } from './checks/once-checker.ts';
+import type { Defect } from './faults/planted.ts';
 
 export interface SimulationOptions {
   readonly seed: number;
@@ -36,6 +38,7 @@ export interface SimulationOptions {
   readonly without: ReadonlySet<FaultKind>;
   /** Single faults that are left out, numbered from 0 in the order of drawing. Default: none. */
   readonly skip?: ReadonlySet<number>;
+  readonly defect?: Defect;
   /** Gets every line of the trace; null: the trace is not printed. */
   readonly print: ((line: string) => void) | null;
 }
@@ -89,6 +92,7 @@ class Simulation {
   #drawn = 0;
   readonly #writes: SettledWrites;
   readonly #homes: HomeChecker;
+  readonly #once: OnceChecker;
   readonly #requests: LastRequests;
 
   constructor(options: SimulationOptions) {
@@ -111,6 +115,7 @@ class Simulation {
     const downUnits = new DownUnits({ now, world, faults }, checker);
     const moveChecker = new MoveChecker({ now, world, faults }, checker, downUnits);
     this.#homes = new HomeChecker({ now, world }, checker);
+    this.#once = new OnceChecker(this.#repertoire, checker);
     const store = new MemoryStore({
       clock,
       onCommit: (events, revision, by) => {
@@ -149,7 +154,9 @@ class Simulation {
         etcd,
         random: random.fork(id),
         say,
+        defect: options.defect,
         observer: {
+          ran: ({ id }, unit, text) => this.#once.ran(id, unit, text),
           state: (machine, unit, activeState) => {
             say(machine.id, `${unit} is ${activeState}`);
             this.#homes.stateChanged(machine.id, unit, activeState);
@@ -224,6 +231,8 @@ class Simulation {
     const { machines, clock, losses, say } = this.#scene;
     losses.requested();
     this.#count(`operation ${operation.type}`);
+    if (operation.type === 'restart' || operation.type === 'rolling-restart')
+      this.#once.restartRequested(operation.unit);
     void sendRequest(this.#aimed(operation), {
       machines,
       repertoire: this.#repertoire,
@@ -348,6 +357,7 @@ class Simulation {
         moves: checker.moves,
         'new homes by move': this.#homes.counts.move,
         'new homes by forget': this.#homes.counts.forget,
+        'runs with Once=yes': this.#once.runs,
         checks: checker.checks,
       },
     };

@@ -18,6 +18,8 @@ export interface Spec {
   /** The unit has `OnPartition=stop`: two copies must never run. */
   readonly isLeaseBound: boolean;
   readonly isSticky: boolean;
+  /** The unit has `Once=yes`. */
+  readonly isOnce: boolean;
   /** `Ports=`, which no other unit has; null: the unit has no name. */
   readonly port: number | null;
   /** `MachineID=`; null: the unit may run on any machine. */
@@ -64,6 +66,9 @@ const exec: Readonly<Record<Kind, string>> = {
   rescheduled: 'ExecStart=/bin/false',
 };
 
+/** Faults have to meet a job with `Once=yes` while it runs. */
+const longJob = 'Type=oneshot\nExecStart=/bin/sleep 15';
+
 const rescheduling = ['Reschedule=on-failure', 'RescheduleDelaySec=1s', 'RescheduleLimit=2'];
 
 /** @param version - from 1; those after the first differ in nothing that needs a restart */
@@ -73,6 +78,7 @@ function makeSpec(unit: string, traits: Traits, version: number): Spec {
     isGlobal: false,
     isLeaseBound: false,
     isSticky: false,
+    isOnce: false,
     port: null,
     machineId: null,
     metadata: null,
@@ -88,6 +94,7 @@ function makeSpec(unit: string, traits: Traits, version: number): Spec {
     ...(all.isGlobal ? ['Global=true'] : []),
     ...(all.isLeaseBound ? ['OnPartition=stop'] : []),
     ...(all.isSticky ? ['Sticky=yes'] : []),
+    ...(all.isOnce ? ['Once=yes'] : []),
     ...(all.port === null ? [] : [`Ports=${all.port}`]),
     ...(all.machineId === null ? [] : [`MachineID=${all.machineId}`]),
     ...(all.metadata === null ? [] : [`MachineMetadata=${all.metadata}`]),
@@ -100,7 +107,7 @@ function makeSpec(unit: string, traits: Traits, version: number): Spec {
   ];
   const sections = [
     `[Unit]\nDescription=version ${version}`,
-    `[Service]\n${exec[all.kind]}\nEnvironment=RELEASE=${all.release}`,
+    `[Service]\n${all.isOnce ? longJob : exec[all.kind]}\nEnvironment=RELEASE=${all.release}`,
     ...(fleet.length === 0 ? [] : [`[X-Fleet]\n${fleet.join('\n')}`]),
   ];
   const file = parseUnitFile(`${sections.join('\n\n')}\n`);
@@ -128,6 +135,12 @@ function drawSticky(random: Random): Record<string, Traits> {
   return { 'data@1.service': one, 'data@2.service': one, ...follower };
 }
 
+function drawOnce(random: Random): Record<string, Traits> {
+  const job: Traits = { kind: 'oneshot', isOnce: true, isLeaseBound: random.chance(0.3) };
+  const follower = random.chance(0.5) ? { 'after.service': { machineOf: 'once.service' } } : {};
+  return { 'once.service': job, ...follower };
+}
+
 function drawAvailability(random: Random): Pick<Spec, 'maxUnavailable' | 'minReadySec'> {
   return {
     maxUnavailable: random.chance(0.4) ? random.pick(maxUnavailables) : null,
@@ -138,9 +151,10 @@ function drawAvailability(random: Random): Pick<Spec, 'maxUnavailable' | 'minRea
 /**
  * `sticky` has only sticky units and their companions, with many more faults and requests in a
  * minute. It does not wait for the cluster to settle, so that a seed takes little time.
+ * `once` is the same for jobs with `Once=yes`, but settles.
  * `lost-server` always has servers, and loses one machine after the other with calm in between.
  */
-export const scenarios = ['all', 'sticky', 'lost-server'] as const;
+export const scenarios = ['all', 'sticky', 'once', 'lost-server'] as const;
 export type Scenario = (typeof scenarios)[number];
 
 /** The units of a run. `specs` has the contents that each unit can get, by name. */
@@ -167,8 +181,8 @@ export function drawRepertoire(
       );
     }
   };
-  if (scenario === 'sticky') {
-    add('sticky', drawSticky(random));
+  if (scenario === 'sticky' || scenario === 'once') {
+    add(scenario, scenario === 'once' ? drawOnce(random) : drawSticky(random));
     return { groups, specs };
   }
   const kinds = { service: 6, always: 3, oneshot: 2, failing: 1, rescheduled: 1 };
@@ -217,6 +231,7 @@ export function drawRepertoire(
         'old.service': {},
       }),
     sticky: () => add('sticky', drawSticky(random)),
+    once: () => add('once', drawOnce(random)),
   };
   for (const [, act] of Object.entries(draw)) if (random.chance(0.5)) act();
   return { groups, specs };

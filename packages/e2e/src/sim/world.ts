@@ -240,7 +240,7 @@ export class World {
           const before = this.units.get(name);
           this.units.set(name, {
             hash: String(value['hash']),
-            desiredState: String(value['desiredState']),
+            desiredState: desiredStateOf(value),
             revision,
             incarnation: before?.incarnation ?? revision,
             createdAt: before?.createdAt ?? now,
@@ -308,7 +308,7 @@ export class World {
     }
     const fields = {
       hash: String(value['hash']),
-      desiredState: String(value['desiredState']),
+      desiredState: desiredStateOf(value),
       restarts: Number(value['restarts'] ?? 0),
       starts: Number(value['starts'] ?? 0),
       incarnation: Number(value['incarnation']),
@@ -356,6 +356,10 @@ export interface AssignmentChange {
 }
 
 type Fields = Readonly<Record<string, unknown>>;
+
+function desiredStateOf(record: Fields): string {
+  return String(record['desiredState']).replace(/-once$/, '');
+}
 
 /** Splits a key of the form `machine/unit`. */
 export function split(key: string): { machine: string; name: string } {

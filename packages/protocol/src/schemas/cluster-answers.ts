@@ -144,7 +144,9 @@ export const clusterAnswer = Type.Object(
       }),
     ),
     ignoredByOlder: Type.Optional(
-      Type.String({ description: 'Set if `olderMachines` would ignore credentials or `Sticky=`.' }),
+      Type.String({
+        description: 'Set if `olderMachines` would ignore credentials, `Sticky=` or `Once=`.',
+      }),
     ),
     olderMachines: Type.Optional(
       Type.Array(machine, {

@@ -48,6 +48,9 @@ export const moveBegunAnswer = Type.Object(
         '`there`: the unit is on this machine already. `noted`: a sticky unit that no present machine has belongs there now.',
     }),
     units: Type.Array(Type.String(), { description: 'The unit, and those that go with it.' }),
+    runAgain: Type.Optional(
+      Type.Array(Type.String(), { description: 'Finished jobs that the move runs again.' }),
+    ),
   },
   { title: 'MoveBegun' },
 );
@@ -99,6 +102,16 @@ export const drainAnswer = Type.Object(
           Type.Boolean({
             description:
               'It does not leave, is not global, and runs there. Absent from an older musterd.',
+          }),
+        ),
+        runsAgain: Type.Optional(
+          Type.Literal(true, {
+            description: 'A finished job without `Once=yes`: a move or a reboot runs it again.',
+          }),
+        ),
+        takenOverBy: Type.Optional(
+          Type.String({
+            description: 'The machine that gets a finished job if this one shuts down.',
           }),
         ),
         rebootRefusal: Type.Optional(

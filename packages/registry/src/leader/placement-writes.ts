@@ -4,6 +4,7 @@ import { etcdLimits } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import { homeOperation } from '../records/discovery-codec.ts';
 import type { Keys } from '../records/keys.ts';
+import { encodeRuns } from '../records/run-codec.ts';
 import { newNonce } from '../store/nonce.ts';
 import { inParts, put, remove } from '../store/store.ts';
 import type { Delete, Put } from '../store/store.ts';
@@ -13,7 +14,7 @@ export function placementWrite(
   change: PlacementChange,
   at: number,
 ): ConditionalWrite {
-  const { unit, placement, home, homeRevision } = change;
+  const { unit, placement, home, homeRevision, runs } = change;
   // The nonce begins with the leader's fence, so that the history shows which leader wrote the
   // record.
   const nonce = `${fence}.${newNonce()}`;
@@ -21,6 +22,7 @@ export function placementWrite(
   const ops: (Put | Delete)[] = [
     // The home comes first, so that no part of a large change assigns the unit without it.
     ...(home === undefined ? [] : [homeOperation(keys.home(unit), home, nonce)]),
+    ...(runs === undefined ? [] : [put(keys.runs(unit), encodeRuns(runs, nonce))]),
     ...change.assign.map((assignment): Put => {
       // On Node 20, a new field after a spread takes ten times as long.
       const value = encodeAssignment(Object.assign({}, assignment, { at }), nonce);
@@ -41,6 +43,7 @@ export function placementWrite(
   if (home !== undefined || homeRevision !== undefined) {
     expect.set(keys.home(unit), homeRevision ?? 0);
   }
+  if (runs !== undefined) expect.set(keys.runs(unit), runs.modRevision);
   const whole = { expect, ops, nonce };
   if (change.withdraw.length === 0) return whole;
   const audit = change.withdraw.map((withdrawal): AuditEntry => {
@@ -62,9 +65,9 @@ export function splitChange(
   keys: Keys,
   { expect, ops, nonce, audit = [] }: ConditionalWrite,
 ): ConditionalWrite[] {
-  // Besides its machines, each part compares the leader, the unit, the placement, the home and
-  // the last cordon.
-  const size = etcdLimits.maxOps - 5;
+  // Besides its machines, each part compares the leader, the unit, the placement, the home, the
+  // runs and the last cordon.
+  const size = etcdLimits.maxOps - 6;
   return inParts(ops, size).map((some) => {
     const removed = new Set(some.flatMap(({ type, key }) => (type === 'delete' ? [key] : [])));
     const ownAudit = audit.filter((entry) => {

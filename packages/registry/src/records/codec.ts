@@ -1,5 +1,6 @@
 import {
   desiredStates,
+  factsOf,
   packings,
   parseRecord,
   rebootNeeds,
@@ -26,6 +27,7 @@ import type {
   UnitWrite,
 } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
+import { encodeDesiredState, isOnceRecord, readDesiredState, readRun } from './run-codec.ts';
 
 /*
  * The JSON of each record. It does not repeat what the key and its revisions say. Unknown fields are
@@ -67,8 +69,10 @@ export function encodeUnit(set: NonNullable<UnitWrite['set']>, nonce: string): s
   const { hash: fileHash, desiredState, restarts, perMachine, rolling, project, origin } = set;
   return JSON.stringify({
     hash: fileHash,
-    desiredState,
+    // Only a service can have the option, and no other part of its name matters to that.
+    desiredState: encodeDesiredState(desiredState, factsOf('job.service', set.file).isOnce),
     restarts,
+    rerun: set.rerun,
     perMachine,
     rolling,
     project,
@@ -81,11 +85,12 @@ export function parseUnit(name: string, stored: StoredKey): Parsed<Unit> {
   return parseRecord(stored.value, (f) => ({
     name,
     hash: f.matching('hash', hash, hashWords),
-    desiredState: f.oneOf('desiredState', desiredStates),
+    desiredState: readDesiredState(f, desiredStates),
     restarts: f.count('restarts'),
     origin: readOrigin(f.object('origin')),
     createRevision: stored.createRevision,
     modRevision: stored.modRevision,
+    ...f.optionalCounts('rerun'),
     ...f.optionalPart('perMachine', (all) => Object.fromEntries(all.each(readMachineCounts))),
     ...f.optionalPart('rolling', (rolling) => ({ id: rolling.text('id') })),
     ...f.optionalPart('project', (p) => ({ name: p.text('name'), revision: p.count('revision') })),
@@ -139,7 +144,7 @@ export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: stri
   const { desiredState, restarts, starts, incarnation, role, onPartition, isLeaving } = a;
   return JSON.stringify({
     hash: a.hash,
-    desiredState,
+    desiredState: encodeDesiredState(desiredState, a.run !== undefined),
     restarts,
     starts,
     credentialRevision: a.credentialRevision,
@@ -149,6 +154,7 @@ export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: stri
     isLeaving,
     isPaused: a.isPaused,
     wasUp: a.wasUp,
+    run: a.run ?? undefined,
     reason: a.reason,
     at: a.at,
     nonce,
@@ -166,7 +172,7 @@ export function parseAssignment(
       unit: at.unit,
       machine: at.machine,
       hash: f.matching('hash', hash, hashWords),
-      desiredState: f.oneOf('desiredState', assignedStates),
+      desiredState: readDesiredState(f, assignedStates),
       restarts: f.count('restarts'),
       incarnation: f.count('incarnation'),
       role: f.oneOf('role', roles),
@@ -179,6 +185,7 @@ export function parseAssignment(
       ...(f.optionalText('onPartition') === 'stop' ? { onPartition: 'stop' } : {}),
       ...f.marks('isLeaving', 'isPaused'),
       ...(f.isMarked('wasUp') ? { wasUp: true } : {}),
+      ...(isOnceRecord(f) ? { run: null, ...f.optionalPart('run', readRun) } : {}),
       ...timeOf(f),
     };
   });

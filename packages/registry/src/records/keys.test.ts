@@ -18,6 +18,7 @@ test.each([
     { type: 'maintenance', machine: 'm1' },
   ],
   ['a loss', keys.loss('m1'), '/muster/loss/m1', { type: 'loss', machine: 'm1' }],
+  ['runs', keys.runs('x.service'), '/muster/runs/x.service', { type: 'runs', unit: 'x.service' }],
   ['a file', keys.file('abc'), '/muster/file/abc', { type: 'file', hash: 'abc' }],
   [
     'a unit',

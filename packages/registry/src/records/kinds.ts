@@ -9,6 +9,7 @@ import { parseLeader } from './leader-codec.ts';
 import { parseMaintenance } from './maintenance-codec.ts';
 import { parseMoves, parseRebalance } from './move-codec.ts';
 import { parseProject, parseRevision } from './project-codec.ts';
+import { parseRuns } from './run-codec.ts';
 import { parseState } from './state-codec.ts';
 import { parseUpdateGroup } from './update-codec.ts';
 
@@ -36,6 +37,7 @@ export const kinds = {
     changed: 'units',
   }),
   home: named(['home', 'unit'], parseHome, { field: 'homes', changed: 'units', hasEvents }),
+  runs: named(['runs', 'unit'], parseRuns, { field: 'runs', changed: 'units' }),
   assignment: paired(['assignment', 'machine', 'unit'], codec.parseAssignment, {
     field: 'assignments',
     changed: 'assignments',

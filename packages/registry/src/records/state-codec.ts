@@ -1,4 +1,4 @@
-import { exitCodes, parseRecord } from '@muster/core';
+import { exitCodes, parseRecord, runStages } from '@muster/core';
 import type { Fields, Parsed, StateReport, UnitState } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 
@@ -14,6 +14,7 @@ export function encodeState(s: StateReport): string {
     exit: s.exit,
     flapping: s.flapping,
     pulling: s.pulling,
+    mark: s.mark,
     problem,
     problemDetails: s.problemDetails,
     since,
@@ -46,6 +47,7 @@ export function parseState(
     ...readExit(f.optionalObject('exit')),
     ...readFlapping(f.optionalCount('flapping')),
     ...f.optionalTexts('pulling'),
+    ...f.optionalPart('mark', (m) => ({ run: m.count('run'), stage: m.oneOf('stage', runStages) })),
     ...readProblemDetails(f),
   }));
 }

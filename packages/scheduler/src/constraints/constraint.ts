@@ -31,7 +31,7 @@ export function blockedBy(unit: string, what: string): Refusal {
 }
 
 /** What a machine constraint may read: nothing that changes when units come and go. */
-type Machine = Pick<Host, 'id' | 'metadata' | 'isRetiring' | 'podman'>;
+type Machine = Pick<Host, 'id' | 'metadata' | 'isRetiring' | 'podman' | 'knowsOnce'>;
 
 /**
  * A constraint that depends on the machine alone. It also evicts: a unit leaves a machine that no

@@ -5,11 +5,18 @@ import { refusalFor } from './constraint.ts';
 import type { Constraint, MachineConstraint } from './constraint.ts';
 import { machineId } from './machine-id.ts';
 import { metadata } from './metadata.ts';
+import { once } from './once.ts';
 import { quadlet } from './quadlet.ts';
 import { retiring } from './retiring.ts';
 
 /** Users see the reason of the first constraint that does not match, so the order matters. */
-const machineConstraints: readonly MachineConstraint[] = [retiring, machineId, metadata, quadlet];
+const machineConstraints: readonly MachineConstraint[] = [
+  retiring,
+  machineId,
+  metadata,
+  once,
+  quadlet,
+];
 
 /** Why the machine does not suit the unit, whatever else runs there; null: it suits. */
 export function machineMismatch({ requirements }: UnitSpec, host: Host): string | null {

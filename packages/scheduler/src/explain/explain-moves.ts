@@ -1,9 +1,9 @@
 import { activityOf, isDown, isHolder, movesUnderWay } from '@muster/core';
 import type { Explainer, UnitDeparture, RequestedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
-import { isRunning, presentState } from '../hosts/unit-status.ts';
+import { isOver, isRunning, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { depart, groupOf, groupsOn } from '../moves/departure.ts';
+import { depart, groupOf, groupsOn, takeoverHost } from '../moves/departure.ts';
 import { DownBudget, unspent } from '../moves/down-budget.ts';
 import { startOfMove } from '../moves/move-group.ts';
 import { pauseForMove } from '../moves/move-progress.ts';
@@ -38,7 +38,11 @@ export function explainDrain(
   const host = hosts.get(machine);
   const left = host === undefined ? [] : explainHost(model, host, { found, isForced });
   return [...found.values(), ...left]
-    .map((shown) => ({ ...shown, isLeftRunning: isLeftRunning(model, shown, machine) }))
+    .map((shown) => ({
+      ...shown,
+      isLeftRunning: isLeftRunning(model, shown, machine),
+      ...(runsAgain(model, shown.unit, machine) ? { runsAgain: true as const } : {}),
+    }))
     .sort((a, b) => (a.unit < b.unit ? -1 : 1));
 }
 
@@ -73,7 +77,10 @@ function explainHost(
         return { unit: name, type: 'goes', to: to.id, order, reason };
       }
       const { type, reason } = departure;
-      const shown = { unit: name, type, to: null, order: null, reason };
+      const heir =
+        departure.isFinished === true ? takeoverHost(model, departure.group, host) : null;
+      const stays = { unit: name, type, to: null, order: null, reason };
+      const shown = heir === null ? stays : { ...stays, takenOverBy: heir.id };
       if (type !== 'stays' || isForced) return shown;
       const runs = atWork.has(name) || isStarting(model, name, id);
       const rebootRefusal = runs ? 'it runs now' : budget.rebootRefusal(unit, id, leaving);
@@ -88,6 +95,12 @@ function isLeftRunning(model: Model, { unit, type }: Shown, machine: string): bo
   if (model.specs.get(unit)?.requirements.isGlobal === true) return false;
   const state = presentState(model, unit, machine);
   return state !== null && !isDown(state) && activityOf(state) !== 'exited';
+}
+
+function runsAgain(model: Model, name: string, machine: string): boolean {
+  const isLaunched = model.snapshot.units.get(name)?.desiredState === 'launched';
+  const isOnce = model.specs.get(name)?.requirements.isOnce === true;
+  return isLaunched && name.endsWith('.service') && !isOnce && isOver(model, name, machine);
 }
 
 /** See `Explainer.move`. The model is changed. */

@@ -138,7 +138,9 @@ function carryOut(snapshot: ClusterSnapshot, changes: readonly PlacementChange[]
     if (kept === null) placements.delete(unit);
     else placements.set(unit, kept);
   }
-  return { ...snapshot, assignments, placements, states, homes };
+  const runs = new Map(snapshot.runs);
+  for (const change of changes) if (change.runs !== undefined) runs.set(change.unit, change.runs);
+  return { ...snapshot, assignments, placements, states, homes, runs };
 }
 
 function writtenAssignment(

@@ -30,6 +30,7 @@ export interface Host {
   readonly podman: string | undefined;
   /** See `Machine.diskProblem`. */
   readonly hasDiskProblem: boolean;
+  readonly knowsOnce: boolean;
   /** The machine takes no new units. null: it takes them. */
   readonly maintenance: Maintenance | null;
   /** Units that belong here, by name. Some may not have arrived yet: see `incoming`. */
@@ -142,6 +143,7 @@ export type OwnHost = Host & {
   isRetiring: boolean;
   podman: string | undefined;
   hasDiskProblem: boolean;
+  knowsOnce: boolean;
   maintenance: Maintenance | null;
   hostResources: HostResources;
 };
@@ -159,6 +161,7 @@ export function emptyHost(
     isRetiring: false,
     podman: undefined,
     hasDiskProblem: false,
+    knowsOnce: false,
     maintenance: null,
     placed: new Map(),
     withConflicts: new Map(),

@@ -1,4 +1,12 @@
-import { conditionOf, isActive, isDown, isWrong, outcomeOf, parseUnitName } from '@muster/core';
+import {
+  activityOf,
+  conditionOf,
+  isActive,
+  isDown,
+  isWrong,
+  outcomeOf,
+  parseUnitName,
+} from '@muster/core';
 import type { ClusterSnapshot, Condition, Outcome, Unit, UnitState } from '@muster/core';
 import type { UnitSpec } from './unit-spec.ts';
 
@@ -93,6 +101,12 @@ export function isAtRest(model: WithSpecs, name: string, machine: string): boole
  */
 export function hasFinished(model: WithSpecs, name: string, machine: string): boolean {
   return model.specs.get(name)?.endsWhenDone === true && isAtRest(model, name, machine);
+}
+
+/** Like `hasFinished`, but also for a job that `RemainAfterExit=yes` keeps active. */
+export function isOver(model: WithSpecs, name: string, machine: string): boolean {
+  const state = presentState(model, name, machine);
+  return (state !== null && activityOf(state) === 'exited') || hasFinished(model, name, machine);
 }
 
 /**

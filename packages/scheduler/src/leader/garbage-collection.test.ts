@@ -38,6 +38,7 @@ function snapshotOf(files: Record<string, Revision>, used: readonly string[]): C
     maintenance: new Map(),
     addresses: new Map(),
     homes: new Map(),
+    runs: new Map(),
     credentials: new Map(),
     lastCordon: 0,
     updateGroups: new Map(),

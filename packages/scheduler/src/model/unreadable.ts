@@ -11,7 +11,7 @@ export function groupCorruptRecords(corrupt: readonly CorruptRecord[]): Unreadab
   const units = new Map<string, string>();
   const machines = new Set<string>();
   for (const { key, problem } of corrupt) {
-    const unit = /\/(?:unit|placement|home|assignment\/[^/]+)\/([^/]+)$/.exec(key)?.[1];
+    const unit = /\/(?:unit|placement|home|runs|assignment\/[^/]+)\/([^/]+)$/.exec(key)?.[1];
     if (unit !== undefined) units.set(unit, `${key}: ${problem}`);
     const machine = /\/machine\/([^/]+)$/.exec(key)?.[1];
     if (machine !== undefined) machines.add(machine);

@@ -4,7 +4,7 @@ import { evictionReason, rejectionReason } from '../constraints/filter.ts';
 import { missingResources } from '../constraints/resources.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
-import { hasFinished, isRunning, presentState } from '../hosts/unit-status.ts';
+import { isOver, isRunning, presentState } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import { hostsFor } from '../selection/feasible-hosts.ts';
@@ -32,7 +32,11 @@ export type Departure = { readonly group: MoveGroup } & (
       readonly order: MoveOrder;
       readonly isDown: boolean;
     }
-  | { readonly type: 'waits' | 'stays' | 'held'; readonly reason: string }
+  | {
+      readonly type: 'waits' | 'stays' | 'held';
+      readonly reason: string;
+      readonly isFinished?: true;
+    }
 );
 
 interface Leaving {
@@ -69,7 +73,7 @@ export function depart(model: Model, group: MoveGroup, from: Host, leaving: Leav
   if (obstacle !== null) return { group, ...obstacle };
   const isFinished = standings.every(({ type }) => type === 'finished');
   if (isFinished && !group.some((unit) => isMisplaced(model, unit, from))) {
-    return { group, type: 'stays', reason: 'it has finished its work' };
+    return { group, type: 'stays', reason: 'it has finished its work', isFinished };
   }
   const isDown = standings.every(({ type }) => type === 'down' || type === 'finished');
   const isJob = standings.some(({ type }) => type === 'job');
@@ -86,6 +90,14 @@ export function depart(model: Model, group: MoveGroup, from: Host, leaving: Leav
   if (refusal === null)
     return { group, type: mayFindTarget(model, from) ? 'waits' : 'stays', reason };
   return { group, type: refusal.isFinal ? 'held' : 'waits', reason };
+}
+
+/** Returns the machine that would get these units if theirs failed; null: there is none. */
+export function takeoverHost(model: Model, group: MoveGroup, from: Host): Host | null {
+  for (const { name } of group) removeUnit(from, name);
+  const to = findTarget(model, group, { from, isTarget: () => true });
+  for (const unit of group) addUnit(from, unit);
+  return to;
 }
 
 /** All units of the host in groups that have to move together. Running services come first. */
@@ -138,7 +150,7 @@ function isMisplaced(model: Model, unit: UnitSpec, host: Host): boolean {
  * - `up`: it runs.
  * - `down`: it should run but does not, or is only loaded.
  * - `job`: it does work that comes to an end.
- * - `finished`: its work is done. It would run again on another machine.
+ * - `finished`: its work is done. Without `Once=yes` it would run again on another machine.
  */
 type Standing =
   | { readonly type: 'up' | 'down' | 'finished'; readonly reason?: undefined }
@@ -187,7 +199,7 @@ function standingOf(
   const activity = activityOf(state);
   if (activity === 'failed' || (state.problem !== null && !isActive(state)))
     return { type: 'down' };
-  if (activity === 'exited' || hasFinished(model, name, host.id)) return { type: 'finished' };
+  if (isOver(model, name, host.id)) return { type: 'finished' };
   if (isRunning(model, name, host.id)) {
     // If a timer or a person has started the unit, it would not be started on the other machine.
     const isStarted = holder.desiredState === 'loaded' && !isForSocket;

@@ -16,6 +16,7 @@ import { presentContent } from '../model/rolling-units.ts';
 import { credentialRevisionFor } from './credential-revision.ts';
 import { homeChange } from './home.ts';
 import { copyKey } from '../hosts/copy-key.ts';
+import { decideRuns, isSameRun } from './runs.ts';
 import { wasUp } from './was-up.ts';
 
 /**
@@ -27,7 +28,7 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
   const unit = snapshot.units.get(name);
   const current = snapshot.assignments.get(name);
   const placement = snapshot.placements.get(name);
-  const assign: PlacementChange['assign'][number][] = [];
+  const all: PlacementChange['assign'][number][] = [];
   for (const place of wanted.values()) {
     const stored = current?.get(place.machine);
     const isRenewed =
@@ -40,15 +41,21 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
         ? stored
         : assignmentFor(plan.model, unit, { place, stored, hasTurn, hasCredentialTurn });
     const next = usual !== undefined && plan.paused.has(copy) ? pausedAssignment(usual) : usual;
-    if (next === undefined || sameAssignment(stored, next)) continue;
-    assign.push(wasUp(plan, next) ? { ...next, wasUp: true } : next);
+    if (next !== undefined) all.push(next);
   }
   const unwanted = assignmentsOf(plan, name).filter(({ machine }) => !wanted.has(machine));
   const leaving = unwanted.filter((stored) => hasToEndFirst(plan, stored));
-  for (const stored of leaving) {
-    const next = leavingAssignment(stored, withdrawalReason(plan, stored, wanted));
-    if (!sameAssignment(stored, next)) assign.push(next);
-  }
+  for (const stored of leaving)
+    all.push(leavingAssignment(stored, withdrawalReason(plan, stored, wanted)));
+  const { assignments, runs } = decideRuns(plan, name, all);
+  const assign = assignments
+    .filter((next) => {
+      const stored = current?.get(next.machine);
+      return !sameAssignment(stored, next) || !isSameRun(stored?.run, next.run);
+    })
+    .map((next) =>
+      wanted.has(next.machine) && wasUp(plan, next) ? { ...next, wasUp: true as const } : next,
+    );
   const removed = unwanted.filter((stored) => !leaving.includes(stored));
   const withdraw = removed.map((stored) => {
     return { machine: stored.machine, reason: withdrawalReason(plan, stored, wanted) };
@@ -62,7 +69,8 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
   const hash = machines.length === 0 ? keptContent(plan, unit) : undefined;
   const isSame = isSamePlacement(placement, { machines, failures, hash });
   const home = homeChange(plan, name, wanted);
-  if (assign.length === 0 && withdraw.length === 0 && isSame && home.home === undefined) return;
+  const hasOtherRecords = home.home !== undefined || runs !== undefined;
+  if (assign.length === 0 && withdraw.length === 0 && isSame && !hasOtherRecords) return;
   const isNewSomewhere = assign.some(({ machine, isLeaving }) => {
     const stored = current?.get(machine);
     return (
@@ -81,6 +89,7 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
     ...(whileShutDown.size === 0 ? {} : { whileShutDown }),
     ...(isNewSomewhere ? { lastCordon: snapshot.lastCordon } : {}),
     ...home,
+    ...(runs === undefined ? {} : { runs }),
   });
 }
 
@@ -232,6 +241,7 @@ function contentFor(
   return { hash: stored.hash, restarts: stored.restarts, starts: counters.starts };
 }
 
+/** Compares all but the runs, which `decideRuns` adds later. */
 export function sameAssignment(
   a: Assignment | undefined,
   b: Omit<Assignment, 'modRevision'>,

@@ -9,6 +9,7 @@ import { answeringState } from '../hosts/unit-status.ts';
  * ended. This is always so for a unit with `OnPartition=stop`, and for one whose data an heir
  * waits for. For any other, even a destroyed one, it is so if the machine has not answered the
  * assignment: there is no state yet whose end the leader could see.
+ * It is also so for an open run of a job with `Once=yes`, whose end only that machine can report.
  * See docs/internals/partition-proof.md.
  */
 export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
@@ -32,7 +33,7 @@ export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
     return !isDown(state) && state?.problem == null;
   }
   if (isBound || hasHeir) return true;
-  return state === null && present.awaySince === null;
+  return (state === null || stored.run?.outcome === 'open') && present.awaySince === null;
 }
 
 /**

@@ -1,4 +1,4 @@
-import { templateOf, takesNoUnits } from '@muster/core';
+import { templateOf, takesNoUnits, knowsFeature } from '@muster/core';
 import type { ChangedRecords, ClusterSnapshot, CorruptRecord, Packing } from '@muster/core';
 import { isSettled } from './is-settled.ts';
 import { isAnyWaiting, presentContent, withStickyOf } from '../model/rolling-units.ts';
@@ -183,6 +183,7 @@ export class IncrementalModel {
       now.metadata = effectiveMetadata(machine, snapshot.settings.get(id));
       now.isRetiring = machine.isRetiring === true;
       now.podman = machine.podman;
+      now.knowsOnce = knowsFeature(machine, 'once');
       now.hasDiskProblem = machine.diskProblem !== undefined;
       const maintenance = snapshot.maintenance.get(id);
       now.maintenance = takesNoUnits(maintenance) ? maintenance : null;

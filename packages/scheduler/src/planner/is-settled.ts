@@ -7,6 +7,7 @@ import { unfitReason } from '../placement/evict.ts';
 import { isWanted } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { failuresOf } from '../placement/failures.ts';
+import { areRunsSettled } from '../placement/runs.ts';
 
 /**
  * Whether a plan has nothing to do for a unit, whatever it decides about others, except those that
@@ -64,6 +65,7 @@ function mayStay(
       assignment,
       assignmentFor(model, unit, { place: assignment, stored: assignment }),
     ) &&
+    areRunsSettled(model.snapshot, unit, assignment) &&
     unfitReason(model, spec, host) === null
   );
 }

@@ -1,4 +1,4 @@
-import { countRestart, templateOf } from '@muster/core';
+import { countRestart, keptRerun, templateOf } from '@muster/core';
 import type { DueUnit, ProjectRevision, Unit, UnitCounts, UnitWrite } from '@muster/core';
 
 /** The record that a revision gives a unit. Its author counts as the one who changed the unit. */
@@ -12,6 +12,7 @@ export function writeOf(revision: ProjectRevision, due: DueUnit, file: string): 
       file,
       desiredState,
       ...countsOf(due),
+      ...keptRerun(current, due),
       ...rollingOf(due, `${revision.project}/${revision.number}`),
       project: { name: revision.project, revision: revision.number },
       origin: revision.origin,

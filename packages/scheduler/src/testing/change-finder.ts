@@ -12,6 +12,7 @@ type Seen = Pick<
   | 'states'
   | 'addresses'
   | 'homes'
+  | 'runs'
   | 'credentials'
 >;
 
@@ -26,6 +27,7 @@ const nothing: Seen = {
   states: new Map(),
   addresses: new Map(),
   homes: new Map(),
+  runs: new Map(),
   credentials: new Map(),
 };
 
@@ -58,6 +60,7 @@ export class ChangeFinder {
         differing(before.units, now.units),
         differing(before.placements, now.placements),
         differing(before.homes, now.homes),
+        differing(before.runs, now.runs),
       ),
       machines: union(
         differing(before.machines, now.machines),
@@ -85,6 +88,7 @@ function copyOf(snapshot: ClusterSnapshot): Seen {
     states: copyOfNested(states),
     addresses: copyOfNested(snapshot.addresses),
     homes: new Map(snapshot.homes),
+    runs: new Map(snapshot.runs),
     credentials: new Map(snapshot.credentials),
   };
 }

@@ -212,6 +212,7 @@ export class PlannedCluster {
       maintenance: this.maintenance,
       addresses: this.addresses,
       homes: this.homes,
+      runs: new Map(),
       credentials: this.credentials,
       lastCordon: this.lastCordon,
       updateGroups: this.updateGroups,

@@ -1,5 +1,6 @@
 import { parseUnitFile, readInstallSection } from '@muster/core';
 import type { InstallLink } from '@muster/core';
+import type { LinkedUnits } from './fake-units.ts';
 
 const machine = { hostname: 'fake.example', machineId: 'fa6e0000000000000000000000000000' };
 
@@ -43,8 +44,18 @@ export class FakeLinks {
     return null;
   }
 
+  /** Returns a sentence if the name is an alias of a unit. null: it is none. */
+  aliasReason(name: string): string | null {
+    const unit = this.unitOf(name);
+    return unit === null ? null : `${name} is another name of ${unit} on this machine`;
+  }
+
+  linkedTo(name: string): LinkedUnits {
+    return { wants: this.#linked(name, 'wants'), requires: this.#linked(name, 'requires') };
+  }
+
   /** Returns the units that have a link in the directory `<name>.wants` or `<name>.requires`. */
-  linkedTo(name: string, kind: 'wants' | 'requires'): string[] {
+  #linked(name: string, kind: 'wants' | 'requires'): string[] {
     return [...this.#links].flatMap(([unit, links]) =>
       links.some((link) => link.path === `${name}.${kind}/${unit}`) ? [unit] : [],
     );

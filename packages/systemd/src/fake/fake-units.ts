@@ -1,6 +1,7 @@
 import { conditionNotMet } from '@muster/core';
 import type { Clock, JobEnd, LoadedUnit, ProcessExit, UnitRun } from '@muster/core';
 import { resultInterface, unitType } from '../dbus/unit-names.ts';
+import { FakeMarks } from './fake-marks.ts';
 import { scriptOf } from './unit-script.ts';
 import type { RestartScript, UnitScript } from './unit-script.ts';
 
@@ -50,12 +51,14 @@ export interface FakeUnitsOptions {
   readonly unitOf: (alias: string) => string | null;
   readonly onEnd: (end: JobEnd) => void;
   readonly onState: (name: string, activeState: string) => void;
+  readonly onRun: (name: string, text: string) => void;
   /** false: the lease guard keeps the unit from starting. */
   readonly admits: (unit: FakeUnit) => boolean;
 }
 
 /** The loaded units of the fake, and how they change. */
 export class FakeUnits {
+  readonly marks = new FakeMarks();
   readonly #options: FakeUnitsOptions;
   readonly #units = new Map<string, FakeUnit>();
   readonly #scripts = new Map<string, UnitScript>();
@@ -185,6 +188,10 @@ export class FakeUnits {
     if (!(await this.#startRequired(required, signal))) return 'dependency';
     for (const name of unit.linked.wants) await this.#startRequired([name], signal);
     if (!script.isConditionMet) return conditionNotMet;
+    const refusal = this.marks.refusal(unit.name, unit.text);
+    if (refusal !== null) return refusal;
+    this.marks.move(unit.name, 'permitted', 'begun');
+    this.#options.onRun(unit.name, unit.text);
     unit.invocationId = this.#newInvocationId();
     unit.result = 'success';
     unit.exit = null;
@@ -206,6 +213,7 @@ export class FakeUnits {
       this.fail(unit, { code: 'exited', status: script.exitCode });
       return 'failed';
     }
+    this.marks.move(unit.name, 'begun', 'succeeded');
     if (script.remainsAfterExit) this.#setState(unit, 'active', 'exited');
     else this.settle(unit, 'inactive', 'success');
     return 'done';
@@ -227,6 +235,7 @@ export class FakeUnits {
   }
 
   settle(unit: FakeUnit, activeState: 'inactive' | 'failed', result: string): void {
+    this.marks.move(unit.name, 'begun', 'failed');
     unit.mainPid = 0;
     unit.result = result;
     this.#setState(unit, activeState, activeState === 'failed' ? 'failed' : 'dead');

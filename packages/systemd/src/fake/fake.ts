@@ -6,6 +6,7 @@ import type {
   LeaseDeadlines,
   LoadedUnit,
   Revision,
+  RunMark,
   Systemd,
   UnitDetails,
   UnitRun,
@@ -18,7 +19,7 @@ import { FakeHostUnits } from './fake-host-units.ts';
 import { FakeLinks } from './fake-links.ts';
 import type { FakeObserver, RequestedJob } from './fake-observer.ts';
 import { FakeUnits, runOf } from './fake-units.ts';
-import type { FakeUnit, LinkedUnits } from './fake-units.ts';
+import type { FakeUnit } from './fake-units.ts';
 import { machineShutsDown, noSuchUnit } from './refusals.ts';
 import { templateOf } from '../dbus/unit-names.ts';
 import type { UnitScript } from './unit-script.ts';
@@ -53,8 +54,9 @@ export class FakeSystemd implements Systemd {
     this.#units = new FakeUnits({
       clock,
       onState: (name, activeState) => observer?.state(name, activeState),
+      onRun: (name, text) => observer?.ran?.(name, text),
       textOf: (name) => this.#textOf(name),
-      linkedTo: (name) => this.#linkedTo(name),
+      linkedTo: (name) => this.#links.linkedTo(name),
       unitOf: (alias) => this.#links.unitOf(alias),
       onEnd: (end) => this.#end(end),
       admits: (unit) => this.#guard.admits(unit),
@@ -147,7 +149,7 @@ export class FakeSystemd implements Systemd {
   reboot(isSoft = false): void {
     this.#units.forgetAll();
     this.#guard.end();
-    const inRun = [this.#files, this.#links, this.#guard, this.#epochs];
+    const inRun = [this.#files, this.#links, this.#guard, this.#epochs, this.#units.marks];
     if (!isSoft) for (const kept of inRun) kept.clear();
     this.#isStopping = false;
     for (const [name, kind] of this.#hostUnits) this.addHostUnit(name, kind);
@@ -273,7 +275,7 @@ export class FakeSystemd implements Systemd {
     for (const unit of this.#units.all()) {
       const file = this.#files.get(unit.name);
       if (file !== undefined) unit.text = file.text;
-      unit.linked = this.#linkedTo(unit.name);
+      unit.linked = this.#links.linkedTo(unit.name);
     }
     this.#links.reloaded();
     this.#guard.reloaded();
@@ -294,7 +296,7 @@ export class FakeSystemd implements Systemd {
   ): Promise<FileWrite> {
     this.#answer();
     const links = this.#links.read(name, file.text);
-    const reason = this.#hostUnits.reason(name) ?? this.#aliasReason(name);
+    const reason = this.#hostUnits.reason(name) ?? this.#links.aliasReason(name);
     if (reason !== null) return { type: 'refused', reason };
     if (typeof links === 'string') return { type: 'refused', reason: links };
     const taken = this.#takenAlias(name, links);
@@ -311,6 +313,15 @@ export class FakeSystemd implements Systemd {
     this.#epochs.delete(name);
     this.#guard.fenced.delete(name);
     this.#links.set(name, []);
+    this.#units.marks.set(name, null);
+  }
+
+  async runMark(name: string): Promise<RunMark | null> {
+    return this.#units.marks.get(name);
+  }
+
+  async setRunMark(name: string, mark: RunMark | null): Promise<void> {
+    this.#units.marks.set(name, mark);
   }
 
   async files(): Promise<ReadonlyMap<string, string>> {
@@ -342,23 +353,11 @@ export class FakeSystemd implements Systemd {
     return this.#units.find(name) ?? noSuchUnit(name);
   }
 
-  #linkedTo(name: string): LinkedUnits {
-    return {
-      wants: this.#links.linkedTo(name, 'wants'),
-      requires: this.#links.linkedTo(name, 'requires'),
-    };
-  }
-
-  #aliasReason(name: string): string | null {
-    const unit = this.#links.unitOf(name);
-    return unit === null ? null : `${name} is another name of ${unit} on this machine`;
-  }
-
   #takenAlias(name: string, links: readonly InstallLink[]): string | null {
     for (const { alias } of links) {
       if (alias === null || this.#links.unitOf(alias) === name) continue;
       const own = this.#files.has(alias) ? `${alias} is a unit of the cluster itself` : null;
-      const reason = this.#hostUnits.reason(alias) ?? own ?? this.#aliasReason(alias);
+      const reason = this.#hostUnits.reason(alias) ?? own ?? this.#links.aliasReason(alias);
       if (reason !== null) return `Alias=${alias} is not available: ${reason}`;
     }
     return null;

@@ -7,6 +7,7 @@ import type {
   LoadedUnit,
   Log,
   Revision,
+  RunMark,
   Systemd,
   UnitDetails,
   UnitRun,
@@ -17,11 +18,11 @@ import { asArray, asString } from '../dbus/dbus-values.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import { LeaseBoundUnits } from '../lease-guard/lease-bound-units.ts';
 import { MessageBusLink } from '../dbus/bus.ts';
-import type { BusObserver } from '../dbus/bus.ts';
 import type { BusSignal } from '../dbus/connection.ts';
 import { Semaphore } from '../dbus/semaphore.ts';
 import { UnitRows } from '../dbus/unit-rows.ts';
 import { foreignDirectories, hostUnitConflict } from '../files/host-units.ts';
+import { readRunMark, writeRunMark } from '../files/run-marks.ts';
 import { isBeforeExec } from './before-exec.ts';
 import { ExecWaits } from './exec-waits.ts';
 import { JobTable } from './job-table.ts';
@@ -30,30 +31,12 @@ import {
   defaultRuntimeDirectory,
   defaultUnitDirectory,
 } from '../files/locations.ts';
-import type { Environment, ManagerKind } from '../files/locations.ts';
 import { ManagerCalls, managerInterface, managerPath, service } from '../dbus/manager-calls.ts';
 import { outlastGuard, startGuard } from '../lease-guard/start-guard.ts';
 import { SkippedStarts } from './skipped-starts.ts';
+import type { SystemdOptions } from './systemd-options.ts';
 import { UnitList } from './unit-list.ts';
 import { UnitReader } from './unit-reader.ts';
-
-export interface SystemdOptions {
-  readonly manager: ManagerKind;
-  /** Shows where the manager is, if the next two options are absent. */
-  readonly env: Environment;
-  /** Absent: the usual address of this manager. */
-  readonly busAddress?: string;
-  /**
-   * The directory for unit files. It must be on the manager's load path, and a reboot has to empty
-   * it.
-   */
-  readonly unitDirectory?: string;
-  /** The directory for the files of the lease guard. A reboot has to empty it. */
-  readonly guardDirectory: string;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly observer?: BusObserver;
-}
 
 const matches = [
   `type='signal',sender='${service}',path='${managerPath}',interface='${managerInterface}',member='JobRemoved'`,
@@ -85,6 +68,7 @@ class LocalSystemd implements Systemd {
   readonly #bus: MessageBusLink;
   readonly #log: Log;
   readonly #clock: Clock;
+  readonly #markDirectory: string;
   readonly #units: LeaseBoundUnits;
   readonly #jobs = new JobTable();
   readonly #rows = new UnitRows();
@@ -104,6 +88,7 @@ class LocalSystemd implements Systemd {
     const { manager, clock, log } = options;
     this.#log = log;
     this.#clock = clock;
+    this.#markDirectory = options.guardDirectory;
     this.#jobListeners = new Listeners(log);
     this.#changeListeners = new Listeners(log);
     this.#jobPermits = new Semaphore({
@@ -255,6 +240,15 @@ class LocalSystemd implements Systemd {
   async removeFile(name: string): Promise<void> {
     this.#execWaits.forget(name);
     this.#units.remove(name);
+    writeRunMark(this.#markDirectory, name, null);
+  }
+
+  async runMark(name: string): Promise<RunMark | null> {
+    return readRunMark(this.#markDirectory, name);
+  }
+
+  async setRunMark(name: string, mark: RunMark | null): Promise<void> {
+    writeRunMark(this.#markDirectory, name, mark);
   }
 
   async extendLease(deadlines: LeaseDeadlines): Promise<void> {

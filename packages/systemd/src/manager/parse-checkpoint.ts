@@ -11,7 +11,7 @@ export function parseCheckpoint(text: string): Parsed<UnitCheckpoint> {
     ...f.optionalTexts('runsWith'),
     desiredState: f.oneOf('desiredState', ['loaded', 'launched']),
     restarts: f.count('restarts'),
-    ...f.optionalCounts('starts', 'stay', 'credentialRevision', 'providedRevision'),
+    ...f.optionalCounts('starts', 'stay', 'run', 'credentialRevision', 'providedRevision'),
     pending: f.isNull('pending') ? null : f.oneOf('pending', ['start', 'stop', 'restart']),
     ...f.optionalPart('begins', (begins) => ({
       hash: begins.text('hash'),

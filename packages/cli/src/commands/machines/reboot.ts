@@ -71,7 +71,9 @@ async function showPlans(client: ApiClient, terminal: Terminal, request: Request
   const texts = plans.map((plan) => {
     const units = plan.units.map((unit) => {
       if (unit.type !== 'stays') return unit;
-      const { rebootRefusal } = unit;
+      const { rebootRefusal, takenOverBy: to } = unit;
+      if (to !== undefined && rebootRefusal === undefined)
+        return { ...unit, type: 'goes' as const, to, reason: `at the shutdown: ${unit.reason}` };
       const effect =
         rebootRefusal === undefined
           ? 'down during the reboot'

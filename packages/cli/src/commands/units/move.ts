@@ -55,6 +55,10 @@ async function move(
     return client.moveUnit(name, machine, { leaveData: true });
   });
   const { result, revision, units } = begun;
+  for (const job of begun.runAgain ?? [])
+    terminal.printError(
+      `warning: ${job} has finished, and will run again there; Once=yes prevents that`,
+    );
   const print = async (text: string): Promise<void> => {
     if (request.output === 'text') terminal.print(text);
     else await printData(terminal, request.output, { ...begun, machine });

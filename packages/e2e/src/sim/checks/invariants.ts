@@ -61,6 +61,8 @@ export const invariants = {
    * machine loses its lease or a unit, or sees an outage. docs/internals/testing.md has the bounds.
    */
   L1: 'the loss of one machine was repaired too late, or has harmed another machine',
+  /** A job with `Once=yes` runs once for each content, and once more for each requested restart. */
+  O1: 'a job with Once=yes has run again without a restart',
   /** The leader's incremental plan equals a plan that is computed from scratch. */
   P1: 'the incremental plan differs from a plan from scratch',
   /** A settled cluster writes nothing to etcd except lease renewals. */

@@ -108,6 +108,9 @@ async function ofMachine(view: ClusterView, machine: Machine): Promise<Differenc
       add('I4', unit, `must not be there: ${JSON.stringify({ ...spec, text: '' })}`);
     }
     const state = world.states.get(key);
+    const isUndecided = state?.['result'] == null && state?.['problem'] == null;
+    if (spec?.isOnce === true && assignment.desiredState === 'launched' && isUndecided)
+      add('I6', unit, 'has Once=yes, and is neither finished nor failed');
     if (state === undefined) add('S1', unit, 'has no state in the store');
     else if (state['activeState'] !== activeState) {
       add('S1', unit, `is ${activeState}, and the store says ${String(state['activeState'])}`);
@@ -141,6 +144,8 @@ function correctStates(
     return isOurs ? ['inactive', 'failed'] : ['active', 'inactive', 'failed'];
   }
   if (kind === 'failing' || kind === 'rescheduled') return ['failed'];
+  // It need not have run on this machine. O1 counts its runs.
+  if (world.specOf(unit, assignment.hash)?.isOnce === true) return ['inactive', 'failed'];
   const hasEnded = checker.isDownByItself(machine, unit);
   if (kind === 'oneshot') return hasEnded ? ['inactive', 'failed'] : [];
   // The agent starts such a unit again if it finds it inactive, but not if it has failed.

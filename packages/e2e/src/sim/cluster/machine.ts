@@ -17,10 +17,13 @@ import type { Network } from './network.ts';
 import { clockOf, ofProcess, SimProcess } from './process.ts';
 import type { Random } from '../random.ts';
 import type { Say } from '../trace.ts';
+import { withDefect } from '../faults/planted.ts';
+import type { Defect } from '../faults/planted.ts';
 
 /** Gets what really happens on a machine, whatever musterd reports. */
 interface MachineObserver {
   readonly state: (machine: SimMachine, unit: string, activeState: string) => void;
+  readonly ran: (machine: SimMachine, unit: string, text: string) => void;
   readonly jobRequested: (machine: SimMachine, unit: string, job: string) => void;
   readonly checkpointSaved: (machine: SimMachine, note: UnitCheckpoint) => void;
   /** The comparison of a process's transaction failed. */
@@ -39,6 +42,7 @@ export interface SimMachineOptions {
   readonly random: Random;
   readonly say: Say;
   readonly observer: MachineObserver;
+  readonly defect?: Defect | undefined;
 }
 
 interface Running {
@@ -82,6 +86,7 @@ export class SimMachine {
     this.id = id;
     this.systemd = new FakeSystemd(clock, {
       state: (unit, activeState) => observer.state(this, unit, activeState),
+      ran: (unit, text) => observer.ran(this, unit, text),
       asked: ({ unit, type }) => observer.jobRequested(this, unit, type),
     });
     this.bus = new FlakyBus(clock, random.fork('bus'));
@@ -121,7 +126,7 @@ export class SimMachine {
 
   /** Starts musterd, if the machine is on and musterd does not run yet. */
   start(): void {
-    const { id, clock, store, network, etcd, random, say, observer } = this.#options;
+    const { id, clock, store, network, etcd, random, say, observer, defect } = this.#options;
     if (this.#running !== null || !this.#isPowered || this.#shutdown !== null) return;
     this.#run += 1;
     const name = `${id}.${this.#run}`;
@@ -169,6 +174,8 @@ export class SimMachine {
         duplicateMachine: this.#duplicateMachine,
         clock: ownClock,
         log,
+        alterCampaign: (campaign) =>
+          defect === undefined ? campaign : withDefect(campaign, defect),
         planChecked: (isRight) => {
           if (!isRight) observer.planDiffered(this);
         },

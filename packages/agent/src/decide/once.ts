@@ -1,0 +1,115 @@
+import { failedRunPhrase, failureStatus, isHolder, isJobDone } from '@muster/core';
+import type { Assignment, Run, RunMark, RunStage, StateReport } from '@muster/core';
+import { isUp } from './is-up.ts';
+import type { JobType, MachineFacts, UnitInput } from './unit-task.ts';
+import { isStartRequested } from './requested-start.ts';
+
+/*
+ * The rules for a job with `Once=yes`. The leader decides whether it runs, and says so in the
+ * assignment. The agent passes that on to systemd as a mark, and reports what became of the mark.
+ */
+
+/** Returns the stage of the assigned run on this machine. undefined: nothing is known of it here. */
+function stageOf({ assignment, mark }: UnitInput): RunStage | undefined {
+  return mark != null && mark.run === assignment?.run?.id ? mark.stage : undefined;
+}
+
+/** Whether the leader has given the run to this boot of this machine, and still waits for it. */
+function isOpenHere({ run, machine }: Assignment, bootId: string): boolean {
+  return run?.outcome === 'open' && run.machine === machine && run.bootId === bootId;
+}
+
+function isLaunched(assignment: Assignment): boolean {
+  return isHolder(assignment) && assignment.desiredState === 'launched';
+}
+
+/** Whether the leader has yet to say that the launched job may run here, or how its run has ended. */
+export function awaitsLeader(input: UnitInput, bootId: string): boolean {
+  const { assignment } = input;
+  if (assignment?.run === undefined || !isLaunched(assignment)) return false;
+  if (assignment.run === null) return true;
+  // The leader learns of a withdrawal from the state, and a unit without a checkpoint has none.
+  const isWithdrawn = stageOf(input) === 'withdrawn' && input.checkpoint !== null;
+  return assignment.run.outcome === 'open' && (isWithdrawn || !isOpenHere(assignment, bootId));
+}
+
+/** Returns the mark that the job has to get. null: none. undefined: it keeps the one that it has. */
+export function nextMark(input: UnitInput, bootId: string): RunMark | null | undefined {
+  const { assignment, mark } = input;
+  if (assignment?.run === undefined) return undefined;
+  const { run } = assignment;
+  const stage = run === null ? undefined : nextStage(stageOf(input), run, assignment, bootId);
+  // The mark of another content must not let units start that require this one.
+  if (run === null || stage === undefined) return mark == null ? undefined : null;
+  return stage === stageOf(input) ? undefined : { run: run.id, stage };
+}
+
+function nextStage(
+  stage: RunStage | undefined,
+  { outcome }: Run,
+  assignment: Assignment,
+  bootId: string,
+): RunStage | undefined {
+  if (outcome === 'succeeded' || outcome === 'skipped') return outcome;
+  if (stage !== undefined && stage !== 'permitted') return stage;
+  if (isOpenHere(assignment, bootId)) return isLaunched(assignment) ? 'permitted' : 'withdrawn';
+  return stage === 'permitted' ? 'withdrawn' : undefined;
+}
+
+/** Returns the job that systemd needs for a launched unit with `Once=yes`. */
+export function jobForRun(
+  input: UnitInput,
+  assignment: Assignment,
+  { bootId, fenced }: MachineFacts,
+): JobType | null {
+  const { checkpoint, loaded } = input;
+  const stage = stageOf(input);
+  const isNew = checkpoint?.run !== assignment.run?.id;
+  const isUnused = stage === undefined || stage === 'permitted';
+  if (!isOpenHere(assignment, bootId) || !isUnused) {
+    // After an undo, the run of another content is at work. The mark keeps this one from starting.
+    const isOtherAtWork = isNew && stage === undefined && input.mark?.stage === 'begun';
+    return isOtherAtWork && loaded?.activeState === 'activating' ? 'restart' : null;
+  }
+  const isDown = !isUp(loaded);
+  // An unused permission shows that an active unit is left of an earlier run.
+  const isOfEarlierRun = isNew || stage === undefined || loaded?.activeState === 'active';
+  if (isOfEarlierRun) return isDown ? 'start' : 'restart';
+  // An earlier start has not got as far as the job's first command, so another one repeats nothing.
+  const isAskedAgain =
+    checkpoint?.desiredState !== 'launched' ||
+    checkpoint.pending !== null ||
+    checkpoint.restarts < assignment.restarts ||
+    isStartRequested(assignment, checkpoint);
+  if (isAskedAgain) return 'start';
+  return isDown && loaded?.job == null && fenced.has(input.unit) ? 'start' : null;
+}
+
+/**
+ * Corrects the state of a job with `Once=yes`. systemd knows only this boot of this machine, and
+ * would call a job skipped that has succeeded, or say nothing of one that has failed elsewhere.
+ */
+export function withRun(plain: StateReport, input: UnitInput): StateReport {
+  const { unit, assignment, checkpoint, mark, loaded } = input;
+  if (assignment?.run === undefined) return plain;
+  const { run } = assignment;
+  const isCurrent = checkpoint?.answers === assignment.modRevision && checkpoint.pending === null;
+  const isOwnSkip = isCurrent && stageOf(input) === 'permitted' && plain.isSkipped === true;
+  const stage = isOwnSkip ? 'skipped' : stageOf(input);
+  const marked = mark == null ? plain : { ...plain, mark: { ...mark, stage: stage ?? mark.stage } };
+  const isOver = (!isUp(loaded) || plain.subState === 'exited') && loaded?.job == null;
+  if (run === null || !isCurrent || !isLaunched(assignment) || !isOver) return marked;
+  if (plain.problem !== null) return marked;
+  const { isSkipped: _, ...state } = marked;
+  if (isJobDone(stage)) {
+    if (plain.activeState === 'failed') return state;
+    return { ...state, result: 'success', ...(stage === 'skipped' ? { isSkipped: true } : {}) };
+  }
+  if (stage === 'failed') {
+    const status = plain.activeState === 'failed' ? failureStatus(plain) : null;
+    return { ...state, problem: failedRunPhrase(unit, { ...run, outcome: 'failed' }, status) };
+  }
+  if (run.outcome !== 'open') return { ...state, problem: failedRunPhrase(unit, run) };
+  const hasFailedToStart = stage === 'permitted' && state.result !== 'success';
+  return hasFailedToStart ? state : { ...state, result: null };
+}

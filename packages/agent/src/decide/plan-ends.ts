@@ -1,0 +1,62 @@
+import type { Assignment } from '@muster/core';
+import { isEnding, isUp } from './is-up.ts';
+import type { UnitInput, UnitTask } from './unit-task.ts';
+
+/** Returns a task that asks nothing of systemd. */
+export function recordOnly(unit: string, { modRevision }: Assignment, reason: string): UnitTask {
+  return {
+    unit,
+    reason,
+    write: null,
+    reload: false,
+    resetsFailed: false,
+    job: null,
+    epoch: null,
+    remove: false,
+    checkpoint: null,
+    isHealing: false,
+    revision: modRevision,
+  };
+}
+
+/** A released unit may run on, but is never started. Only the checkpoint is updated. */
+export function planReleased(
+  { unit, checkpoint }: UnitInput,
+  assignment: Assignment,
+): UnitTask | null {
+  if (checkpoint === null || checkpoint.answers === assignment.modRevision) return null;
+  return {
+    ...recordOnly(unit, assignment, 'released: it runs on until its replacement is ready'),
+    checkpoint: { ...checkpoint, answers: assignment.modRevision },
+  };
+}
+
+/** Stops a unit that is not assigned to this machine, and then removes its files. */
+export function planRemoval({ unit, checkpoint, fileHash, loaded }: UnitInput): UnitTask | null {
+  const base = {
+    unit,
+    write: null,
+    reload: false,
+    resetsFailed: false,
+    epoch: null,
+    checkpoint: null,
+    isHealing: false,
+    revision: 0,
+  };
+  if (isUp(loaded) || loaded?.job === 'start' || loaded?.job === 'restart') {
+    // When the unit has ended, the agent plans again.
+    if (loaded !== null && isEnding(loaded)) return null;
+    // If the unit is assigned again before it has ended, the pending stop makes the agent start it.
+    const stopping = checkpoint === null ? null : { ...checkpoint, pending: 'stop' as const };
+    return {
+      ...base,
+      reason: 'not assigned here',
+      job: 'stop',
+      remove: false,
+      checkpoint: stopping,
+    };
+  }
+  if (loaded?.job != null) return null;
+  if (fileHash === null && checkpoint === null) return null;
+  return { ...base, reason: 'not assigned here', job: null, remove: true };
+}

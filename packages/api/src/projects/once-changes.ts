@@ -1,0 +1,40 @@
+import { factsOf, isJobDone } from '@muster/core';
+import type { UnitChangeBody } from '@muster/protocol';
+import type { Draft } from './draft.ts';
+
+/** Adds to the changes of a plan what `Once=yes` means for them, or would mean. Pure. */
+export function withOnceNotes(draft: Draft, changes: readonly UnitChangeBody[]): UnitChangeBody[] {
+  const hashes = new Map(draft.due.map(({ name, hash }) => [name, hash]));
+  let followers: ReadonlyMap<string, string> | undefined;
+  return changes.map((change) => {
+    const { unit, to, warnings } = change;
+    const text = draft.wanted.files.get(hashes.get(unit) ?? '');
+    if (to !== 'launched' || text?.includes('Type=oneshot') !== true) return change;
+    const facts = factsOf(unit, text);
+    const runs = facts.isOnce ? draft.snapshot.runs.get(unit)?.runs : undefined;
+    const run = runs?.find(({ content }) => content === facts.jobContent);
+    if (run !== undefined && run.outcome !== 'open') {
+      const how = isJobDone(run.outcome) ? 'has run before' : 'has failed before';
+      const warning = `this content ${how}, and with Once=yes only \`musterctl restart ${unit}\` runs it again`;
+      return { ...change, isRestarted: false, atOnce: null, warnings: [...warnings, warning] };
+    }
+    if (!facts.mayRunAgainUnasked) return change;
+    followers ??= followersOf(draft);
+    const follower = followers.get(unit) ?? facts.order.before.find((u) => draft.next.units.has(u));
+    if (follower === undefined) return change;
+    const warning = `${follower} comes after it, and it runs again at each reboot, move or failover: Once=yes in [X-Fleet] runs it once for each content, and Once=no says that it may be repeated`;
+    return { ...change, warnings: [...warnings, warning] };
+  });
+}
+
+/** Returns unit → a unit of the project that names it in `After=`. */
+function followersOf({ wanted }: Draft): ReadonlyMap<string, string> {
+  const followers = new Map<string, string>();
+  for (const [name, { hash }] of wanted.units) {
+    const text = wanted.files.get(hash);
+    if (text?.includes('After=') !== true) continue;
+    for (const earlier of factsOf(name, text).order.after)
+      if (!followers.has(earlier)) followers.set(earlier, name);
+  }
+  return followers;
+}

@@ -1,0 +1,83 @@
+import { factsOf, onceMisuses, parseIfValid, triggeredUnit } from '@muster/core';
+import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
+import { olderVersionProblem } from '../http/assert-heeded.ts';
+import type { StoredUnit } from './decide-unit-write.ts';
+
+/** The files that a request gives to units, by name. null: the unit is destroyed. */
+export type NewFiles = ReadonlyMap<string, string | null>;
+
+const triggerNames = /\.(?:timer|path|socket)$/;
+
+/** A quick test. If it is false for all new files, `onceProblem` finds nothing. */
+export function mayConcernOnce(name: string, text: string): boolean {
+  return factsOf(name, text).isOnce || mayMisuse(name, text);
+}
+
+function mayMisuse(name: string, text: string): boolean {
+  return triggerNames.test(name) || /^(?:BindsTo|Requisite)=/m.test(text);
+}
+
+/** Says why `Once=yes` would not work in the cluster with these files. null: it would. */
+export function onceProblem(snapshot: ClusterSnapshot, files: NewFiles): string | null {
+  const jobs = [...files].filter(([name, text]) => factsOf(name, text).isOnce);
+  const older = jobs[0] === undefined ? null : olderVersionProblem(snapshot, 'once');
+  if (older !== null) return `${jobs[0]?.[0]} has Once=yes, but ${older}`;
+  for (const name of jobs.length > 0 ? allNames(snapshot, files) : files.keys()) {
+    const text = textOf(snapshot, files, name);
+    const file = text !== null && mayMisuse(name, text) ? parseIfValid(text) : null;
+    if (file === null) continue;
+    const [problem] = onceMisuses(file, name, (unit) => {
+      const other = textOf(snapshot, files, unit);
+      if (other === null) return null;
+      // Two units that the request leaves as they are give no reason to refuse it.
+      return (files.has(name) || files.has(unit)) && factsOf(unit, other).isOnce;
+    });
+    if (problem !== undefined) return problem;
+  }
+  return null;
+}
+
+/**
+ * Warns of services that were left to their timers, and are launched now.
+ * @returns unit → warning
+ */
+export async function timerWarnings(
+  registry: UnitRegistry,
+  launched: readonly { readonly name: string; readonly text: string }[],
+): Promise<ReadonlyMap<string, string>> {
+  const services = new Set(launched.map(({ name }) => name).filter((n) => n.endsWith('.service')));
+  if (services.size === 0) return new Map();
+  // Reading the whole cluster is expensive, so only a oneshot may have a timer of another name.
+  const timers = launched.some(({ name, text }) => factsOf(name, text).isOneshot)
+    ? allTimers((await registry.cluster()).snapshot())
+    : (
+        await registry.units([...services].map((name) => name.replace(/service$/, 'timer')))
+      ).values();
+  const warnings = new Map<string, string>();
+  for (const { unit, file: text } of timers) {
+    const file = unit.desiredState === 'inactive' ? null : parseIfValid(text);
+    const job = file && triggeredUnit(file, unit.name);
+    if (job === null || !services.has(job)) continue;
+    warnings.set(
+      job,
+      `it is launched now, so it will run again at each reboot or failover: when this run has ended, \`musterctl stop ${job}\` leaves it to ${unit.name} again`,
+    );
+  }
+  return warnings;
+}
+
+function allTimers({ units, files }: ClusterSnapshot): StoredUnit[] {
+  return [...units.values()]
+    .filter(({ name }) => name.endsWith('.timer'))
+    .map((unit) => ({ unit, file: files.get(unit.hash) ?? null }));
+}
+
+function allNames({ units }: ClusterSnapshot, files: NewFiles): ReadonlySet<string> {
+  return new Set([...files.keys(), ...units.keys()]);
+}
+
+function textOf(snapshot: ClusterSnapshot, files: NewFiles, name: string): string | null {
+  const given = files.get(name);
+  if (given !== undefined) return given;
+  return snapshot.files.get(snapshot.units.get(name)?.hash ?? '') ?? null;
+}

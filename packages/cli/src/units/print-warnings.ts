@@ -1,0 +1,11 @@
+import type { UnitResultBody } from '@muster/protocol';
+import type { Context } from '../connection/context.ts';
+
+/** Prints what musterd has to say about the units of a request. */
+export function printWarnings(
+  { terminal }: Context,
+  units: readonly Pick<UnitResultBody, 'name' | 'warnings'>[],
+): void {
+  for (const { name, warnings } of units)
+    for (const warning of warnings) terminal.printError(`warning: ${name}: ${warning}`);
+}

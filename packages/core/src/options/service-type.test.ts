@@ -1,0 +1,32 @@
+import { parseUnitFile } from '../unit-file/parser.ts';
+import { checkUnitFile } from './check-unit-file.ts';
+import { onceMisuses } from './companions.ts';
+
+test.each<[string, string, string[]]>([
+  ['Type=oneshot', 'Once=yes', []],
+  ['Type=simple', 'Once=no', []],
+  ['Type=oneshot', 'Once=ja', ['Once=ja is neither yes nor no']],
+  ['Type=simple', 'Once=yes', ['needs a service with Type=oneshot']],
+  ['Type=oneshot', 'Once=yes\nGlobal=yes', ['and Global= on all']],
+  ['Type=oneshot\nRestart=on-failure', 'Once=yes', ['Restart=on-failure would']],
+  ['Type=oneshot', 'Once=yes\nReschedule=on-failure', ['Reschedule=on-failure would']],
+  ['Type=oneshot\nRootImage=/a.raw', 'Once=yes', ['which RootImage= hides']],
+])('%j with %j has the problems %j', (service, fleet, problems) => {
+  const file = parseUnitFile(`[Service]\nExecStart=/bin/job\n${service}\n[X-Fleet]\n${fleet}\n`);
+  expect(checkUnitFile(file, 'job.service')).toMatchObject({
+    problems: problems.map((part) => expect.stringContaining(part) as string),
+    warnings: [],
+  });
+});
+
+test.each([
+  ['job.timer', '[Timer]\nOnCalendar=daily', 1],
+  ['other.path', '[Path]\nUnit=job@1.service', 1],
+  ['other.timer', '[Timer]\nOnCalendar=daily', 0],
+  ['app.service', '[Unit]\nBindsTo=job.service\nRequisite=job.service', 2],
+  ['app.service', '[Unit]\nRequires=job.service\nWants=job.service', 0],
+])('%s with %j misuses a job with Once=yes in %i ways', (name, text, count) => {
+  const isOnce = (unit: string): true | null =>
+    ['job.service', 'job@.service'].includes(unit) || null;
+  expect(onceMisuses(parseUnitFile(text), name, isOnce)).toHaveLength(count);
+});

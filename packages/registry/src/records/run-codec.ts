@@ -1,0 +1,46 @@
+import { parseRecord, runOutcomes } from '@muster/core';
+import type { Fields, Parsed, Run, Runs } from '@muster/core';
+import type { StoredKey } from '../store/store.ts';
+
+export function encodeRuns({ runs }: Runs, nonce: string): string {
+  return JSON.stringify({ runs, nonce });
+}
+
+export function parseRuns(unit: string, stored: StoredKey): Parsed<Runs> {
+  return parseRecord(stored.value, (f) => ({
+    unit,
+    runs: f.objects('runs').map(readRun),
+    modRevision: stored.modRevision,
+  }));
+}
+
+export function readRun(f: Fields): Run {
+  return {
+    id: f.count('id'),
+    content: f.text('content'),
+    rerun: f.count('rerun'),
+    machine: f.text('machine'),
+    bootId: f.text('bootId'),
+    outcome: f.oneOf('outcome', runOutcomes),
+  };
+}
+
+/**
+ * Units and assignments with `Once=yes` have this after their desired state. A musterd that does not
+ * know the option would run the job again. It cannot parse these records, so it leaves the job alone.
+ */
+const onceSuffix = '-once';
+
+export function encodeDesiredState(state: string, isOnce: boolean): string {
+  return isOnce ? state + onceSuffix : state;
+}
+
+export function isOnceRecord(f: Fields): boolean {
+  return f.text('desiredState').endsWith(onceSuffix);
+}
+
+export function readDesiredState<State extends string>(f: Fields, states: readonly State[]): State {
+  const word = f.text('desiredState');
+  const state = states.find((each) => word === each || word === each + onceSuffix);
+  return state ?? f.oneOf('desiredState', states);
+}

@@ -1,0 +1,150 @@
+import { isHolder, outcomeOf, storedFacts } from '@muster/core';
+import type { Assignment, ClusterSnapshot, PlacementChange, Run, Unit } from '@muster/core';
+import { answeringState } from '../hosts/unit-status.ts';
+import type { PlanState } from './plan-state.ts';
+
+type Next = Omit<Assignment, 'modRevision'>;
+
+/** Of a job with more contents than this, the oldest ones are forgotten. */
+const maxRuns = 200;
+
+/**
+ * Decides the runs of a job with `Once=yes`. A run is stored in the transaction that gives it to a
+ * machine, and is valid only for that assignment and that boot. So no failure can make a second
+ * machine, or a second boot, begin it.
+ * @param all - the assignments that the unit has after this plan
+ * @returns these assignments with their runs, and the record if it changes
+ */
+export function decideRuns(
+  plan: PlanState,
+  name: string,
+  all: readonly Next[],
+): { readonly assignments: readonly Next[] } & Pick<PlacementChange, 'runs'> {
+  const { snapshot } = plan.model;
+  const record = snapshot.runs.get(name);
+  const unit = snapshot.units.get(name);
+  const isOnce = unit !== undefined && storedFacts(snapshot, name, unit.hash).isOnce;
+  if (record === undefined && !isOnce && !all.some((next) => contentOf(snapshot, next) !== null))
+    return { assignments: all };
+  const known = (record?.runs ?? []).flatMap((run) => updated(plan, name, run, all) ?? []);
+  const runs = new Map(known.map((run) => [run.content, run]));
+  const earlier = isOnce ? runWithoutOption(plan, unit) : null;
+  if (earlier !== null && !runs.has(earlier.run.content)) {
+    const { run, assignment } = earlier;
+    if (run.outcome !== 'open') runs.set(run.content, run);
+    // The option takes effect when that run has ended, so that its result is not lost.
+    else if (all.some((next) => isStillLaunched(next, assignment))) {
+      return { assignments: all.map((next) => (isHolder(next) ? assignment : next)) };
+    } else runs.set(run.content, { ...run, outcome: 'lost' });
+  }
+  const assignments = all.map((next) => {
+    const content = contentOf(snapshot, next);
+    if (content === null) return next;
+    // A copy that is ending keeps its run, so that its machine can say what became of that.
+    const isEnding = next.role === 'released' || next.isLeaving === true;
+    if (isEnding) return { ...next, run: storedRun(snapshot, next) ?? null };
+    const isDue = unit !== undefined && needsRun(unit, next, runs.get(content));
+    if (!isDue) return { ...next, run: runs.get(content) ?? null };
+    const run = newRun(snapshot, unit, { machine: next.machine, content });
+    if (run !== null) runs.set(content, run);
+    return { ...next, run };
+  });
+  const kept = [...runs.values()].sort((a, b) => a.id - b.id).slice(-maxRuns);
+  if (JSON.stringify(kept) === JSON.stringify(record?.runs ?? [])) return { assignments };
+  return { assignments, runs: { unit: name, runs: kept, modRevision: record?.modRevision ?? 0 } };
+}
+
+/** Whether `decideRuns` has nothing to do for a unit with this assignment, whatever is reported. */
+export function areRunsSettled(snapshot: ClusterSnapshot, unit: Unit, next: Assignment): boolean {
+  const runs = snapshot.runs.get(unit.name)?.runs ?? [];
+  if (runs.some(isUndecided)) return false;
+  const content = contentOf(snapshot, next);
+  if (content === null) return true;
+  const run = runs.find((each) => each.content === content);
+  return !needsRun(unit, next, run) && isSameRun(next.run, run ?? null);
+}
+
+export function isSameRun(a: Assignment['run'], b: Assignment['run']): boolean {
+  return a == null || b == null ? a === b : a.id === b.id && a.outcome === b.outcome;
+}
+
+function isUndecided({ outcome }: Run): boolean {
+  return outcome === 'open' || outcome === 'lost';
+}
+
+/** null: the file of the assignment does not have `Once=yes`. */
+function contentOf(snapshot: ClusterSnapshot, { unit, hash }: Next): string | null {
+  const facts = storedFacts(snapshot, unit, hash);
+  return facts.isOnce ? facts.jobContent : null;
+}
+
+function storedRun(
+  { assignments }: ClusterSnapshot,
+  { unit, machine }: Pick<Next, 'unit' | 'machine'>,
+): Assignment['run'] {
+  return assignments.get(unit)?.get(machine)?.run;
+}
+
+function needsRun(unit: Unit, next: Next, run: Run | undefined): boolean {
+  if (next.desiredState !== 'launched') return false;
+  // In a rolling restart, the counter reaches the assignment when the unit has its turn.
+  return run === undefined || (run.rerun < (unit.rerun ?? 0) && next.restarts >= unit.restarts);
+}
+
+/** null: no agent could begin the run now, and it would be lost if the machine did not come back. */
+function newRun(
+  { machines, revision }: ClusterSnapshot,
+  { rerun = 0 }: Unit,
+  { machine, content }: Pick<Run, 'machine' | 'content'>,
+): Run | null {
+  const present = machines.get(machine);
+  if (present?.awaySince !== null) return null;
+  return { id: revision, content, rerun, machine, bootId: present.bootId, outcome: 'open' };
+}
+
+/** Returns the run with what has become known of it. null: it is certain that it never began. */
+function updated(plan: PlanState, unit: string, run: Run, all: readonly Next[]): Run | null {
+  if (!isUndecided(run)) return run;
+  const { snapshot } = plan.model;
+  const { machine, id } = run;
+  const mark = snapshot.states.get(unit)?.get(machine)?.mark;
+  const stage = mark?.run === id ? mark.stage : null;
+  if (stage === 'withdrawn') return null;
+  if (stage === 'succeeded' || stage === 'skipped' || stage === 'failed')
+    return { ...run, outcome: stage };
+  const bootId = snapshot.machines.get(machine)?.bootId;
+  const isAlive =
+    bootId === undefined ? !plan.options.absentSince.has(machine) : bootId === run.bootId;
+  const next = all.find((each) => each.machine === machine && each.role === 'holder');
+  const isAssigned =
+    next !== undefined &&
+    contentOf(snapshot, next) === run.content &&
+    storedRun(snapshot, next)?.id === id;
+  return isAlive && isAssigned ? run : { ...run, outcome: 'lost' };
+}
+
+/** Finds the run of a job that has got `Once=yes` after it was launched, with no other change. */
+function runWithoutOption(
+  { model }: PlanState,
+  unit: Unit,
+): { readonly run: Run; readonly assignment: Assignment } | null {
+  const { snapshot } = model;
+  const facts = storedFacts(snapshot, unit.name, unit.hash);
+  const content = facts.jobContent;
+  const assignment = [...(snapshot.assignments.get(unit.name)?.values() ?? [])].find(isHolder);
+  if (assignment?.desiredState !== 'launched' || assignment.run !== undefined) return null;
+  if (content === null || storedFacts(snapshot, unit.name, assignment.hash).jobContent !== content)
+    return null;
+  const { machine } = assignment;
+  const state = answeringState(model, unit.name, machine);
+  const words = { done: 'succeeded', failed: 'failed', open: 'open' } as const;
+  const outcome = words[state === null ? 'open' : outcomeOf(state, assignment, facts)];
+  // The id is older than that of any run which this plan begins.
+  const id = snapshot.revision - 1;
+  return { assignment, run: { id, content, rerun: 0, machine, bootId: '', outcome } };
+}
+
+function isStillLaunched(next: Next, before: Assignment): boolean {
+  const isSamePlace = next.machine === before.machine && isHolder(next);
+  return isSamePlace && next.desiredState === 'launched' && next.restarts === before.restarts;
+}

@@ -1,0 +1,36 @@
+import { conditionNotMet, factsOf, isJobDone } from '@muster/core';
+import type { RunMark, RunStage } from '@muster/core';
+
+/** The marks of jobs with `Once=yes`, and what the lines in their unit files do with them. */
+export class FakeMarks {
+  readonly #marks = new Map<string, RunMark>();
+
+  get(name: string): RunMark | null {
+    return this.#marks.get(name) ?? null;
+  }
+
+  set(name: string, mark: RunMark | null): void {
+    const before = this.get(name);
+    if (mark === null) this.#marks.delete(name);
+    else if (before?.run !== mark.run) this.#marks.set(name, mark);
+    else if (mark.stage === 'withdrawn') this.move(name, 'permitted', mark.stage);
+    else if (mark.stage !== 'permitted') this.#marks.set(name, mark);
+  }
+
+  clear(): void {
+    this.#marks.clear();
+  }
+
+  /** Returns the result of a start job that does not run the unit. null: the unit may run. */
+  refusal(name: string, text: string): string | null {
+    const stage = this.get(name)?.stage;
+    if (stage === 'permitted' || !factsOf(name, text).isOnce) return null;
+    return isJobDone(stage) ? conditionNotMet : 'assert';
+  }
+
+  /** Does nothing unless the mark is in the stage `from`. */
+  move(name: string, from: RunStage, to: RunStage): void {
+    const mark = this.get(name);
+    if (mark?.stage === from) this.#marks.set(name, { ...mark, stage: to });
+  }
+}

@@ -1,0 +1,88 @@
+import { hash as digest } from 'node:crypto';
+import { mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { isNativeError } from 'node:util/types';
+import { factsOf, optionValues, parseUnitFile, runStages } from '@muster/core';
+import type { RunMark, RunStage } from '@muster/core';
+import { escapeSpecifiers } from './lease-binding.ts';
+import { replaceFile, writingTo } from './replace-file.ts';
+
+/*
+ * The mark of a job with `Once=yes` is one file. It contains the id of the run, and its name ends
+ * with the stage. Lines in the unit file test and rename it. So the job cannot run twice even if
+ * another unit or a person starts it, and its result is kept while musterd does not run.
+ */
+
+const additionBegins = '\n# Added by muster: it runs only once, whoever starts it.\n';
+
+/** Adds the lines that test and rename the mark, if the unit has `Once=yes`. */
+export function addRunGate(name: string, text: string, directory: string): string {
+  if (!factsOf(name, text).isOnce) return text;
+  const path = escapeSpecifiers(markPath(directory, name));
+  // With `+`, neither `User=` nor a sandbox applies. With `command -p`, the unit's PATH does not.
+  const shell = (script: string): string => `+/bin/sh -c '${script}' muster-once "${path}"`;
+  const move = (from: RunStage, to: RunStage): string => `command -p mv "$$1.${from}" "$$1.${to}"`;
+  const ownCommands = optionValues(parseUnitFile(text), 'Service', 'ExecStartPre');
+  const lines = [
+    '[Unit]',
+    // An unmet condition lets units that require this one start. A failed assertion does not.
+    `ConditionPathExists=!${path}.succeeded`,
+    `ConditionPathExists=!${path}.skipped`,
+    `AssertPathExists=${path}.permitted`,
+    '[Service]',
+    // The list is begun anew, because the mark has to move before any command of the job runs.
+    'ExecStartPre=',
+    ...[shell(move('permitted', 'begun')), ...ownCommands].map((each) => `ExecStartPre=${each}`),
+    `ExecStartPost=${shell(move('begun', 'succeeded'))}`,
+    `ExecStopPost=${shell(`test ! -e "$$1.begun" || ${move('begun', 'failed')}`)}`,
+  ];
+  return `${text}${additionBegins}${lines.join('\n')}\n`;
+}
+
+/** Returns the text without the lines that `addRunGate` adds. */
+export function removeRunGate(composed: string): string {
+  const end = composed.lastIndexOf(additionBegins);
+  return end < 0 ? composed : composed.slice(0, end);
+}
+
+/** See `Systemd.runMark`. */
+export function readRunMark(directory: string, name: string): RunMark | null {
+  const path = markPath(directory, name);
+  // systemd renames the file only to later stages, so a search in their order cannot miss it.
+  for (const stage of runStages) {
+    const text = unlessMissing(() => readFileSync(`${path}.${stage}`, 'utf8'));
+    if (text !== null) return { run: Number(text), stage };
+  }
+  return null;
+}
+
+/** See `Systemd.setRunMark`. @throws {CannotWriteError} */
+export function writeRunMark(directory: string, name: string, mark: RunMark | null): void {
+  const path = markPath(directory, name);
+  const before = readRunMark(directory, name);
+  if (before === null && mark === null) return;
+  if (mark !== null && before?.run === mark.run) {
+    if (mark.stage === 'permitted') return;
+    const from = mark.stage === 'withdrawn' ? 'permitted' : before.stage;
+    // If systemd begins the run at this moment, only one of the two renames succeeds.
+    return void unlessMissing(() => renameSync(`${path}.${from}`, `${path}.${mark.stage}`));
+  }
+  for (const stage of runStages) rmSync(`${path}.${stage}`, { force: true });
+  if (mark === null) return;
+  writingTo(path, () => mkdirSync(dirname(path), { recursive: true, mode: 0o755 }));
+  replaceFile(`${path}.${mark.stage}`, `${mark.run}\n`, { temporary: `${path}.new`, mode: 0o644 });
+}
+
+/** The name is hashed, because it may be too long for a suffix, or contain a backslash. */
+function markPath(directory: string, name: string): string {
+  return `${directory}/once/${digest('sha1', name)}`;
+}
+
+function unlessMissing<T>(act: () => T): T | null {
+  try {
+    return act();
+  } catch (error) {
+    if (isNativeError(error) && Reflect.get(error, 'code') === 'ENOENT') return null;
+    throw error;
+  }
+}
