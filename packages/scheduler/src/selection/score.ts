@@ -19,8 +19,6 @@ export interface Score {
   readonly failedOn: number;
   /** 0: a copy of the unit runs there. 1: other units are leaving there for it. 2: neither. */
   readonly existingCopy: number;
-  /** 1: the plan of a rollout has named another machine. */
-  readonly unplanned: number;
   /**
    * Followers of the unit there, as a negative number. On any other machine it would be without
    * them.
@@ -28,6 +26,8 @@ export interface Score {
   readonly followers: number;
   /** 1: musterd cannot write to a disk there, so the unit probably cannot either. */
   readonly disk: number;
+  /** 1: the plan of a rollout has named another machine. */
+  readonly unplanned: number;
   /** Conditions of `PreferMetadata=` that are not met, and of `AvoidMetadata=` that are met. */
   readonly preference: number;
   /** Units there that match `AvoidUnits=`. */
@@ -133,15 +133,15 @@ function termsFor(
   if (existingCopyOn !== undefined) {
     terms.push({ name: 'existingCopy', on: existingCopyOn, optimum: () => minExistingCopy });
   }
-  if (planned !== undefined) {
-    terms.push({ name: 'unplanned', on: ({ id }) => (id === planned ? 0 : 1), optimum: () => 0 });
-  }
   const followers = followersOf(unit, model);
   if (followers !== null) {
     const on = (host: Host): number => -(followers.get(host) ?? 0);
     terms.push({ name: 'followers', on, optimum: () => -Math.max(...followers.values()) });
   }
   terms.push({ name: 'disk', on: (host) => (host.hasDiskProblem ? 1 : 0), optimum: () => 0 });
+  if (planned !== undefined) {
+    terms.push({ name: 'unplanned', on: ({ id }) => (id === planned ? 0 : 1), optimum: () => 0 });
+  }
   if (preferences === null) return terms;
   const { prefer, avoid, spread } = preferences;
   if (prefer.length + avoid.length > 0) {
@@ -180,9 +180,9 @@ export function compareBeforeLoad(a: Scorer['optimum'], b: Scorer['optimum']): n
   return (
     a.failedOn - b.failedOn ||
     a.existingCopy - b.existingCopy ||
-    a.unplanned - b.unplanned ||
     a.followers - b.followers ||
     a.disk - b.disk ||
+    a.unplanned - b.unplanned ||
     a.preference - b.preference ||
     a.avoidedUnits - b.avoidedUnits ||
     // Infinity minus Infinity is NaN. Such hosts are equal.
