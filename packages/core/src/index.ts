@@ -133,6 +133,8 @@ export { groupReasons, groupText, summarizeRefusals } from './text/group-reasons
 export { compileGlob, escapeGlob, globMatches } from './text/glob.ts';
 export type { Glob } from './text/glob.ts';
 export type { Inspector, JournalQuery, UnitUse } from './interfaces/inspector.ts';
+export { aliasTargets, yamlExcess } from './text/yaml-limits.ts';
+export { maxUnitsAtOnce, OptionTotal } from './unit-file/size-limits.ts';
 export { readSystemdFindings } from './unit-file/systemd-findings.ts';
 export type { SystemdFinding } from './unit-file/systemd-findings.ts';
 export { readInstallSection } from './unit-file/install-section.ts';

@@ -39,3 +39,20 @@ test('a unit gets the same result, whichever units with its file were checked be
     { numRuns: 300 },
   );
 });
+
+describe('a request with too many options is refused', () => {
+  const options = (count: number): string => `[Service]\n${'A=b\n'.repeat(count)}`;
+
+  test('in its files', () => {
+    const reader = new UnitFileReader();
+    for (let i = 0; i < 8; i += 1) reader.read(options(120_000 + i));
+    expect(() => reader.read(options(50_000))).toThrow('more than 1000000 options');
+  });
+
+  test('in the instances of a template', () => {
+    const reader = new UnitFileReader();
+    const text = options(1000);
+    for (let i = 0; i < 5000; i += 1) reader.check(`web@${i}.service`, text);
+    expect(() => reader.check('web@last.service', text)).toThrow('more than 5000000 options');
+  });
+});

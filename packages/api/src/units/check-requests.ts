@@ -2,6 +2,7 @@ import {
   checkUnitFile,
   factsOf,
   hashUnitFile,
+  OptionTotal,
   parseUnitFile,
   parseUnitName,
   serializeUnitFile,
@@ -11,6 +12,7 @@ import {
 import type { UnitFile } from '@muster/core';
 import type { UnitRequest } from '@muster/protocol';
 import type { UnitContent, CheckedRequest } from './decide-unit-write.ts';
+import { HttpError } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
 
 interface Parsed {
@@ -30,17 +32,20 @@ export interface CheckedContent {
 
 /**
  * Parses and checks unit files. Results are cached, because many instances have the same text. A
- * reader is made for each request.
+ * reader is made for each request, and throws an {@link HttpError} 413 if that has too many options.
  */
 export class UnitFileReader {
   readonly #parsed = new Map<string, Parsed | UnitFileSyntaxError>();
   /** text → unit name or `likenessOf` → result */
   readonly #checked = new Map<string, Map<string, CheckedContent>>();
+  readonly #ofFiles = new OptionTotal('files');
+  readonly #ofUnits = new OptionTotal('units');
 
   read(text: string): Parsed | UnitFileSyntaxError {
     const known = this.#parsed.get(text);
     if (known !== undefined) return known;
     const parsed = parse(text);
+    count(this.#ofFiles, parsed);
     this.#parsed.set(text, parsed);
     return parsed;
   }
@@ -51,6 +56,7 @@ export class UnitFileReader {
     const known = byName.get(name);
     if (known !== undefined) return known;
     const parsed = this.read(text);
+    count(this.#ofUnits, parsed);
     const likeness = likenessOf(name, parsed);
     const checked = byName.get(likeness) ?? checkContent(name, parsed);
     // Sentences can name the unit, so only a result without any is shared.
@@ -58,6 +64,11 @@ export class UnitFileReader {
     byName.set(name, checked);
     return checked;
   }
+}
+
+function count(total: OptionTotal, parsed: Parsed | UnitFileSyntaxError): void {
+  const excess = parsed instanceof UnitFileSyntaxError ? null : total.add(parsed.file.options);
+  if (excess !== null) throw new HttpError(413, 'too-large', excess);
 }
 
 const plainUnitOptions = new Set(['Description', 'Documentation', 'After', 'Before', 'Wants']);

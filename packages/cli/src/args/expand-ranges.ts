@@ -1,25 +1,25 @@
+import { maxUnitsAtOnce } from '@muster/core';
 import { UsageError } from './errors.ts';
-
-const maxNames = 100_000;
 
 /**
  * Expands `{1..5}`, `{01..10}` (which keeps the width) and `{a,b}` as bash does. This is for
  * arguments in quotes, and for shells that do not expand them.
  */
 export function expandRanges(argument: string): string[] {
-  let expanded = [argument];
-  for (let at = 0; at < expanded.length;) {
-    const parts = /^(.*?)\{([^{}]*(?:\.\.|,)[^{}]*)\}(.*)$/s.exec(expanded[at] ?? '');
+  const expanded: string[] = [];
+  const waiting = [argument];
+  for (let text = waiting.pop(); text !== undefined; text = waiting.pop()) {
+    const parts = /^(.*?)\{([^{}]*(?:\.\.|,)[^{}]*)\}(.*)$/s.exec(text);
     const words = parts?.[2] === undefined ? null : braceWords(parts[2]);
     if (parts === null || words === null) {
-      at += 1;
+      expanded.push(text);
       continue;
     }
     const [, before = '', , after = ''] = parts;
-    if (expanded.length + words.length > maxNames) {
-      throw new UsageError(`"${argument}" stands for more than ${maxNames} names`);
+    if (expanded.length + waiting.length + words.length > maxUnitsAtOnce) {
+      throw new UsageError(`"${argument}" stands for more than ${maxUnitsAtOnce} names`);
     }
-    expanded = expanded.toSpliced(at, 1, ...words.map((word) => `${before}${word}${after}`));
+    for (const word of words.toReversed()) waiting.push(`${before}${word}${after}`);
   }
   return expanded;
 }
@@ -32,8 +32,8 @@ function braceWords(inside: string): string[] | null {
   const [first, last] = [Number(from), Number(to)];
   const step = first <= last ? 1 : -1;
   const count = Math.abs(last - first) + 1;
-  if (count > maxNames)
-    throw new UsageError(`"{${inside}}" stands for more than ${maxNames} names`);
+  if (count > maxUnitsAtOnce)
+    throw new UsageError(`"{${inside}}" stands for more than ${maxUnitsAtOnce} names`);
   const isPadded = /^0\d/.test(from) || /^0\d/.test(to);
   const width = isPadded ? Math.max(from.length, to.length) : 0;
   return Array.from({ length: count }, (_, i) => String(first + i * step).padStart(width, '0'));

@@ -1,10 +1,11 @@
-import { accessSync, constants, existsSync, readFileSync } from 'node:fs';
+import { accessSync, constants, existsSync } from 'node:fs';
 import path from 'node:path';
 import type { ClientTls } from '@muster/client';
 import { decodeLeniently } from '@muster/core';
 import type { Context } from './context.ts';
 import { UsageError } from '../args/errors.ts';
 import { fileProblem } from '../args/file-problem.ts';
+import { readLimited } from '../args/read-file.ts';
 import type { ProgramName } from '../args/program-name.ts';
 import type { Destination } from './ssh-arguments.ts';
 
@@ -115,7 +116,7 @@ function refuseDriver(driver: string): void {
 
 function readPem(file: string): string {
   try {
-    return decodeLeniently(readFileSync(file));
+    return decodeLeniently(readLimited(file));
   } catch (cause) {
     throw new UsageError(`cannot read ${file}: ${fileProblem(cause).text}`, { cause });
   }

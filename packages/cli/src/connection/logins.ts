@@ -1,17 +1,11 @@
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import type { Credentials } from '@muster/protocol';
 import { fingerprintOf } from '@muster/trust';
 import { OperationError, UsageError } from '../args/errors.ts';
 import { fileProblem } from '../args/file-problem.ts';
+import { readLimited } from '../args/read-file.ts';
 import type { Context } from './context.ts';
 
 type Environment = Context['environment'];
@@ -48,7 +42,9 @@ export function clusterNames(environment: Environment): string[] {
 /** Returns null if no cluster is selected, or its directory was removed. */
 export function selectedCluster(environment: Environment): string | null {
   try {
-    const name = readFileSync(path.join(configDirectory(environment), 'context'), 'utf8').trim();
+    const name = readLimited(path.join(configDirectory(environment), 'context'))
+      .toString()
+      .trim();
     return name !== '' && existsSync(loginDirectory(name, environment)) ? name : null;
   } catch {
     // The users of services often have no home directory, or may not read it.
@@ -72,7 +68,7 @@ export function readLogin(cluster: string, environment: Environment): Login {
   const read = (name: string, check: (text: string) => unknown): string => {
     const file = path.join(directory, name);
     try {
-      const text = readFileSync(file, 'utf8');
+      const text = readLimited(file).toString();
       check(text);
       return text;
     } catch (cause) {
@@ -94,7 +90,7 @@ export function readLogin(cluster: string, environment: Environment): Login {
 /** Whether a login for this cluster would overwrite keys or certificates of something else. */
 export function isTaken(directory: string, fingerprint: string): boolean {
   try {
-    return fingerprintOf(readFileSync(path.join(directory, 'ca.pem'), 'utf8')) !== fingerprint;
+    return fingerprintOf(readLimited(path.join(directory, 'ca.pem')).toString()) !== fingerprint;
   } catch {
     return ['ca.pem', 'cert.pem', 'key.pem'].some((name) => existsSync(path.join(directory, name)));
   }

@@ -1,25 +1,15 @@
-import {
-  existsSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  realpathSync,
-  statSync,
-} from 'node:fs';
+import { existsSync, opendirSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import type { Dirent, Stats } from 'node:fs';
 import path from 'node:path';
-import { formatBytes } from '@muster/core';
-import type { FileTree } from './file-tree.ts';
+import { readLimited } from '../args/read-file.ts';
+import { maxEntries } from './file-tree.ts';
+import type { FileTree, TreeEntry } from './file-tree.ts';
 
 /** @param directories - links may lead into these, and into the repositories that they are in */
 export function diskTree(directories: readonly string[]): FileTree {
   const roots = directories.filter((each) => existsSync(each)).map(rootOf);
   return {
-    list: (directory) =>
-      readdirSync(directory, { withFileTypes: true }).map((entry) => ({
-        name: entry.name,
-        type: entry.isSymbolicLink() ? 'link' : typeOf(entry),
-      })),
+    list,
     follow: (link) => {
       const name = path.basename(readlinkSync(link));
       const stats = statSync(link, { throwIfNoEntry: false });
@@ -28,11 +18,23 @@ export function diskTree(directories: readonly string[]): FileTree {
       if (target === '/dev/null') return { type: 'null-device', name, isOutside: false };
       return { type: typeOf(stats), name, isOutside: !roots.some((root) => isIn(root, target)) };
     },
-    read: (file, maxBytes) => {
-      if (statSync(file).size > maxBytes) throw new Error(`larger than ${formatBytes(maxBytes)}`);
-      return readFileSync(file);
-    },
+    read: readLimited,
   };
+}
+
+function list(directory: string): TreeEntry[] {
+  const entries: TreeEntry[] = [];
+  const open = opendirSync(directory, { bufferSize: 1024 });
+  try {
+    while (entries.length <= maxEntries) {
+      const entry = open.readSync();
+      if (entry === null) break;
+      entries.push({ name: entry.name, type: entry.isSymbolicLink() ? 'link' : typeOf(entry) });
+    }
+    return entries;
+  } finally {
+    open.closeSync();
+  }
 }
 
 function typeOf(entry: Dirent | Stats): 'file' | 'directory' | 'other' {

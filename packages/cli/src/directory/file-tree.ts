@@ -1,3 +1,6 @@
+/** A directory may have other files besides unit files and the directories of their drop-ins. */
+export const maxEntries = 500_000;
+
 export interface TreeEntry {
   readonly name: string;
   readonly type: 'file' | 'directory' | 'link' | 'other';
@@ -18,6 +21,7 @@ export interface LinkTarget {
  * links. A method that fails throws an error whose message says why.
  */
 export interface FileTree {
+  /** May stop after one entry more than `maxEntries`. */
   list(directory: string): readonly TreeEntry[];
   follow(link: string): LinkTarget;
   /** Fails for a file with more than `maxBytes`. */

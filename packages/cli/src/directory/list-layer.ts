@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { isUnitType, templateOf, quadletTypeOf, unsupportedQuadlet } from '@muster/core';
+import { maxFileBytes } from '../args/read-file.ts';
 import {
   compareNames,
   hasType,
@@ -7,9 +8,10 @@ import {
   settingsFileName,
   unitNameOf,
 } from './file-names.ts';
+import { maxEntries } from './file-tree.ts';
 import type { FileTree, LinkTarget, TreeEntry } from './file-tree.ts';
 import type { Report } from './problems.ts';
-import { maxFileBytes, readText, unreadable } from './read-text.ts';
+import { readText, unreadable } from './read-text.ts';
 import { unitsBelow } from './units-below.ts';
 import { isPartName } from './quadlet-files.ts';
 
@@ -24,6 +26,7 @@ export interface LayerFile {
 
 /** The files of one directory. */
 export interface Layer {
+  readonly path: string;
   /** By the name of the unit. Volumes and networks are here under the names of their files. */
   readonly units: ReadonlyMap<string, LayerFile>;
   /** By the name of the directory without `.d`. */
@@ -96,7 +99,7 @@ export function listLayer(directory: string, reading: Reading): Layer {
     const message = `it has no unit file, drop-in or ${settingsFileName}${unitsBelow([directory], reading.tree)}`;
     reading.report({ kind: 'empty', path: directory, line: null, message });
   }
-  return { units, dropIns, settings };
+  return { path: directory, units, dropIns, settings };
 }
 
 /** Other programs use some endings of Quadlet files too, as in `meson.build` and `manual.pod`. */
@@ -154,8 +157,7 @@ function checkOtherFile(entry: Entry, reading: Reading): void {
 
 function hasUnitSection({ type, path }: Entry, { tree }: Reading): boolean {
   if (type !== 'file') return false;
-  const lines = (readText(tree, path, () => {}) ?? '').split('\n');
-  const first = lines.find((line) => /^\s*[^\s#;]/.test(line)) ?? '';
+  const [first = ''] = /^[ \t]*[^\s#;].*/m.exec(readText(tree, path, () => {}) ?? '') ?? [];
   const section = /^\s*\[([\w-]+)\]/.exec(first)?.[1] ?? '';
   return (
     ['Unit', 'Install', 'X-Fleet', 'Container'].includes(section) ||
@@ -204,8 +206,9 @@ function resolve(entry: Entry, reading: Reading): LinkTarget | null {
 /** Leaves out hidden files, and those that Emacs saves automatically. */
 function list(directory: string, { tree, report }: Reading): Entry[] | null {
   try {
-    return tree
-      .list(directory)
+    const entries = tree.list(directory);
+    if (entries.length > maxEntries) throw new Error(`it has more than ${maxEntries} entries`);
+    return entries
       .filter(({ name }) => !/^\.|^#.*#$/.test(name))
       .map((entry) => ({ ...entry, path: join(directory, entry.name) }))
       .sort((a, b) => compareNames(a.name, b.name));

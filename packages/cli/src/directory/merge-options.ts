@@ -35,14 +35,26 @@ export function placeOfLine(
   unit: { readonly path: string; readonly options: readonly PlacedOption[] },
   line: number | null,
 ): Place {
+  const option = line === null ? undefined : optionsByLine(unit.options)[Math.max(0, line - 1)];
+  return option === undefined
+    ? { path: unit.path, line: null }
+    : { path: option.path, line: option.line };
+}
+
+/** A file can have a finding in each line, and a search for each would take quadratic time. */
+let indexed: { options: readonly PlacedOption[]; byLine: PlacedOption[] } | undefined;
+
+function optionsByLine(options: readonly PlacedOption[]): readonly PlacedOption[] {
+  if (indexed?.options === options) return indexed.byLine;
+  const byLine: PlacedOption[] = [];
   let section: string | null = null;
-  let lastLine = 0;
-  for (const option of unit.options) {
+  for (const option of options) {
+    let lines = option.value.split('\n').length;
     // Each header but the first has a blank line before it.
-    if (option.section !== section) lastLine += section === null ? 1 : 2;
+    if (option.section !== section) lines += section === null ? 1 : 2;
     section = option.section;
-    lastLine += option.value.split('\n').length;
-    if (line !== null && line <= lastLine) return { path: option.path, line: option.line };
+    for (; lines > 0; lines -= 1) byLine.push(option);
   }
-  return { path: unit.path, line: null };
+  indexed = { options, byLine };
+  return byLine;
 }

@@ -1,12 +1,16 @@
 import {
+  aliasTargets,
   checkUnitName,
   desiredStates,
   maxProjectUnits,
+  maxUnitsAtOnce,
   parseUnitName,
   projectNamePattern,
+  yamlExcess,
 } from '@muster/core';
 import type { DesiredState } from '@muster/core';
 import type * as Yaml from 'yaml';
+import { LimitError } from './problems.ts';
 import type { Place, Report } from './problems.ts';
 import { fullUnitName } from './file-names.ts';
 
@@ -24,10 +28,17 @@ export interface UnitSetting {
   readonly instances?: readonly string[];
 }
 
-/** Parses a muster.yaml. What is wrong is reported and left out. */
+/** An entry such as `web@: 3` has three. */
+const maxWords = 150_000;
+
+/** Parses a muster.yaml. What is wrong is reported and left out. @throws {LimitError} */
 export function parseSettings(path: string, text: string, report: Report): Settings {
   // The library is loaded on demand, because it takes a third of the start-up time.
-  return new SettingsParser(require('yaml') as typeof Yaml, { path, text }, report).parse();
+  const yaml = require('yaml') as typeof Yaml;
+  const unified = text.replace(/\r\n?/g, '\n');
+  const excess = yamlExcess(yaml, unified, maxWords);
+  if (excess !== null) throw new LimitError(path, excess);
+  return new SettingsParser(yaml, { path, text: unified }, report).parse();
 }
 
 class SettingsParser {
@@ -36,13 +47,15 @@ class SettingsParser {
   readonly #report: Report;
   readonly #lines: Yaml.LineCounter;
   readonly #document: Yaml.Document;
+  readonly #aliases: ReadonlyMap<unknown, Yaml.Node>;
+  #instanceCount = 0;
 
   constructor(yaml: typeof Yaml, file: { path: string; text: string }, report: Report) {
     this.#yaml = yaml;
     this.#path = file.path;
     this.#report = report;
     this.#lines = new yaml.LineCounter();
-    this.#document = yaml.parseDocument(file.text.replace(/\r\n?/g, '\n'), {
+    this.#document = yaml.parseDocument(file.text, {
       // All values stay text, so that the instances 01 and 1.10 keep their names.
       schema: 'failsafe',
       // The library's check takes quadratic time, and misses that `web` is `web.service`.
@@ -50,6 +63,7 @@ class SettingsParser {
       prettyErrors: false,
       lineCounter: this.#lines,
     });
+    this.#aliases = aliasTargets(yaml, this.#document);
   }
 
   parse(): Settings {
@@ -108,10 +122,18 @@ class SettingsParser {
         `the template ${name} takes a number of instances from 0 to ${maxProjectUnits}, a list such as [blue, green], loaded or inactive`,
       );
     }
+    this.#countInstances(Number(text));
     return { place, instances: Array.from({ length: Number(text) }, (_, i) => nameOf(i + 1)) };
   }
 
+  #countInstances(more: number): void {
+    this.#instanceCount += more;
+    if (this.#instanceCount <= maxUnitsAtOnce) return;
+    throw new LimitError(this.#path, `it asks for more than ${maxUnitsAtOnce} instances`);
+  }
+
   #instances(items: readonly unknown[], nameOf: (instance: string) => string): string[] {
+    this.#countInstances(items.length);
     const names = new Set<string>();
     for (const item of items) {
       const instance = this.#text(this.#resolve(item)) ?? '';
@@ -148,7 +170,7 @@ class SettingsParser {
   }
 
   #resolve(node: unknown): unknown {
-    return this.#yaml.isAlias(node) ? (node.resolve(this.#document) ?? node) : node;
+    return this.#aliases.get(node) ?? node;
   }
 
   #text(node: unknown): string | null {

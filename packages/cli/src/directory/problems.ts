@@ -44,3 +44,10 @@ export function problemLine({ path, line, message }: Place & { readonly message:
     (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`,
   );
 }
+
+/** The directories are beyond a limit. Reading ends there, and no other problem is reported. */
+export class LimitError extends DirectoryError {
+  constructor(path: string, message: string) {
+    super([{ kind: 'invalid', path, line: null, message }]);
+  }
+}

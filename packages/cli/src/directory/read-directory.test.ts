@@ -5,6 +5,7 @@ import path from 'node:path';
 import { locateOptions } from '@muster/core';
 import { writeFiles } from '../testing/write-files.ts';
 import type { Files } from '../testing/write-files.ts';
+import type { FileTree } from './file-tree.ts';
 import { placeOfLine } from './merge-options.ts';
 import { readDirectories } from './read-directory.ts';
 import type { UnitDirectory } from './read-directory.ts';
@@ -281,4 +282,75 @@ test('the layer for a single machine has one instance of each example template',
     'web-announce@1.service',
     'web@1.service',
   ]);
+});
+
+describe('what is beyond a limit is refused with one sentence', () => {
+  const lines = (count: number, line: (i: number) => string): string =>
+    Array.from({ length: count }, (_, i) => `${line(i)}\n`).join('');
+  const settings = (units: string): Files => ({ ...template, 'a/muster.yaml': `units:\n${units}` });
+  const options = (count: number): string => `[Service]\n${'A=b\n'.repeat(count)}`;
+  const dropIns = (count: number, content: string): Files =>
+    Object.fromEntries(
+      Array.from({ length: count }, (_, i) => [`a/web.service.d/${i}.conf`, content]),
+    );
+
+  test.each<[string, () => Files]>([
+    [
+      'more than 150000 keys, values and signs',
+      () => settings(lines(50_000, (i) => `  u${i}: loaded`)),
+    ],
+    ['more than 500000 lines', () => settings('\n'.repeat(500_000))],
+    ['nested more than 100 levels deep', () => settings(`  web@: ${'['.repeat(200)}`)],
+    ['nested more than 100 levels deep', () => settings('- '.repeat(200))],
+    ['keys and values have more than 4 MiB', () => settings(`  web@: "${'a'.repeat(5e6)}"`)],
+    ['more than 100000 instances', () => settings(lines(11, (i) => `  t${i}@: 10000`))],
+    [
+      'more than 100000 instances',
+      () =>
+        settings(
+          `  t@: &all [${lines(1000, (i) => `   ${i},`)}   ]\n${lines(100, (i) => `  t${i}@: *all`)}`,
+        ),
+    ],
+    ['more than 100000 units', () => settings(lines(10, (i) => `  t${i}@: 10000`))],
+    ['the unit file is too large', () => ({ 'a/web.service': options(300_000) })],
+    [
+      'the unit file is too large',
+      () => ({ 'a/web.service': `[Service]\nA=${'b \\\n'.repeat(300_000)}` }),
+    ],
+    ['more than 1000000 options', () => ({ ...web, ...dropIns(9, options(120_000)) })],
+    [
+      'more than 5000000 options',
+      () => ({ ...settings('  web@: 5000'), 'a/web@.service': options(1000) }),
+    ],
+    [
+      'more than 256 MiB of options',
+      () => ({
+        ...settings('  web@: 1000'),
+        'a/web@.service': `[Service]\nA=${'b'.repeat(300_000)}`,
+      }),
+    ],
+  ])('%s', async (sentence, files) => {
+    expect(await problems(files())).toEqual([expect.stringContaining(sentence)]);
+  });
+
+  const treeOf = (count: number, content: string): FileTree => ({
+    list: () => Array.from({ length: count }, (_, i) => ({ name: `u${i}.service`, type: 'file' })),
+    follow: () => ({ type: 'missing', name: '', isOutside: false }),
+    read: () => Buffer.from(content),
+  });
+
+  test('too many entries, and too many comments', async () => {
+    await expect(readDirectories(['a'], treeOf(500_001, ''))).rejects.toThrow(
+      'a problem:\na: it has more than 500000 entries',
+    );
+    await expect(
+      readDirectories(['a'], treeOf(9, `${text(0)}#${'a'.repeat(15e6)}`)),
+    ).rejects.toThrow('more than 128 MiB together');
+  });
+
+  test('a whole project with an alias for each unit is below the limits', async () => {
+    const entries = `  web@0: &state loaded\n${lines(9998, (i) => `  web@${i + 1}: *state`)}`;
+    const { units } = await read(settings(entries));
+    expect(units.filter(({ desiredState }) => desiredState === 'loaded')).toHaveLength(9999);
+  });
 });

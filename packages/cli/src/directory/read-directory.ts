@@ -1,6 +1,7 @@
 import {
   checkUnitName,
   locateOptions,
+  OptionTotal,
   parseUnitName,
   serializeUnitFile,
   templateOf,
@@ -9,7 +10,7 @@ import {
   quadletTypeIn,
   quadletUnitName,
 } from '@muster/core';
-import type { DesiredState } from '@muster/core';
+import type { DesiredState, UnitOption } from '@muster/core';
 import { canLoadTemplate, defaultStates } from './default-states.ts';
 import { diskTree } from './disk-tree.ts';
 import { compareNames } from './file-names.ts';
@@ -20,7 +21,7 @@ import { mergeOptions } from './merge-options.ts';
 import type { PlacedOption } from './merge-options.ts';
 import { parseSettings } from './parse-settings.ts';
 import type { Settings } from './parse-settings.ts';
-import { DirectoryError } from './problems.ts';
+import { DirectoryError, LimitError } from './problems.ts';
 import type { DirectoryProblem, Report } from './problems.ts';
 import { readText } from './read-text.ts';
 import { stackLayers } from './stack-layers.ts';
@@ -62,11 +63,25 @@ export async function readDirectories(
   return directory;
 }
 
+type Inspected = UnitDirectory & { readonly problems: readonly DirectoryProblem[] };
+
 /** Like `readDirectories`, but returns the problems together with the units that could be read. */
 export function inspectDirectories(
   paths: readonly string[],
   { tree = diskTree(paths), followsAllLinks = false }: Partial<Omit<Reading, 'report'>>,
-): UnitDirectory & { readonly problems: readonly DirectoryProblem[] } {
+): Inspected {
+  try {
+    return inspect(paths, { tree, followsAllLinks });
+  } catch (error) {
+    if (!(error instanceof LimitError)) throw error;
+    return { project: null, units: [], problems: error.problems };
+  }
+}
+
+function inspect(
+  paths: readonly string[],
+  { tree, followsAllLinks }: Omit<Reading, 'report'>,
+): Inspected {
   const problems: DirectoryProblem[] = [];
   const report: Report = (problem) => void problems.push(problem);
   const reading = { tree, report, followsAllLinks };
@@ -91,8 +106,9 @@ type MergedUnit = StackedUnit & Pick<DirectoryUnit, 'options'>;
 
 /** Reads each file once, and leaves out the units for which one of them has a problem. */
 function readUnits(units: readonly StackedUnit[], reading: Reading): MergedUnit[] {
-  const paths = new Set(units.flatMap(({ path, dropIns }) => [path, ...dropIns]));
-  const parsed = new Map([...paths].map((path) => [path, readOptions(path, reading)]));
+  const parsed = readFiles(units, reading);
+  const total = new OptionTotal('units');
+  const merged = new Map<readonly string[], Pick<MergedUnit, 'path' | 'options'>>();
   for (const path of new Set(units.map((unit) => unit.path))) {
     if (parsed.get(path)?.length !== 0) continue;
     // systemd takes an empty file as masked. Here a truncated file would then destroy its unit.
@@ -107,8 +123,45 @@ function readUnits(units: readonly StackedUnit[], reading: Reading): MergedUnit[
       return [];
     }
     const files = [unit.path, ...unit.dropIns].map((path) => parsed.get(path) ?? null);
-    return files.every((file) => file !== null) ? { ...unit, options: mergeOptions(files) } : [];
+    if (!files.every((file) => file !== null)) return [];
+    // The instances of a template share one array.
+    const known = merged.get(unit.dropIns);
+    const options = known?.path === unit.path ? known.options : mergeOptions(files);
+    merged.set(unit.dropIns, { path: unit.path, options });
+    count(total, unit.path, options);
+    return { ...unit, options };
   });
+}
+
+/** The values of options keep the whole text of their file in memory, with its comments. */
+const maxTextMebibytes = 128;
+
+/** @returns path → options; null if the file has a problem */
+function readFiles(
+  units: readonly StackedUnit[],
+  { tree, report }: Reading,
+): Map<string, PlacedOption[] | null> {
+  const dropIns = [...new Set(units.map((unit) => unit.dropIns))].flat();
+  const parsed = new Map<string, PlacedOption[] | null>();
+  const total = new OptionTotal('files');
+  let size = 0;
+  for (const path of new Set([...units.map((unit) => unit.path), ...dropIns])) {
+    const text = readText(tree, path, report);
+    size += text?.length ?? 0;
+    if (size > maxTextMebibytes * 1024 ** 2) {
+      const message = `the unit files have more than ${maxTextMebibytes} MiB together: divide them`;
+      throw new LimitError(path, message);
+    }
+    const options = text === null ? null : readOptions(path, text, report);
+    count(total, path, options ?? []);
+    parsed.set(path, options);
+  }
+  return parsed;
+}
+
+function count(total: OptionTotal, path: string, options: readonly UnitOption[]): void {
+  const excess = total.add(options);
+  if (excess !== null) throw new LimitError(path, excess);
 }
 
 /** Adds to each Quadlet file the files that it names. Volumes and networks are no units. */
@@ -120,18 +173,19 @@ function embedNamedFiles(files: readonly MergedUnit[]): MergedUnit[] {
       ? file
       : undefined;
   };
+  const total = new OptionTotal('files');
   return files
     .filter(({ name }) => !isPartName(name))
-    .map((unit) =>
-      quadletTypeIn(unit) === null
-        ? unit
-        : { ...unit, options: [...unit.options, ...embeddedOptions(unit, find)] },
-    );
+    .map((unit) => {
+      if (quadletTypeIn(unit) === null) return unit;
+      // Each unit gets its own copy of the files that it names.
+      const embedded = embeddedOptions(unit, find);
+      count(total, unit.path, embedded);
+      return { ...unit, options: [...unit.options, ...embedded] };
+    });
 }
 
-function readOptions(path: string, { tree, report }: Reading): PlacedOption[] | null {
-  const text = readText(tree, path, report);
-  if (text === null) return null;
+function readOptions(path: string, text: string, report: Report): PlacedOption[] | null {
   try {
     const options = Array.from(locateOptions(text), ({ section, name, value, line }) => {
       return { section, name, value, path, line };

@@ -1,10 +1,8 @@
 import { decodeText, TextEncodingError } from '@muster/core';
 import { fileProblem } from '../args/file-problem.ts';
+import { maxFileBytes } from '../args/read-file.ts';
 import type { FileTree } from './file-tree.ts';
 import type { DirectoryProblem, Report } from './problems.ts';
-
-/** The cluster has a lower limit for a unit, but that does not count comments. */
-export const maxFileBytes = 16 * 1024 * 1024;
 
 /** Returns null after it has reported why the file has no text. */
 export function readText(tree: FileTree, path: string, report: Report): string | null {

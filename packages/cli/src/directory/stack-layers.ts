@@ -1,7 +1,15 @@
-import { closestWithin, isUnitType, parseUnitName, templateOf, quadletTypeOf } from '@muster/core';
+import {
+  closestWithin,
+  isUnitType,
+  maxUnitsAtOnce,
+  parseUnitName,
+  templateOf,
+  quadletTypeOf,
+} from '@muster/core';
 import { compareNames, fullUnitName, hasType, intendedUnitName } from './file-names.ts';
 import type { Layer, LayerFile } from './list-layer.ts';
 import type { Settings, UnitSetting } from './parse-settings.ts';
+import { LimitError } from './problems.ts';
 import type { Report } from './problems.ts';
 import { isPartName } from './quadlet-files.ts';
 
@@ -10,7 +18,7 @@ export interface StackedUnit {
   readonly name: string;
   /** Its own unit file, or that of its template. */
   readonly path: string;
-  /** In the order in which they count. */
+  /** In the order in which they count. Instances without their own share their template's list. */
   readonly dropIns: readonly string[];
   readonly setting: UnitSetting | undefined;
 }
@@ -18,6 +26,7 @@ export interface StackedUnit {
 /**
  * Decides which units there are, and which files count for each. Later layers have precedence.
  * @returns the units, sorted by name
+ * @throws {LimitError}
  */
 export function stackLayers(
   layers: readonly Layer[],
@@ -27,25 +36,39 @@ export function stackLayers(
   const files = new Map(layers.flatMap(({ units }) => [...units]));
   const everySetting = allSettings.flatMap(({ units }) => [...units]);
   const settings = new Map(everySetting);
+  const names = new Set([...files.keys(), ...namesIn([...settings])]);
+  if (names.size > maxUnitsAtOnce) {
+    const paths = layers.map(({ path }) => path).join(', ');
+    throw new LimitError(paths, `there are more than ${maxUnitsAtOnce} units`);
+  }
+  const suggestion = suggester(files);
   for (const [name, { place }] of settings) {
     if (fileFor(name, files) !== undefined) continue;
-    const message = `there is no unit file for ${name}${suggestion(name, files)}`;
+    const message = `there is no unit file for ${name}${suggestion(name)}`;
     report({ kind: 'invalid', ...place, message });
   }
   // A layer with fewer instances does not make the drop-ins of the other instances wrong.
   const known = new Set([...files.keys(), ...namesIn(everySetting)]);
   for (const [name, { path }] of layers.flatMap(({ dropIns }) => [...dropIns])) {
-    const message = known.has(name) ? null : whyUnused(name, files);
+    const message = known.has(name) ? null : whyUnused(name, files, suggestion);
     if (message !== null) report({ kind: 'unused', path, line: null, message });
   }
-  const names = new Set([...files.keys(), ...namesIn([...settings])]);
+  const lists = new Map<string, readonly string[]>();
+  const dropInsOf = (name: string): readonly string[] => {
+    const owner = layers.some(({ dropIns }) => dropIns.has(name))
+      ? name
+      : (templateOf(name) ?? name);
+    const list = lists.get(owner) ?? dropInsFor(owner, layers);
+    lists.set(owner, list);
+    return list;
+  };
   return [...names].sort(compareNames).flatMap((name) => {
     const file = fileFor(name, files);
     if (file === undefined || file.type === 'masked' || file.type === 'refused') return [];
     return {
       name,
       path: file.path,
-      dropIns: dropInsFor(name, layers),
+      dropIns: dropInsOf(name),
       setting: settings.get(name),
     };
   });
@@ -82,7 +105,11 @@ function dropInsFor(name: string, layers: readonly Layer[]): string[] {
 }
 
 /** Explains a directory `NAME.d` of no unit. null if it is not meant for one, like `conf.d`. */
-function whyUnused(name: string, files: Files): string | null {
+function whyUnused(
+  name: string,
+  files: Files,
+  suggestion: (name: string) => string,
+): string | null {
   const isType = isUnitType(name) || (!name.includes('.') && quadletTypeOf(`.${name}`) !== null);
   if (isType || (hasType(name) && parseUnitName(name).prefix.endsWith('-'))) {
     return 'drop-ins for several units are not supported: link the file into the directory NAME.d of each unit';
@@ -95,11 +122,16 @@ function whyUnused(name: string, files: Files): string | null {
       : `it is not read: rename it to ${intended}.d`;
   }
   return fileFor(name, files) === undefined
-    ? `there is no unit ${name} for these drop-ins${suggestion(name, files)}`
+    ? `there is no unit ${name} for these drop-ins${suggestion(name)}`
     : `there is no instance ${name} for these drop-ins: ask for it in muster.yaml`;
 }
 
-function suggestion(name: string, files: Files): string {
-  const near = closestWithin(templateOf(name) ?? name, files.keys(), 2);
-  return near === null ? '' : `; did you mean ${near}?`;
+/** Each suggestion costs a look at all files, so only the first few mistakes get one. */
+function suggester(files: Files): (name: string) => string {
+  let left = 20;
+  return (name) => {
+    left -= 1;
+    const near = left < 0 ? null : closestWithin(templateOf(name) ?? name, files.keys(), 2);
+    return near === null ? '' : `; did you mean ${near}?`;
+  };
 }

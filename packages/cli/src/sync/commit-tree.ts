@@ -10,7 +10,8 @@ interface Entry {
   readonly size: number;
   /** null for the top of the repository. */
   readonly parent: Entry | null;
-  readonly children: Map<string, Entry>;
+  /** null for all but directories, because an empty map takes more memory than the rest. */
+  readonly children: Map<string, Entry> | null;
 }
 
 const typeByMode: Readonly<Record<string, Entry['type']>> = {
@@ -36,6 +37,8 @@ export class CommitTree implements FileTree {
     children: new Map(),
   };
   readonly #blobs = new Map<string, Buffer>();
+  /** For a directory: the small files near it that are not fetched yet. */
+  readonly #unfetched = new Map<Entry | null, Entry[]>();
   readonly #git: Git;
 
   /** @param listing - the output of `git ls-tree -r -t -l -z` */
@@ -52,21 +55,21 @@ export class CommitTree implements FileTree {
         id,
         size: Number(size),
         parent,
-        children: new Map(),
+        children: typeByMode[mode] === 'directory' ? new Map() : null,
       };
-      parent.children.set(posix.basename(path), entry);
+      parent.children?.set(posix.basename(path), entry);
       if (entry.type === 'directory') directories.set(path, entry);
     }
   }
 
   list(directory: string): readonly TreeEntry[] {
-    return [...this.#find(directory, 'directory').children].map(([name, { type }]) => {
+    return [...(this.#find(directory, 'directory').children ?? [])].map(([name, { type }]) => {
       return { name, type: type === 'submodule' ? 'directory' : type };
     });
   }
 
   follow(link: string): LinkTarget {
-    const entry = this.#find(posix.dirname(link), 'directory').children.get(posix.basename(link));
+    const entry = this.#find(posix.dirname(link), 'directory').children?.get(posix.basename(link));
     const name = entry === undefined ? '' : posix.basename(this.#targetOf(entry));
     const end = this.#resolve(link);
     if (end === 'outside') return { type: 'file', name, isOutside: true };
@@ -94,7 +97,7 @@ export class CommitTree implements FileTree {
     let [at, links] = [this.#top, 0];
     for (let part = parts.shift(); part !== undefined; part = parts.shift()) {
       if (part === '' || part === '.') continue;
-      const next = part === '..' ? at.parent : at.children.get(part);
+      const next = part === '..' ? at.parent : at.children?.get(part);
       if (next === null) return 'outside';
       if (next === undefined) return 'missing';
       if (next.type === 'submodule')
@@ -121,16 +124,20 @@ export class CommitTree implements FileTree {
     if (size > maxBytes) throw new Error(`larger than ${formatBytes(maxBytes)}`);
     if (!this.#blobs.has(id)) {
       const home = parent?.path.endsWith('.d') === true ? parent.parent : parent;
-      const near = [...(home?.children.values() ?? [])].flatMap((each) => [
-        each,
-        ...each.children.values(),
-      ]);
-      const small = near.filter((each) => each.size <= nearby.bytes && !this.#blobs.has(each.id));
-      const ids = new Set([id, ...small.slice(0, nearby.files).map((each) => each.id)]);
+      const small = this.#unfetched.get(home) ?? smallFilesNear(home);
+      this.#unfetched.set(home, small);
+      const ids = new Set([id, ...small.splice(0, nearby.files).map((each) => each.id)]);
       for (const [each, content] of this.#git.blobs(ids)) this.#blobs.set(each, content);
     }
     const content = this.#blobs.get(id);
     if (content === undefined) throw new Error(`git does not have the file ${id}`);
     return content;
   }
+}
+
+/** Returns the small files of a directory and of its subdirectories. */
+function smallFilesNear(directory: Entry | null): Entry[] {
+  return [...(directory?.children?.values() ?? [])]
+    .flatMap((each) => [each, ...(each.children?.values() ?? [])])
+    .filter(({ size }) => size <= nearby.bytes);
 }

@@ -1,8 +1,12 @@
 import { execFileSync, spawn } from 'node:child_process';
+import { formatBytes } from '@muster/core';
 import { OperationError } from '../args/errors.ts';
 import { printable } from '../output/plain-text.ts';
 
 const maxOutputBytes = 256 * 1024 ** 2;
+/** The list of a commit's files reaches this with about a million files. */
+const maxAnswerBytes = 128 * 1024 ** 2;
+const keptErrorLength = 64 * 1024;
 /** Set by git for its hooks. They would lead to the repository of a hook that calls `sync`. */
 const localVariables =
   /^GIT_(?:DIR|WORK_TREE|INDEX_FILE|COMMON_DIR|NAMESPACE|SHALLOW_FILE|QUARANTINE_PATH|\w*OBJECT_DIRECTOR\w+)$/;
@@ -46,14 +50,19 @@ export class Git {
         stdio: ['ignore', 'pipe', 'pipe'],
       });
       let [out, err] = ['', ''];
-      child.stdout.setEncoding('utf8').on('data', (text: string) => (out += text));
-      child.stderr.setEncoding('utf8').on('data', (text: string) => (err += text));
       const end = (): void => {
         if (child.pid !== undefined && child.exitCode === null && child.signalCode === null)
           process.kill(-child.pid, 'SIGKILL');
         child.stdout.destroy();
         child.stderr.destroy();
       };
+      child.stdout.setEncoding('utf8').on('data', (text: string) => {
+        out += text;
+        if (out.length > maxAnswerBytes) end();
+      });
+      child.stderr.setEncoding('utf8').on('data', (text: string) => {
+        err = (err + text).slice(-keptErrorLength);
+      });
       this.#signal.addEventListener('abort', end);
       child.on('error', (cause) => {
         const remedy =
@@ -62,10 +71,11 @@ export class Git {
       });
       child.on('close', (status) => {
         this.#signal.removeEventListener('abort', end);
-        if (status === 0 && !this.#signal.aborted) return resolve(out);
-        const reason = this.#signal.aborted
-          ? 'it took too long; --timeout gives it more time'
-          : reasonIn(err);
+        const isTooLong = out.length > maxAnswerBytes;
+        if (status === 0 && !this.#signal.aborted && !isTooLong) return resolve(out);
+        let reason = reasonIn(err);
+        if (this.#signal.aborted) reason = 'it took too long; --timeout gives it more time';
+        if (isTooLong) reason = `git's answer is larger than ${formatBytes(maxAnswerBytes)}`;
         reject(
           new OperationError(
             printable(withoutPasswords(reason === '' ? failure : `${failure}: ${reason}`)),

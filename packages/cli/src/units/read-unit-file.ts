@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import path from 'node:path';
 import {
   decodeText,
@@ -13,6 +13,7 @@ import {
 import type { UnitFile } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
 import { fileProblem } from '../args/file-problem.ts';
+import { readLimited } from '../args/read-file.ts';
 import { placeholdersFor } from '../directory/quadlet-files.ts';
 
 /**
@@ -56,7 +57,7 @@ function parse(text: string): UnitFile | UnitFileSyntaxError {
 
 function readText(file: string): string {
   try {
-    return decodeText(readFileSync(file));
+    return decodeText(readLimited(file));
   } catch (cause) {
     const message =
       cause instanceof TextEncodingError

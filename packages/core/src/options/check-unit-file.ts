@@ -6,6 +6,7 @@ import { parseRequirements } from './requirements.ts';
 import { isOneshot, remainsAfterExit } from './service-type.ts';
 import { lastOption, optionProblem, optionValues, serializeUnitFile } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
+import { maxUnitFileBytes } from '../unit-file/size-limits.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
 import { quadletSections } from '../quadlet/file-names.ts';
 import { declaredTypes } from '../quadlet/stored-text.ts';
@@ -13,11 +14,6 @@ import { checkQuadlet } from './check-quadlet.ts';
 import { networkNameWarnings } from './network-name.ts';
 import { dataWarnings } from './sticky.ts';
 import { credentialWarnings } from '../unit-file/named-credentials.ts';
-
-/**
- * etcd's limit for a transaction is 1.5 MiB. The unit file is written together with other records.
- */
-const maxFileBytes = 512 * 1024;
 
 export interface UnitFileCheck {
   /** Reasons to refuse the unit, one sentence each. */
@@ -66,8 +62,8 @@ function contentProblems(file: UnitFile, name: string): string[] {
     problems.push('a .device unit cannot be started: systemd creates it when the device appears');
   }
   const bytes = Buffer.byteLength(serializeUnitFile(file));
-  if (bytes > maxFileBytes) {
-    problems.push(`the unit file has ${bytes} bytes; the maximum is ${maxFileBytes}`);
+  if (bytes > maxUnitFileBytes) {
+    problems.push(`the unit file has ${bytes} bytes; the maximum is ${maxUnitFileBytes}`);
   }
   return problems;
 }

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { UnitFileSyntaxError } from '../runtime/errors.ts';
+import { maxUnitFileBytes, optionSize } from './size-limits.ts';
 
 /**
  * One line `name=value` of a unit file. If the value continues on further lines, it contains a
@@ -43,6 +44,7 @@ export function parseUnitFile(text: string): UnitFile {
  */
 export function* locateOptions(text: string): Generator<UnitOption & { readonly line: number }> {
   let section: string | null = null;
+  let size = 0;
   for (const logical of logicalLines(text)) {
     if (logical.text.startsWith('[')) {
       section = parseSectionHeader(logical);
@@ -52,9 +54,21 @@ export function* locateOptions(text: string): Generator<UnitOption & { readonly 
         `${excerpt(logical.text)} stands before the first section`,
       );
     } else {
-      yield { section, ...parseAssignment(logical), line: logical.line };
+      const { name, value } = parseAssignment(logical);
+      size += optionSize({ name, value });
+      refuseFarTooLarge(size, logical.line);
+      yield { section, name, value, line: logical.line };
     }
   }
+}
+
+/** A file that is only somewhat too large is read, so that `checkUnitFile` can name its size. */
+function refuseFarTooLarge(size: number, line: number): void {
+  if (size <= 2 * maxUnitFileBytes) return;
+  throw new UnitFileSyntaxError(
+    line,
+    `the unit file is too large; the maximum is ${maxUnitFileBytes} bytes without comments`,
+  );
 }
 
 /** Returns the normalised text. This is what muster hashes, stores, shows and gives to systemd. */
@@ -132,12 +146,19 @@ function* logicalLines(text: string): Generator<LogicalLine> {
   let parts: string[] = [];
   let first = 0;
   let last = 0;
-  const physical = text.replace(/^\uFEFF/, '').split('\n');
-  for (const [index, raw] of physical.entries()) {
-    const line = checkedLine(raw, index + 1);
+  let size = 0;
+  let start = text.startsWith('\uFEFF') ? 1 : 0;
+  // The text is not split, because an array of millions of blank lines would take much memory.
+  for (let number = 1, end = 0; start <= text.length; number += 1, start = end + 1) {
+    end = text.indexOf('\n', start);
+    if (end === -1) end = text.length;
+    if (end === start && parts.length === 0) continue;
+    const line = checkedLine(text.slice(start, end), number);
     if (isComment(line)) continue;
-    if (parts.length === 0) first = index + 1;
-    last = index + 1;
+    if (parts.length === 0) [first, size] = [number, 0];
+    refuseFarTooLarge(size, first);
+    size += line.length + 1;
+    last = number;
     parts.push(line);
     if (endsInBackslash(line)) continue;
     yield* logicalLine(parts, first, last);

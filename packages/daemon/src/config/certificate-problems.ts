@@ -1,10 +1,12 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import { messageOf } from '@muster/core';
+import { readLimited } from '../runtime/read-file.ts';
 import type { ConfigKey } from './config-keys.ts';
 import type { Config } from './config-model.ts';
+
+const endLine = '-----END CERTIFICATE-----';
 
 /** Problems with certificates. Each is a sentence that names the key and its file. */
 export interface CertificateReport {
@@ -75,7 +77,9 @@ class Check {
   async certificates(file: PemFile): Promise<readonly X509Certificate[]> {
     const text = await readText(file);
     if (text === null) return [];
-    const blocks = text.match(/-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g);
+    // Each beginning behind the last end would be searched to the end of the text.
+    const ended = text.slice(0, text.lastIndexOf(endLine) + endLine.length);
+    const blocks = ended.match(/-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g);
     if (blocks === null) {
       const what = text.includes('PRIVATE KEY-----') ? 'has a private key, and' : 'has';
       this.#fault(file, `${what} no certificate`);
@@ -193,7 +197,7 @@ function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): bool
 
 /** Returns null if the file cannot be read. */
 async function readText({ path }: PemFile): Promise<string | null> {
-  return path === '' ? null : readFile(path, 'utf8').catch(() => null);
+  return path === '' ? null : readLimited(path).then(String, () => null);
 }
 
 function dateOf(time: string): string {

@@ -1,3 +1,5 @@
+import { aliasTargets, yamlExcess } from '@muster/core';
+import * as yaml from 'yaml';
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, visit } from 'yaml';
 import type { Document, Node } from 'yaml';
 import {
@@ -28,6 +30,9 @@ export interface Settings {
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
+/** The library takes quadratic time to find keys that appear twice. An entry has three words. */
+const maxWords = 30_000;
+
 /** Variables of musterctl. */
 const foreignVariables: ReadonlySet<string> = new Set(['MUSTER_ENDPOINT']);
 
@@ -57,6 +62,8 @@ export function readEnvironment(env: Environment): Settings {
  * @param path - the file's name in messages
  */
 export function readYaml(path: string, text: string): Settings {
+  const excess = yamlExcess(yaml, text, maxWords);
+  if (excess !== null) return { settings: new Map(), problems: [`${path}: ${excess}`] };
   const lines = new LineCounter();
   const document = parseDocument(text, { schema: 'failsafe', lineCounter: lines });
   const lineAt = (offset: number): string => `${path}:${lines.linePos(offset).line}`;
@@ -94,6 +101,7 @@ function findWrongBlank(text: string): { line: number; reason: string } | null {
 
 /** Whether all characters that could not be decoded are in comments. */
 export function isDamagedInCommentsOnly(text: string): boolean {
+  if (yamlExcess(yaml, text, maxWords) !== null) return false;
   const document = parseDocument(text, { schema: 'failsafe' });
   let isWhole = document.errors.length === 0;
   visit(document, {
@@ -108,11 +116,11 @@ export function isDamagedInCommentsOnly(text: string): boolean {
 class YamlWalk implements Settings {
   readonly settings = new Map<ConfigKey, Setting>();
   readonly problems: string[] = [];
-  readonly #document: Document.Parsed;
+  readonly #aliases: ReadonlyMap<unknown, Node>;
   readonly #lineAt: (offset: number) => string;
 
   constructor(document: Document.Parsed, lineAt: (offset: number) => string) {
-    this.#document = document;
+    this.#aliases = aliasTargets(yaml, document);
     this.#lineAt = lineAt;
   }
 
@@ -167,7 +175,7 @@ class YamlWalk implements Settings {
   }
 
   #resolve(node: unknown): Node | null {
-    if (isAlias(node)) return node.resolve(this.#document) ?? null;
+    if (isAlias(node)) return this.#aliases.get(node) ?? null;
     return isScalar(node) || isMap(node) || isSeq(node) ? node : null;
   }
 }

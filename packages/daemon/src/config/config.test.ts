@@ -120,3 +120,21 @@ test.each<[string, Buffer]>([
     misread: null,
   });
 });
+
+test.each([
+  ['it has more than 30000 keys, values and signs', 'a: b\n'.repeat(10_001)],
+  ['it is nested more than 100 levels deep', `a: ${'['.repeat(200)}`],
+])('a file is refused because %s', async (sentence, text) => {
+  const path = join(directory, 'musterd.yaml');
+  await writeFile(path, text);
+  await expect(load({ config: path })).rejects.toMatchObject({
+    problems: [`${path}: ${sentence}`],
+  });
+});
+
+test('a configuration or a certificate without an end is refused', async () => {
+  await expect(load({ config: '/dev/zero' })).rejects.toThrow('/dev/zero (larger than 16 MiB)');
+  const path = join(directory, 'musterd.yaml');
+  await writeFile(path, 'etcd: { endpoints: ["https://127.0.0.1:1"], tls: { ca: /dev/zero } }');
+  await expect(load({ config: path })).rejects.toThrow('cannot be read (larger than 16 MiB)');
+});

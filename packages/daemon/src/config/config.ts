@@ -1,5 +1,3 @@
-import { constants } from 'node:fs';
-import { access, readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { decodeLeniently, decodeText, MusterError, TextEncodingError } from '@muster/core';
 import type { ConfigKey } from './config-keys.ts';
@@ -10,6 +8,7 @@ import { withMembership } from './member-config.ts';
 import { leavingProblem, readMembership } from './membership.ts';
 import { memberAddress } from './own-address.ts';
 import { errorCode } from '../runtime/error-code.ts';
+import { readLimited } from '../runtime/read-file.ts';
 import { resolveConfig } from './resolve-config.ts';
 import type { ConfigInput } from './resolve-config.ts';
 
@@ -84,7 +83,7 @@ type DecodedConfig = Pick<LoadedConfig, 'misread'> & { readonly text: string };
 /** Returns null if there is no file and `--config` names none. */
 async function readConfigFile(path: string, required: boolean): Promise<DecodedConfig | null> {
   try {
-    return decodeConfig(path, await readFile(path));
+    return decodeConfig(path, await readLimited(path));
   } catch (error) {
     if (error instanceof ConfigError) throw error;
     const code = errorCode(error);
@@ -131,7 +130,7 @@ async function unreadableFiles(config: Config): Promise<readonly string[]> {
   for (const [key, path] of files) {
     if (path === undefined || path === '') continue;
     try {
-      await access(path, constants.R_OK);
+      await readLimited(path);
     } catch (error) {
       problems.push(`${key} names ${path}, which cannot be read (${errorCode(error)})`);
     }

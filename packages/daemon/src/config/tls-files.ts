@@ -1,6 +1,6 @@
-import { readFile } from 'node:fs/promises';
 import type { TlsMaterial } from '@muster/api';
 import { decodeLeniently } from '@muster/core';
+import { readLimited } from '../runtime/read-file.ts';
 import type { ApiTls, EtcdTls } from './config-model.ts';
 
 export async function readApiTls(paths: ApiTls): Promise<TlsMaterial> {
@@ -23,5 +23,5 @@ export async function readEtcdTls(
 
 /** Converts UTF-16, which PowerShell writes and OpenSSL cannot read. */
 async function readPem(path: string): Promise<string> {
-  return decodeLeniently(await readFile(path));
+  return decodeLeniently(await readLimited(path));
 }

@@ -1,4 +1,5 @@
 import * as Type from '@sinclair/typebox';
+import { maxUnitsAtOnce } from '@muster/core';
 
 /**
  * What the schemas of /v1 have in common. One schema gives a body its TypeScript type (`types.ts`),
@@ -29,7 +30,7 @@ export interface Faults {
 }
 
 /** The largest array that a request may contain. */
-const maxItems = 100_000;
+const maxItems = maxUnitsAtOnce;
 
 Type.TypeRegistry.Set<{ readonly enum: readonly unknown[] }>('Words', (schema, value) =>
   schema.enum.includes(value),

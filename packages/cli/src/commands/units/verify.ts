@@ -82,9 +82,9 @@ function countFiles(
   sources: readonly VerifiedSource[],
   problems: readonly DirectoryProblem[],
 ): number {
-  const places = [...problems, ...sources.flatMap(({ merged }) => merged?.options ?? [])];
-  const named = sources.filter(({ merged }) => merged === undefined);
-  return named.length + new Set(places.map(({ path }) => path)).size;
+  const paths = new Set(problems.map(({ path }) => path));
+  for (const { merged } of sources) for (const { path } of merged?.options ?? []) paths.add(path);
+  return sources.filter(({ merged }) => merged === undefined).length + paths.size;
 }
 
 /** @param path - the environment variable PATH */
@@ -107,11 +107,16 @@ async function verifySources(
   sources: readonly VerifiedSource[],
   path: string | undefined,
 ): Promise<FileFinding[]> {
-  const read = sources.map((source) => ({
-    ...source,
-    content:
-      source.merged === undefined ? readContent(source.file) : serializeUnitFile(source.merged),
-  }));
+  // The instances of a template share one text.
+  const contents = new Map<unknown, string | Finding>();
+  const read = sources.map((source) => {
+    const { file, merged } = source;
+    const key = merged?.options ?? file;
+    const content =
+      contents.get(key) ?? (merged === undefined ? readContent(file) : serializeUnitFile(merged));
+    contents.set(key, content);
+    return { ...source, content };
+  });
   const texts = new Map(
     read.flatMap(({ name, content }) => (typeof content === 'string' ? [[name, content]] : [])),
   );

@@ -1,0 +1,16 @@
+import { readFileSync } from 'node:fs';
+import { readTls } from '../connection/endpoint-option.ts';
+import { readUnitFile } from '../units/read-unit-file.ts';
+import { readLimited } from './read-file.ts';
+
+test('a file is read up to exactly its limit', () => {
+  const whole = readFileSync(__filename);
+  expect(readLimited(__filename, whole.length)).toEqual(whole);
+  expect(() => readLimited(__filename, whole.length - 1)).toThrow('larger than');
+});
+
+test('a file without an end is refused', () => {
+  const sentence = 'cannot read /dev/zero: larger than 16M';
+  expect(() => readTls({ caFile: '/dev/zero' })).toThrow(sentence);
+  expect(() => readUnitFile('/dev/zero')).toThrow(sentence);
+});

@@ -1,0 +1,27 @@
+import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { formatBytes } from '@muster/core';
+
+/** The cluster has a lower limit for a unit, but that does not count comments. */
+export const maxFileBytes = 16 * 1024 * 1024;
+
+/**
+ * Reads a file, which may also be a pipe or a device that never ends.
+ * @throws an error of node:fs, or one that says that the file has more than `maxBytes`
+ */
+export function readLimited(file: string, maxBytes = maxFileBytes): Buffer {
+  const fd = openSync(file, 'r');
+  try {
+    const { size } = fstatSync(fd);
+    const pieces: Buffer[] = [];
+    for (let length = 0; Math.max(size, length) <= maxBytes;) {
+      const piece = Buffer.allocUnsafe(Math.max(size - length, 1024));
+      const count = readSync(fd, piece);
+      if (count === 0) return Buffer.concat(pieces);
+      pieces.push(piece.subarray(0, count));
+      length += count;
+    }
+    throw new Error(`larger than ${formatBytes(maxBytes)}`);
+  } finally {
+    closeSync(fd);
+  }
+}
