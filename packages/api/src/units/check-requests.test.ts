@@ -51,8 +51,8 @@ describe('a request with too many options is refused', () => {
 
   test('in the instances of a template', () => {
     const reader = new UnitFileReader();
-    const text = options(1000);
-    for (let i = 0; i < 5000; i += 1) reader.check(`web@${i}.service`, text);
-    expect(() => reader.check('web@last.service', text)).toThrow('more than 5000000 options');
+    const text = `[Service]\nExecStart=/${'a'.repeat(500_000)}\n`;
+    for (let i = 0; i < 536; i += 1) reader.check(`web@${i}.service`, text);
+    expect(() => reader.check('web@last.service', text)).toThrow('more than 256 MiB of options');
   });
 });

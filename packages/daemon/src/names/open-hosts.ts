@@ -6,6 +6,7 @@ import { hasLines, patchesFor } from './hosts-text.ts';
 import type { Patch } from './hosts-text.ts';
 
 const maxHostMiB = 32;
+const maxOwnNames = 1_000_000;
 
 /** A container can write its own copy, and must not be able to stall musterd with it. */
 export const containerLimits = { maxMiB: 4, maxLines: 20_000 };
@@ -43,7 +44,11 @@ export async function readHosts(handle: FileHandle, maxMiB = maxHostMiB): Promis
     if (bytesRead === 0) break;
     length += bytesRead;
   }
-  return { handle, stats, text: buffer.toString('latin1', 0, length) };
+  const text = buffer.toString('latin1', 0, length);
+  let names = 0;
+  for (let at = text.indexOf('.muster'); at >= 0; at = text.indexOf('.muster', at + 1)) names += 1;
+  if (names > maxOwnNames) throw new Error(`it has more than ${maxOwnNames} names in .muster`);
+  return { handle, stats, text };
 }
 
 /** undefined stands for a file that does not exist. */
