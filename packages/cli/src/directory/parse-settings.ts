@@ -63,7 +63,7 @@ class SettingsParser {
       prettyErrors: false,
       lineCounter: this.#lines,
     });
-    this.#aliases = aliasTargets(yaml, this.#document);
+    this.#aliases = aliasTargets<Yaml.Document, Yaml.Node>(yaml, this.#document);
   }
 
   parse(): Settings {

@@ -1,4 +1,15 @@
-import type * as Yaml from 'yaml';
+/** The parts of the library `yaml` that read a text. musterctl loads it only on demand. */
+interface YamlReader {
+  readonly Lexer: new () => { lex(text: string): Iterable<string> };
+  readonly Parser: new () => { next(token: string): Iterable<unknown>; stack: readonly unknown[] };
+  readonly CST: { tokenType(token: string): string | null };
+}
+
+/** The parts of the library `yaml` that walk through a document. */
+interface YamlWalker<Document, Node> {
+  visit(document: Document, visitor: { Node: (key: unknown, node: Node) => void }): void;
+  isAlias(node: unknown): node is { readonly source: string };
+}
 
 const maxLines = 500_000;
 const maxDepth = 100;
@@ -10,10 +21,9 @@ const uncounted = new Set(['space', 'comment', 'newline', 'scalar', 'doc-mode', 
 /**
  * Returns why a text is too much for the YAML library, which needs up to a kilobyte of memory for
  * each word, and a stack frame for each level. It stops reading at the first limit.
- * @param yaml - the library, which musterctl loads only on demand
  * @param maxWords - how many keys, values and signs such as `:` and `,` the text may have
  */
-export function yamlExcess(yaml: typeof Yaml, text: string, maxWords: number): string | null {
+export function yamlExcess(yaml: YamlReader, text: string, maxWords: number): string | null {
   const parser = new yaml.Parser();
   let [lines, words, size] = [0, 0, 0];
   for (const token of new yaml.Lexer().lex(text)) {
@@ -33,9 +43,12 @@ export function yamlExcess(yaml: typeof Yaml, text: string, maxWords: number): s
 }
 
 /** Returns the node that each alias stands for. The library would search the document for each. */
-export function aliasTargets(yaml: typeof Yaml, document: Yaml.Document): Map<unknown, Yaml.Node> {
-  const anchors = new Map<string, Yaml.Node>();
-  const targets = new Map<unknown, Yaml.Node>();
+export function aliasTargets<Document, Node extends { readonly anchor?: string }>(
+  yaml: YamlWalker<Document, Node>,
+  document: Document,
+): Map<unknown, Node> {
+  const anchors = new Map<string, Node>();
+  const targets = new Map<unknown, Node>();
   yaml.visit(document, {
     Node: (_, node) => {
       const target = yaml.isAlias(node) ? anchors.get(node.source) : undefined;

@@ -120,7 +120,7 @@ class YamlWalk implements Settings {
   readonly #lineAt: (offset: number) => string;
 
   constructor(document: Document.Parsed, lineAt: (offset: number) => string) {
-    this.#aliases = aliasTargets(yaml, document);
+    this.#aliases = aliasTargets<Document, Node>(yaml, document);
     this.#lineAt = lineAt;
   }
 
