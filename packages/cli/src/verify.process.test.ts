@@ -107,6 +107,18 @@ test('a finding that all instances share is shown once', async () => {
   expect(out.match(/Requires=/g)).toHaveLength(1);
 });
 
+test('instances with more findings in a line than their template show them', async () => {
+  cli().unitFile('units/muster.yaml', 'units:\n  web@: 2\n');
+  const fleet = '[X-Fleet]\nMachineOf=db.service\n';
+  cli().unitFile(
+    'units/web@.service',
+    `[Unit]\nRequires=db.service disk.service\n${simple}${fleet}`,
+  );
+  cli().unitFile('units/web@2.service.d/alone.conf', '[X-Fleet]\nMachineOf=\n');
+  const { out } = await verify('units');
+  expect(out.match(/Requires=\S+/g)).toEqual(['Requires=disk.service', 'Requires=db.service']);
+});
+
 test('other encodings are read or reported with a line', async () => {
   const text = `[Unit]\nDescription=Café\n${simple}`;
   cli().unitFile('wide.service', Buffer.from(`\uFEFF${text}`, 'utf16le'));

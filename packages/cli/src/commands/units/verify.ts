@@ -1,6 +1,12 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { parseIfValid, parseUnitName, serializeUnitFile, TextEncodingError } from '@muster/core';
+import {
+  groupBy,
+  parseIfValid,
+  serializeUnitFile,
+  templateOf,
+  TextEncodingError,
+} from '@muster/core';
 import type { KnownUnit, SystemdFinding } from '@muster/core';
 import { analyzeUnits } from '@muster/systemd/analyze';
 import type { Command } from 'commander';
@@ -124,8 +130,7 @@ async function verifySources(
   const refusals = askGenerator(texts);
   const parted = partedContainers(texts);
   const findUnit = (name: string): KnownUnit | null => readKnownUnit(texts.get(name));
-  // A finding that many units share, as in a template, is reported for the first of them.
-  const reportedFor = new Map<string, string>();
+  const onlyNew = withoutRepeats();
   return read.flatMap(({ name, file, content, merged }) => {
     const findings =
       typeof content === 'string'
@@ -136,24 +141,34 @@ async function verifySources(
             networkWarnings: parted.get(name),
           })
         : [content];
-    return findings.flatMap((finding) => {
-      if (merged === undefined) return { file, unit: name, ...finding };
-      const place = placeOfLine(merged, finding.line);
-      const key = `${place.path}:${place.line}:${withoutInstance(finding.message, name)}`;
-      if ((reportedFor.get(key) ?? name) !== name) return [];
-      reportedFor.set(key, name);
-      return { file: place.path, unit: name, ...finding, line: place.line };
-    });
+    if (merged === undefined) return findings.map((finding) => ({ file, unit: name, ...finding }));
+    return onlyNew(
+      findings.map((finding) => {
+        const { path: placed, line } = placeOfLine(merged, finding.line);
+        return { file: placed, unit: name, ...finding, line };
+      }),
+    );
   });
 }
 
-/** Returns a text that is the same for the messages that instances get about one mistake. */
-function withoutInstance(message: string, unit: string): string {
-  const { instance } = parseUnitName(unit);
-  if (instance === null) return message;
-  const words = message.replace(/@[^\s.]*/g, '@').split(/%i|[^\p{L}]+/u);
-  const own = new Set(instance.split(/[^\p{L}]+/u));
-  return words.filter((word) => word !== '' && !own.has(word)).join(' ');
+/**
+ * Returns a function that leaves out what was reported for an earlier unit with the same line. The
+ * instances of a template get the same findings in other words, so a line of theirs is reported
+ * again only for an instance that has more findings there.
+ */
+function withoutRepeats(): (findings: readonly FileFinding[]) => FileFinding[] {
+  const reported = new Set<string>();
+  const counts = new Map<string, number>();
+  const lineKey = ({ file, line, severity, unit }: FileFinding): string =>
+    `${templateOf(unit) ?? unit} ${file}:${line}:${severity}`;
+  return (findings) =>
+    [...groupBy(findings, lineKey)].flatMap(([key, ofLine]) => {
+      if (ofLine.length <= (counts.get(key) ?? 0)) return [];
+      counts.set(key, ofLine.length);
+      const fresh = ofLine.filter((finding) => !reported.has(lineText(finding)));
+      for (const finding of fresh) reported.add(lineText(finding));
+      return fresh;
+    });
 }
 
 /** Units that are checked together count as wanted, as if all of them were submitted. */
