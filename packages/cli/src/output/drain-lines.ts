@@ -5,7 +5,7 @@ import { formatTable } from './table.ts';
 
 /** Shows what would become of the units of a machine that is drained. */
 export function drainPlanLines(
-  { units }: DrainBody,
+  { units }: Pick<DrainBody, 'units'>,
   nameOf: (id: string) => string,
   hasColour: boolean,
 ): string[] {
