@@ -97,8 +97,9 @@ function tooMany(draft: Draft): string | null {
  * Counts the destroyed units that have a successor among the new ones. That of a template is a
  * template, that of an instance has the same instance name, and that of any other unit the same
  * file. The file of a template does not count, because it often contains the template's name.
+ * Instances count only if their template changes too, and units with a home only if they have an heir.
  */
-function renamedCount({ snapshot, project, last, next, destroyed }: Draft): number {
+function renamedCount({ snapshot, project, last, next, destroyed, predecessors }: Draft): number {
   const keyOf = (name: string, hash: string | undefined): string => {
     const { instance, type } = parseUnitName(name);
     return `${instance === null ? hash : `@${instance}`}.${type}`;
@@ -107,13 +108,16 @@ function renamedCount({ snapshot, project, last, next, destroyed }: Draft): numb
   const before = snapshot.projectRevisions.get(project.name)?.get(project.done.at(-1) ?? 0) ?? last;
   const successors = new Map<string, number>();
   for (const [name, { hash, desiredState }] of next.units) {
-    const isNew = before?.units.has(name) !== true;
+    const isNew =
+      before?.units.has(name) !== true && before?.units.has(templateOf(name) ?? '') !== true;
     if (!isNew || (desiredState === 'inactive' && !parseUnitName(name).isTemplate)) continue;
     const key = keyOf(name, hash);
     successors.set(key, (successors.get(key) ?? 0) + 1);
   }
   let count = 0;
   for (const name of destroyed) {
+    const leavesData = snapshot.homes.has(name) && !predecessors.has(name);
+    if (leavesData || next.units.has(templateOf(name) ?? '')) continue;
     const key = keyOf(name, snapshot.units.get(name)?.hash);
     const left = successors.get(key) ?? 0;
     if (left === 0) continue;

@@ -207,6 +207,22 @@ test('new units that are no successors do not let most of a project be pruned', 
     await expect(cluster.begin({ units, prune: true })).rejects.toThrow('7 of the 7 units');
 });
 
+test('more instances of a template that stays are no successors', async () => {
+  await cluster.apply({ units: [...template('web', 6), ...template('api', 0)] });
+  const request = { units: template('api', 6), prune: true };
+  await expect(cluster.begin(request)).rejects.toThrow('7 of the 8 units');
+});
+
+test('a sticky unit counts as renamed only if a new one takes over its data', async () => {
+  const withData = (directory: string): string =>
+    `Sticky=yes\n[Service]\nStateDirectory=${directory}/%i`;
+  await cluster.apply({ units: template('db', 3, 'v1', withData('db')) });
+  const plan = (directory: string) =>
+    cluster.plan({ units: template('pg', 3, 'v1', withData(directory)), prune: true });
+  expect((await plan('pg')).refusals).toEqual([expect.stringContaining('4 of the 4 units')]);
+  expect((await plan('db')).refusals).toEqual([]);
+});
+
 test('a plan that is out of date is refused', async () => {
   await cluster.apply({ units: [service('a')], commit: { id: '3f9a2c1', subject: 'first' } });
   const units = [service('a', 'v2')];
