@@ -7,6 +7,9 @@ const writePatterns = [
   /\b(?:cp|install|ln|mv)\s[^;|&]{1,500}\s((?:\/run|%t)\/credstore\/[\w.@%-]+)["']?\s*(?:$|[;&])/g,
 ];
 
+/** The units that may create a secret. Many containers want the network, which creates none. */
+const secretHelper = /^(?!network(?:-online)?\.target$).*\.(?:service|mount|container|target)$/;
+
 /**
  * Returns the files in /run/credstore and the secrets of podman that the start of a unit may create.
  * A start that waited for one of them would wait for ever. Pure.
@@ -28,22 +31,23 @@ export function madeAtStart(unit: string, text: string): ReadonlySet<string> {
   const own = named([...only(/^Exec(?:Condition|StartPre)$/), ...writes]);
   const made = new Set(own.map(({ name }) => name));
   const loaded = named(only(/^(?:LoadCredential|EnvironmentFile)/));
-  const hasHelper = startsOtherUnit(file);
+  const hasHelper = startsOtherUnit(file, /\.(?:service|mount)$/);
   const isContainer = file.options.some(({ section }) => section === 'Container');
   for (const { name, isPath } of loaded.filter(({ isOptional }) => !isOptional)) {
     if (isPath && hasHelper) made.add(name);
     // systemd reads the file before the unit's first command runs. podman reads it later.
     else if (!isPath || !isContainer) made.delete(name);
   }
-  if (hasHelper || only(/^Exec(?:Condition|StartPre)$/).length > 0) {
+  if (startsOtherUnit(file, secretHelper) || only(/^Exec(?:Condition|StartPre)$/).length > 0) {
     for (const { name, isSecret, isOptional } of named(file.options))
       if (isSecret && isOptional) made.add(name);
   }
   return made;
 }
 
-function startsOtherUnit(file: UnitFile): boolean {
+function startsOtherUnit(file: UnitFile, pattern: RegExp): boolean {
   return ['Requires', 'Wants', 'BindsTo']
     .flatMap((option) => optionValues(file, 'Unit', option))
-    .some((value) => /\.(?:service|mount)(?:\s|$)/.test(value));
+    .flatMap((value) => value.split(/\s+/))
+    .some((name) => pattern.test(name));
 }

@@ -70,13 +70,20 @@ test.each(['one', 'other'])(
   },
 );
 
-test.each(['[Service]\nExecStartPre=/opt/make-secrets', '[Unit]\nWants=make-secrets.service'])(
-  'a container with %j does not wait, because its start may create the secret',
-  async (lines) => {
-    await cluster.write('a.service', container(lines));
-    expect(jobs).toEqual(['start without']);
-  },
-);
+test('a container that only wants the network waits for its secret', async () => {
+  await cluster.write('a.service', container('[Unit]\nWants=network-online.target'));
+  expect(jobs).toEqual([]);
+});
+
+test.each([
+  '[Service]\nExecStartPre=/opt/make-secrets',
+  '[Unit]\nWants=make-secrets.service',
+  '[Unit]\nWants=make-secrets.container',
+  '[Unit]\nWants=network-online.target secrets.target',
+])('a container with %j does not wait, because its start may create the secret', async (lines) => {
+  await cluster.write('a.service', container(lines));
+  expect(jobs).toEqual(['start without']);
+});
 
 test('a loaded container has a secret that is set later, for the starts of its timer', async () => {
   await cluster.write('a.service', container('[Service]\nExecStartPre=/bin/true'), 'loaded');
