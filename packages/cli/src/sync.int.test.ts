@@ -117,6 +117,25 @@ test('--reset leaves an undo alone', async () => {
   expect(revision()).toBe(3);
 });
 
+test('--reset does not bring an undone commit back after a correction by hand', async () => {
+  const applyByHand = async (seconds: number): Promise<void> => {
+    writeFileSync(at('repo/units/a.service'), service(seconds));
+    await cli.musterctl('apply', '--yes', '--no-block', 'repo/units');
+  };
+  await sync('repo');
+  commit({ 'units/a.service': service(2) });
+  await sync('repo');
+  await cli.musterctl('rollout', 'undo', '--no-block', 'shop', '1');
+  await applyByHand(3);
+  expect((await sync('--reset', 'repo')).out).toContain('the undo stays');
+  expect(revision()).toBe(4);
+  // The undo does not count for a later commit.
+  commit({ 'units/a.service': service(4) });
+  await sync('repo');
+  await applyByHand(5);
+  expect((await sync('--reset', 'repo')).out).toContain('Revision 7 of shop');
+});
+
 test('a tag or a commit is followed instead of a branch', async () => {
   const first = git('rev-parse', 'HEAD');
   commit({ 'units/a.service': service(2) });

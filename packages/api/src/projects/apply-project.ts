@@ -11,6 +11,7 @@ import { assertHeeded } from '../http/assert-heeded.ts';
 import { UnitFileReader } from '../units/check-requests.ts';
 import { draftRevision } from './draft.ts';
 import type { Draft } from './draft.ts';
+import { wasUndone } from './next-revision.ts';
 import { forecastOf, placementOf, plannedMachines } from './placements.ts';
 import type { Forecast } from './placements.ts';
 import { planWarnings } from './plan-warnings.ts';
@@ -61,6 +62,7 @@ export async function planProject(
     origin: withCommit(origin, draft),
     subject: wanted.subject ?? null,
     restores: wanted.restores ?? null,
+    ...(wasUndone(snapshot, name, wanted.units) ? { wasUndone: true as const } : {}),
     changes: changes.map((change) => {
       const { unit } = change;
       const inheritsFrom = draft.homes.get(unit)?.inheritedFrom;

@@ -66,6 +66,25 @@ export function nextRevision(
   return { ...content, number, isNeeded: differs(basis, content) };
 }
 
+/** Whether the last stored revision with exactly these units has an undo after it. */
+export function wasUndone(
+  { projectRevisions }: ClusterSnapshot,
+  project: string,
+  wanted: ReadonlyMap<string, WantedUnit>,
+): boolean {
+  const stored = [...(projectRevisions.get(project)?.values() ?? [])];
+  stored.sort((a, b) => a.number - b.number);
+  const index = stored.findLastIndex(
+    ({ units }) =>
+      units.size === wanted.size &&
+      [...wanted].every(([name, unit]) => {
+        const before = units.get(name);
+        return before !== undefined && isSame(before, unit);
+      }),
+  );
+  return index >= 0 && stored.slice(index + 1).some(({ restores }) => restores !== undefined);
+}
+
 function isSame(a: WantedUnit, b: WantedUnit): boolean {
   return a.hash === b.hash && a.desiredState === b.desiredState;
 }

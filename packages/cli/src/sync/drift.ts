@@ -16,7 +16,7 @@ export interface Drift {
 /**
  * Returns null if the cluster is as the commit says, or is being made so by a rollout.
  * @param plan - for the units of the commit, without `prune`, `adopt` and `reset`
- * @param isUndo - whether the present revision is an undo
+ * @param isUndo - whether the present revision is an undo. Only `plan` knows of earlier ones.
  */
 export function driftOf(plan: ProjectPlanBody, isUndo: boolean): Drift | null {
   // A plan that needs no revision still lists what the present rollout has to do.
@@ -27,7 +27,7 @@ export function driftOf(plan: ProjectPlanBody, isUndo: boolean): Drift | null {
     unit: change.unit,
     difference: change.byHand ?? differenceOf(change, plan.base),
   }));
-  if (plan.hasChanges) return { cause: isUndo ? 'undo' : 'by-hand', units };
+  if (plan.hasChanges) return { cause: isUndo || plan.wasUndone ? 'undo' : 'by-hand', units };
   if (changes.length === 0) return null;
   return { cause: changes.some(({ action }) => action === 'keep') ? 'by-hand' : 'left', units };
 }

@@ -134,6 +134,11 @@ export const projectPlanAnswer = Type.Object(
     base: count({ description: 'The present revision of the project. 0: it is new.' }),
     hasChanges: Type.Boolean({ description: 'false: an apply writes nothing.' }),
     ...source,
+    wasUndone: Type.Optional(
+      Type.Literal(true, {
+        description: 'An undo has come since a revision last had these units.',
+      }),
+    ),
     changes: Type.Array(unitChange, { description: 'Sorted. Units that stay are left out.' }),
     others: Type.Array(
       Type.Object({
