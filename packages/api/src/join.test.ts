@@ -10,7 +10,7 @@ import type { JoinOptions } from '../../client/src/join-cluster.ts';
 import type { TlsMaterial } from './http/forwarder.ts';
 import { firstId, TrustedCluster } from './testing/trusted-cluster.ts';
 import { createAuthorities, foundCluster, issueFirstServer } from '../../trust/src/certificates.ts';
-import { isRenewalDue } from '../../trust/src/validity.ts';
+import { beginningOf, expiryOf, isRenewalDue } from '../../trust/src/validity.ts';
 import { parseToken, readAuthorities } from '../../trust/src/tokens.ts';
 import { createSigningRequest } from '../../trust/src/x509.ts';
 
@@ -239,6 +239,17 @@ describe('a machine', () => {
     expect(etcd?.user).toBe(`${id}.1`);
     cluster.aheadMs = 366 * dayMs;
     await expect(cluster.client(tls).renewCertificate()).rejects.toThrow('has expired');
+  });
+
+  test('of version 0.1, which renews in the middle of the validity, need not renew again', async () => {
+    const tls = await cluster.enrol('worker', id);
+    let { cert } = tls;
+    for (const days of [185, 370]) {
+      cluster.aheadMs = days * dayMs;
+      ({ cert } = await renewCertificate({ servers: [cluster.first.url], tls: { ...tls, cert } }));
+      const middle = (beginningOf(cert) + expiryOf(cert)) / 2;
+      expect(middle).toBeGreaterThan(Date.now() + cluster.aheadMs + 30 * dayMs);
+    }
   });
 });
 

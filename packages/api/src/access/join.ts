@@ -96,8 +96,9 @@ export async function renew(
     const expiresAt = origin.at + certificateLifeMs;
     return { ...before, keyHash: sha256(publicKey), expiresAt, origin, token: null };
   });
-  // With the beginning of the former certificate, the new one works even if this clock is ahead.
-  const validAt = Math.min(Date.parse(certificate.x509.validFrom), origin.at - maxSkewMs);
+  // The new certificate begins when the former one was issued, so it works even if this clock is
+  // ahead. It must not begin much earlier: version 0.1 renews whenever the middle has passed.
+  const validAt = Math.min(certificate.expiresAt - certificateLifeMs, origin.at) - maxSkewMs;
   return credentialsOf(exchange, access, { holder, publicKey, validAt });
 }
 
