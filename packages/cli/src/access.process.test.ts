@@ -54,6 +54,15 @@ test('from a token to a change, and to revocation', async () => {
   expect(await run('--cluster m1 list-units')).toEqual(failure(1, 'of kim is revoked'));
 });
 
+test('admins can revoke the certificate that they are using', async () => {
+  await run(await invite('admin kim'));
+  expect(await run('--cluster m1 certificate revoke kim')).toEqual({
+    status: 0,
+    out: 'The certificates of kim (admin) are revoked.\n',
+    err: '',
+  });
+});
+
 test('what a worker refuses goes to the selected cluster, only if that is its own', async () => {
   const worker = await cluster.serve(workerId, 'worker', await cluster.enrol('worker', workerId));
   const submit = `--endpoint unix:${worker.socket} submit ${cli.unitFile('a.service', simple)}`;

@@ -36,28 +36,27 @@ export function addCertificate(program: Command, { terminal, connect }: Context)
       if (hostname !== null) {
         await confirm(terminal, options, `Cut off ${hostname}, and place its units elsewhere?`);
       }
+      // The tokens are read first, because the caller may be revoking its own access.
+      const tokens = hostname === null ? await tokensMadeBy(client, name) : [];
       const revoked = await client.revokeCertificates(name);
       if (options.output !== 'text') return printData(terminal, options.output, revoked);
       terminal.print(`The certificates of ${hostname ?? name} (${role}) are revoked.`);
-      if (hostname === null) return noteTokensOf(name, client, terminal);
-      terminal.print('With a token it can join again: see `musterctl token list`.');
+      if (hostname !== null) {
+        terminal.print('With a token it can join again: see `musterctl token list`.');
+      } else if (tokens.length > 0) {
+        terminal.printError(
+          `warning: tokens that ${name} has made are still valid: ${tokens.join(', ')}; see "musterctl token list" and "token revoke"`,
+        );
+      }
     });
 }
 
-/** An admin may have made tokens for other names, which the revocation does not touch. */
-async function noteTokensOf(
-  name: string,
-  client: ApiClient,
-  terminal: Context['terminal'],
-): Promise<void> {
+/** Returns the ids of the tokens that an admin has made for others. A revocation leaves them. */
+async function tokensMadeBy(client: ApiClient, admin: string): Promise<readonly string[]> {
   const { tokens } = await client.tokens();
-  const ids = tokens
-    .filter(({ createdBy }) => createdBy.startsWith(`${name}@`))
+  return tokens
+    .filter(({ name, createdBy }) => name !== admin && createdBy.startsWith(`${admin}@`))
     .map(({ id }) => id);
-  if (ids.length === 0) return;
-  terminal.printError(
-    `warning: tokens that ${name} has made are still valid: ${ids.join(', ')}; see "musterctl token list" and "token revoke"`,
-  );
 }
 
 function cellsOf({ name, role, hostname, expiresAt, state }: HolderBody): string[] {
