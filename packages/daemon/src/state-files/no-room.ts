@@ -18,6 +18,11 @@ export async function overwriteJson(path: string, json: string): Promise<boolean
     const { size, blocks } = await file.stat();
     const length = Buffer.byteLength(json);
     if (length > Math.max(size, blocks * 512)) return false;
+    if (length > size) {
+      // The size reaches the disk after the data. A power cut in between would cut the text off.
+      await file.write(' '.repeat(length - size), size);
+      await file.sync();
+    }
     await file.writeFile(json + ' '.repeat(Math.max(0, size - length)));
     await file.sync();
     return true;
