@@ -1,4 +1,4 @@
-import { factsOf, isJobDone } from '@muster/core';
+import { factsOf, isJobDone, templateOf } from '@muster/core';
 import type { UnitChangeBody } from '@muster/protocol';
 import type { Draft } from './draft.ts';
 
@@ -12,11 +12,17 @@ export function withOnceNotes(draft: Draft, changes: readonly UnitChangeBody[]):
     if (to !== 'launched' || text?.includes('Type=oneshot') !== true) return change;
     const facts = factsOf(unit, text);
     const runs = facts.isOnce ? draft.snapshot.runs.get(unit)?.runs : undefined;
-    const run = runs?.find(({ content }) => content === facts.jobContent);
+    const run = runs?.findLast(({ content }) => content === facts.jobContent);
     if (run !== undefined && run.outcome !== 'open') {
       const how = isJobDone(run.outcome) ? 'has run before' : 'has failed before';
       const warning = `this content ${how}, and with Once=yes only \`musterctl restart ${unit}\` runs it again`;
       return { ...change, isRestarted: false, atOnce: null, warnings: [...warnings, warning] };
+    }
+    const former =
+      facts.isOnce && run === undefined ? formerName(draft, unit, facts.jobContent) : null;
+    if (former !== null) {
+      const warning = `this content has run as ${former}, and runs again under the new name: Once=yes remembers runs by name`;
+      return { ...change, warnings: [...warnings, warning] };
     }
     if (!facts.mayRunAgainUnasked) return change;
     followers ??= followersOf(draft);
@@ -25,6 +31,20 @@ export function withOnceNotes(draft: Draft, changes: readonly UnitChangeBody[]):
     const warning = `${follower} comes after it, and it runs again at each reboot, move or failover: Once=yes in [X-Fleet] runs it once for each content, and Once=no says that it may be repeated`;
     return { ...change, warnings: [...warnings, warning] };
   });
+}
+
+/** Finds a job that has run this content and leaves the project. Another instance is another job. */
+function formerName(
+  { snapshot, next }: Draft,
+  unit: string,
+  content: string | null,
+): string | null {
+  const template = templateOf(unit);
+  for (const name of next.dropped.keys()) {
+    if (template !== null && templateOf(name) === template) continue;
+    if (snapshot.runs.get(name)?.runs.some((run) => run.content === content) === true) return name;
+  }
+  return null;
 }
 
 /** Returns unit → a unit of the project that names it in `After=`. */

@@ -28,7 +28,7 @@ export interface Run {
  */
 export interface Runs {
   readonly unit: string;
-  /** The latest run of each content, oldest first. */
+  /** Oldest first. The last run of a content counts. Earlier ones stay while it is open or lost. */
   readonly runs: readonly Run[];
   readonly modRevision: Revision;
 }

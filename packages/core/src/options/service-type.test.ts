@@ -1,3 +1,4 @@
+import { factsOf } from '../unit-facts/unit-facts.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
 import { checkUnitFile } from './check-unit-file.ts';
 import { onceMisuses } from './companions.ts';
@@ -11,6 +12,8 @@ test.each<[string, string, string[]]>([
   ['Type=oneshot\nRestart=on-failure', 'Once=yes', ['Restart=on-failure would']],
   ['Type=oneshot', 'Once=yes\nReschedule=on-failure', ['Reschedule=on-failure would']],
   ['Type=oneshot\nRootImage=/a.raw', 'Once=yes', ['which RootImage= hides']],
+  ['Type=oneshot\nStandardOutput=truncate:/dump', 'Once=yes', ['would empty the file']],
+  ['Type=oneshot\nStandardOutput=append:/dump', 'Once=yes', []],
 ])('%j with %j has the problems %j', (service, fleet, problems) => {
   const file = parseUnitFile(`[Service]\nExecStart=/bin/job\n${service}\n[X-Fleet]\n${fleet}\n`);
   expect(checkUnitFile(file, 'job.service')).toMatchObject({
@@ -29,4 +32,10 @@ test.each([
   const isOnce = (unit: string): true | null =>
     ['job.service', 'job@.service'].includes(unit) || null;
   expect(onceMisuses(parseUnitFile(text), name, isOnce)).toHaveLength(count);
+});
+
+test('the content of a job stays the same in all versions, or an upgrade would repeat every job', () => {
+  const text =
+    '[Unit]\nDescription=a\nAfter=db.service\n[Service]\nType=oneshot\nExecStart=/bin/job\n[Install]\nWantedBy=a.target\n[X-Fleet]\nOnce=yes\n';
+  expect(factsOf('job.service', text).jobContent).toBe('030f42bc3a16d10f64cde1ab8822979344396f09');
 });

@@ -57,6 +57,10 @@ export function readOnce(
   const roots = ['RootDirectory', 'RootImage'].filter(
     (option) => lastOption(file, 'Service', option) !== null,
   );
+  // systemd opens the file anew for each command, also for those that note the end of the run.
+  const truncated = ['StandardOutput', 'StandardError'].filter(
+    (option) => lastOption(file, 'Service', option)?.startsWith('truncate:') === true,
+  );
   return {
     isOnce: true,
     problems: [
@@ -66,6 +70,10 @@ export function readOnce(
       ...roots.map(
         (option) =>
           `Once=yes notes the run in a file of the machine, which ${option}= hides: remove one of them`,
+      ),
+      ...truncated.map(
+        (option) =>
+          `Once=yes adds commands after the job, which would empty the file of ${option}=truncate: again: use append: instead`,
       ),
     ],
   };

@@ -234,6 +234,23 @@ test('a start that never reached the job does not count as its run', async () =>
   expect(runs).toEqual(['a']);
 });
 
+test('a restart that is stopped before it begins leaves the earlier result', async () => {
+  const db = '[Service]\nExecStart=/bin/db\n[X-Fleet]\nGlobal=yes\n';
+  await cluster.write('db.service', db);
+  await launch(jobFile('a', { more: 'Once=yes\n[Unit]\nRequires=db.service' }));
+  await cluster.destroy('db.service');
+  await cluster.clock.advance(5_000);
+  await request({ restart: true });
+  await request({ desiredState: 'loaded', stop: true });
+  await cluster.write('db.service', db);
+  await request({ desiredState: 'launched' });
+  expect(runs).toEqual(['a']);
+  expect(await state()).toMatchObject(finished);
+  await request({ restart: true });
+  expect((await cluster.snapshot()).runs.get(job)?.runs).toHaveLength(1);
+  expect(runs).toEqual(['a', 'a']);
+});
+
 test('a job that its own condition skips is finished', async () => {
   await launch(jobFile('a', { more: 'Once=yes\n[Unit]\nConditionPathExists=/missing' }));
   await reboot(30_000);
@@ -324,6 +341,14 @@ describe('what users are told', () => {
     await cluster.apply({ units: shop(jobFile('b')) });
     expect((await cluster.plan({ undo: 0 })).changes).toMatchObject([
       { unit: job, isRestarted: false, warnings: [expect.stringContaining('has run before')] },
+    ]);
+  });
+
+  test('a plan says that a renamed job runs again', async () => {
+    await cluster.apply({ units: shop(jobFile('a')).slice(0, 1) });
+    const units: Units = [{ name: 'new.service', file: jobFile('a'), desiredState: 'launched' }];
+    expect((await cluster.plan({ units })).changes.at(-1)?.warnings).toEqual([
+      expect.stringContaining(`has run as ${job}, and runs again`),
     ]);
   });
 

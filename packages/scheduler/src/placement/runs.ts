@@ -5,7 +5,7 @@ import type { PlanState } from './plan-state.ts';
 
 type Next = Omit<Assignment, 'modRevision'>;
 
-/** Of a job with more contents than this, the oldest ones are forgotten. */
+/** Of a job with more runs than this, the oldest ones are forgotten. */
 const maxRuns = 200;
 
 /**
@@ -49,7 +49,7 @@ export function decideRuns(
     if (run !== null) runs.set(content, run);
     return { ...next, run };
   });
-  const kept = [...runs.values()].sort((a, b) => a.id - b.id).slice(-maxRuns);
+  const kept = withoutReplaced([...new Set([...known, ...runs.values()])]).slice(-maxRuns);
   if (JSON.stringify(kept) === JSON.stringify(record?.runs ?? [])) return { assignments };
   return { assignments, runs: { unit: name, runs: kept, modRevision: record?.modRevision ?? 0 } };
 }
@@ -60,12 +60,20 @@ export function areRunsSettled(snapshot: ClusterSnapshot, unit: Unit, next: Assi
   if (runs.some(isUndecided)) return false;
   const content = contentOf(snapshot, next);
   if (content === null) return true;
-  const run = runs.find((each) => each.content === content);
+  const run = runs.findLast((each) => each.content === content);
   return !needsRun(unit, next, run) && isSameRun(next.run, run ?? null);
 }
 
 export function isSameRun(a: Assignment['run'], b: Assignment['run']): boolean {
   return a == null || b == null ? a === b : a.id === b.id && a.outcome === b.outcome;
+}
+
+/** A run replaces those before it only when it is decided, because it may turn out never to begin. */
+function withoutReplaced(runs: readonly Run[]): Run[] {
+  const lastDecided = new Map(
+    runs.flatMap((run, i) => (isUndecided(run) ? [] : [[run.content, i]])),
+  );
+  return runs.filter(({ content }, i) => i >= (lastDecided.get(content) ?? 0));
 }
 
 function isUndecided({ outcome }: Run): boolean {

@@ -1,4 +1,10 @@
-import { expandSpecifiers, optionValues, parseUnitFile, serializeUnitFile } from '@muster/core';
+import {
+  expandSpecifiers,
+  factsOf,
+  optionValues,
+  parseUnitFile,
+  serializeUnitFile,
+} from '@muster/core';
 import type { UnitFile, UnitOption } from '@muster/core';
 
 /** Waiting for these can hold up a start for minutes, and musterd has the network already. */
@@ -25,6 +31,7 @@ export function adaptService(unit: string, generated: ReadonlyMap<string, string
     .map((name) => ({ name, file: parseUnitFile(generated.get(name) ?? '') }));
   const absent = servicesWith(/^\[X-(?:Volume|Network|Image)\]$/m);
   const commands = [...parts.flatMap(commandsOf), ...optionValues(own, 'Service', 'ExecStartPre')];
+  const { isOnce } = factsOf(unit, generated.get(unit));
   const options = [
     // systemd asks for a daemon-reload if the file of `SourcePath=` is missing.
     ...own.options.filter(({ name }) => name !== 'SourcePath' && name !== 'ExecStartPre'),
@@ -35,7 +42,8 @@ export function adaptService(unit: string, generated: ReadonlyMap<string, string
     // After a SIGKILL, the first `podman rm` only notices that the container has ended, and fails.
     ...own.options.filter(({ name, value }) => name === 'ExecStopPost' && removal.test(value)),
     // A container that ends on SIGTERM would otherwise count as failed after each stop.
-    { section: 'Service', name: 'SuccessExitStatus', value: '143' },
+    // A job with `Once=yes` that `podman stop` has cut short must not be stored as a success.
+    ...(isOnce ? [] : [{ section: 'Service', name: 'SuccessExitStatus', value: '143' }]),
   ].flatMap((option) => {
     const { section, name } = option;
     if (section === 'Install' && name === 'WantedBy') return without(option, bootTargets);
