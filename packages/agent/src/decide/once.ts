@@ -97,7 +97,9 @@ export function withRun(plain: StateReport, input: UnitInput): StateReport {
   const isOwnSkip = isCurrent && stageOf(input) === 'permitted' && plain.isSkipped === true;
   const stage = isOwnSkip ? 'skipped' : stageOf(input);
   const marked = mark == null ? plain : { ...plain, mark: { ...mark, stage: stage ?? mark.stage } };
-  const isOver = (!isUp(loaded) || plain.subState === 'exited') && loaded?.job == null;
+  // A start that another unit has queued cannot change a run that has ended.
+  const mayBegin = loaded?.job != null && run?.outcome === 'open' && stage !== 'failed';
+  const isOver = (!isUp(loaded) || plain.subState === 'exited') && !mayBegin;
   if (run === null || !isCurrent || !isLaunched(assignment) || !isOver) return marked;
   if (plain.problem !== null) return marked;
   const { isSkipped: _, ...state } = marked;

@@ -1,4 +1,4 @@
-import type { LoadedUnit, UnitCheckpoint, UnitRun } from '@muster/core';
+import type { Assignment, LoadedUnit, UnitCheckpoint, UnitRun } from '@muster/core';
 import { deriveState } from './states.ts';
 
 const checkpoint = (unit: string): UnitCheckpoint => ({
@@ -91,4 +91,42 @@ test('a unit that waits for a restart keeps its exit status until it has run aga
     (next) => deriveState(input, { ...evidence, run: next, previous }).exit,
   );
   expect(exits).toEqual([exit, undefined]);
+});
+
+test('a stopped run with Once=yes stays failed while another unit has queued a start of the job', () => {
+  const unit = 'job.service';
+  const assignment: Assignment = {
+    unit,
+    machine: 'm1',
+    hash: 'hash',
+    desiredState: 'launched',
+    restarts: 0,
+    incarnation: 5,
+    role: 'holder',
+    reason: '',
+    run: { id: 6, content: 'a', rerun: 0, machine: 'm1', bootId: 'boot', outcome: 'failed' },
+    modRevision: 7,
+  };
+  const state = deriveState(
+    {
+      unit,
+      assignment,
+      checkpoint: checkpoint(unit),
+      fileHash: 'hash',
+      loaded: { ...loaded(unit, 'inactive'), job: 'start' },
+      mark: { run: 6, stage: 'failed' },
+    },
+    {
+      bootId: 'boot',
+      now: 1,
+      // The program has answered SIGTERM with status 0.
+      run: run('success'),
+      problem: null,
+      unwritten: null,
+      awaitsJob: false,
+      flapping: null,
+      previous: null,
+    },
+  );
+  expect(state.problem).toContain('its run has failed');
 });
