@@ -93,13 +93,15 @@ export class Preparations {
         const provide = provider.mayBeNeeded(text) && provider.need(task, { text, isRunning });
         return provide ? { provider, provide } : [];
       });
-      if (needs.length === 0) return { text, ...task };
+      const assignment = inputs.get(unit)?.assignment ?? null;
+      const fileless =
+        assignment !== null && getsNoFile(assignment)
+          ? { ...task, write: null, reload: false }
+          : null;
+      if (needs.length === 0) return fileless ?? { text, ...task };
       const preparation = this.#attemptFor(task, { hash, text }, needs);
       const { state, error } = preparation;
-      const assignment = inputs.get(unit)?.assignment ?? null;
-      if (state === 'ready' && assignment !== null && getsNoFile(assignment))
-        return { ...task, write: null, reload: false };
-      if (state === 'ready') return withProvided(task, preparation, isRunning);
+      if (state === 'ready') return fileless ?? withProvided(task, preparation, isRunning);
       obstacles.set(unit, { error, isNew: state === 'failed' });
       if (state === 'failed') preparation.state = 'reported';
       return task;

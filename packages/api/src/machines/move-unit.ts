@@ -88,10 +88,12 @@ async function writeHome(
     throw notNow(name, `${corrupt.key} does not parse: mend it with etcdctl`);
   if (before !== undefined && before.machine !== machine)
     assertConsent(wish, [name], before.hostname ?? before.machine);
+  // An heir that stays with the data still has to wait for the old unit.
+  const kept = before?.machine === machine ? before : {};
   const written = await registry.writeHomes([
     {
       unit: name,
-      home: { machine, hostname, origin },
+      home: { ...kept, machine, hostname, origin },
       expect: before?.modRevision ?? 0,
       placementRevision: snapshot.placements.get(name)?.modRevision ?? 0,
     },
@@ -108,7 +110,8 @@ function keepsData({ units, files, homes }: ClusterSnapshot, name: string): bool
 
 function isStickyAndUnplaced(snapshot: ClusterSnapshot, name: string): boolean {
   if (!keepsData(snapshot, name) || parseUnitName(name).isTemplate) return false;
-  return [...(snapshot.assignments.get(name)?.keys() ?? [])].every((id) => isAbsent(snapshot, id));
+  const copies = [...(snapshot.assignments.get(name)?.values() ?? [])];
+  return copies.every(({ role, machine }) => role === 'successor' || isAbsent(snapshot, machine));
 }
 
 function assertConsent({ leaveData }: Wish, units: readonly string[], from: string): void {

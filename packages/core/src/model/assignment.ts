@@ -4,7 +4,8 @@ import type { DesiredState, Revision } from './unit.ts';
 /**
  * What a machine may do with a unit that is assigned to it:
  * - `holder`: it runs the unit.
- * - `successor`: the unit is about to move here. The machine loads it, and so pulls its image.
+ * - `successor`: the unit is about to move here, or to take over the data of another one. The
+ *   machine loads it, and so pulls its image.
  * - `released`: another machine takes the unit over. A copy that runs here may run on, but the
  *   agent never starts it again.
  */

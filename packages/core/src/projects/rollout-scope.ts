@@ -5,7 +5,7 @@ import type { Unit } from '../model/unit.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 import { isDropped } from './due-units.ts';
 import { heirsOf } from './heirs.ts';
-import { unitProgress } from './unit-progress.ts';
+import { heirPreparation, unitProgress } from './unit-progress.ts';
 
 /** The units that decide whether a rollout is complete. */
 export interface RolloutScope {
@@ -52,9 +52,11 @@ export function goesEarly(
   const { name, desiredState } = unit;
   const heirs = heirsOf(snapshot, name).filter((heir) => revision.units.has(heir));
   if (heirs.length > 0) {
-    return heirs.some(
-      (heir) => (snapshot.units.get(heir)?.desiredState ?? 'inactive') !== 'inactive',
-    );
+    const waiting = heirs
+      .flatMap((heir) => snapshot.units.get(heir) ?? [])
+      .filter((heir) => heir.desiredState !== 'inactive');
+    // Nothing is stopped for an heir whose image or credential cannot be had.
+    return waiting.length > 0 && waiting.every((heir) => heirPreparation(snapshot, heir) === null);
   }
   if (revision.dropped.get(name) === 'first') {
     // The unit that needs the place may itself wait for another one, which can still fail.

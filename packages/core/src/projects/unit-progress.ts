@@ -4,9 +4,11 @@ import { hasCountersOf } from '../model/restart-counters.ts';
 import { failedRunPhrase, isJobDone } from '../model/run.ts';
 import { waitsForTurn } from '../model/rolling.ts';
 import type { Unit } from '../model/unit.ts';
+import type { UnitState } from '../model/unit-state.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
 import { outcomeOf } from '../status/condition.ts';
 import { failedChangePhrase } from '../status/failure-phrases.ts';
+import { predecessorsOf } from './heirs.ts';
 import { isHolder } from '../model/assignment.ts';
 
 /** How far the machines have carried out the record of a unit. */
@@ -23,6 +25,8 @@ export interface UnitProgress {
 
 export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgress {
   if (unit.desiredState === 'inactive') return removalProgress(snapshot, unit.name);
+  if (predecessorsOf(snapshot, unit.name).length > 0)
+    return heirPreparation(snapshot, unit) ?? progress('unplaced', []);
   const stored = [...(snapshot.assignments.get(unit.name)?.values() ?? [])];
   const copies = stored.filter(({ machine }) => hasAgent(snapshot, machine));
   if (copies.length === 0) {
@@ -45,6 +49,31 @@ export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgres
     if (found !== undefined) return found;
   }
   return progress('done', copies.map(({ machine }) => machine).sort());
+}
+
+/** Says what keeps the home of an heir from having its images and credentials. null: it has them. */
+export function heirPreparation(snapshot: ClusterSnapshot, unit: Unit): UnitProgress | null {
+  const home = snapshot.homes.get(unit.name)?.machine ?? '';
+  const copy = snapshot.assignments.get(unit.name)?.get(home);
+  if (copy === undefined || !hasAgent(snapshot, home)) return progress('unplaced', []);
+  const state = snapshot.states.get(unit.name)?.get(home);
+  if (state?.pulling !== undefined) return progress('changing', [home], `pulling ${state.pulling}`);
+  const isCurrent =
+    copy.role === 'successor' &&
+    copy.hash === unit.hash &&
+    copy.incarnation === unit.createRevision;
+  if (!isCurrent || !isAnswer(snapshot, state, copy))
+    return progress('changing', [home], 'its machine is at work');
+  return state.problem === null ? null : progress('failed', [home], state.problem);
+}
+
+function isAnswer(
+  { machines }: ClusterSnapshot,
+  state: UnitState | undefined,
+  { machine, modRevision }: Assignment,
+): state is UnitState {
+  if (state === undefined) return false;
+  return state.answers >= modRevision && state.bootId === machines.get(machine)?.bootId;
 }
 
 /** A job with `Once=yes` needs no agent to tell how it has fared. null: it is none, or has no run. */
@@ -84,12 +113,9 @@ function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
     copy.hash === unit.hash &&
     copy.desiredState === unit.desiredState &&
     hasCountersOf(unit, copy);
-  const isAnswered =
-    state !== undefined &&
-    state.answers >= copy.modRevision &&
-    state.bootId === snapshot.machines.get(copy.machine)?.bootId;
   if (state?.pulling !== undefined) return progress('changing', here, `pulling ${state.pulling}`);
-  if (!isAssigned || !isAnswered) return progress('changing', here, 'its machine is at work');
+  if (!isAssigned || !isAnswer(snapshot, state, copy))
+    return progress('changing', here, 'its machine is at work');
   const facts = storedFacts(snapshot, unit.name, unit.hash);
   const outcome = outcomeOf(state, copy, facts);
   if (outcome === 'done') return progress('done', here);

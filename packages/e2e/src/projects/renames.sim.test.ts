@@ -1,10 +1,16 @@
+import { moveUnit, writeDrain } from '@muster/api';
 import type { ProjectPlanBody } from '@muster/protocol';
+import { createExplainer } from '@muster/scheduler';
+import { FakeContainers } from '@muster/systemd';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 
 let cluster: ProjectCluster;
 beforeEach(async () => {
   cluster = new ProjectCluster(3);
+  const podman = new FakeContainers(cluster.clock);
+  podman.registry.set('db:1', 10).set('db:2', 20_000);
+  cluster.machine(2).containers = podman;
   await cluster.start();
 });
 afterEach(() => cluster.stop());
@@ -42,6 +48,14 @@ async function watch(ms: number): Promise<string[]> {
   }
   return seen.filter((each) => each !== '');
 }
+
+const writer = (): Parameters<typeof moveUnit>[0] => ({
+  units: cluster.machine(1).registry.units,
+  explainer: createExplainer(),
+  origin: { by: 'operator' },
+  clock: cluster.clock,
+  signal: new AbortController().signal,
+});
 
 /** Starts `db` on machine 2, which is not the leader's and which no new unit would get. */
 async function startDatabase(unit = database('db')): Promise<void> {
@@ -92,6 +106,8 @@ test('without prune the heir waits, and the old unit runs on', async () => {
     why: expect.stringContaining('(--prune destroys db.service)'),
   });
   expect(await watch(5_000)).toEqual(['db 2']);
+  // With a file, another unit could start the heir.
+  expect([...(await cluster.machine(2).systemd.files()).keys()]).toEqual(['db.service']);
   await cluster.begin({ units, prune: true });
   expect(await watch(6_000)).toEqual(['db 2', 'pg 2']);
   // The undo brings back a unit with a home of its own.
@@ -104,6 +120,27 @@ test('a unit is no heir any more when the directory has both', async () => {
   await cluster.apply({ units: [database('pg')] });
   await cluster.apply({ units: [database('pg'), database('db')] });
   expect(await running()).toEqual(['db 2', 'pg 1']);
+});
+
+test.each([
+  ['m2', ['db 2']],
+  ['m3', ['db 2', 'pg 3']],
+])('an heir that is moved to %s does not start beside the old unit', async (machine, expected) => {
+  await startDatabase();
+  await cluster.apply({ units: [database('pg')] });
+  await moveUnit(writer(), 'pg.service', machine, { leaveData: true });
+  await cluster.clock.advance(5_000);
+  expect(await running()).toEqual(expected);
+});
+
+test.each(['m2', 'm3'])('an heir that waits does not hold up the drain of %s', async (machine) => {
+  await startDatabase();
+  await cluster.byHand(service('first'));
+  await cluster.byHand(service('alone', 'v1', 'Conflicts=db.service\nConflicts=first.service'));
+  await cluster.apply({ units: [database('pg')] });
+  await writeDrain(writer(), machine, {});
+  await cluster.clock.advance(30_000);
+  expect((await cluster.snapshot()).maintenance.get(machine)?.task?.state).toBe('drained');
 });
 
 test.each([
@@ -191,6 +228,53 @@ test('the old unit runs on while the heir waits for a migration that fails', asy
     state: 'stuck',
   });
   expect(await watch(5_000)).toEqual(['db 2']);
+});
+
+describe('a renamed container', () => {
+  const container = (name: string, tag: string): Units[number] => ({
+    name: `${name}.service`,
+    file: `[Container]\nImage=db:${tag}\nVolume=db:/data\n[X-Fleet]\nSticky=yes\nPorts=5432\n`,
+    desiredState: 'launched',
+  });
+  const rename = (tag: string) => ({ units: [container('pg', tag)], prune: true });
+  beforeEach(() => startDatabase(container('db', '1')));
+
+  test('gets its image while the old one runs, and no file with which it could start', async () => {
+    expect(await cluster.apply(rename('wrong'))).toMatchObject({
+      state: 'stuck',
+      why: expect.stringContaining('cannot pull db:wrong'),
+    });
+    expect(await watch(5_000)).toEqual(['db 2']);
+    await cluster.begin(rename('2'));
+    await cluster.clock.advance(19_000);
+    expect(await running()).toEqual(['db 2']);
+    expect(await cluster.rollout()).toMatchObject({ state: 'done' });
+    expect(await running()).toEqual(['pg 2']);
+    await cluster.apply({ units: [container('db', '1')] });
+    await cluster.clock.advance(1_000);
+    expect([...(await cluster.machine(2).systemd.files()).keys()]).toEqual(['pg.service']);
+  });
+
+  test('leaves the old one alone if its machine vanishes during the pull', async () => {
+    await cluster.begin(rename('2'));
+    await cluster.clock.advance(1_000);
+    await cluster.machine(2).kill(1_000);
+    cluster.store.expireLease('m2');
+    await cluster.clock.advance(60_000);
+    expect(await cluster.rollout()).toMatchObject({ state: 'stuck' });
+    expect((await cluster.snapshot()).units.has('db.service')).toBe(true);
+    cluster.machine(2).start();
+    expect((await watch(40_000)).at(-1)).toBe('pg 2');
+  });
+});
+
+test('the old unit is not ended for an heir whose credential is not set', async () => {
+  await startDatabase();
+  const heir = database('pg', '[Service]\nLoadCredential=password');
+  expect(await cluster.apply({ units: [heir], prune: true })).toMatchObject({ state: 'stuck' });
+  expect(await running()).toEqual(['db 2']);
+  expect(await cluster.apply({ undo: 0, prune: true })).toMatchObject({ state: 'done' });
+  expect(cluster.machine(2).systemd.asked.map(({ type }) => type)).toEqual(['start']);
 });
 
 test.each(['db', 'db/%i'])(

@@ -1,4 +1,4 @@
-import { isTrigger, isHolder, parseUnitName } from '@muster/core';
+import { isTrigger, isHolder, parseUnitName, predecessorsOf } from '@muster/core';
 import type {
   Assignment,
   ClusterSnapshot,
@@ -113,11 +113,14 @@ function placingReason(gone: string, taker: string | undefined): string {
 /** Machines that have an assignment of the unit, or are about to get one. */
 export function storedPlaces(
   { model, plan, changes, unplaced }: DryRun,
-  { assignments }: ClusterSnapshot,
+  snapshot: ClusterSnapshot,
   name: string,
 ): MachineVerdict[] {
   const change = changes.get(name) ?? null;
-  const current = assignments.get(name) ?? new Map<string, Assignment>();
+  // The home of an heir prepares for it, but may still refuse it.
+  const isHeir = predecessorsOf(snapshot, name).length > 0;
+  const copies = [...(snapshot.assignments.get(name) ?? [])];
+  const current = new Map(copies.filter(([, { role }]) => !isHeir || role !== 'successor'));
   const places = [...current.values()].map((stored): MachineVerdict => {
     const { machine, role } = stored;
     const leaving = isThere(model, machine) ? leavingReason(stored, change) : null;

@@ -13,6 +13,7 @@ import { plannedMachine } from '../selection/planned-machine.ts';
 import { bestOf, scorerFor } from '../selection/score.ts';
 import type { DownBudget } from './down-budget.ts';
 import { orderFor } from './move-group.ts';
+import { endingUnits } from './successors.ts';
 import type { MoveGroup } from './move-group.ts';
 import { presentAssignments } from './move-progress.ts';
 import { triggeredJobs } from './triggered-jobs.ts';
@@ -274,11 +275,12 @@ function machinesToReboot({ snapshot }: Model): ReadonlySet<string> {
 }
 
 /** Whether another machine may soon take units: musterd was stopped there, or units still end. */
-function mayFindTarget({ hosts, snapshot }: Model, from: Host): boolean {
+function mayFindTarget(model: Model, from: Host): boolean {
+  const { hosts, snapshot } = model;
   return [...hosts.values()].some((host) => {
     if (host === from || host.maintenance !== null) return false;
     const isAway = host.rank < 0 && snapshot.machines.get(host.id)?.isShuttingDown !== true;
-    return isAway || host.terminating.size > 0;
+    return isAway || endingUnits(model, host).length > 0;
   });
 }
 

@@ -1,5 +1,6 @@
-import { olderMachines } from '@muster/core';
+import { olderMachines, predecessorsOf } from '@muster/core';
 import type { StartedMove } from '@muster/core';
+import type { Host } from '../hosts/host.ts';
 import { answeringState, isRunning } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { MoveProgress } from '../placement/plan.ts';
@@ -45,6 +46,32 @@ export function keepSuccessors(plan: PlanState, move: StartedMove, { type }: Mov
   if (type !== 'begins' && type !== 'moves') return;
   for (const name of move.units)
     if (isSuccessor(plan.model, name, move.to)) plan.successors.set(name, move);
+}
+
+/**
+ * Has the home of an heir get its images and credentials while the old unit still runs. The rollout
+ * destroys that unit only when the machine has answered.
+ */
+export function prepareHeir({ model, successors, renewing }: PlanState, name: string): void {
+  const { snapshot, hosts, pending, specs } = model;
+  const predecessors = predecessorsOf(snapshot, name);
+  if (predecessors.length === 0) return;
+  const to = snapshot.homes.get(name)?.machine;
+  const latest = pending.get(name) ?? specs.get(name);
+  if (to === undefined || !hosts.has(to) || latest?.requirements.isSticky !== true) return;
+  // After an undo, a former copy of the same name may still be ending.
+  const copies = [...(snapshot.assignments.get(name)?.values() ?? [])];
+  if (copies.some(({ role }) => role !== 'successor')) return;
+  successors.set(name, { to, reason: `the data of ${predecessors.join(', ')} are there` });
+  // No copy runs, so a corrected file does not have to wait for its turn.
+  renewing.set(name, latest);
+}
+
+/** Returns the units that have still to end on the host. An heir may wait there for ever. */
+export function endingUnits(model: Model, { id, terminating }: Host): string[] {
+  return [...terminating.keys()].filter(
+    (name) => !isSuccessor(model, name, id) || predecessorsOf(model.snapshot, name).length === 0,
+  );
 }
 
 function isSuccessor({ snapshot }: Model, name: string, machine: string): boolean {

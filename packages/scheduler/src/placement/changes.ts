@@ -1,4 +1,4 @@
-import { countersFor, isTrigger, waitsForTurn } from '@muster/core';
+import { countersFor, isTrigger, predecessorsOf, waitsForTurn } from '@muster/core';
 import type {
   Assignment,
   Placement,
@@ -196,9 +196,12 @@ export function assignmentFor(
 ): Omit<Assignment, 'modRevision'> {
   const isKept = place.role === 'released' && stored !== undefined;
   const spec = (hasTurn ? model.pending.get(unit.name) : undefined) ?? model.specs.get(unit.name);
+  // An heir must not be started beside the old unit either: see `getsNoFile`.
+  const isWaitingHeir =
+    place.role === 'successor' && predecessorsOf(model.snapshot, unit.name).length > 0;
   const isBound = isKept
     ? stored.onPartition === 'stop'
-    : spec?.requirements.onPartition === 'stop';
+    : isWaitingHeir || spec?.requirements.onPartition === 'stop';
   const { hash, restarts, starts } = isKept
     ? { hash: stored.hash, restarts: stored.restarts, starts: stored.starts ?? 0 }
     : contentFor(unit, { place, stored, hasTurn }, spec?.hash);

@@ -1,3 +1,4 @@
+import { isDown } from '@muster/core';
 import type { Assignment, Refusal } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
@@ -57,7 +58,8 @@ export function chooseHost(
   // The unit may return to these machines, but only after it has ended there.
   const justFailedOn = endingOn.filter((machine) => failedOn.includes(machine));
   const move = plan.activeMoves.get(unit.name);
-  const isLeft = (host: Host): boolean => host.id === move?.from && endingOn.includes(host.id);
+  const isLeft = (host: Host): boolean =>
+    endingOn.includes(host.id) && (host.id === move?.from || wasOnlyPrepared(plan, unit, host));
   const blockReason: Refuse = (host) =>
     refusalFor(endingElsewhereReason(plan, endingOn, host)) ??
     (isLeft(host) ? { reason: 'it ends there to go elsewhere' } : null) ??
@@ -104,6 +106,17 @@ export function chooseHost(
     best,
     taken.filter((other) => other !== unit),
   );
+}
+
+/** A former heir must not be drawn to the unit with its data by a copy that never had a file. */
+function wasOnlyPrepared(
+  { model: { snapshot } }: PlanState,
+  { name }: UnitSpec,
+  { id }: Host,
+): boolean {
+  const state = snapshot.states.get(name)?.get(id);
+  const isHeld = snapshot.assignments.get(name)?.get(id)?.role === 'holder';
+  return !isHeld && state?.loadState === 'not-found' && isDown(state);
 }
 
 /** A unit waits for the machine of its plan while a destroyed unit that is in its way ends there. */

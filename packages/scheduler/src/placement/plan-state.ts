@@ -35,8 +35,8 @@ export interface PlanState {
   readonly activeMoves: Map<string, StartedMove>;
   /** unit → the placements that its move requires now. */
   readonly movePlacements: Map<string, DesiredPlacements>;
-  /** unit → the move whose next machine has it as a successor, until it is the holder. */
-  readonly successors: Map<string, StartedMove>;
+  /** unit → the machine that has it as a successor, until it is the holder there. */
+  readonly successors: Map<string, Pick<StartedMove, 'to' | 'reason'>>;
   /** Copies that have `Assignment.isPaused` after this plan. All others lose it. */
   readonly paused: Set<CopyKey>;
   /** Units whose old copy may not end yet, because their move is not complete. */

@@ -19,6 +19,7 @@ import { keepReleased, decideReleased } from '../placement/released.ts';
 import { planReschedules } from '../placement/failures.ts';
 import { applyTurns, decideTurns } from '../turns/turns.ts';
 import { continueMoves } from '../moves/move-progress.ts';
+import { prepareHeir } from '../moves/successors.ts';
 import { pausedForReboots } from '../reboots/pause-jobs.ts';
 import { copyKey, copyOf } from '../hosts/copy-key.ts';
 import { UpTimer } from '../placement/up-timer.ts';
@@ -151,6 +152,7 @@ function withdrawDestroyed(plan: PlanState): void {
 
 function decideUnit(plan: PlanState, unit: Unit): void {
   plan.decided.add(unit.name);
+  prepareHeir(plan, unit.name);
   const spec = plan.renewing.get(unit.name) ?? plan.model.specs.get(unit.name);
   if (spec === undefined || plan.model.unreadableUnits.has(unit.name)) {
     const reason = plan.model.unreadableUnits.get(unit.name) ?? 'its record does not parse';

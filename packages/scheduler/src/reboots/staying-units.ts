@@ -5,6 +5,7 @@ import type { Model } from '../model/model.ts';
 import { depart, groupsOn } from '../moves/departure.ts';
 import type { Departure } from '../moves/departure.ts';
 import { DownBudget, unspent } from '../moves/down-budget.ts';
+import { endingUnits } from '../moves/successors.ts';
 import { triggeredJobs } from '../moves/triggered-jobs.ts';
 import type { Reboot } from './context.ts';
 
@@ -28,7 +29,7 @@ export function unitObstacle(model: Model, { id, task }: Reboot): string | null 
   const isForced = task.isForced === true;
   const move = movesOf(model).find(({ from, to }) => from === id || to === id);
   if (move !== undefined) return `${move.units.join(', ')}: on the way to ${move.to}`;
-  const [ending] = host.terminating.keys();
+  const [ending] = endingUnits(model, host);
   if (ending !== undefined && !isForced) return `${ending}: it has not ended there yet`;
   const failed = new Map(Object.entries(task.failed ?? {}));
   const { departures, budget } = departuresFrom(model, host, isForced);
