@@ -310,9 +310,9 @@ export class Applier {
     if (task.checkpoint !== null) await checkpoints.keep(task.checkpoint);
   }
 
-  async #requestJob({ job, unit, epoch, resetsFailed }: UnitTask): Promise<void> {
+  async #requestJob({ job, unit, epoch, resetsFailed, stopsAlone }: UnitTask): Promise<void> {
     const { systemd } = this.#options;
-    if (job === 'stop') return systemd.stop(unit);
+    if (job === 'stop') return systemd.stop(unit, stopsAlone);
     if (resetsFailed) await systemd.resetFailed(unit);
     if (epoch !== null) await systemd.setEpoch(unit, epoch);
     await (job === 'restart' ? systemd.restart(unit) : systemd.start(unit));

@@ -1,4 +1,4 @@
-import { getsNoFile, waitsForRestart } from '@muster/core';
+import { getsNoFile, isTrigger, waitsForRestart } from '@muster/core';
 import type { Assignment, UnitCheckpoint } from '@muster/core';
 import { credentialRevisions, needsNewCredentials } from './new-credentials.ts';
 import { isEnding, isUp } from './is-up.ts';
@@ -61,6 +61,7 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
       (needsWrite || (input.checkpoint?.hash ?? assignment.hash) !== assignment.hash),
     resetsFailed: startsUnit(requested.job) && !requested.isHealing && input.loaded !== null,
     job: requested.job,
+    ...(assignment.isPaused === true && isTrigger(input.unit) ? { stopsAlone: true } : {}),
     epoch: isBound && (needsWrite || requested.keepsEpoch !== true) ? assignment.modRevision : null,
     remove: false,
     checkpoint,

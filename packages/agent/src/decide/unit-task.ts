@@ -59,6 +59,8 @@ export interface UnitTask {
    */
   readonly resetsFailed: boolean;
   readonly job: JobType | null;
+  /** The stop is not passed on to other units, because the job of a paused trigger has to run on. */
+  readonly stopsAlone?: true;
   /** MUSTER_EPOCH for the unit's next start. null: it gets none. */
   readonly epoch: Revision | null;
   /** Removes the unit file and the checkpoint. Only for a unit that does not run. */

@@ -92,8 +92,8 @@ export interface Systemd {
   start(name: string): Promise<void>;
   /**
    * Like `start`. For a unit that is not loaded, `onJobEnd` reports `done` at once.
-   * @param isUnordered - stops the unit without waiting for units that have to end before it;
-   *   `onJobEnd` does not report the end
+   * @param isUnordered - stops the unit without waiting for units that have to end before it, and
+   *   without stopping those that require it or are part of it; `onJobEnd` does not report the end
    */
   stop(name: string, isUnordered?: boolean): Promise<void>;
   restart(name: string): Promise<void>;

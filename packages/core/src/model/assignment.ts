@@ -45,7 +45,8 @@ export interface Assignment {
   readonly isLeaving?: true;
   /**
    * A move or a reboot waits until no job runs here. A timer, path unit or socket has the
-   * `desiredState` `loaded` meanwhile, and a job has to be reported anew. Agents need not know this field.
+   * `desiredState` `loaded` meanwhile, and a job has to be reported anew. The agent stops the
+   * trigger alone. An older agent lets systemd pass the stop on to units that depend on it.
    */
   readonly isPaused?: true;
   /**

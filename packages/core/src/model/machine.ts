@@ -33,7 +33,7 @@ export interface Capacity {
  * - 4: assignments with the role `successor`
  * - 5: `address/<unit>/<machine>`, `home/<unit>` and `credential/<name>`
  * - 6: `inheritedFrom` in `home/<unit>`;
- *   `runs/<unit>`, and units and assignments with `Once=yes`
+ *   `runs/<unit>`, units and assignments with `Once=yes`, and assignments with `isPaused`
  */
 export const recordVersion = 6;
 

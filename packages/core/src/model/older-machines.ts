@@ -12,6 +12,7 @@ const firstVersions = {
   sticky: 5,
   heirs: 6,
   once: 6,
+  pauses: 6,
 } as const;
 
 export type Feature = keyof typeof firstVersions;

@@ -25,6 +25,8 @@ interface Reading {
   readonly triggered: string | null;
   readonly stoppedBy: readonly string[];
   readonly stops: readonly string[];
+  readonly boundTo: readonly string[];
+  readonly isDelay: boolean;
 }
 
 /** By hash and unit. It is emptied when it is full. */
@@ -150,8 +152,16 @@ export class UnitFacts {
     return this.#read().triggered;
   }
 
-  /** The units whose stop systemd passes on to this one, and those to which it passes this one's. */
-  get stopping(): Pick<Reading, 'stoppedBy' | 'stops'> {
+  /** Whether this is a timer that only delays a start, as `OnBootSec=` does, and never repeats it. */
+  get isDelay(): boolean {
+    return this.#read().isDelay;
+  }
+
+  /**
+   * The units whose stop systemd passes on to this one, those to which it passes this one's, and
+   * those of `BindsTo=`.
+   */
+  get stopping(): Pick<Reading, 'stoppedBy' | 'stops' | 'boundTo'> {
     return this.#read();
   }
 
@@ -166,6 +176,13 @@ export class UnitFacts {
 }
 
 const bindings = ['Requires', 'Requisite', 'BindsTo', 'PartOf', 'StopPropagatedFrom'];
+const repetitions = [
+  'OnCalendar',
+  'OnUnitActiveSec',
+  'OnUnitInactiveSec',
+  'OnClockChange',
+  'OnTimezoneChange',
+];
 
 function read(name: string, file: UnitFile): Reading {
   const unitsIn = (option: string): string[] =>
@@ -185,5 +202,9 @@ function read(name: string, file: UnitFile): Reading {
     triggered: isTrigger(name) ? (triggeredBy(file, name)?.unit ?? null) : null,
     stoppedBy: readNames(file, name, 'Unit', bindings),
     stops: readNames(file, name, 'Unit', ['PropagatesStopTo']),
+    boundTo: readNames(file, name, 'Unit', ['BindsTo']),
+    isDelay:
+      name.endsWith('.timer') &&
+      repetitions.every((option) => optionValues(file, 'Timer', option).length === 0),
   };
 }

@@ -10,6 +10,9 @@ const triggers = {
   socket: '[Socket]\nListenStream=7000\n',
 };
 
+const delay = '[Timer]\nOnBootSec=1min\n';
+const bound = '[Unit]\nBindsTo=job.timer\n';
+
 let cluster: MemoryCluster;
 beforeEach(async () => {
   cluster = new MemoryCluster(2);
@@ -18,8 +21,8 @@ beforeEach(async () => {
 afterEach(() => cluster.stop());
 
 /** Puts a job and its trigger on the first machine. */
-async function place({ type = 'timer', service = '', fleet = '' } = {}): Promise<void> {
-  const section = Object.entries(triggers).find(([each]) => each === type)?.[1];
+async function place({ type = 'timer', service = '', fleet = '', timer = '' } = {}): Promise<void> {
+  const section = timer || Object.entries(triggers).find(([each]) => each === type)?.[1];
   await cluster.write('job.service', `[Service]\nExecStart=/bin/work\n${service}`, 'loaded');
   await cluster.write(`job.${type}`, `${section}[X-Fleet]\nMachineOf=job.service\n${fleet}`);
   expect(await cluster.where(`job.${type}`)).toEqual([1]);
@@ -137,13 +140,44 @@ test('a timer that may not be down is not stopped', async () => {
   expect(await cluster.machine(1).up()).toEqual(['job.service', 'job.timer']);
 });
 
-test('a timer whose stop would end the run is stopped after that', async () => {
+test.each(['PartOf', 'Requires'])(
+  'the timer of a job with %s= is stopped alone',
+  async (option) => {
+    await place({ service: `[Unit]\n${option}=job.timer\n` });
+    await beginRun();
+    const stop = jest.spyOn(cluster.machine(1).systemd, 'stop');
+    await setTask(drain);
+    expect(stop.mock.calls).toEqual([['job.timer', true]]);
+    await endRun();
+    expect(await cluster.where('job.timer')).toEqual([2]);
+  },
+);
+
+test('a service that is bound to its timer leaves only with --force', async () => {
+  await place({ service: bound });
+  await setTask(drain);
+  expect(await cluster.where('job.timer')).toEqual([1]);
+  const reason = expect.stringContaining('has BindsTo=job.timer');
+  expect(await departures()).toMatchObject([{ type: 'held', reason }, { type: 'held' }]);
+  await setTask({ ...drain, isForced: true });
+  expect(await cluster.where('job.timer')).toEqual([2]);
+});
+
+test('an older agent is not asked to stop a timer that its job is part of', async () => {
   await place({ service: '[Unit]\nPartOf=job.timer\n' });
+  const now = await snapshot();
+  const machines = new Map(
+    [...now.machines].map(([id, each]) => [id, { ...each, recordVersion: 5 }]),
+  );
+  const [job] = createExplainer().drain({ ...now, machines }, 'm1', false);
+  expect(job).toMatchObject({ type: 'held', reason: expect.stringContaining('too old') });
+});
+
+test('a daemon whose timer only delays its start is not waited for', async () => {
+  await place({ timer: delay });
   await beginRun();
   await setTask(drain);
-  expect(await cluster.machine(1).up()).toEqual(['job.service', 'job.timer']);
-  await endRun();
-  expect(await cluster.where('job.timer')).toEqual([2]);
+  expect([await cluster.where('job.timer'), (await taskOf())?.state]).toEqual([[2], 'drained']);
 });
 
 test('--force ends the waiting, and the run', async () => {
@@ -173,15 +207,32 @@ describe.each(['move', 'rebalance'])('a %s', (verb) => {
   });
 });
 
+async function rebootWithStayingJob({ service = '', timer = '' } = {}): Promise<void> {
+  const machine = cluster.machine(1);
+  machine.registry.presence.system.report({ rebootNeed: 'no', etcdMembers: [], failedUnits: [] });
+  await place({ service: `${service}[X-Fleet]\nSticky=yes\n`, timer });
+  await beginRun();
+  const { bootId } = machine;
+  await setTask({ ...drain, type: 'reboot', state: 'waiting', group: 'default', bootId });
+}
+
+test.each([
+  ['a daemon with a delay', { timer: delay }, ['rebooting', 'rebooting']],
+  ['a service that never ends', {}, ['draining', 'rebooting']],
+  ['a long oneshot', { service: 'Type=oneshot\n' }, ['draining', 'draining']],
+  ['a service that is bound to its timer', { service: bound }, ['waiting', 'waiting']],
+])('a reboot with %s, after 14 and 16 minutes', async (_, job, states) => {
+  if (states[1] === 'draining')
+    cluster.machine(1).systemd.script('job.service', { startMs: 3_600_000 });
+  await rebootWithStayingJob(job);
+  await cluster.clock.advance(14 * 60_000);
+  const before = (await taskOf())?.state;
+  await cluster.clock.advance(2 * 60_000);
+  expect([before, (await taskOf())?.state]).toEqual(states);
+});
+
 describe('the reboot of a machine on which a job stays', () => {
-  beforeEach(async () => {
-    const machine = cluster.machine(1);
-    machine.registry.presence.system.report({ rebootNeed: 'no', etcdMembers: [], failedUnits: [] });
-    await place({ service: '[X-Fleet]\nSticky=yes\n' });
-    await beginRun();
-    const { bootId } = machine;
-    await setTask({ ...drain, type: 'reboot', state: 'waiting', group: 'default', bootId });
-  });
+  beforeEach(() => rebootWithStayingJob());
 
   test('is permitted after the run, and the timer runs again after the boot', async () => {
     const machine = cluster.machine(1);

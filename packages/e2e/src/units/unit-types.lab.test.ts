@@ -254,10 +254,11 @@ test('a machine rejects an alias that it already has, with the reason', async ()
   for (const each of [1, 2]) await cluster.lab.sh(each, 'rm /etc/systemd/system/ssh-host.service');
 });
 
-test('a drain ends no run of a job whose timer leaves no quiet moment', async () => {
+test('a drain ends no run of a job that depends on its timer, and has no quiet moment', async () => {
   const { lab } = cluster;
   const log = '/run/busy.log';
-  const job = `[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo begin >>${log}; sleep 2; echo end >>${log}'\n`;
+  const bindings = '[Unit]\nPartOf=busy.timer\nRequires=busy.timer\nBindsTo=busy.timer\n';
+  const job = `${bindings}[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo begin >>${log}; sleep 2; echo end >>${log}'\n`;
   const timer = `[Timer]\nOnCalendar=*:*:*\nAccuracySec=10ms\n${beside('busy.service')}`;
   await cluster.launch([loaded('busy.service', job)], 'loaded');
   await cluster.launch([{ name: 'busy.timer', file: timer }]);

@@ -6,8 +6,8 @@ import type { Model } from '../model/model.ts';
 import { depart, groupOf, groupsOn, takeoverHost } from '../moves/departure.ts';
 import { DownBudget, unspent } from '../moves/down-budget.ts';
 import { startOfMove } from '../moves/move-group.ts';
-import { pauseForMove } from '../moves/move-progress.ts';
-import { isAtWork, triggeredJobs } from '../moves/triggered-jobs.ts';
+import { jobsOfMove } from '../moves/move-progress.ts';
+import { isAtWork, nextPause, triggeredJobs } from '../moves/triggered-jobs.ts';
 import { isStarting } from '../reboots/staying-units.ts';
 
 /**
@@ -32,7 +32,7 @@ export function explainDrain(
     // The leader writes `drained` before it removes the last moves, which are complete by then.
     if (isOfDrain && task?.state === 'drained') continue;
     for (const unit of units) found.set(unit, { unit, type: 'moves', to, order, reason });
-    const job = pauseForMove(model, move).waitsFor;
+    const job = nextPause(model, jobsOfMove(model, move)).waitsFor;
     if (job !== null) found.set(job.unit, { ...job, type: 'waits', to, order });
   }
   const host = hosts.get(machine);

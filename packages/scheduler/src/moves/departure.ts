@@ -56,15 +56,20 @@ interface Leaving {
  */
 export function depart(model: Model, group: MoveGroup, from: Host, leaving: Leaving): Departure {
   const isForSocket = group.some(({ name }) => name.endsWith('.socket'));
-  const standings = group.map((unit) => {
-    return standingOf(model, unit, { host: from, busy: leaving.busy, isForSocket });
-  });
-  // The move itself waits for a job that has a trigger, after it has stopped the trigger.
-  const { jobs } = triggeredJobs(
+  const {
+    jobs,
+    daemons,
+    refusal: unpausable,
+  } = triggeredJobs(
     model,
     group.map(({ name }) => name),
     from.id,
   );
+  const standings = group.map((unit) => {
+    const isStartedAnew = isForSocket || daemons.some((each) => each.unit === unit.name);
+    return standingOf(model, unit, { host: from, busy: leaving.busy, isStartedAnew });
+  });
+  // The move itself waits for a job that has a trigger, after it has stopped the trigger.
   const obstacle = obstacleOf(
     standings.filter(
       ({ type }, i) => type !== 'job' || !jobs.some(({ unit }) => unit === group[i]?.name),
@@ -81,7 +86,8 @@ export function depart(model: Model, group: MoveGroup, from: Host, leaving: Leav
   const order = isDown || isJob ? 'stop-first' : orderFor(group);
   for (const { name } of group) removeUnit(from, name);
   const to = findTarget(model, group, { from, ...leaving });
-  const refusal = to === null ? null : stopRefusal(group, standings, { order, ...leaving });
+  const refusal =
+    to === null ? null : stopRefusal(group, standings, { order, unpausable, ...leaving });
   if (to !== null && refusal === null) {
     for (const unit of group) addUnit(to, unit);
     return { group, type: 'goes', to, order, isDown };
@@ -163,12 +169,12 @@ function standingOf(
   {
     host,
     busy,
-    isForSocket,
+    isStartedAnew,
   }: {
     readonly host: Host;
     readonly busy: ReadonlySet<string>;
-    /** The unit may serve a socket that moves with it. */
-    readonly isForSocket: boolean;
+    /** A socket or a timer that moves with the unit may start it on the other machine. */
+    readonly isStartedAnew: boolean;
   },
 ): Standing {
   const { name, requirements } = unit;
@@ -203,7 +209,7 @@ function standingOf(
   if (isOver(model, name, host.id)) return { type: 'finished' };
   if (isRunning(model, name, host.id)) {
     // If a timer or a person has started the unit, it would not be started on the other machine.
-    const isStarted = holder.desiredState === 'loaded' && !isForSocket;
+    const isStarted = holder.desiredState === 'loaded' && !isStartedAnew;
     const isJob = (specs.get(name)?.endsWhenDone === true || isStarted) && isService(name);
     return isJob ? { type: 'job', reason: `${name} runs now` } : { type: 'up' };
   }
@@ -230,9 +236,18 @@ function obstacleOf(
 function stopRefusal(
   group: MoveGroup,
   standings: readonly Standing[],
-  { order, isForced, budget }: Pick<Leaving, 'isForced' | 'budget'> & { readonly order: MoveOrder },
+  {
+    order,
+    unpausable,
+    isForced,
+    budget,
+  }: Pick<Leaving, 'isForced' | 'budget'> & {
+    readonly order: MoveOrder;
+    readonly unpausable: string | null;
+  },
 ): ReturnType<DownBudget['refusal']> {
   if (order === 'successor-first') return null;
+  if (unpausable !== null && !isForced) return { reason: unpausable, isFinal: true };
   const running = group.filter((_, i) => standings[i]?.type === 'up');
   for (const unit of isForced ? [] : running) {
     const refusal = budget.refusal(unit);

@@ -5,6 +5,7 @@ import type { Host } from '../hosts/host.ts';
 import { answeringState, conditionOn, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { DownBudget } from './down-budget.ts';
+import { triggeredJobs } from './triggered-jobs.ts';
 
 /**
  * Units on one machine that have to move together, because they follow each other. At least one,
@@ -28,6 +29,7 @@ export function moveGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup
       if (host.placed.has(other)) names.add(other);
     }
   }
+  if (triggeredJobs(model, names, host.id).refusal !== null) return null;
   const units = [...names].sort().flatMap((name) => host.placed.get(name) ?? []);
   const [first, ...others] = units;
   return first === undefined ? null : [first, ...others];

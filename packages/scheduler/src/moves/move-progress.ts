@@ -15,7 +15,7 @@ import { groupRejectionReason } from '../selection/group-filter.ts';
 import type { MoveProgress, MoveState, Plan } from '../placement/plan.ts';
 import { isCalledOff, keepSuccessors, prepareSuccessors } from './successors.ts';
 import { nextPause, triggeredJobs } from './triggered-jobs.ts';
-import type { Pause } from './triggered-jobs.ts';
+import type { TriggeredJobs } from './triggered-jobs.ts';
 import { changeRevision } from '../model/credential-index.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 
@@ -116,7 +116,9 @@ function tryToBegin(
   if (refusal !== null) return refusal.isFinal || isPaused ? null : { type: 'moves' };
   const route = routeOf(plan, move, names);
   if (route === null) return null;
-  const pause = pauseForMove(model, move);
+  const jobs = jobsOfMove(model, move);
+  if (jobs.refusal !== null) return null;
+  const pause = nextPause(model, jobs);
   if (pause.waitsFor === null) {
     begin(plan, move, route);
     return { type: 'begins' };
@@ -126,10 +128,10 @@ function tryToBegin(
   return { type: 'moves' };
 }
 
-/** What a move waits for on its old machine. A forced drain waits for no job. */
-export function pauseForMove(model: Model, { units, from }: PlannedMove): Pause {
+/** The jobs that a move waits for on its old machine. A forced drain waits for none. */
+export function jobsOfMove(model: Model, { units, from }: PlannedMove): TriggeredJobs {
   const isForced = model.snapshot.maintenance.get(from)?.task?.isForced === true;
-  return nextPause(model, triggeredJobs(model, isForced ? [] : units, from));
+  return triggeredJobs(model, isForced ? [] : units, from);
 }
 
 function hasLostItsDrain({ snapshot }: Model, move: StartedMove | RequestedMove): boolean {

@@ -1,4 +1,12 @@
-import { activityOf, isDown, isHolder, isTrigger, parseUnitName, storedFacts } from '@muster/core';
+import {
+  activityOf,
+  isDown,
+  isHolder,
+  isTrigger,
+  knowsFeature,
+  parseUnitName,
+  storedFacts,
+} from '@muster/core';
 import type { Assignment, UnitFacts } from '@muster/core';
 import { answeringState, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -8,6 +16,10 @@ export interface TriggeredJobs {
   readonly jobs: readonly Assignment[];
   /** Timers, path units and sockets that are launched and have not ended by themselves. */
   readonly triggers: readonly Assignment[];
+  /** Services that a timer starts only once, after a delay. They are not expected to end. */
+  readonly daemons: readonly Assignment[];
+  /** Why a trigger cannot be stopped without ending another unit. null: all of them can. */
+  readonly refusal: string | null;
 }
 
 /** The next step towards a moment at which no job runs and none can begin. */
@@ -21,51 +33,63 @@ export interface Pause {
 /** Finds the jobs and triggers among these units of a machine. */
 export function triggeredJobs(model: Model, names: Iterable<string>, id: string): TriggeredJobs {
   const all = [...names].sort();
-  if (!all.some(isTrigger)) return { jobs: [], triggers: [] };
+  if (!all.some(isTrigger)) return { jobs: [], triggers: [], daemons: [], refusal: null };
   const copies = all.flatMap((name) => {
     const copy = model.snapshot.assignments.get(name)?.get(id);
     return copy !== undefined && isHolder(copy) ? [copy] : [];
   });
   const byName = new Map(copies.map((copy) => [copy.unit, copy]));
   const started = new Set<Assignment>();
+  const delayed = new Set<Assignment>();
   const triggers = copies.filter((copy) => {
     const target = byName.get(factsOf(model, copy).triggered ?? '');
     // The service of a socket usually stays up, and would be waited for in vain.
     const isSocket = parseUnitName(copy.unit).type === 'socket';
     if (target === undefined) return isTrigger(copy.unit) && !isSocket;
-    const isJob = factsOf(model, target).isOneshot || (!isSocket && !isLaunched(model, target));
+    const mayEnd = !isSocket && !isLaunched(model, target);
+    const { isDelay } = factsOf(model, copy);
+    const isJob = factsOf(model, target).isOneshot || (mayEnd && !isDelay);
     if (isJob) started.add(target);
+    else if (isDelay) delayed.add(target);
     return isJob;
   });
   const jobs = copies.filter((copy) => {
     const mayBeNeeded = factsOf(model, copy).isOneshot && !isLaunched(model, copy);
     return started.has(copy) || (triggers.length > 0 && mayBeNeeded);
   });
-  const others = copies.filter((copy) => !jobs.includes(copy));
-  const mayStop = (copy: Assignment): boolean =>
+  const isArmed = (copy: Assignment): boolean =>
     isLaunched(model, copy) &&
-    (copy.isPaused === true || !isDown(presentState(model, copy.unit, id))) &&
-    !others.some((other) => stopsWith(model, other, copy));
-  return { jobs, triggers: jobs.length === 0 ? [] : triggers.filter(mayStop) };
+    (copy.isPaused === true || !isDown(presentState(model, copy.unit, id)));
+  const armed = jobs.length === 0 ? [] : triggers.filter(isArmed);
+  const [refusal = null] = armed.flatMap((trigger) =>
+    copies.flatMap((copy) => pauseRefusal(model, trigger, copy) ?? []),
+  );
+  const daemons = [...delayed].filter((copy) => !started.has(copy));
+  return { jobs, triggers: armed, daemons, refusal };
 }
 
 /**
  * Stops the triggers first. When they have stopped, the assignments of the jobs are written anew,
  * because only a state that answers those is certain to show a run that began at the last moment.
+ * @param awaitsServices - false: only oneshots are waited for
  */
-export function nextPause(model: Model, { jobs, triggers }: TriggeredJobs): Pause {
-  const running = jobs.filter((job) => isAtWork(model, job));
-  const copies = triggers.filter(
-    (trigger) =>
-      trigger.isPaused === true || !running.some((job) => stopsWith(model, job, trigger)),
-  );
+export function nextPause(
+  model: Model,
+  { jobs, triggers, refusal }: TriggeredJobs,
+  awaitsServices = true,
+): Pause {
+  const [first] = triggers;
+  if (first !== undefined && refusal !== null)
+    return { copies: [], waitsFor: { unit: first.unit, reason: refusal } };
   const isOpen = ({ unit, machine, isPaused }: Assignment): boolean =>
     isPaused !== true || answeringState(model, unit, machine) === null;
-  const [job] = running;
+  const job = jobs.find(
+    (each) => isAtWork(model, each) && (awaitsServices || factsOf(model, each).isOneshot),
+  );
   const trigger = triggers.find(isOpen);
   const open = trigger ?? jobs.find(isOpen);
   return {
-    copies: trigger === undefined ? [...copies, ...jobs] : copies,
+    copies: trigger === undefined ? [...triggers, ...jobs] : triggers,
     waitsFor:
       job === undefined
         ? ((open && { unit: open.unit, reason: 'it is being paused' }) ?? null)
@@ -79,12 +103,22 @@ export function isAtWork(model: Model, { unit, machine }: Assignment): boolean {
   return state !== null && ['running', 'starting', 'stopping'].includes(activityOf(state));
 }
 
-/** Whether systemd stops this unit when the trigger is stopped. */
-function stopsWith(model: Model, copy: Assignment, trigger: Assignment): boolean {
-  return (
-    factsOf(model, copy).stopping.stoppedBy.includes(trigger.unit) ||
-    factsOf(model, trigger).stopping.stops.includes(copy.unit)
-  );
+/**
+ * Says why this unit would end when the trigger is paused. null: it would not. The agent stops the
+ * trigger alone, but systemd still enforces `BindsTo=`, except while a oneshot is at work.
+ */
+function pauseRefusal(model: Model, trigger: Assignment, copy: Assignment): string | null {
+  const { stopping, isOneshot } = factsOf(model, copy);
+  if (stopping.boundTo.includes(trigger.unit) && !isOneshot)
+    return `${copy.unit} has BindsTo=${trigger.unit}, so that a run could be cut short (use PartOf= instead)`;
+  const machine = model.snapshot.machines.get(copy.machine);
+  if (machine === undefined || knowsFeature(machine, 'pauses')) return null;
+  const isPassedOn =
+    stopping.stoppedBy.includes(trigger.unit) ||
+    factsOf(model, trigger).stopping.stops.includes(copy.unit);
+  return isPassedOn
+    ? `the musterd there is too old to stop ${trigger.unit} without ${copy.unit} (upgrade it)`
+    : null;
 }
 
 /** The assignment of a paused trigger does not say this. */

@@ -5,8 +5,8 @@ import { nextPause, triggeredJobs } from '../moves/triggered-jobs.ts';
 import type { Pause } from '../moves/triggered-jobs.ts';
 
 /** What the reboot of a machine waits for among the jobs that stay there. */
-export function pauseForReboot(model: Model, id: string): Pause {
-  return nextPause(model, triggeredJobs(model, model.assigned.get(id) ?? [], id));
+export function pauseForReboot(model: Model, id: string, awaitsServices = true): Pause {
+  return nextPause(model, triggeredJobs(model, model.assigned.get(id) ?? [], id), awaitsServices);
 }
 
 /** The copies that are paused because their machine is about to reboot. */

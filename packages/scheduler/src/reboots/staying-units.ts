@@ -49,7 +49,7 @@ export function unitObstacle(model: Model, { id, task }: Reboot): string | null 
     const refusal = refusalOf(departure, { id, budget, jobs, leaving: new Set() });
     if (refusal !== null) return refusal;
   }
-  return null;
+  return isForced ? null : unpausable(model, host, new Set());
 }
 
 export function forecast(model: Model, { id, task }: Reboot): Forecast {
@@ -61,9 +61,9 @@ export function forecast(model: Model, { id, task }: Reboot): Forecast {
   const names = mayGo.flatMap(({ group }) => group.map(({ name }) => name));
   const leaving = new Set(model.hosts.size > 1 ? names : []);
   const staying = { id, budget, leaving, jobs: jobsOn(model, host) };
-  const [obstacle = null] = isForced
-    ? []
-    : departures.flatMap((each) => refusalOf(each, staying) ?? []);
+  if (isForced) return { leaving, obstacle: null };
+  const [refusal] = departures.flatMap((each) => refusalOf(each, staying) ?? []);
+  const obstacle = refusal ?? unpausable(model, host, leaving);
   return { leaving, obstacle };
 }
 
@@ -99,6 +99,13 @@ function departuresFrom(
   } finally {
     model.index.rollBack();
   }
+}
+
+/** Says why the triggers among the units that do not leave cannot be stopped for the reboot. */
+function unpausable(model: Model, host: Host, leaving: ReadonlySet<string>): string | null {
+  const staying = [...host.placed.keys()].filter((name) => !leaving.has(name));
+  const { refusal } = triggeredJobs(model, staying, host.id);
+  return refusal === null ? null : `${refusal}; ${wayOut}`;
 }
 
 interface Staying extends Pick<Forecast, 'leaving'> {

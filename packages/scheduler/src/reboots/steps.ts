@@ -6,6 +6,7 @@ import {
   windowState,
 } from '@muster/core';
 import type { Machine, RebootTask } from '@muster/core';
+import type { Pause } from '../moves/triggered-jobs.ts';
 import type { Reboot, RebootContext, RebootDecision } from './context.ts';
 import { etcdObstacle } from './etcd-rule.ts';
 import { ailment, failedUnits } from './health.ts';
@@ -20,6 +21,8 @@ const giveUpMs = 3_600_000;
 const blockedLimitMs = 5 * 60_000;
 /** Stopped triggers run again when something else has held the reboot up for so long. */
 const pauseLimitMs = 10_000;
+/** A job that stays and is no oneshot may never end, and is waited for only so long. */
+const serviceLimitMs = 15 * 60_000;
 const rebootLimitMs = 15 * 60_000;
 const checkLimitMs = 10 * 60_000;
 
@@ -129,7 +132,7 @@ function prepare(
     beginObstacle(context, reboot, down) ??
     unitObstacle(model, reboot) ??
     etcdObstacle(context, reboot, down);
-  const job = other === null && task.isForced !== true ? pauseForReboot(model, id).waitsFor : null;
+  const job = other === null && task.isForced !== true ? awaitedJob(context, reboot) : null;
   const obstacle = job === null ? other : `${job.unit}: ${job.reason}`;
   const group = task.isUpdate === true ? model.snapshot.updateGroups.get(task.group) : undefined;
   const window = group === undefined ? null : windowState(group, at).period;
@@ -168,6 +171,13 @@ function prepare(
     ...(window === null ? {} : { window }),
   };
   return { next, why: 'it may reboot' };
+}
+
+function awaitedJob({ model, hasLasted }: RebootContext, { id, task }: Reboot): Pause['waitsFor'] {
+  const isOverdue =
+    task.pausesJobs === true &&
+    (task.state === 'rebooting' || hasLasted(`${id} paused`, serviceLimitMs));
+  return pauseForReboot(model, id, !isOverdue).waitsFor;
 }
 
 /** Lets a machine that is drained wait, without keeping its jobs or other machines waiting too. */
