@@ -180,6 +180,24 @@ test('a daemon whose timer only delays its start is not waited for', async () =>
   expect([await cluster.where('job.timer'), (await taskOf())?.state]).toEqual([[2], 'drained']);
 });
 
+test('a timer that has fired for the only time is not restarted, which would repeat its job', async () => {
+  const { systemd } = cluster.machine(1);
+  const list = systemd.listUnits.bind(systemd);
+  jest
+    .spyOn(systemd, 'listUnits')
+    .mockImplementation(async () =>
+      (await list()).map((unit) =>
+        unit.subState === 'waiting' ? { ...unit, subState: 'running' } : unit,
+      ),
+    );
+  systemd.script('job.service', { startMs: 60_000 });
+  await place({ timer: '[Timer]\nOnActiveSec=1\n', service: 'Type=oneshot\n' });
+  await beginRun();
+  await setTask(drain);
+  await setTask(null);
+  expect(systemd.asked).toEqual([{ type: 'start', unit: 'job.timer' }]);
+});
+
 test('--force ends the waiting, and the run', async () => {
   await place();
   await beginRun();

@@ -58,8 +58,7 @@ export function triggeredJobs(model: Model, names: Iterable<string>, id: string)
     return started.has(copy) || (triggers.length > 0 && mayBeNeeded);
   });
   const isArmed = (copy: Assignment): boolean =>
-    isLaunched(model, copy) &&
-    (copy.isPaused === true || !isDown(presentState(model, copy.unit, id)));
+    isLaunched(model, copy) && (copy.isPaused === true || mayFire(model, copy));
   const armed = jobs.length === 0 ? [] : triggers.filter(isArmed);
   const [refusal = null] = armed.flatMap((trigger) =>
     copies.flatMap((copy) => pauseRefusal(model, trigger, copy) ?? []),
@@ -95,6 +94,13 @@ export function nextPause(
         ? ((open && { unit: open.unit, reason: 'it is being paused' }) ?? null)
         : { unit: job.unit, reason: 'it runs now' },
   };
+}
+
+/** A timer that has fired for the only time is left alone, because a new start would fire it again. */
+function mayFire(model: Model, trigger: Assignment): boolean {
+  const state = presentState(model, trigger.unit, trigger.machine);
+  const hasFired = state?.subState === 'running' || state?.subState === 'elapsed';
+  return !isDown(state) && !(hasFired && factsOf(model, trigger).isDelay);
 }
 
 /** Whether a job has processes, by the latest report of its machine. */
