@@ -198,6 +198,31 @@ test('a timer that has fired for the only time is not restarted, which would rep
   expect(systemd.asked).toEqual([{ type: 'start', unit: 'job.timer' }]);
 });
 
+test('a job is reported anew only when its timer has stopped', async () => {
+  await place();
+  cluster.machine(1).systemd.outage(true);
+  await setTask(drain);
+  const { assignments } = await snapshot();
+  const isPaused = (unit: string) => assignments.get(unit)?.get('m1')?.isPaused;
+  expect([isPaused('job.timer'), isPaused('job.service')]).toEqual([true, undefined]);
+  cluster.machine(1).systemd.outage(false);
+});
+
+test('the timer is also stopped for a oneshot that its job has started', async () => {
+  const { systemd } = cluster.machine(1);
+  await place();
+  const step = '[Service]\nType=oneshot\nExecStart=/bin/step\n[X-Fleet]\nMachineOf=job.service\n';
+  systemd.script('step.service', { startMs: 60_000 });
+  await cluster.write('step.service', step, 'loaded');
+  await cluster.clock.advance(3_000);
+  void systemd.startByHost('step.service');
+  await cluster.clock.advance(3_000);
+  await setTask(drain);
+  expect(systemd.asked.filter(({ type }) => type === 'stop')).toEqual([
+    { type: 'stop', unit: 'job.timer' },
+  ]);
+});
+
 test('--force ends the waiting, and the run', async () => {
   await place();
   await beginRun();
@@ -223,6 +248,23 @@ describe.each(['move', 'rebalance'])('a %s', (verb) => {
     await endRun();
     expect([await cluster.where('job.timer'), stopsOfJob()]).toEqual([[2], 0]);
   });
+});
+
+test('the timer runs again when a rebalance is stopped', async () => {
+  await place();
+  const move = createExplainer().move(await snapshot(), 'job.service', 'm2');
+  if (typeof move === 'string') throw new Error(move);
+  await beginRun();
+  const units = move.units.map((unit, i) => ({ unit, revision: move.revisions[i] }));
+  const moves = [{ ...move, units, reason: 'test' }];
+  const timersAfter = async (more: object) => {
+    const rebalance = { origin, limit: 1, atOnce: 1, moved: 0, moves, ...more };
+    cluster.store.put('/muster/rebalance', JSON.stringify(rebalance));
+    await cluster.clock.advance(10_000);
+    return cluster.where('job.timer');
+  };
+  expect(await timersAfter({})).toEqual([]);
+  expect(await timersAfter({ end: { type: 'stopped', reason: 'test' } })).toEqual([1]);
 });
 
 async function rebootWithStayingJob({ service = '', timer = '' } = {}): Promise<void> {

@@ -295,3 +295,12 @@ test.each([
     maintenance.set(record.machine, { ...record, futileReboots: [at, at] });
   expect(s.machine({ bootId: 'next' }).decide()?.next?.isLooping).toBe(isLooping);
 });
+
+test.each([
+  ['an update without a new version', { isUpdate: true }, '1', 1],
+  ['an update with a new version', { isUpdate: true }, '2', undefined],
+  ['a reboot that a user asked for', {}, '1', undefined],
+] as const)('the count of futile reboots after %s', (_, task, version, count) => {
+  s.task('rebooting', task).machine({ bootId: 'next' }).system({ version });
+  expect(s.decide()?.futileReboots?.length).toBe(count);
+});
