@@ -1,4 +1,4 @@
-import { renderUpdates, writeCordon, writeUpdateGroup } from '@muster/api';
+import { renderUpdates, writeCordon, writeDrain, writeUpdateGroup } from '@muster/api';
 import { recordVersion } from '@muster/core';
 import type { MachineSystem, RebootTask } from '@muster/core';
 import type { GroupPatch, UpdatesBody } from '@muster/protocol';
@@ -229,11 +229,11 @@ describe('a need that returns after each reboot', () => {
     expect(cluster.boots).toEqual([4, 0]);
   });
 
-  test('is counted across a cordon', async () => {
+  test('is counted across a cordon and a drain', async () => {
     for (let i = 0; i < 4; i += 1) {
       await askAgain();
       if (i >= 2) continue;
-      await writeCordon(cluster.writer, 'p0', {});
+      await (i === 0 ? writeCordon : writeDrain)(cluster.writer, 'p0', {});
       await writeCordon(cluster.writer, 'p0', null);
     }
     expect(cluster.boots).toEqual([3, 0]);

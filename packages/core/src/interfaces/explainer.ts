@@ -121,7 +121,7 @@ export interface Preview {
  * - `goes`: it can go to another machine.
  * - `waits`: it can go later.
  * - `stays`: no other machine can take it, or it belongs to this machine.
- * - `held`: it could go, but must not be stopped (`MaxUnavailable=0`).
+ * - `held`: it could go, but must not be stopped, as with `MaxUnavailable=0`.
  * - `failed`: it did not run on the other machines that were tried.
  */
 export const departures = ['moves', 'goes', 'waits', 'stays', 'held', 'failed'] as const;

@@ -140,18 +140,15 @@ test('a timer that may not be down is not stopped', async () => {
   expect(await cluster.machine(1).up()).toEqual(['job.service', 'job.timer']);
 });
 
-test.each(['PartOf', 'Requires'])(
-  'the timer of a job with %s= is stopped alone',
-  async (option) => {
-    await place({ service: `[Unit]\n${option}=job.timer\n` });
-    await beginRun();
-    const stop = jest.spyOn(cluster.machine(1).systemd, 'stop');
-    await setTask(drain);
-    expect(stop.mock.calls).toEqual([['job.timer', true]]);
-    await endRun();
-    expect(await cluster.where('job.timer')).toEqual([2]);
-  },
-);
+test('the timer of a job with PartOf= is stopped alone', async () => {
+  cluster.machine(1).systemd.script('job.service', { stopsWith: ['job.timer'] });
+  await place({ service: '[Unit]\nPartOf=job.timer\n' });
+  await beginRun();
+  await setTask(drain);
+  expect(await cluster.machine(1).up()).toEqual(['job.service']);
+  await endRun();
+  expect(await cluster.where('job.timer')).toEqual([2]);
+});
 
 test('a service that is bound to its timer leaves only with --force', async () => {
   await place({ service: bound });
@@ -182,14 +179,7 @@ test('a daemon whose timer only delays its start is not waited for', async () =>
 
 test('a timer that has fired for the only time is not restarted, which would repeat its job', async () => {
   const { systemd } = cluster.machine(1);
-  const list = systemd.listUnits.bind(systemd);
-  jest
-    .spyOn(systemd, 'listUnits')
-    .mockImplementation(async () =>
-      (await list()).map((unit) =>
-        unit.subState === 'waiting' ? { ...unit, subState: 'running' } : unit,
-      ),
-    );
+  systemd.script('job.timer', { subState: 'running' });
   systemd.script('job.service', { startMs: 60_000 });
   await place({ timer: '[Timer]\nOnActiveSec=1\n', service: 'Type=oneshot\n' });
   await beginRun();

@@ -93,7 +93,7 @@ export const drainAnswer = Type.Object(
         unit: Type.String(),
         type: words(departures, {
           description:
-            '`moves`: it is on its way. `goes`: it can go. `waits`: it can go later. `stays`: no machine can take it, or it belongs here. `held`: `MaxUnavailable=0` does not let it be stopped. `failed`: it did not run elsewhere.',
+            '`moves`: it is on its way. `goes`: it can go. `waits`: it can go later. `stays`: no machine can take it, or it belongs here. `held`: it must not be stopped, as with `MaxUnavailable=0`. `failed`: it did not run elsewhere.',
         }),
         to: nullable(machine),
         order: nullable(order),

@@ -113,6 +113,13 @@ export class FakeUnits {
     }
   }
 
+  /** Passes the stop of a unit on to others. The ends of these jobs are not reported. */
+  stopDependents(name: string): void {
+    for (const unit of this.#units.values())
+      if (this.#scripts.get(unit.name)?.stopsWith?.includes(name) === true)
+        this.run('stop', unit, false);
+  }
+
   /** Queues a job. It replaces a queued job, unless that has the same type. */
   run(type: JobEnd['type'], unit: FakeUnit, isOurs = true): void {
     const isMerged = unit.job?.type === type && !(type === 'restart' && unit.job.isStarting);
@@ -231,7 +238,8 @@ export class FakeUnits {
   activate(unit: FakeUnit): void {
     unit.invocationId ??= this.#newInvocationId();
     if (unitType(unit.name) === 'service') unit.mainPid = this.#count() + 100_000;
-    this.#setState(unit, 'active', subStates[unitType(unit.name)] ?? 'active');
+    const subState = this.#scripts.get(unit.name)?.subState ?? subStates[unitType(unit.name)];
+    this.#setState(unit, 'active', subState ?? 'active');
   }
 
   settle(unit: FakeUnit, activeState: 'inactive' | 'failed', result: string): void {

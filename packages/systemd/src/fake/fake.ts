@@ -202,12 +202,13 @@ export class FakeSystemd implements Systemd {
     this.#run('start', this.#find(name));
   }
 
-  async stop(name: string): Promise<void> {
+  async stop(name: string, isUnordered = false): Promise<void> {
     this.#answer();
     this.#hostUnits.refuse(name);
     const unit = this.#units.get(name);
     if (unit === undefined) this.#end({ unit: name, type: 'stop', result: 'done' });
     else this.#run('stop', unit);
+    if (!isUnordered) this.#units.stopDependents(name);
   }
 
   async restart(name: string): Promise<void> {

@@ -13,6 +13,10 @@ export interface UnitScript {
   readonly isConditionMet?: boolean;
   /** Units that have to be started first. */
   readonly requires?: readonly string[];
+  /** Units whose stop is passed on to this one, unless it is unordered. */
+  readonly stopsWith?: readonly string[];
+  /** The `SubState` while it is active. null: the usual one of its type. */
+  readonly subState?: string | null;
   /** How systemd restarts the unit after a failure. null: it does not. */
   readonly restart?: RestartScript | null;
 }
@@ -48,6 +52,8 @@ export function scriptOf(text: string): Required<UnitScript> {
     startMs: isOneshot ? seconds * 1_000 : 0,
     stopMs: secondsOf(last('ExecStop')) * 1_000,
     isBusy: false,
+    stopsWith: [],
+    subState: null,
     exitCode: exitCode ?? (isOneshot ? 0 : null),
     isOneshot: isOneshot || (type === 'exec' && exitCode === execFailed),
     remainsAfterExit: ['yes', 'true', '1', 'on'].includes(last('RemainAfterExit')),
