@@ -176,6 +176,7 @@ export class UnitFacts {
 }
 
 const bindings = ['Requires', 'Requisite', 'BindsTo', 'PartOf', 'StopPropagatedFrom'];
+const delays = ['OnBootSec', 'OnStartupSec', 'OnActiveSec'];
 const repetitions = [
   'OnCalendar',
   'OnUnitActiveSec',
@@ -189,6 +190,7 @@ function read(name: string, file: UnitFile): Reading {
     optionValues(file, 'Unit', option).flatMap((value) =>
       expandSpecifiers(value, name).split(/\s+/),
     );
+  const isInTimer = (option: string): boolean => optionValues(file, 'Timer', option).length > 0;
   const isJob = name.endsWith('.service') && isOneshot(file);
   const options = isJob ? file.options.filter(({ section }) => section !== 'X-Fleet') : null;
   return {
@@ -203,8 +205,6 @@ function read(name: string, file: UnitFile): Reading {
     stoppedBy: readNames(file, name, 'Unit', bindings),
     stops: readNames(file, name, 'Unit', ['PropagatesStopTo']),
     boundTo: readNames(file, name, 'Unit', ['BindsTo']),
-    isDelay:
-      name.endsWith('.timer') &&
-      repetitions.every((option) => optionValues(file, 'Timer', option).length === 0),
+    isDelay: delays.some(isInTimer) && !repetitions.some(isInTimer),
   };
 }
