@@ -39,10 +39,10 @@ try_clock() {
   wait_for 120 'the server to reach the worker' on 2 musterctl list-machines
   say "clock: with the right time, m1 works and has $(valid_from 1)"
   set_clock 2 3600
-  wait_for 180 'status to name the clock of m2' has_cause clock-differs
+  wait_for 180 'status to name the clock of m2' has_cause clock-skew
   ctl status | grep -i clock
   set_clock 2 0
-  wait_for 180 'status to forget the clock of m2' has_no_cause clock-differs
+  wait_for 180 'status to forget the clock of m2' has_no_cause clock-skew
 }
 
 # A service without limits forks until the memory is full, beside busy loops. musterd and etcd have
