@@ -16,28 +16,32 @@ try_all() {
 }
 
 are_present() { [[ $(ctl list-machines --state present -o name | wc -l) == "${#MACHINES[@]}" ]]; }
+reaches_worker() { ctl list-machines --no-legend --fields=hostname,used-tasks | grep -q '^m2 *[0-9]'; }
 has_cause() { ctl status -o json | grep -q "\"code\": *\"$1\""; }
 has_no_cause() { ctl status >/dev/null && ! has_cause "$1"; }
+# set_clock N SECONDS: puts the clock of mN so far ahead of this system's.
 set_clock() { on "$1" -n "date -s @$(($(date +%s) + $2)) >/dev/null"; }
-certificate_of() { on "$1" -n cat /var/lib/muster/tls/api-cert.pem; }
-valid_from() { certificate_of "$1" | openssl x509 -noout -startdate; }
-has_other_certificate() { [[ $(valid_from "$1") == notBefore=* && $(valid_from "$1") != "$2" ]]; }
+validity_of() { on "$1" -n cat /var/lib/muster/tls/api-cert.pem | openssl x509 -noout -dates | xargs; }
+has_other_validity() {
+  local now
+  now=$(validity_of "$1") && [[ $now != "$2" ]]
+}
 
-# The server starts with a clock that is 200 days ahead, and renews its certificates. Then its clock
-# is put right. After that, the clock of the worker goes wrong.
+# The server starts with a clock that is 200 days or more ahead, and renews its certificates. Then
+# its clock is put right. After that, the clock of the worker goes wrong.
 try_clock() {
   local before
-  before=$(valid_from 1)
-  set_clock 1 $((200 * 86400))
+  before=$(validity_of 1)
+  set_clock 1 $(($(date -d "${before#*notAfter=}" +%s) - $(date +%s) - 165 * 86400))
   on 1 -n systemctl restart musterd
-  wait_for 180 'the server to renew its certificate' has_other_certificate 1 "$before"
-  say "clock: m1 had $before, and now has $(valid_from 1)"
+  wait_for 180 'the server to renew its certificate' has_other_validity 1 "$before"
+  say "clock: m1 had $before, and now has $(validity_of 1)"
   set_clock 1 0
   on 1 -n systemctl restart musterd
   wait_for 300 'the cluster to work with the right clock' are_present
   wait_for 120 'the server to take a change' ctl metadata set m1 trial=clock
-  wait_for 120 'the server to reach the worker' on 2 musterctl list-machines
-  say "clock: with the right time, m1 works and has $(valid_from 1)"
+  wait_for 120 'the server to reach the worker' reaches_worker
+  say "clock: with the right time, m1 works again"
   set_clock 2 3600
   wait_for 180 'status to name the clock of m2' has_cause clock-skew
   ctl status | grep -i clock
