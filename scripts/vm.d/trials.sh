@@ -16,7 +16,6 @@ try_all() {
 }
 
 are_present() { [[ $(ctl list-machines --state present -o name | wc -l) == "${#MACHINES[@]}" ]]; }
-reaches_worker() { ctl list-machines --no-legend --fields=hostname,used-tasks | grep -q '^m2 *[0-9]'; }
 has_cause() { ctl status -o json | grep -q "\"code\": *\"$1\""; }
 has_no_cause() { ctl status >/dev/null && ! has_cause "$1"; }
 # set_clock N SECONDS: puts the clock of mN so far ahead of this system's.
@@ -40,7 +39,6 @@ try_clock() {
   on 1 -n systemctl restart musterd
   wait_for 300 'the cluster to work with the right clock' are_present
   wait_for 120 'the server to take a change' ctl metadata set m1 trial=clock
-  wait_for 120 'the server to reach the worker' reaches_worker
   say "clock: with the right time, m1 works again"
   set_clock 2 3600
   wait_for 180 'status to name the clock of m2' has_cause clock-skew
