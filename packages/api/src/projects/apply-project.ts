@@ -76,7 +76,7 @@ export async function planProject(
       return { ...placed, warnings: [...change.warnings, ...warningsOf(placed)] };
     }),
     others: preview.others,
-    refusals: refusalsOf(draft, preview),
+    refusals: refusalsOf(draft, forecast),
   };
 }
 
@@ -117,9 +117,9 @@ async function currentSnapshot(units: UnitRegistry, name: string): Promise<Clust
   return view.atLeast(Math.max(1, revision), catchUpMs);
 }
 
-function assertAllowed(draft: Draft, { preview }: Forecast): void {
+function assertAllowed(draft: Draft, forecast: Forecast): void {
   if (draft.next.isNeeded) assertHeeded(draft.snapshot, 'projects');
-  const [first, ...more] = refusalsOf(draft, preview);
+  const [first, ...more] = refusalsOf(draft, forecast);
   if (first !== undefined) {
     throw new HttpError(
       409,

@@ -3,6 +3,7 @@ import type { Preview } from '@muster/core';
 import { olderVersionProblem } from '../http/assert-heeded.ts';
 import type { Draft } from './draft.ts';
 import { isClaimed } from './next-revision.ts';
+import type { Forecast } from './placements.ts';
 import { onceProblem } from '../units/once-files.ts';
 import { homeName, stickyProblem } from '../units/sticky-files.ts';
 
@@ -10,13 +11,13 @@ import { homeName, stickyProblem } from '../units/sticky-files.ts';
 const fewUnits = 2;
 
 /** Says why a draft must not be applied, in one sentence for each reason. */
-export function refusalsOf(draft: Draft, preview: Preview): readonly string[] {
+export function refusalsOf(draft: Draft, { preview, first }: Forecast): readonly string[] {
   const older = draft.next.isNeeded ? olderVersionProblem(draft.snapshot, 'projects') : null;
   const reasons = [
     older ?? ignoredSticky(draft) ?? ignoredHeir(draft) ?? brokenOnce(draft),
     ...firstFewSentences(strandedHeirs(draft, preview), (each) => each),
     ...firstFewSentences(foreignUnits(draft), (each) => each),
-    tooMany(draft),
+    tooMany(draft, first),
   ];
   return reasons.filter((reason) => reason !== null);
 }
@@ -82,12 +83,15 @@ function foreignUnits({ snapshot, project, last, next, request, due, blocked }: 
   return sentences;
 }
 
-function tooMany(draft: Draft): string | null {
+/** @param first - the units that end at once, because new ones need their places */
+function tooMany(draft: Draft, first: ReadonlySet<string>): string | null {
   const { snapshot, project, request, next, destroyed } = draft;
   if (request.destroy === true || !next.isNeeded) return null;
   const own = [...snapshot.units.values()].filter((unit) => unit.project?.name === project.name);
   const count = destroyed.length;
-  const allowed = request.most ?? Math.max(fewUnits, own.length / 2) + renamedCount(draft);
+  // Such a rename stops a service before its successor has proven itself, so a person has to agree.
+  const renamed = first.size > 0 ? 0 : renamedCount(draft);
+  const allowed = request.most ?? Math.max(fewUnits, own.length / 2) + renamed;
   if (count <= allowed) return null;
   const limit = request.most ?? 'half';
   return `${count} of the ${own.length} units of ${project.name} would be destroyed, which is more than ${limit}: if that is right, say --most ${count}`;
