@@ -9,7 +9,7 @@ import type {
 
 export type JobType = JobEnd['type'];
 
-/** What is known about one unit. Together with `MachineFacts` it decides the unit's next step. */
+/** The facts about one unit. Together with `MachineFacts` they decide the unit's next step. */
 export interface UnitInput {
   readonly unit: string;
   /** null: the unit is not assigned to this machine, or no longer. */

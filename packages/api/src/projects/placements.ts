@@ -40,11 +40,11 @@ function previewDraft(
   );
 }
 
-/** What a rollout would do on the machines. */
+/** The effects that a rollout would have on the machines. */
 export interface Forecast {
   /** The units that are destroyed before the others are up. */
   readonly early: ReadonlySet<string>;
-  /** Those of them that only make room, and the units that need it. */
+  /** The early units that only make room. `needRoom` has the units that need it. */
   readonly first: ReadonlySet<string>;
   readonly needRoom: readonly string[];
   /** The cluster when the rollout is complete. */

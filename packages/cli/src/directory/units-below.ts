@@ -35,7 +35,7 @@ function entriesOf(directory: string, tree: FileTree): TreeEntry[] {
       .filter(({ name }) => !name.startsWith('.'))
       .sort((a, b) => compareNames(a.name, b.name));
   } catch {
-    // What cannot be read is left out of the hint.
+    // A directory that cannot be read is left out of the hint.
     return [];
   }
 }

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { ProjectRequest } from '@muster/protocol';
 
-/** What was read from a commit. */
+/** The result of reading a commit. */
 export interface CommitContent {
   readonly commit: string;
   readonly project: string;

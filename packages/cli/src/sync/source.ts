@@ -5,7 +5,7 @@ import { CommitTree } from './commit-tree.ts';
 import { withoutPasswords } from './git.ts';
 import type { Git } from './git.ts';
 
-/** What a sync follows. Without a branch, a tag and a commit, that is the default branch. */
+/** The source that a sync follows. Without a branch, a tag and a commit, it is the default branch. */
 export interface Source {
   readonly url: string;
   readonly branch?: string;

@@ -179,7 +179,7 @@ export interface Explainer {
       readonly destroyedLater?: readonly string[];
       /** Homes that would be stored as well. null removes one. */
       readonly homes?: ReadonlyMap<string, HomeContent | null>;
-      /** Those of `units` whose new file would come as a rolling change. */
+      /** The names in `units` whose new file would come as a rolling change. */
       readonly rolling?: readonly string[];
     },
   ): Preview;

@@ -1,7 +1,7 @@
 import type { Revision } from './unit.ts';
 
 /**
- * What is known of a run of a job with `Once=yes`:
+ * The known state of a run of a job with `Once=yes`:
  * - `open`: one machine may begin it, in one boot. It may have begun.
  * - `succeeded`, `failed`: the machine has reported this.
  * - `skipped`: a condition of the job's own file was not met, which finishes it as well.

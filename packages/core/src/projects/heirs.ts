@@ -7,7 +7,7 @@ import { storedFacts } from '../unit-facts/unit-facts.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
 import type { DueUnit } from './due-units.ts';
 
-/** What a revision has left to do. */
+/** The work that a revision has left. */
 interface Change extends Pick<RevisionContent, 'units'> {
   readonly due: readonly DueUnit[];
   /** The texts of `units`. */

@@ -11,7 +11,7 @@ const laterTypes = [
 
 export type LaterQuadletType = (typeof laterTypes)[number]['type'];
 
-/** What a unit asks of the podman of its machine. */
+/** The demands of a unit on the podman of its machine. */
 export interface PodmanNeeds {
   /** The unit was written as a Quadlet file, so its machine needs podman's generator. */
   readonly needsQuadlet: boolean;

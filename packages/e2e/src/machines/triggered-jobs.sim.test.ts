@@ -52,7 +52,7 @@ async function setTask(task: MachineTask | null, id = 'm1'): Promise<void> {
   await cluster.clock.advance(10_000);
 }
 
-/** What the drain does with the job, and with its trigger. */
+/** Returns what the drain does with the job, and with its trigger. */
 async function departures() {
   const all = createExplainer().drain(await snapshot(), 'm1', false);
   return [true, false].map((isJob) => all.find(({ unit }) => (unit === 'job.service') === isJob));

@@ -37,7 +37,7 @@ export interface LeadershipOptions {
   readonly log: Log;
   readonly fence: Revision;
   readonly lease: string;
-  /** What was stored under the `leader` key at the election. */
+  /** The record that was stored under the `leader` key at the election. */
   readonly record: Pick<Leader, 'machine' | 'apiUrl' | 'at'>;
   readonly ttlMs: number;
   /** Boot-clock ms at which the lease was requested. */

@@ -26,7 +26,7 @@ export interface TriggeredJobs {
 export interface Pause {
   /** The copies that have to have `isPaused` now. */
   readonly copies: readonly Assignment[];
-  /** What has to happen first, and to which unit. null: the moment has come. */
+  /** The step that has to happen first, and its unit. null: the moment has come. */
   readonly waitsFor: { readonly unit: string; readonly reason: string } | null;
 }
 

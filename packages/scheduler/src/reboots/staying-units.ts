@@ -9,7 +9,7 @@ import { endingUnits } from '../moves/successors.ts';
 import { triggeredJobs } from '../moves/triggered-jobs.ts';
 import type { Reboot } from './context.ts';
 
-/** What the drain of a machine would lead to. */
+/** The expected result of the drain of a machine. */
 export interface Forecast {
   /** The units that would go to other machines. */
   readonly leaving: ReadonlySet<string>;

@@ -9,7 +9,7 @@ import { withMachineLabels } from '../../output/machine-label.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { drainPlanLines, obstacleLines } from '../../output/drain-lines.ts';
-import { waitForDrain } from '../../units/wait-for-drain.ts';
+import { waitForDrain } from '../../progress/wait-for-drain.ts';
 import type { WaitOptions } from '../../progress/follow.ts';
 
 interface Options extends DataOptions, WaitOptions {

@@ -7,7 +7,7 @@ import { machineLabels, withMachineLabels } from '../../output/machine-label.ts'
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { moveLines } from '../../output/rebalance-lines.ts';
-import { waitForRebalance } from '../../units/wait-for-rebalance.ts';
+import { waitForRebalance } from '../../progress/wait-for-rebalance.ts';
 import type { WaitOptions } from '../../progress/follow.ts';
 
 interface Options extends DataOptions, WaitOptions {

@@ -3,7 +3,7 @@ import type { RebalanceBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { movingLine } from '../output/rebalance-lines.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { followToEnd } from '../progress/follow.ts';
+import { followToEnd } from './follow.ts';
 
 type End = RebalanceBody['end'];
 

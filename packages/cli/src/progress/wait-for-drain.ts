@@ -3,7 +3,7 @@ import type { DrainBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { followToEnd, messageIntervalMs } from '../progress/follow.ts';
+import { followToEnd, messageIntervalMs } from './follow.ts';
 
 interface Waiting {
   readonly machine: string;
