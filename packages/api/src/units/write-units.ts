@@ -280,7 +280,7 @@ async function carryOut(
     } else results.set(decision.problem.name, conflictOf(decision.problem));
   }
   if (changing.length === 0) return results;
-  const writing = inPlacementOrder(changing);
+  const writing = changing.length > fewUnits ? inPlacementOrder(changing) : changing;
   const written = await registry.write(writing.map(({ write }) => write));
   writing.forEach((decision, i) => {
     const outcome = written[i];
@@ -289,6 +289,9 @@ async function carryOut(
   });
   return results;
 }
+
+/** So many ordinary units fit into one transaction. Their events keep the order of the request. */
+const fewUnits = 16;
 
 /**
  * The leader may plan between the transactions of a large request. It chooses the machines that a

@@ -266,7 +266,7 @@ describe('requests to the cluster', () => {
 test('every operand and every option value has a source or is listed as free text', async () => {
   const free =
     '--port --listen ' +
-    '--address --etcd --wait --branch --path ' +
+    '--address --etcd --wait --branch --tag --commit --path ' +
     '--endpoint --timeout --tunnel --ssh-username --ssh-timeout --ssh-port --block-attempts ' +
     '--lines --since --until --grep --after --driver --etcd-key-prefix --request-timeout ' +
     '--valid --name --max --most --plan --at-once --reason';
