@@ -76,6 +76,9 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   }
   if (at('waits').length > 0) {
     const isUntouched = at('leaves', 'arrives', 'there').length === 0;
+    // The others would go without a unit that has changed, and `MachineOf=` would then stop one.
+    const staysBehind = at('gone').some((unit) => isHeldOn(model, unit, move.from));
+    if (isUntouched && staysBehind) return { type: 'void' };
     const progress = tryToBegin(plan, move, { names: at('waits'), isUntouched, budget });
     if (progress !== null) return progress;
   }
@@ -141,15 +144,14 @@ function hasLostItsDrain({ snapshot }: Model, move: StartedMove | RequestedMove)
 
 function stepOf(
   model: Model,
-  { from, to, revisions }: StartedMove,
+  { from, to, revisions, units }: StartedMove,
   { unit, i }: { readonly unit: string; readonly i: number },
 ): Step {
   const { snapshot, specs, unreadableUnits } = model;
-  const desired = snapshot.units.get(unit)?.desiredState ?? 'inactive';
-  if (desired === 'inactive' || unreadableUnits.has(unit) || !specs.has(unit)) return 'gone';
+  if (!isWanted(model, unit) || unreadableUnits.has(unit) || !specs.has(unit)) return 'gone';
   const assignments = presentAssignments(model, unit);
   const holder = assignments.find(isHolder);
-  if (holder === undefined) return 'leaves';
+  if (holder === undefined) return mayHaveLostItsPeer(model, unit, units) ? 'gone' : 'leaves';
   const isAsDecided = holder.modRevision === revisions[i] || holder.isPaused === true;
   if (holder.machine === from && isAsDecided) return 'waits';
   if (holder.machine !== to) return 'gone';
@@ -236,6 +238,25 @@ function isRolling(move: StartedMove): move is RequestedMove {
 export function isForPresentChange(model: Model, { asker, units }: RequestedMove): boolean {
   if (asker.type !== 'rolling') return false;
   return units.some((unit) => changeRevision(model, unit) === asker.unitRevision);
+}
+
+function isWanted({ snapshot }: Model, name: string): boolean {
+  return (snapshot.units.get(name)?.desiredState ?? 'inactive') !== 'inactive';
+}
+
+/** Whether the unit is to stay on the machine, as far as its own records say. */
+function isHeldOn(model: Model, name: string, machine: string): boolean {
+  const assignment = model.snapshot.assignments.get(name)?.get(machine);
+  return isWanted(model, name) && assignment !== undefined && isHolder(assignment);
+}
+
+/**
+ * Whether the unit follows others, and one of its group was unloaded or destroyed. It may then never
+ * get a machine, so the move must not wait for it. If its own peer is still there, it follows that.
+ */
+function mayHaveLostItsPeer(model: Model, name: string, group: readonly string[]): boolean {
+  const follows = (model.specs.get(name)?.requirements.machineOf.length ?? 0) > 0;
+  return follows && group.some((unit) => !isWanted(model, unit));
 }
 
 function isOnlyThere({ model }: PlanState, name: string): boolean {

@@ -215,6 +215,13 @@ export class FakeUnits {
     return 'done';
   }
 
+  /** Like `start`, and unloads a unit that has not come up. */
+  async startAndCollect(unit: FakeUnit, signal: AbortSignal): Promise<string> {
+    const result = await this.start(unit, signal);
+    if (this.#units.get(unit.name) === unit) this.#collect(unit);
+    return result;
+  }
+
   #finishOneshot(unit: FakeUnit, script: Required<UnitScript>): string {
     if (script.exitCode !== 0 && script.exitCode !== null) {
       this.fail(unit, { code: 'exited', status: script.exitCode });
@@ -229,7 +236,7 @@ export class FakeUnits {
   async #startRequired(names: readonly string[], signal: AbortSignal): Promise<boolean> {
     for (const name of names) {
       const unit = this.find(name);
-      const result = unit && (await this.start(unit, signal));
+      const result = unit && (await this.startAndCollect(unit, signal));
       if (result !== 'done' && result !== conditionNotMet) return false;
     }
     return true;

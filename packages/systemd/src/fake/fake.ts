@@ -105,7 +105,7 @@ export class FakeSystemd implements Systemd {
 
   /** Starts a unit as a timer, a socket or a user does. No job is reported. */
   async startByHost(name: string): Promise<void> {
-    await this.#units.start(this.#find(name), new AbortController().signal);
+    await this.#units.startAndCollect(this.#find(name), new AbortController().signal);
     this.#change();
   }
 
