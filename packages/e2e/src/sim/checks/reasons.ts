@@ -68,6 +68,9 @@ export class Reasons {
   isSuccessor(unit: string, machine: string, other: string): boolean {
     const { world, now } = this.#options;
     const move = world.moves.moveOf(unit, aftermathMs);
+    // The way back replaces the record of a failed move, while the old copy still runs.
+    const isWayBack = move?.from === machine && move.to === other;
+    if (isWayBack && world.assignments.get(`${other}/${unit}`)?.role === 'released') return true;
     if (move?.isSuccessorFirst !== true) return false;
     if (this.moveBetween(unit, [machine, other]) !== null) return true;
     // If the machine of the successor is absent, another one takes its place.
