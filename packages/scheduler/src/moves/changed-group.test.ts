@@ -32,24 +32,28 @@ test.each(['peer.service', 'side.service'])(
   },
 );
 
-test('a move ends if the unit that the others follow is destroyed on the way', () => {
-  const cluster = new PlannedCluster()
-    .machine('m1')
-    .unit('peer.service', 'OnPartition=stop')
-    .unit('side.service', 'MachineOf=peer.service')
-    .unit('last.service', 'MachineOf=side.service');
-  cluster.settle();
-  const world = new MovingCluster(cluster.machine('m2'));
-  const move = createExplainer().move(cluster.snapshot(), 'peer.service', 'm2');
-  if (typeof move === 'string') throw new Error(move);
-  const asker = { type: 'user' as const, by: 'kim' };
-  cluster.moves = {
-    moves: [{ ...move, reason: 'moved', asker, failedOn: [] }],
-    modRevision: cluster.revision++,
-  };
-  world.lead();
-  cluster.units.delete('peer.service');
-  world.finish();
-  expect(world.copies('side.service')).toEqual([]);
-  expect(cluster.moves?.moves ?? []).toEqual([]);
-});
+test.each(['', 'Global=true'])(
+  'a move ends if the unit with "%s" that the others follow is destroyed on the way',
+  (fleet) => {
+    const cluster = new PlannedCluster()
+      .machine('m1')
+      .unit('peer.service', fleet)
+      .unit('side.service', 'MachineOf=peer.service\nOnPartition=stop')
+      .unit('last.service', 'MachineOf=side.service');
+    cluster.settle();
+    const world = new MovingCluster(cluster.machine('m2'));
+    world.finish();
+    const move = createExplainer().move(cluster.snapshot(), 'side.service', 'm2');
+    if (typeof move === 'string') throw new Error(move);
+    const asker = { type: 'user' as const, by: 'kim' };
+    cluster.moves = {
+      moves: [{ ...move, reason: 'moved', asker, failedOn: [] }],
+      modRevision: cluster.revision++,
+    };
+    world.lead();
+    cluster.units.delete('peer.service');
+    world.finish();
+    expect(world.copies('side.service')).toEqual([]);
+    expect(cluster.moves?.moves ?? []).toEqual([]);
+  },
+);

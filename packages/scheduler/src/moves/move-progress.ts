@@ -1,4 +1,4 @@
-import { isActive, isHolder, movesUnderWay } from '@muster/core';
+import { isActive, isHolder, movesUnderWay, readPeer } from '@muster/core';
 import type { Assignment, PlannedMove, RequestedMove, StartedMove } from '@muster/core';
 import { DownBudget } from './down-budget.ts';
 import type { BudgetRefusal } from './down-budget.ts';
@@ -251,12 +251,16 @@ function isHeldOn(model: Model, name: string, machine: string): boolean {
 }
 
 /**
- * Whether the unit follows others, and one of its group was unloaded or destroyed. It may then never
- * get a machine, so the move must not wait for it. If its own peer is still there, it follows that.
+ * Whether the unit follows others, and one of its group or of their global peers was unloaded or
+ * destroyed. It may then never get a machine, so the move must not wait for it. If its own peer is
+ * still there, it follows that.
  */
 function mayHaveLostItsPeer(model: Model, name: string, group: readonly string[]): boolean {
-  const follows = (model.specs.get(name)?.requirements.machineOf.length ?? 0) > 0;
-  return follows && group.some((unit) => !isWanted(model, unit));
+  const peersOf = (unit: string): readonly string[] =>
+    model.specs.get(unit)?.requirements.machineOf ?? [];
+  if (peersOf(name).length === 0) return false;
+  const named = group.flatMap(peersOf).filter((peer) => readPeer(peer).type === 'name');
+  return [...group, ...named].some((unit) => !isWanted(model, unit));
 }
 
 function isOnlyThere({ model }: PlanState, name: string): boolean {
