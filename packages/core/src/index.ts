@@ -77,6 +77,12 @@ export type {
   Metadata,
 } from './model/machine.ts';
 export type { DesiredState, MachineCounts, Origin, Revision, Unit } from './model/unit.ts';
+export { checkStatuses } from './model/check-state.ts';
+export type { CheckFault, CheckState, Crash } from './model/check-state.ts';
+export { changeFailureCodes } from './model/change.ts';
+export type { Change, ChangeFailure } from './model/change.ts';
+export { changeOf, failureOfFile, holdingFailure, lastGoodFile } from './status/failed-change.ts';
+export type { Check, Probe } from './options/health-check.ts';
 export { waitsForRestart } from './model/unit-state.ts';
 export type { ProblemDetails, UnitState } from './model/unit-state.ts';
 export type { AgentRegistry, AgentSnapshot, StateReport } from './interfaces/agent-registry.ts';
@@ -89,6 +95,8 @@ export type {
 export type {
   AddressChange,
   Campaign,
+  ChangeContent,
+  ChangeWrite,
   CommitResult,
   Leadership,
   PlacementChange,
@@ -251,7 +259,14 @@ export type { UnitFacts } from './unit-facts/unit-facts.ts';
 export { conditionNotMet } from './interfaces/systemd.ts';
 export { activityOf, isActive, isDown } from './status/activity.ts';
 export type { SystemdState } from './status/activity.ts';
-export { conditionOf, conditions, isWrong, outcomeOf, refusalOf } from './status/condition.ts';
+export {
+  conditionOf,
+  conditions,
+  isServing,
+  isWrong,
+  outcomeOf,
+  refusalOf,
+} from './status/condition.ts';
 export type { Condition, Outcome } from './status/condition.ts';
 export {
   failedChangePhrase,

@@ -323,6 +323,8 @@ const plain = {
     needsQuadlet: false,
     isOnce: false,
     availability: defaultAvailability,
+    check: null,
+    replacement: { drainMs: null, canaryMs: 2_000, goesBack: 'elsewhere' as const },
   },
   conflicts: [],
   replaces: [],

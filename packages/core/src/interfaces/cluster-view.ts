@@ -2,6 +2,7 @@ import type { Rebalance, RequestedMoves } from '../model/move.ts';
 import type { Assignment, Placement } from '../model/assignment.ts';
 import type { Brake, CorruptRecord, Leader, Policy } from '../model/cluster.ts';
 import type { Address } from '../model/address.ts';
+import type { Change } from '../model/change.ts';
 import type { Credential } from '../model/credential.ts';
 import type { Home } from '../model/home.ts';
 import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
@@ -40,6 +41,8 @@ export interface ClusterSnapshot {
   readonly homes: ReadonlyMap<string, Home>;
   /** By unit, also of units that do not exist. */
   readonly runs: ReadonlyMap<string, Runs>;
+  /** By template, or by unit for one that is no instance. */
+  readonly changes: ReadonlyMap<string, Change>;
   readonly credentials: ReadonlyMap<string, Credential>;
   readonly leader: Leader | null;
   /** null: the brake has never stopped failover in this cluster. */
@@ -107,6 +110,8 @@ export interface ChangedRecords {
   readonly machines: ReadonlySet<string>;
   /** Names of units of which an `Address` may have changed. */
   readonly addresses: ReadonlySet<string>;
+  /** Names of templates and units whose `Change` may have changed. */
+  readonly changes: ReadonlySet<string>;
   /** Names of credentials. */
   readonly credentials: ReadonlySet<string>;
   /** Hashes of unit files. */

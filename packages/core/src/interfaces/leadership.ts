@@ -1,5 +1,6 @@
 import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { Assignment, Placement } from '../model/assignment.ts';
+import type { Change } from '../model/change.ts';
 import type { Brake } from '../model/cluster.ts';
 import type { Address } from '../model/address.ts';
 import type { HomeContent } from '../model/home.ts';
@@ -65,6 +66,17 @@ export interface TaskChange {
   readonly lastCordon: Revision;
 }
 
+/** A write of `change/<name>`. It is made only while the record has the mod revision `expect`. */
+export interface ChangeWrite {
+  readonly name: string;
+  /** null removes the record. */
+  readonly record: ChangeContent | null;
+  /** 0: there is none. */
+  readonly expect: Revision;
+}
+
+export type ChangeContent = Omit<Change, 'name' | 'createRevision' | 'modRevision'>;
+
 /** A write of a rollout. It is made only while the project has the mod revision of `project`. */
 export type RolloutStep = { readonly project: Project } & (
   | { readonly type: 'units'; readonly writes: readonly UnitWrite[] }
@@ -118,6 +130,8 @@ export interface Leadership {
   writeMoves(moves: readonly RequestedMove[], expect: Revision): Promise<CommitResult>;
   /** Replaces the record of a machine if it still has the mod revision of this one. */
   writeMaintenance(maintenance: Maintenance): Promise<CommitResult>;
+  /** After a `conflict`, the records that had none are written nevertheless. */
+  writeChanges(writes: readonly ChangeWrite[]): Promise<CommitResult>;
   writeTask(change: TaskChange): Promise<CommitResult>;
   /** After a `conflict`, the units that had none are written nevertheless. */
   writeRollout(step: RolloutStep): Promise<CommitResult>;

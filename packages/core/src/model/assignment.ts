@@ -32,6 +32,11 @@ export interface Assignment {
    * agent restarts the copy once for each increase. Absent means 0.
    */
   readonly credentialRevision?: Revision;
+  /**
+   * The invocation id of an unhealthy run. The agent restarts the unit if this is its present run.
+   * Older agents ignore it.
+   */
+  readonly restartOf?: string;
   /** The create revision of `unit/<name>`. */
   readonly incarnation: Revision;
   readonly role: Role;

@@ -35,7 +35,7 @@ export interface Capacity {
  * - 6: `inheritedFrom` in `home/<unit>`;
  *   `runs/<unit>`, units and assignments with `Once=yes`, and assignments with `isPaused`
  */
-export const recordVersion = 6;
+export const recordVersion = 7;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so

@@ -13,6 +13,7 @@ const firstVersions = {
   heirs: 6,
   once: 6,
   pauses: 6,
+  checks: 7,
 } as const;
 
 export type Feature = keyof typeof firstVersions;

@@ -1,3 +1,4 @@
+import type { CheckState, Crash } from './check-state.ts';
 import type { ProcessExit } from './exit-status.ts';
 import type { RunMark } from './run.ts';
 import type { Revision } from './unit.ts';
@@ -35,6 +36,13 @@ export interface UnitState {
    * kept up to date.
    */
   readonly flapping?: number;
+  /** Only while a unit with a check is active. Older agents never set it. */
+  readonly check?: CheckState;
+  /**
+   * The last run that has crashed since muster started the unit with this file. Older agents never
+   * set it.
+   */
+  readonly crash?: Crash;
   /** Only for a job with `Once=yes`: how far its latest run has come on this machine. */
   readonly mark?: RunMark;
   /** The image that has to be pulled before the agent carries out the assignment. */

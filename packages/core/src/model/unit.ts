@@ -60,7 +60,14 @@ export interface Unit {
    * the leader gives it its turn. Units that were changed with one request have the same id. Absent:
    * the change is for all machines at once.
    */
-  readonly rolling?: { readonly id: string };
+  readonly rolling?: {
+    readonly id: string;
+    /**
+     * The change has failed, and a user has since added, started, stopped or restarted the unit.
+     * That is carried out at once, and only the file waits for its turn.
+     */
+    readonly isFileOnly?: true;
+  };
   /** The project that owns the unit, and its last revision that was carried out on this unit. */
   readonly project?: { readonly name: string; readonly revision: number };
   readonly origin: Origin;

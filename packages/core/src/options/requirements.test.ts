@@ -20,6 +20,9 @@ const none: Requirements = {
   isOnce: false,
   needsQuadlet: false,
   availability: defaultAvailability,
+  check: null,
+  // A service without a command counts as a oneshot.
+  replacement: { drainMs: null, canaryMs: 2_000, goesBack: 'never' },
 };
 
 const read = (fleet: string, name = 'a.service', unit = '') =>

@@ -2,6 +2,10 @@ import { firstFewSentences } from '../text/first-few.ts';
 import { compileGlob, escapeGlob } from '../text/glob.ts';
 import { availabilityOptions, availabilityWarnings, readAvailability } from './availability.ts';
 import type { Availability } from './availability.ts';
+import { checkOptions, readCheck } from './health-check.ts';
+import type { Check } from './health-check.ts';
+import { readReplacement, replacementOptions } from './replacement.ts';
+import type { Replacement } from './replacement.ts';
 import { readMetadata } from './metadata.ts';
 import type { MetadataTest } from './metadata-expression.ts';
 import { closestWord } from '../text/suggestions.ts';
@@ -11,7 +15,7 @@ import { fleetSection, fleetValues, lastFleetValue, readNames, unique } from './
 import { isPeer, readPeer } from './machine-of.ts';
 import { misspeltFleetSections } from './misread-text.ts';
 import { reachablePorts } from './network-name.ts';
-import { readOnce } from './service-type.ts';
+import { isOneshot, readOnce } from './service-type.ts';
 import { readSticky } from './sticky.ts';
 import { preferenceOptions, readPreferences } from './preferences.ts';
 import type { Preferences } from './preferences.ts';
@@ -54,6 +58,9 @@ export interface Requirements extends PodmanNeeds {
   readonly reschedule: Reschedule | null;
   readonly onPartition: OnPartition;
   readonly availability: Availability;
+  /** null: muster knows only whether the unit is active. */
+  readonly check: Check | null;
+  readonly replacement: Replacement;
   readonly preferences: Preferences | null;
   /** null: the unit reserves nothing. */
   readonly resources: Resources | null;
@@ -106,6 +113,19 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const { preferences, ...preferenceFindings } = readPreferences(file, name, isFixed);
   const { isSticky, ...sticky } = readSticky(valueOf('Sticky'), isGlobal);
   const { isOnce, ...once } = readOnce(file, name, { isGlobal, reschedules: reschedule !== null });
+  const ports = resources.resources?.ports ?? [];
+  const { check, ...checking } = readCheck({ file, name, ports }, valueOf);
+  const isJob = name.endsWith('.service') && isOneshot(file);
+  const { replacement, ...replacing } = readReplacement(valueOf, {
+    hasCheck: check !== null,
+    ownsData: isSticky || partition.onPartition === 'stop',
+    isService: name.endsWith('.service') && !isJob,
+    isOneshot: isJob,
+    minReadyMs: availability.availability.minReadyMs,
+  });
+  const disregarded = [resources, availability, sticky, once, checking, replacing].flatMap(
+    ({ problems }) => problems,
+  );
   const requirements: Requirements = {
     machineId,
     metadata: metadata.metadata,
@@ -122,6 +142,8 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     reschedule: isFixed || isSticky || isOnce ? null : reschedule,
     onPartition: partition.onPartition,
     availability: availability.availability,
+    check,
+    replacement,
     preferences,
     resources: resources.resources,
     needsQuadlet,
@@ -136,18 +158,10 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
       ...rescheduleFindings.problems,
       ...partition.problems,
       ...preferenceFindings.problems,
-      ...resources.problems,
-      ...availability.problems,
-      ...sticky.problems,
-      ...once.problems,
+      ...disregarded,
       ...(machineOf.includes(name) ? [`MachineOf=${name} names the unit itself`] : []),
     ],
-    disregarded: [
-      ...resources.problems,
-      ...availability.problems,
-      ...sticky.problems,
-      ...once.problems,
-    ],
+    disregarded,
     warnings: [
       ...unknownFleetOptions(file),
       ...machineIdWarnings(machineIds, name),
@@ -169,6 +183,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
       ...preferenceFindings.warnings,
       ...resources.warnings,
       ...sticky.warnings,
+      ...checking.warnings,
       ...unitConflicts.filter(isOfPeers).map(conflictingPeerWarning),
       ...(requirements.isGlobal ? [] : dependencyWarnings(file, name, isOfPeers)),
     ],
@@ -187,6 +202,8 @@ const fleetOptions = [
   ...rescheduleOptions,
   'OnPartition',
   ...availabilityOptions,
+  ...checkOptions,
+  ...replacementOptions,
   ...preferenceOptions,
   ...resourceOptions,
 ] as const;

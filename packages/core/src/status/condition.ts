@@ -1,7 +1,8 @@
 import type { Assignment } from '../model/assignment.ts';
+import type { CheckState } from '../model/check-state.ts';
 import { execFailed } from '../model/exit-status.ts';
 import type { UnitState } from '../model/unit-state.ts';
-import { activityOf } from './activity.ts';
+import { activityOf, isActive } from './activity.ts';
 import type { SystemdState } from './activity.ts';
 
 /**
@@ -9,12 +10,13 @@ import type { SystemdState } from './activity.ts';
  * - `failed`: muster or systemd refuses it, it has ended with an error, or its program cannot be
  *   run. After a refusal, an older version may still run.
  * - `flapping`: it was restarted at least 5 times in 10 minutes.
+ * - `unhealthy`: it is active, but fails its check.
  * - `ended`: it should stay up, but has ended without an error.
  * - `unknown`: it has ended while musterd was not running, so its result is not known.
  * - `restarting`: it has ended, and systemd will start it again.
- * - `starting`: it starts, or it is a oneshot at work.
+ * - `starting`: it starts, has not passed its check yet, or is a oneshot at work.
  * - `changing`: it stops, or its machine has not started it yet.
- * - `up`: it is active.
+ * - `up`: it is active, and passes its check if it has one.
  * - `finished`: it has done its work, like a oneshot.
  * - `skipped`: systemd did not run it, because a condition of its unit file is not met.
  * - `idle`: it is only loaded, and does not run.
@@ -22,6 +24,7 @@ import type { SystemdState } from './activity.ts';
 export const conditions = [
   'failed',
   'flapping',
+  'unhealthy',
   'ended',
   'unknown',
   'restarting',
@@ -40,12 +43,15 @@ export interface ReportedState
   extends SystemdState, Pick<UnitState, 'loadState' | 'result' | 'problem' | 'isSkipped'> {
   readonly exit?: UnitState['exit'] | null;
   readonly flapping?: number | null;
+  readonly check?: Pick<CheckState, 'status' | 'isOutdated' | 'isAdvisory'> | null;
 }
 
 interface Ending {
   /** Whether the unit is finished when it has ended successfully. */
   readonly endsWhenDone: boolean;
 }
+
+const checkedConditions = { pending: 'starting', passing: 'up', failing: 'unhealthy' } as const;
 
 const skipResults: readonly string[] = ['skipped', 'condition', 'exec-condition'];
 
@@ -64,7 +70,7 @@ export function conditionOf(
   switch (activity) {
     case 'running':
     case 'exited':
-      return 'up';
+      return checkedConditions[state.check?.status ?? 'passing'];
     case 'starting':
       return 'starting';
     case 'restarting':
@@ -80,6 +86,19 @@ export function conditionOf(
       if (state.result === 'unknown') return 'unknown';
       return skipResults.includes(state.result) ? 'skipped' : 'failed';
   }
+}
+
+/**
+ * Whether a copy is active and passes its check, so that clients may be sent to it. Unlike `up`, this
+ * also holds for one that flaps, or runs on after a refused change.
+ */
+export function isServing(
+  state: (SystemdState & Pick<ReportedState, 'check'>) | null | undefined,
+): boolean {
+  const check = state?.check;
+  return (
+    isActive(state) && (check == null || check.isAdvisory === true || check.status === 'passing')
+  );
 }
 
 /** Whether a copy in this condition needs the attention of a person. */
@@ -100,6 +119,7 @@ export type Outcome = 'done' | 'open' | 'failed';
 const outcomes: Readonly<Record<Condition, Outcome>> = {
   failed: 'failed',
   flapping: 'failed',
+  unhealthy: 'failed',
   ended: 'failed',
   unknown: 'failed',
   restarting: 'open',
@@ -125,7 +145,10 @@ export function outcomeOf(
     if (refusalOf(state) !== null) return 'failed';
     return activityOf(state) === 'stopping' ? 'open' : 'done';
   }
-  const condition = conditionOf(state, desiredState, facts);
+  const { check } = state;
+  const isJudged = check != null && check.isAdvisory !== true && check.isOutdated !== true;
+  const condition = conditionOf(isJudged ? state : { ...state, check: null }, desiredState, facts);
+  if (condition === 'up' && check?.isOutdated === true) return 'open';
   // A mistake in a condition would otherwise take down one instance after the other.
   return condition === 'skipped' && wasUp === true ? 'failed' : outcomes[condition];
 }

@@ -40,8 +40,18 @@ export function failurePhrase(state: UnitState, failures: Attempts | null): stri
     why !== null && !isActive(state) && failures?.isExhausted === true
       ? `given up after ${failures.attempts} further attempts`
       : null;
-  const phrases = [why, given, flapsPhrase(state)].filter((each) => each !== null);
+  const sick = checkPhrase(state);
+  const phrases = [why, given, flapsPhrase(state), sick && `unhealthy: ${sick}`].filter(
+    (each) => each !== null,
+  );
   return phrases.length === 0 ? null : phrases.join('; ');
+}
+
+/** Returns the question and the answer of a failing check; null: the copy is not unhealthy. */
+export function checkPhrase({ check }: Pick<UnitState, 'check'>): string | null {
+  if (check?.status !== 'failing') return null;
+  const { fault } = check;
+  return fault === undefined ? 'its check fails' : `${fault.question}: ${fault.answer}`;
 }
 
 export function flapsPhrase({ flapping }: UnitState): string | null {
@@ -52,6 +62,7 @@ export function flapsPhrase({ flapping }: UnitState): string | null {
 export function failedChangePhrase(state: UnitState): string {
   const { unit, machine, subState, result, exit = null, flapping } = state;
   const condition = conditionOf(state, 'launched');
+  if (condition === 'unhealthy') return checkPhrase(state) ?? condition;
   if (condition === 'ended') return 'it has ended, which only Type=oneshot should';
   if (condition === 'unknown')
     return `it ended while musterd was not running, so its result is not known; musterctl start ${unit} runs it again`;

@@ -8,6 +8,7 @@ const nothingChanged: ChangedRecords = {
   isAll: false,
   addresses: new Set<string>(),
   credentials: new Set<string>(),
+  changes: new Set<string>(),
   units: new Set(),
   machines: new Set(),
   files: new Set(),

@@ -1,6 +1,7 @@
 import type {
   AddressChange,
   Brake,
+  ChangeWrite,
   Clock,
   CommitResult,
   Leader,
@@ -17,6 +18,7 @@ import type {
 } from '@muster/core';
 import { etcdLimits, recordWrite, removal, writeChanges } from '../records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
+import { encodeChange } from '../records/change-codec.ts';
 import { encodeBrake } from '../records/codec.ts';
 import { encodeLeader } from '../records/leader-codec.ts';
 import { encodeMaintenance } from '../records/maintenance-codec.ts';
@@ -122,7 +124,20 @@ export class StoreLeadership implements Leadership {
   }
 
   async writeRollout(step: RolloutStep): Promise<CommitResult> {
-    const outcomes = await this.#enqueueWrites(rolloutChanges(this.#options.keys, step));
+    return this.#all(rolloutChanges(this.#options.keys, step));
+  }
+
+  async writeChanges(writes: readonly ChangeWrite[]): Promise<CommitResult> {
+    const { keys } = this.#options;
+    return this.#all(
+      writes.map(({ name, expect, record }) =>
+        recordWrite(keys.change(name), expect, record, encodeChange),
+      ),
+    );
+  }
+
+  async #all(changes: readonly ConditionalWrite[]): Promise<CommitResult> {
+    const outcomes = await this.#enqueueWrites(changes);
     return outcomes.map(toResult).findLast((result) => result !== 'committed') ?? 'committed';
   }
 

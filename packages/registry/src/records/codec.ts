@@ -92,7 +92,10 @@ export function parseUnit(name: string, stored: StoredKey): Parsed<Unit> {
     modRevision: stored.modRevision,
     ...f.optionalCounts('rerun'),
     ...f.optionalPart('perMachine', (all) => Object.fromEntries(all.each(readMachineCounts))),
-    ...f.optionalPart('rolling', (rolling) => ({ id: rolling.text('id') })),
+    ...f.optionalPart('rolling', (rolling) => ({
+      id: rolling.text('id'),
+      ...rolling.marks('isFileOnly'),
+    })),
     ...f.optionalPart('project', (p) => ({ name: p.text('name'), revision: p.count('revision') })),
   }));
 }
@@ -148,6 +151,7 @@ export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: stri
     restarts,
     starts,
     credentialRevision: a.credentialRevision,
+    restartOf: a.restartOf,
     incarnation,
     role,
     onPartition,
@@ -184,6 +188,7 @@ export function parseAssignment(
       // A later version may write other words. They count as absent.
       ...(f.optionalText('onPartition') === 'stop' ? { onPartition: 'stop' } : {}),
       ...f.marks('isLeaving', 'isPaused'),
+      ...f.optionalTexts('restartOf'),
       ...(f.isMarked('wasUp') ? { wasUp: true } : {}),
       ...(isOnceRecord(f) ? { run: null, ...f.optionalPart('run', readRun) } : {}),
       ...timeOf(f),

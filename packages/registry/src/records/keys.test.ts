@@ -19,6 +19,12 @@ test.each([
   ],
   ['a loss', keys.loss('m1'), '/muster/loss/m1', { type: 'loss', machine: 'm1' }],
   ['runs', keys.runs('x.service'), '/muster/runs/x.service', { type: 'runs', unit: 'x.service' }],
+  [
+    'change',
+    keys.change('x@.service'),
+    '/muster/change/x@.service',
+    { type: 'change', name: 'x@.service' },
+  ],
   ['a file', keys.file('abc'), '/muster/file/abc', { type: 'file', hash: 'abc' }],
   [
     'a unit',

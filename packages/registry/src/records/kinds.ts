@@ -1,6 +1,7 @@
 import type { Parsed, RecordChange } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import { parseHolder } from './access-codec.ts';
+import { parseChange } from './change-codec.ts';
 import * as codec from './codec.ts';
 import { parseAddress, parseCredential, parseHome } from './discovery-codec.ts';
 import { named, paired, single } from './kind.ts';
@@ -38,6 +39,7 @@ export const kinds = {
   }),
   home: named(['home', 'unit'], parseHome, { field: 'homes', changed: 'units', hasEvents }),
   runs: named(['runs', 'unit'], parseRuns, { field: 'runs', changed: 'units' }),
+  change: named(['change', 'name'], parseChange, { field: 'changes', changed: 'changes' }),
   assignment: paired(['assignment', 'machine', 'unit'], codec.parseAssignment, {
     field: 'assignments',
     changed: 'assignments',

@@ -1,5 +1,5 @@
-import { exitCodes, parseRecord, runStages } from '@muster/core';
-import type { Fields, Parsed, StateReport, UnitState } from '@muster/core';
+import { checkStatuses, exitCodes, parseRecord, runStages } from '@muster/core';
+import type { CheckState, Crash, Fields, Parsed, StateReport, UnitState } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 
 export function encodeState(s: StateReport): string {
@@ -14,6 +14,8 @@ export function encodeState(s: StateReport): string {
     exit: s.exit,
     flapping: s.flapping,
     pulling: s.pulling,
+    check: s.check,
+    crash: s.crash,
     mark: s.mark,
     problem,
     problemDetails: s.problemDetails,
@@ -48,8 +50,33 @@ export function parseState(
     ...readFlapping(f.optionalCount('flapping')),
     ...f.optionalTexts('pulling'),
     ...f.optionalPart('mark', (m) => ({ run: m.count('run'), stage: m.oneOf('stage', runStages) })),
+    ...f.optionalPart('check', readCheckState),
+    ...f.optionalPart('crash', readCrash),
     ...readProblemDetails(f),
   }));
+}
+
+function readCheckState(f: Fields): CheckState {
+  return {
+    status: f.oneOf('status', checkStatuses),
+    hasPassed: f.flag('hasPassed'),
+    ...f.marks('isOutdated', 'isAdvisory'),
+    ...f.optionalPart('fault', (fault) => ({
+      code: fault.text('code'),
+      question: fault.text('question'),
+      answer: fault.text('answer'),
+    })),
+  };
+}
+
+function readCrash(f: Fields): Crash {
+  return {
+    invocationId: f.textOrNull('invocationId'),
+    result: f.text('result'),
+    ...readExit(f.optionalObject('exit')),
+    ranMs: f.count('ranMs'),
+    upMs: f.count('upMs'),
+  };
 }
 
 function readExit(f: Fields | undefined): Pick<UnitState, 'exit'> {

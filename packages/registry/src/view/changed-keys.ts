@@ -41,6 +41,7 @@ function noChanges(isAll: boolean) {
     units: new Set<string>(),
     machines: new Set<string>(),
     addresses: new Set<string>(),
+    changes: new Set<string>(),
     credentials: new Set<string>(),
     files: new Set<string>(),
     assignments: new Map<string, Set<string>>(),

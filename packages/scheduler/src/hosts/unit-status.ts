@@ -1,8 +1,8 @@
 import {
   activityOf,
   conditionOf,
-  isActive,
   isDown,
+  isServing,
   isWrong,
   outcomeOf,
   parseUnitName,
@@ -78,7 +78,10 @@ export function hasArrived(model: WithSpecs, name: string, machine: string): boo
 
 /** Whether a copy will not arrive by itself, or it is only loaded and its last run has failed. */
 export function hasFailedOn(model: WithSpecs, name: string, machine: string): boolean {
-  return isWrong(conditionOn(model, name, machine)) || outcomeOn(model, name, machine) === 'failed';
+  const condition = conditionOn(model, name, machine);
+  // `outcomeOf` knows which verdicts of a check count.
+  if (condition !== 'unhealthy' && isWrong(condition)) return true;
+  return outcomeOn(model, name, machine) === 'failed';
 }
 
 /** The verb for a sentence about a copy that has failed. */
@@ -110,11 +113,12 @@ export function isOver(model: WithSpecs, name: string, machine: string): boolean
 }
 
 /**
- * Whether a copy runs and will go on running: its machine does not have to stop or restart it.
+ * Whether a copy runs, passes its check, and will go on running: its machine does not have to stop
+ * or restart it.
  */
 export function isRunning(model: WithSnapshot, name: string, machine: string): boolean {
   const state = presentState(model, name, machine);
-  if (state === null || !isActive(state)) return false;
+  if (state === null || !isServing(state)) return false;
   const assignment = model.snapshot.assignments.get(name)?.get(machine);
   if (assignment === undefined || assignment.isLeaving === true) return false;
   return assignment.role === 'released' || state.answers >= assignment.modRevision;

@@ -29,6 +29,7 @@ async function lead(
     writeBrake: () => Promise.resolve('committed'),
     writeRebalance: () => Promise.resolve('committed'),
     writeMoves: () => Promise.resolve('committed' as const),
+    writeChanges: () => Promise.resolve('committed' as const),
     writeRollout: () => Promise.resolve('committed' as const),
     writeTask: () => Promise.resolve('committed' as const),
     writeMaintenance: () => Promise.resolve('committed' as const),

@@ -1,4 +1,4 @@
-import { isActive } from '@muster/core';
+import { isServing } from '@muster/core';
 import type { Address, Assignment } from '@muster/core';
 import { presentState } from '../hosts/unit-status.ts';
 import type { Model } from './model.ts';
@@ -16,7 +16,7 @@ export function addressOf(
   const ports = specOn(model, unit, machine)?.ports;
   if (ports === undefined) return null;
   const isStopping = isLeaving === true || present.isShuttingDown === true;
-  const isUp = !isStopping && isActive(presentState(model, unit, machine));
+  const isUp = !isStopping && isServing(presentState(model, unit, machine));
   return { unit, machine, ip: present.address, hostname: present.hostname, ports, isUp };
 }
 

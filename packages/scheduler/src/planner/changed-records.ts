@@ -6,6 +6,7 @@ export function allRecordsOf(snapshot: ClusterSnapshot): ChangedRecords {
   return {
     isAll: true,
     addresses: new Set(snapshot.addresses.keys()),
+    changes: new Set(),
     credentials: new Set(snapshot.credentials.keys()),
     units: new Set([...units.keys(), ...placements.keys()]),
     machines: new Set([...machines.keys(), ...settings.keys(), ...maintenance.keys()]),

@@ -13,6 +13,7 @@ type Seen = Pick<
   | 'addresses'
   | 'homes'
   | 'runs'
+  | 'changes'
   | 'credentials'
 >;
 
@@ -28,6 +29,7 @@ const nothing: Seen = {
   addresses: new Map(),
   homes: new Map(),
   runs: new Map(),
+  changes: new Map(),
   credentials: new Map(),
 };
 
@@ -56,6 +58,7 @@ export class ChangeFinder {
       isAll,
       addresses: new Set(differingPairs(before.addresses, now.addresses).keys()),
       credentials: differing(before.credentials, now.credentials),
+      changes: differing(before.changes, now.changes),
       units: union(
         differing(before.units, now.units),
         differing(before.placements, now.placements),
@@ -89,6 +92,7 @@ function copyOf(snapshot: ClusterSnapshot): Seen {
     addresses: copyOfNested(snapshot.addresses),
     homes: new Map(snapshot.homes),
     runs: new Map(snapshot.runs),
+    changes: new Map(snapshot.changes),
     credentials: new Map(snapshot.credentials),
   };
 }

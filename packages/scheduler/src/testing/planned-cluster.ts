@@ -213,6 +213,7 @@ export class PlannedCluster {
       addresses: this.addresses,
       homes: this.homes,
       runs: new Map(),
+      changes: new Map(),
       credentials: this.credentials,
       lastCordon: this.lastCordon,
       updateGroups: this.updateGroups,

@@ -31,6 +31,7 @@ export function wrongFirst(a: { readonly status: Status }, b: { readonly status:
 const statusByCondition: Readonly<Record<Condition, Status>> = {
   failed: 'failed',
   flapping: 'flapping',
+  unhealthy: 'failed',
   ended: 'ended',
   unknown: 'ended',
   restarting: 'changing',

@@ -1,0 +1,45 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import type { Change, ChangeFailure } from '../model/change.ts';
+import type { Unit } from '../model/unit.ts';
+import { templateOf } from '../unit-file/unit-name.ts';
+
+type Records = Pick<ClusterSnapshot, 'changes' | 'units'>;
+
+/** Returns the record of the rolling change that concerns a unit or template; null: there is none. */
+export function changeOf({ changes }: Pick<Records, 'changes'>, name: string): Change | null {
+  return changes.size === 0 ? null : (changes.get(templateOf(name) ?? name) ?? null);
+}
+
+/**
+ * Returns the stored failure that holds the unit back; null: none does. A later request with the
+ * same failed file does not get past it, but one that is not rolling does.
+ */
+export function holdingFailure(
+  records: Pick<Records, 'changes'>,
+  { name, hash, rolling }: Pick<Unit, 'name' | 'hash' | 'rolling'>,
+): ChangeFailure | null {
+  const change = rolling === undefined ? null : changeOf(records, name);
+  const own = change?.failures.find(({ id }) => id === rolling?.id);
+  return own ?? (change && failureOfFile(change, hash));
+}
+
+/** Returns the failure of a new file. That of a restart with the same file does not count. */
+export function failureOfFile({ failures }: Change, hash: string): ChangeFailure | null {
+  return failures.find((each) => each.hash === hash && each.isRestart !== true) ?? null;
+}
+
+/**
+ * Returns the hash of the unit's last good file; null: it has none. An added instance has that of
+ * an older one that is to get the same file.
+ */
+export function lastGoodFile(
+  records: Records,
+  { name, hash }: Pick<Unit, 'name' | 'hash'>,
+): string | null {
+  const good = changeOf(records, name)?.good;
+  if (good === undefined) return null;
+  const own = good.get(name);
+  if (own !== undefined) return own;
+  for (const [other, file] of good) if (records.units.get(other)?.hash === hash) return file;
+  return null;
+}
