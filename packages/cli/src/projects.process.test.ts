@@ -92,3 +92,18 @@ test('an older musterd is named as the reason', async () => {
   server.close();
   expect(ends).toMatchObject(lines.map(() => ending(1, 'too old')));
 });
+
+test('every verb refuses a wrong check with its file, its line and an example', async () => {
+  const file = `# A comment counts as a line.\n${simple}[X-Fleet]\nPorts=80\nCheck=/up\n`;
+  const refusal = (place: string) =>
+    expect.stringMatching(`${place}: Check=/up now .* Check=/a%20b`);
+  current().unitFile('units/web.service', file);
+  current().unitFile('units/web.service.d/a.conf', '[X-Fleet]\nCheck=/up now\n');
+  current().unitFile('db@.service', file.replace('/up', '/up now'));
+  const verbs = ['lint units', 'plan units', 'apply --yes units', 'submit units'];
+  for (const line of [...verbs, 'lint db@.service', 'submit db@.service', 'start db@1']) {
+    const { status, out, err } = await run(line);
+    const place = verbs.includes(line) ? 'units/web.service.d/a.conf:2' : 'db@.service:6';
+    expect([line, status, out + err]).toEqual([line, 1, refusal(place)]);
+  }
+});

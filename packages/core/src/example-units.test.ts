@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { checkUnitFile } from './options/check-unit-file.ts';
+import { checkUnitFile } from './lint/check-unit-file.ts';
 import { reservedNameProblem } from './unit-file/reserved-names.ts';
 import { parseUnitFile } from './unit-file/parser.ts';
 import { checkUnitName } from './unit-file/unit-name.ts';

@@ -1,4 +1,4 @@
-import { checkUnitFile } from './options/check-unit-file.ts';
+import { checkUnitFile } from './lint/check-unit-file.ts';
 import { UnitFileSyntaxError } from './runtime/errors.ts';
 import { parseRequirements } from './options/requirements.ts';
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from './unit-file/parser.ts';

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { checkUnitFile } from './options/check-unit-file.ts';
+import { checkUnitFile } from './lint/check-unit-file.ts';
 import { UnitFileSyntaxError } from './runtime/errors.ts';
 import { compileGlob } from './text/glob.ts';
 import { readInstallSection } from './unit-file/install-section.ts';

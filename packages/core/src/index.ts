@@ -134,7 +134,7 @@ export {
   triggeredUnit,
 } from './options/companions.ts';
 export type { KnownUnit } from './options/companions.ts';
-export { checkUnitFile } from './options/check-unit-file.ts';
+export { checkUnitFile } from './lint/check-unit-file.ts';
 export { refusedManualJobs } from './unit-file/manual-jobs.ts';
 export { firstFewSentences, some } from './text/first-few.ts';
 export { groupReasons, groupText, summarizeRefusals } from './text/group-reasons.ts';

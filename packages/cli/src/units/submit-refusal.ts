@@ -1,7 +1,8 @@
 import type { ApiError } from '@muster/client';
-import { locateOptions, serializeUnitFile } from '@muster/core';
+import { decodeText, locateOptions, parseIfValid, serializeUnitFile } from '@muster/core';
 import { programDefaults } from '../args/program-defaults.ts';
 import type { ProgramName } from '../args/program-name.ts';
+import { readLimited } from '../args/read-file.ts';
 import { placeOfLine } from '../directory/merge-options.ts';
 import { templateHint } from './template-hint.ts';
 import type { UnitSource } from './unit-sources.ts';
@@ -57,12 +58,21 @@ function problemText(problem: Problem, source: UnitSource | undefined): string {
 
 /** Formats a position such as `units/web.service:12`. */
 function placeOf({ name, line, reason }: Problem, source: UnitSource | undefined): string {
-  const merged = source?.merged;
-  const place =
-    merged === undefined
-      ? { path: source?.path ?? name, line }
-      : placeOfLine(merged, line ?? lineOf(reason, [...locateOptions(serializeUnitFile(merged))]));
+  const { merged, path = null } = source ?? {};
+  const text = merged === undefined ? path && textIfValid(path) : serializeUnitFile(merged);
+  const at = line ?? lineOf(reason, [...locateOptions(text ?? '')]);
+  const place = merged === undefined ? { path: path ?? name, line: at } : placeOfLine(merged, at);
   return place.line === null ? place.path : `${place.path}:${place.line}`;
+}
+
+/** The file may have changed since it was sent. The message then only lacks its line. */
+function textIfValid(path: string): string | null {
+  try {
+    const text = decodeText(readLimited(path));
+    return parseIfValid(text) && text;
+  } catch {
+    return null;
+  }
 }
 
 function isAboutFile({ code }: Problem): boolean {

@@ -92,11 +92,14 @@ export function verifyUnit(
 }
 
 /**
- * Finds the line that a message is about. This is the first option that the message names, or else
- * the first line of a section that it names. If the message has a word after `=`, an option with
+ * Finds the line that a message is about. This is the line that it begins with, the first option that
+ * it names, or else the first line of a section that it names. If the message has a word after `=`, an option with
  * that word in its value is preferred.
  */
 export function lineOf(message: string, options: readonly Located[]): number | null {
+  // A drop-in can override an option with a value that begins with the same word.
+  const quoted = options.findLast(({ name, value }) => message.startsWith(`${name}=${value} `));
+  if (quoted !== undefined) return quoted.line;
   const sections = [...message.matchAll(/\[([^\]]+)\]/g)].map(([, name]) => name);
   for (const [, word, value] of message.matchAll(/([A-Za-z][A-Za-z0-9-]*)(?:=([^\s",]+))?/g)) {
     const sameName = options.filter((option) => option.name === word);

@@ -1,14 +1,17 @@
-import { quadletTypeIn } from '../quadlet/stored-text.ts';
+import { quadletTypeIn, splitFiles, unquote } from '../quadlet/stored-text.ts';
 import { formatTimeSpan, parseTimeSpan } from '../text/time-span.ts';
-import { lastOption } from '../unit-file/parser.ts';
+import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
-import { fleetSection } from './option-values.ts';
+import { lastFleetLine } from './option-values.ts';
+import { isIpAddress } from './ports.ts';
 import type { PortClaim } from './ports.ts';
+import { readResources } from './resources.ts';
 import { isOneshot } from './service-type.ts';
 
 /** A TCP port of the unit's own machine. */
 interface Listener {
+  /** 0 in a template whose instances have different ports. */
   readonly port: number;
   /** The only address on which the unit listens. null: the one on which clients reach the machine. */
   readonly address: string | null;
@@ -64,8 +67,8 @@ export function spanReader(valueOf: (option: string) => string | null, problems:
     if (ms !== null && ms >= leastMs && ms <= maxSpanMs) return ms;
     const limit =
       (ms ?? 0) < leastMs
-        ? `is too short; the least is ${formatTimeSpan(leastMs)}`
-        : `is too long; the most is ${formatTimeSpan(maxSpanMs)}`;
+        ? `is too short; the least is ${option}=${formatTimeSpan(leastMs)}`
+        : `is too long; the most is ${option}=${formatTimeSpan(maxSpanMs)}`;
     const fault = ms === null ? 'is not a time span, such as 5s or 1min' : limit;
     problems.push(`${option}=${value} ${fault}`);
     return null;
@@ -86,7 +89,7 @@ export function readCheck(
   const problems: string[] = [];
   const span = spanReader(valueOf, problems);
   // A command keeps its quotes and specifiers, which `valueOf` would resolve.
-  const text = valueOf('Check') === null ? null : lastOption(source.file, fleetSection, 'Check');
+  const text = lastFleetLine(source.file, 'Check');
   if (text === null || text === 'none') {
     const idle = text === null ? timeOptions.filter((option) => valueOf(option) !== null) : [];
     const warnings = idle.map((option) => `${option}= has no effect without Check=`);
@@ -94,7 +97,7 @@ export function readCheck(
   }
   const probe = readProbe(text, source);
   if (typeof probe === 'string') problems.push(`Check=${text} ${probe}`);
-  const usualMs = typeof probe === 'object' && probe?.type === 'exec' ? 10_000 : 2_000;
+  const usualMs = typeof probe === 'object' && probe.type === 'exec' ? 10_000 : 2_000;
   const isNever = /^(?:never|infinity)$/.test(valueOf('CheckRestartSec') ?? '');
   const times = {
     intervalMs: span('CheckIntervalSec', 500) ?? usualMs,
@@ -102,51 +105,123 @@ export function readCheck(
     startMs: span('CheckStartSec', 1_000) ?? 30_000,
     restartMs: isNever ? null : span('CheckRestartSec', 1_000),
   };
-  const check = probe === null || typeof probe === 'string' ? null : { probe, ...times };
-  return { check, problems, warnings: [] };
+  if (typeof probe === 'string') return { check: null, problems, warnings: [] };
+  const warnings =
+    probe.type === 'container'
+      ? containerWarnings(source.file, times.startMs, valueOf)
+      : hostWarnings(probe, text);
+  return { check: { probe, ...times }, problems, warnings };
+}
+
+/** Whether this is a template that names ports which only its instances can tell. */
+export function portsDependOnInstance({ options }: UnitFile, name: string): boolean {
+  return (
+    options.some(
+      (o) => /^(?:Ports|PublishPort|Listen\w+)$/.test(o.name) && o.value.includes('%i'),
+    ) && parseUnitName(name).isTemplate
+  );
 }
 
 const examples =
   'Check=/up, Check=http://:8080/up, Check=tcp, Check=exec pg_isready -q, Check=container or Check=none';
 
-/** @returns a text: what is wrong, as a phrase. null: only the instances of this template can tell. */
-function readProbe(text: string, source: Source): Probe | string | null {
+/** @returns a text: what is wrong, as a phrase with an example */
+function readProbe(text: string, source: Source): Probe | string {
   const { file, name } = source;
   const quadletType = quadletTypeIn(file);
   if (!name.endsWith('.service') || (quadletType ?? 'container') !== 'container')
-    return 'is only for a service or a container: move it there';
-  if (isOneshot(file)) return 'is for a service that stays up, and a oneshot ends: remove it';
-  if (text === 'container') {
-    return quadletType === null
-      ? 'is only for a .container file; a service takes, for example, Check=/up'
-      : { type: 'container' };
-  }
+    return 'is only for a service or a container: move it there, as in Check=http://:8080/up';
+  if (isOneshot(file))
+    return 'is for a service that stays up, and a oneshot ends: remove it, or write Check=none';
+  if (text === 'container') return containerProblem(file) ?? { type: 'container' };
   if (/^exec(?:\s|$)/.test(text)) {
     const command = text.slice('exec'.length).trim();
     if (quadletType !== null)
       return 'would run outside the container: write HealthCmd= in [Container], and Check=container';
-    return command === ''
-      ? 'names no command; an example is Check=exec pg_isready -q'
-      : { type: 'exec', command };
+    return commandProblem(command) ?? { type: 'exec', command };
   }
-  return readNetworkProbe(expandSpecifiers(text, name), source);
+  // A template is never probed. Its check is read like that of an instance, to find mistakes early.
+  const instance = parseUnitName(name).isTemplate ? name.replace('@.', '@1.') : name;
+  return readNetworkProbe(expandSpecifiers(text, instance), source);
 }
 
-function readNetworkProbe(text: string, source: Source): Probe | string | null {
-  const tcp = /^tcp(?::(\S+))?$/.exec(text);
+/** Finds commands that systemd refuses, and those that would pass whatever the service does. */
+function commandProblem(command: string): string | null {
+  const example = 'an example is Check=exec pg_isready -q';
+  const bare = command.replace(/\\.|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'/g, '_');
+  const [, prefixes = '', program = ''] = /^["']?([-@:+!]*)([^\s"']*)/.exec(command) ?? [];
+  if (program === '') return `names no command; ${example}`;
+  if (prefixes.includes('-')) return `would always pass, because of its "-"; ${example}`;
+  if (/^\$|^[^/%].*\//.test(program))
+    return `needs the name of a program or its full path; ${example}`;
+  if (/["']/.test(bare)) return `has a quote that is not closed; ${example}`;
+  return /\s(?:\|\|?|&&|\d?>\S*)(?:\s|$)/.test(bare)
+    ? `runs without a shell; an example with one is Check=exec sh -c 'redis-cli ping | grep PONG'`
+    : null;
+}
+
+function containerOption(file: UnitFile, option: string): string {
+  return unquote(lastOption(file, 'Container', option) ?? '');
+}
+
+/** Without `HealthCmd=`, podman runs the command of the image, which only the machine knows. */
+function containerProblem(file: UnitFile): string | null {
+  if (quadletTypeIn(file) === null)
+    return 'is only for a .container file; a service takes, for example, Check=/up';
+  const command = containerOption(file, 'HealthCmd');
+  const hasOther =
+    containerOption(file, 'Image') !== '' ||
+    optionValues(file, 'Container', 'PodmanArgs').some((args) => args.includes('--health-cmd'));
+  return command === 'none' || (command === '' && !hasOther)
+    ? 'needs a command in [Container], such as HealthCmd=pg_isready -q'
+    : null;
+}
+
+function containerWarnings(
+  file: UnitFile,
+  startMs: number,
+  valueOf: (option: string) => string | null,
+): string[] {
+  const warnings = (['Interval', 'Timeout'] as const)
+    .filter((what) => valueOf(`Check${what}Sec`) !== null)
+    .map(
+      (what) =>
+        `Check${what}Sec= has no effect, because podman runs this check: write Health${what}= in [Container]`,
+    );
+  const interval = containerOption(file, 'HealthInterval') || '30s';
+  const isAskedInTime =
+    (parseTimeSpan(interval) ?? 0) < startMs ||
+    containerOption(file, 'HealthCmd') === '' ||
+    containerOption(file, 'HealthStartupCmd') !== '' ||
+    containerOption(file, 'Notify') === 'healthy';
+  if (isAskedInTime) return warnings;
+  return [
+    ...warnings,
+    `Check=container may not pass within CheckStartSec=, because podman asks only every ${interval}: write HealthInterval=2s in [Container]`,
+  ];
+}
+
+function hostWarnings(probe: Probe, text: string): string[] {
+  if (probe.type !== 'http' || probe.host === null || probe.address !== null) return [];
+  if (!isIpAddress(probe.host.replace(/^\[(.*)\]$/, '$1'))) return [];
+  return [
+    `Check=${text} sends ${probe.host} only as the Host header, and connects to the machine's address: if the unit listens only there, write Ports=${probe.host}:${probe.port}`,
+  ];
+}
+
+function readNetworkProbe(text: string, source: Source): Probe | string {
+  const tcp = /^tcp(?::(\S*))?$/.exec(text);
   if (tcp !== null) {
-    const listener = readListener(tcp[1], source, 'Check=tcp:5432');
-    return listener === null || typeof listener === 'string'
-      ? listener
-      : { type: 'tcp', ...listener };
+    const listener = readListener(tcp[1], source, (port) => `Check=tcp:${port}`);
+    return typeof listener === 'string' ? listener : { type: 'tcp', ...listener };
   }
-  const url = /^(?:(https?):\/\/([\w.-]*)(?::([^/]*))?)?(\/.*)?$/.exec(text);
+  const url = /^(?:(https?):\/\/(\[[\da-fA-F:.]+\]|[\w.-]*)(?::([^/]*))?)?(\/.*)?$/.exec(text);
   if (url === null || text === '') return `is not a check; examples are ${examples}`;
   const [, scheme, host = '', digits, path = '/'] = url;
-  if (/[^!-~]|#/.test(path))
-    return 'has a space, a # or a character outside ASCII in its path: encode it, as in Check=/a%%20b';
-  const listener = readListener(digits, source, 'Check=http://:8080/up');
-  if (listener === null || typeof listener === 'string') return listener;
+  if (/[^!-~]|#|%(?![\da-f]{2})/i.test(path))
+    return 'has a space, a #, a lone % or a character outside ASCII in its path: encode it, as in Check=/a%20b';
+  const listener = readListener(digits, source, (port) => `Check=http://:${port}/up`);
+  if (typeof listener === 'string') return listener;
   const isTls = scheme === 'https';
   return { type: 'http', isTls, host: host === '' ? null : host, path, ...listener };
 }
@@ -155,26 +230,34 @@ function readNetworkProbe(text: string, source: Source): Probe | string | null {
 function readListener(
   digits: string | undefined,
   { file, name, ports }: Source,
-  example: string,
-): Listener | string | null {
-  const claims = ports.filter(({ protocol }) => protocol === 'tcp');
-  const dependsOnInstance = (option: string, section: string): boolean =>
-    parseUnitName(name).isTemplate &&
-    file.options.some((o) => o.section === section && o.name === option && /%[iI]/.test(o.value));
+  example: (port: number) => string,
+): Listener | string {
+  const pod = splitFiles(file).embedded.get(containerOption(file, 'Pod'));
+  const ofPod = pod === undefined ? [] : (readResources(pod, name).resources?.ports ?? []);
+  const claims = [...ports, ...ofPod].filter(({ protocol }) => protocol === 'tcp');
+  const [first] = claims;
+  const usual = example(first?.port ?? 8080);
+  const isOpen = portsDependOnInstance(file, name);
   if (digits === undefined) {
-    const [first] = claims;
-    if (first !== undefined) return listenerOf(first.port, claims);
-    if (dependsOnInstance('Ports', fleetSection) || dependsOnInstance('PublishPort', 'Container'))
-      return null;
-    return `needs a port, and the unit names no TCP port: add Ports=8080, or write ${example}`;
+    // The first port of a pod may be that of another container.
+    if (pod !== undefined) return `needs the port that its pod publishes for it, as in ${usual}`;
+    if (isOpen) return { port: 0, address: null };
+    if (first !== undefined) return listenerOf(first);
+    const option = quadletTypeIn(file) === null ? 'Ports=8080' : 'PublishPort=8080:80';
+    return `needs a port, and the unit names no TCP port: add ${option}, or write ${usual}`;
   }
   const port = /^\d{1,5}$/.test(digits) ? Number(digits) : 0;
-  if (port >= 1 && port <= 65_535) return listenerOf(port, claims);
-  if (dependsOnInstance('Check', fleetSection)) return null;
-  return `has no port from 1 to 65535 after its colon; an example is ${example}`;
+  if (port < 1 || port > 65_535)
+    return `has no port from 1 to 65535 after its colon; an example is ${usual}`;
+  const claim = claims.find((each) => each.port === port);
+  if (claim !== undefined) return listenerOf(claim);
+  // With the container's inner port, the answer of another unit could pass the check.
+  const publishes = claims.some(({ option }) => option.startsWith('PublishPort='));
+  return publishes && !parseUnitName(name).isTemplate
+    ? `asks port ${port} of the machine, which the container does not publish; an example is ${usual}`
+    : { port, address: null };
 }
 
-function listenerOf(port: number, claims: readonly PortClaim[]): Listener {
-  const address = claims.find((claim) => claim.port === port)?.address ?? null;
+function listenerOf({ port, address }: PortClaim): Listener {
   return { port, address: address === '0.0.0.0' ? null : address };
 }

@@ -1,4 +1,6 @@
-import { optionValues } from '../unit-file/parser.ts';
+import { firstFewSentences } from '../text/first-few.ts';
+import { closestWithin } from '../text/suggestions.ts';
+import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
 import { quadletUnitName } from '../quadlet/file-names.ts';
@@ -19,6 +21,20 @@ export function fleetValues(file: UnitFile, name: string, option: string): strin
 
 export function lastFleetValue(file: UnitFile, name: string, option: string): string | null {
   return fleetValues(file, name, option).at(-1) ?? null;
+}
+
+/** Returns the last line of an option, without quotes around all of it. Specifiers stay. */
+export function lastFleetLine(file: UnitFile, option: string): string | null {
+  const line = lastOption(file, fleetSection, option)?.replace(/^"([^"]*)"$/, '$1') ?? '';
+  return line === '' ? null : line;
+}
+
+/** Like `lastFleetValue`, but a time span in quotes, such as `"1min 30s"`, stays one value. */
+export function singleFleetValue(file: UnitFile, name: string, option: string): string | null {
+  const line = option.endsWith('Sec') ? lastFleetLine(file, option) : null;
+  return line === null || line.includes('"')
+    ? lastFleetValue(file, name, option)
+    : expandSpecifiers(line, name) || null;
 }
 
 /**
@@ -54,4 +70,20 @@ export function splitWords(text: string): string[] {
 
 export function unique(values: readonly string[]): string[] {
   return [...new Set(values)];
+}
+
+/** Warns of sections that look like a misspelt `[X-Fleet]`. Their options would have no effect. */
+export function misspeltFleetSections(file: UnitFile): string[] {
+  const sections = unique(file.options.map(({ section }) => section));
+  return firstFewSentences(
+    sections.filter(isMisspelt),
+    (section) => `section [${section}] has no effect: [${fleetSection}] may be meant`,
+  );
+}
+
+/** Returns whether `[X-Fleet]` may be meant. No section of systemd has a similar name. */
+export function isMisspelt(section: string): boolean {
+  // The comparison is slow, and nearly every file has a `[Service]`.
+  if (section === fleetSection || section === 'Service') return false;
+  return /^x-?muster$/i.test(section) || closestWithin(section, [fleetSection], 2) !== null;
 }

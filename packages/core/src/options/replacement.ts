@@ -1,3 +1,4 @@
+import { formatTimeSpan } from '../text/time-span.ts';
 import { spanReader } from './health-check.ts';
 
 /** How the copies of a unit are stopped, and what becomes of one that fails with a new file. */
@@ -24,6 +25,9 @@ interface Traits {
   /** It is a service that is no oneshot. */
   readonly isService: boolean;
   readonly isOneshot: boolean;
+  readonly endsWhenDone: boolean;
+  /** It has a name in `.muster`, or it is a template whose instances may have one. */
+  readonly mayHaveName: boolean;
   readonly minReadyMs: number;
 }
 
@@ -31,7 +35,7 @@ interface Traits {
 export function readReplacement(
   valueOf: (option: string) => string | null,
   traits: Traits,
-): { replacement: Replacement; problems: string[] } {
+): { replacement: Replacement; problems: string[]; warnings: string[] } {
   const problems: string[] = [];
   const span = spanReader(valueOf, problems);
   const rollback = valueOf('Rollback');
@@ -41,12 +45,21 @@ export function readReplacement(
     problems.push(`Rollback=${rollback} is neither yes nor no`);
   if (isYes && !traits.isService)
     problems.push(`Rollback=${rollback} is only for a service that stays up: remove it`);
+  const [drainMs, canaryMs] = [span('DrainSec'), span('CanarySec')];
   const replacement = {
-    drainMs: span('DrainSec') ?? (traits.hasCheck ? 30_000 : null),
-    canaryMs: Math.max(span('CanarySec') ?? 0, traits.minReadyMs),
+    drainMs: drainMs ?? (traits.hasCheck ? 30_000 : null),
+    canaryMs: Math.max(canaryMs ?? 0, traits.minReadyMs),
     goesBack: wayBack(isYes === isNo ? null : isYes, traits),
   };
-  return { replacement, problems };
+  const warnings: string[] = [];
+  if (drainMs !== null && drainMs > 0 && !traits.mayHaveName)
+    warnings.push('DrainSec= has no effect: the unit has no name in .muster that it could leave');
+  if (canaryMs !== null && canaryMs < traits.minReadyMs) {
+    const least = formatTimeSpan(traits.minReadyMs);
+    warnings.push(`CanarySec= has no effect: it is shorter than MinReadySec=, which is ${least}`);
+  } else if (canaryMs !== null && traits.endsWhenDone)
+    warnings.push('CanarySec= has no effect on a oneshot, which is done when it has ended');
+  return { replacement, problems, warnings };
 }
 
 function wayBack(rollback: boolean | null, traits: Traits): Replacement['goesBack'] {

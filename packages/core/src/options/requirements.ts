@@ -2,7 +2,7 @@ import { firstFewSentences } from '../text/first-few.ts';
 import { compileGlob, escapeGlob } from '../text/glob.ts';
 import { availabilityOptions, availabilityWarnings, readAvailability } from './availability.ts';
 import type { Availability } from './availability.ts';
-import { checkOptions, readCheck } from './health-check.ts';
+import { checkOptions, portsDependOnInstance, readCheck } from './health-check.ts';
 import type { Check } from './health-check.ts';
 import { readReplacement, replacementOptions } from './replacement.ts';
 import type { Replacement } from './replacement.ts';
@@ -11,11 +11,18 @@ import type { MetadataTest } from './metadata-expression.ts';
 import { closestWord } from '../text/suggestions.ts';
 import { readOnPartition } from './on-partition.ts';
 import type { OnPartition } from '../model/assignment.ts';
-import { fleetSection, fleetValues, lastFleetValue, readNames, unique } from './option-values.ts';
+import {
+  fleetSection,
+  fleetValues,
+  lastFleetValue,
+  misspeltFleetSections,
+  readNames,
+  singleFleetValue,
+  unique,
+} from './option-values.ts';
 import { isPeer, readPeer } from './machine-of.ts';
-import { misspeltFleetSections } from './misread-text.ts';
 import { reachablePorts } from './network-name.ts';
-import { isOneshot, readOnce } from './service-type.ts';
+import { endsWhenDone, isOneshot, readOnce } from './service-type.ts';
 import { readSticky } from './sticky.ts';
 import { preferenceOptions, readPreferences } from './preferences.ts';
 import type { Preferences } from './preferences.ts';
@@ -91,7 +98,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   // Most units do not have these options. This lookup is faster than searching the file for each.
   const given = new Set(file.options.map((option) => option.name));
   const valueOf = (option: string): string | null =>
-    given.has(option) ? lastFleetValue(file, name, option) : null;
+    given.has(option) ? singleFleetValue(file, name, option) : null;
   const { reschedule, ...rescheduleFindings } = readReschedule(valueOf);
   const resources = readResources(file, name);
   const hasNetworkName = reachablePorts(name, resources.resources).length > 0;
@@ -121,6 +128,8 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     ownsData: isSticky || partition.onPartition === 'stop',
     isService: name.endsWith('.service') && !isJob,
     isOneshot: isJob,
+    endsWhenDone: isJob && endsWhenDone(file),
+    mayHaveName: hasNetworkName || portsDependOnInstance(file, name),
     minReadyMs: availability.availability.minReadyMs,
   });
   const disregarded = [resources, availability, sticky, once, checking, replacing].flatMap(
@@ -184,6 +193,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
       ...resources.warnings,
       ...sticky.warnings,
       ...checking.warnings,
+      ...replacing.warnings,
       ...unitConflicts.filter(isOfPeers).map(conflictingPeerWarning),
       ...(requirements.isGlobal ? [] : dependencyWarnings(file, name, isOfPeers)),
     ],
@@ -288,7 +298,7 @@ const exclusive = [
 
 // ------------------------------------------------------------------------------------- warnings
 
-/** Warns of unknown options in `[X-Fleet]`, and of a misspelt name of the section. */
+/** Warns of unknown options in `[X-Fleet]`, of a misspelt section, and of a check outside of it. */
 export function unknownFleetOptions(file: UnitFile): string[] {
   const names = file.options.filter((o) => o.section === fleetSection).map((o) => o.name);
   const unknown = unique(names)
@@ -296,12 +306,23 @@ export function unknownFleetOptions(file: UnitFile): string[] {
     .filter((option) => !legacyOptions.includes(option));
   return [
     ...misspeltFleetSections(file),
+    ...misplacedChecks(file),
     ...firstFewSentences(
       unknown,
       (option) =>
         `${option} in [${fleetSection}] is not known and has no effect; the nearest known option is ${closestWord(option, fleetOptions)}`,
     ),
   ];
+}
+
+/** A line that is appended to a file easily ends up in another section. */
+function misplacedChecks({ options }: UnitFile): string[] {
+  const misplaced = options.filter(
+    ({ section, name }) => name === 'Check' && /^(?:Unit|Service|Install|Container)$/.test(section),
+  );
+  return unique(misplaced.map(({ section }) => section)).map(
+    (section) => `Check in [${section}] has no effect: write it below a line [${fleetSection}]`,
+  );
 }
 
 function machineIdWarnings(ids: readonly string[], name: string): string[] {

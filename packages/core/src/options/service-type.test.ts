@@ -1,6 +1,6 @@
 import { factsOf } from '../unit-facts/unit-facts.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
-import { checkUnitFile } from './check-unit-file.ts';
+import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { onceMisuses } from './companions.ts';
 
 test.each<[string, string, string[]]>([

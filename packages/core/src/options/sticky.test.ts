@@ -1,5 +1,5 @@
 import { parseUnitFile } from '../unit-file/parser.ts';
-import { checkUnitFile } from './check-unit-file.ts';
+import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { parseRequirements } from './requirements.ts';
 import { localData } from './sticky.ts';
 

@@ -1,4 +1,4 @@
-import { checkUnitFile } from '../options/check-unit-file.ts';
+import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { describePort } from '../options/ports.ts';
 import { parseRequirements } from '../options/requirements.ts';
 import { endsWhenDone } from '../options/service-type.ts';

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { checkUnitFile } from '../options/check-unit-file.ts';
+import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { UnitFileSyntaxError } from '../runtime/errors.ts';
 import { hashUnitFile, optionProblem, parseUnitFile, serializeUnitFile } from './parser.ts';
 import type { UnitFile } from './parser.ts';

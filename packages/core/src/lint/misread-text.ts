@@ -1,23 +1,6 @@
 import { firstFewSentences } from '../text/first-few.ts';
-import { closestWithin } from '../text/suggestions.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
-import { fleetSection, unique } from './option-values.ts';
-
-/** Warns of sections that look like a misspelt `[X-Fleet]`. Their options would have no effect. */
-export function misspeltFleetSections(file: UnitFile): string[] {
-  const sections = unique(file.options.map(({ section }) => section));
-  return firstFewSentences(
-    sections.filter(isMisspelt),
-    (section) => `section [${section}] has no effect: [${fleetSection}] may be meant`,
-  );
-}
-
-/** Returns whether `[X-Fleet]` may be meant. No section of systemd has a similar name. */
-export function isMisspelt(section: string): boolean {
-  // The comparison is slow, and nearly every file has a `[Service]`.
-  if (section === fleetSection || section === 'Service') return false;
-  return /^x-?muster$/i.test(section) || closestWithin(section, [fleetSection], 2) !== null;
-}
+import { fleetSection } from '../options/option-values.ts';
 
 /** Warns of text that looks right but is read differently: invisible characters and comments. */
 export function misreadText(file: UnitFile): string[] {

@@ -14,7 +14,7 @@ import { firstFewSentences } from '../text/first-few.ts';
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
-import type { Requirements } from './requirements.ts';
+import type { Requirements } from '../options/requirements.ts';
 
 /**
  * Checks what a cluster asks of a Quadlet file. Its keys are left to podman's generator, because

@@ -1,9 +1,10 @@
 import { firstFewSentences } from '../text/first-few.ts';
 import { readInstallSection } from '../unit-file/install-section.ts';
 import { manualJobWarnings } from '../unit-file/manual-jobs.ts';
-import { isMisspelt, misreadText } from './misread-text.ts';
-import { parseRequirements } from './requirements.ts';
-import { isOneshot, remainsAfterExit } from './service-type.ts';
+import { misreadText } from './misread-text.ts';
+import { isMisspelt } from '../options/option-values.ts';
+import { parseRequirements } from '../options/requirements.ts';
+import { isOneshot, remainsAfterExit } from '../options/service-type.ts';
 import { lastOption, optionProblem, optionValues, serializeUnitFile } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { maxUnitFileBytes } from '../unit-file/size-limits.ts';
@@ -11,8 +12,8 @@ import { parseUnitName } from '../unit-file/unit-name.ts';
 import { quadletSections } from '../quadlet/file-names.ts';
 import { declaredTypes } from '../quadlet/stored-text.ts';
 import { checkQuadlet } from './check-quadlet.ts';
-import { networkNameWarnings } from './network-name.ts';
-import { dataWarnings } from './sticky.ts';
+import { networkNameWarnings } from '../options/network-name.ts';
+import { dataWarnings } from '../options/sticky.ts';
 import { credentialWarnings } from '../unit-file/named-credentials.ts';
 
 export interface UnitFileCheck {
