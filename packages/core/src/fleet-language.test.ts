@@ -145,6 +145,7 @@ describe('[X-Fleet]', () => {
       reschedule: __,
       resources: ___,
       availability: ____,
+      replacement: _____,
       ...rest
     } = read(fleet, name).requirements;
     const all = { ...rest, metadata: Object.fromEntries(metadata) };
