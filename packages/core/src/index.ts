@@ -80,8 +80,14 @@ export type { DesiredState, MachineCounts, Origin, Revision, Unit } from './mode
 export { checkStatuses } from './model/check-state.ts';
 export type { CheckFault, CheckState, Crash } from './model/check-state.ts';
 export { changeFailureCodes } from './model/change.ts';
-export type { Change, ChangeFailure } from './model/change.ts';
-export { changeOf, failureOfFile, holdingFailure, lastGoodFile } from './status/failed-change.ts';
+export type { Change, ChangeFailure, RollingRequest } from './model/change.ts';
+export {
+  changeOf,
+  failureAmong,
+  failureOfFile,
+  holdingFailure,
+  lastGoodFile,
+} from './status/failed-change.ts';
 export type { Check, Probe } from './options/health-check.ts';
 export { waitsForRestart } from './model/unit-state.ts';
 export type { ProblemDetails, UnitState } from './model/unit-state.ts';

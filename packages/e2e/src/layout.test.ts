@@ -13,7 +13,7 @@ const order: Readonly<Record<string, string>> = {
   systemd: 'dbus files lease-guard fake manager podman host analyze',
   agent: 'decide credentials prepare act report outages',
   scheduler:
-    'collections hosts constraints model selection placement moves turns liveness rollouts reboots addresses planner explain leader',
+    'collections hosts constraints model selection placement moves changes turns liveness rollouts reboots addresses planner explain leader',
   protocol: 'schemas',
   api: 'http v1 lists access listen render names credentials units projects machines updates cluster causes inspect events about fleet',
   daemon:

@@ -235,10 +235,11 @@ describe.each([
 
   test.each(['m1', 'm2'])('instances that lose %s come up with their old content', (machine) => {
     breakFor(20);
+    const left = web.slice(0, most).filter((name) => machineOf(name) !== machine);
     cluster.lose(machine);
     world.running.delete(machine);
     world.finish();
-    expect([unitsWith('broken'), down()]).toEqual([web.slice(0, most), web.slice(0, most)]);
+    expect([unitsWith('broken'), down()]).toEqual([left, left]);
     expect(stuck()).toEqual([expect.stringMatching(/^web@1.service .*failed/)]);
   });
 });

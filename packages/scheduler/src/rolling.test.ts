@@ -66,7 +66,8 @@ test.each(['', 'MaxUnavailable=0'])(
     expect(unitsWith(world, 'new=yes')).toEqual(fleet === '' ? ['web@1.service'] : []);
     expect(world.lead()).toBe(false);
     // Better content goes on where the other stopped.
-    for (const name of names) world.cluster.roll(name, textOf(`${fleet}\nAvoidUnits=x.service`));
+    for (const name of names)
+      world.cluster.roll(name, textOf(`${fleet}\nAvoidUnits=x.service`), 'b');
     expect(mostDown(world)).toBeLessThanOrEqual(1);
     expect(unitsWith(world, 'AvoidUnits')).toEqual(names);
   },
@@ -183,7 +184,7 @@ test('a failed change of units that move together is not repeated', () => {
   cluster.roll('b.service', next('MaxUnavailable=0'));
   expect(mostDown(world, ['a.service', 'b.service'])).toBe(0);
   expect(cluster.moves?.moves).toMatchObject([{ isOver: true, units: ['a.service', 'b.service'] }]);
-  cluster.roll('b.service', textOf('MaxUnavailable=0\nAvoidUnits=x.service'));
+  cluster.roll('b.service', textOf('MaxUnavailable=0\nAvoidUnits=x.service'), 'b');
   expect(mostDown(world, ['a.service', 'b.service'])).toBe(0);
   expect(unitsWith(world, 'AvoidUnits')).toEqual(['b.service']);
   expect(cluster.moves).toBeNull();

@@ -11,7 +11,9 @@ export interface Change {
   readonly name: string;
   /** unit → hash of its last good file. A unit is missing if no instance was up with its old file. */
   readonly good: ReadonlyMap<string, string>;
-  /** At most one for each `Unit.rolling.id`. */
+  /** The requests that have not been carried out completely, or not proven yet. */
+  readonly requests: readonly RollingRequest[];
+  /** At most one for each request. */
   readonly failures: readonly ChangeFailure[];
   /** For a global unit: the machines that have had their turn, and have not proven the change yet. */
   readonly trials: readonly string[];
@@ -19,6 +21,14 @@ export interface Change {
   readonly forgiven: readonly string[];
   readonly createRevision: Revision;
   readonly modRevision: Revision;
+}
+
+/** Units that were changed together. */
+export interface RollingRequest {
+  /** Their `Unit.rolling.id`. */
+  readonly id: string;
+  /** They are only restarted, with the file that they had before. */
+  readonly isRestart?: true;
 }
 
 /**
@@ -37,13 +47,9 @@ export const changeFailureCodes = [
 ] as const;
 
 /** The first copy that has failed with a change. While this is stored, no further one gets it. */
-export interface ChangeFailure {
-  /** `Unit.rolling.id` of the change. */
-  readonly id: string;
+export interface ChangeFailure extends RollingRequest {
   /** The file with which the copy has failed. */
   readonly hash: string;
-  /** The change only restarts units, and `hash` is the file that they had before. */
-  readonly isRestart?: true;
   readonly unit: string;
   readonly machine: string;
   /** Identifies the failed run in the journal of its machine. null: there is none. */

@@ -16,15 +16,26 @@ export function changeOf({ changes }: Pick<Records, 'changes'>, name: string): C
  */
 export function holdingFailure(
   records: Pick<Records, 'changes'>,
-  { name, hash, rolling }: Pick<Unit, 'name' | 'hash' | 'rolling'>,
+  unit: Pick<Unit, 'name' | 'hash' | 'rolling'>,
 ): ChangeFailure | null {
-  const change = rolling === undefined ? null : changeOf(records, name);
-  const own = change?.failures.find(({ id }) => id === rolling?.id);
-  return own ?? (change && failureOfFile(change, hash));
+  const change = unit.rolling === undefined ? null : changeOf(records, unit.name);
+  return change && failureAmong(change.failures, unit);
+}
+
+/** Like `holdingFailure`, for failures that may not be stored yet. */
+export function failureAmong(
+  failures: Change['failures'],
+  { hash, rolling }: Pick<Unit, 'hash' | 'rolling'>,
+): ChangeFailure | null {
+  if (rolling === undefined) return null;
+  return failures.find(({ id }) => id === rolling.id) ?? failureOfFile({ failures }, hash);
 }
 
 /** Returns the failure of a new file. That of a restart with the same file does not count. */
-export function failureOfFile({ failures }: Change, hash: string): ChangeFailure | null {
+export function failureOfFile(
+  { failures }: Pick<Change, 'failures'>,
+  hash: string,
+): ChangeFailure | null {
   return failures.find((each) => each.hash === hash && each.isRestart !== true) ?? null;
 }
 

@@ -1,16 +1,21 @@
 import { changeFailureCodes, groupBy, parseRecord } from '@muster/core';
-import type { Change, ChangeContent, ChangeFailure, Fields, Parsed } from '@muster/core';
+import type {
+  Change,
+  ChangeContent,
+  ChangeFailure,
+  Fields,
+  Parsed,
+  RollingRequest,
+} from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 
-export function encodeChange(
-  { good, failures, trials, forgiven }: ChangeContent,
-  nonce: string,
-): string {
+export function encodeChange(change: ChangeContent, nonce: string): string {
+  const { good, requests, failures, trials, forgiven } = change;
   // Thousands of instances have the same file, whose hash is written once.
   const files = [...groupBy([...good], ([, hash]) => hash)].map(([hash, entries]) => {
     return { hash, units: entries.map(([unit]) => unit) };
   });
-  return JSON.stringify({ good: files, failures, trials, forgiven, nonce });
+  return JSON.stringify({ good: files, requests, failures, trials, forgiven, nonce });
 }
 
 export function parseChange(name: string, stored: StoredKey): Parsed<Change> {
@@ -22,6 +27,7 @@ export function parseChange(name: string, stored: StoredKey): Parsed<Change> {
         return file.listOfTexts('units').map((unit) => [unit, hash] as const);
       }),
     ),
+    requests: f.objects('requests').map(readRequest),
     failures: f.objects('failures').map(readFailure),
     trials: f.listOfTexts('trials'),
     forgiven: f.listOfTexts('forgiven'),
@@ -30,12 +36,15 @@ export function parseChange(name: string, stored: StoredKey): Parsed<Change> {
   }));
 }
 
+function readRequest(f: Fields): RollingRequest {
+  return { id: f.text('id'), ...f.marks('isRestart') };
+}
+
 function readFailure(f: Fields): ChangeFailure {
   const code = f.text('code');
   return {
-    id: f.text('id'),
+    ...readRequest(f),
     hash: f.text('hash'),
-    ...f.marks('isRestart'),
     unit: f.text('unit'),
     machine: f.text('machine'),
     invocationId: f.textOrNull('invocationId'),

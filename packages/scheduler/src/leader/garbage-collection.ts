@@ -44,6 +44,8 @@ export function unusedFiles(
   for (const byMachine of snapshot.assignments.values()) {
     for (const assignment of byMachine.values()) used.add(assignment.hash);
   }
+  for (const { good } of snapshot.changes.values())
+    for (const hash of good.values()) used.add(hash);
   for (const revisions of snapshot.projectRevisions.values()) {
     for (const { units } of revisions.values())
       for (const { hash } of units.values()) used.add(hash);

@@ -28,6 +28,7 @@ import { PlanReport } from './plan-report.ts';
 import { Planner } from '../planner/planner.ts';
 import { Reboots } from './reboots.ts';
 import { Rollouts } from './rollouts.ts';
+import { writeChanges } from './write-changes.ts';
 import { writeMoves } from './write-moves.ts';
 import { writeOrder } from './write-order.ts';
 import { writeRebalanceRecord } from './write-rebalance.ts';
@@ -283,16 +284,19 @@ export class Scheduler {
     this.#report.log(plan);
     if (signal.aborted) return;
     await writeLosses(this.#options, leadership, rest);
-    // The plan depends on the records of the moves. If they cannot be written, its changes are not
-    // written either.
+    // The plan depends on the records of rolling changes and moves. If they cannot be written, its
+    // changes are not written either.
     const access = { view, leadership, signal };
+    if (!(await writeChanges(this.#options, access, plan.changeWrites)) || plan.findsFailure)
+      return planAgain();
     if (!(await writeRebalanceRecord(this.#options, access, rest))) return planAgain();
     if (!(await writeMoves(this.#options, access, rest.moves))) return planAgain();
     if (signal.aborted) return;
     if (plan.changes.length === 0) {
       await writeAddresses(access, addresses);
       // Reboots are decided only from a snapshot that has all other decisions, also the brake's.
-      if (rest.record !== null || rest.moves.moves !== null || addresses.length > 0) return;
+      if (rest.record !== null || rest.moves.moves !== null) return;
+      if (addresses.length + plan.changeWrites.length > 0) return;
       const rebootsAt = await reboots.step(() => planner.read(), signal);
       return wakeTimer.set(earliest([plan.wakeAt, rolloutsAt, rebootsAt]));
     }

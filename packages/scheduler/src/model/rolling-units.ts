@@ -1,18 +1,19 @@
 import { isHolder, needsRestart, parseIfValid, waitsForTurn } from '@muster/core';
 import type { Assignment, ClusterSnapshot, Unit } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
+import { failureOfNewFile, fileWithoutCopy } from './held-file.ts';
 import type { Model } from './model.ts';
 import { readUnitSpec } from './read-unit-spec.ts';
-
-type Records = Pick<ClusterSnapshot, 'assignments' | 'placements' | 'machines'>;
 
 /**
  * The unit with the file that its copies have at present. During a rolling change this is the old
  * file as long as any of them waits for its turn.
  */
-export function presentContent(unit: Unit, records: Records): Unit {
+export function presentContent(unit: Unit, records: ClusterSnapshot): Unit {
   if (unit.rolling === undefined) return unit;
   const copies = copiesOf(unit, records);
+  if (copies.length === 0 && failureOfNewFile(records, unit) !== null)
+    return { ...unit, hash: fileWithoutCopy(records, unit) };
   const old =
     copies.length === 0
       ? records.placements.get(unit.name)?.hash
@@ -31,7 +32,7 @@ export function withStickyOf(next: UnitSpec | undefined, present: UnitSpec): Uni
 }
 
 /** Whether the unit, or one of its copies, waits for its turn in a rolling change. */
-export function isAnyWaiting(unit: Unit, records: Records): boolean {
+export function isAnyWaiting(unit: Unit, records: ClusterSnapshot): boolean {
   if (unit.rolling === undefined || unit.desiredState !== 'launched') return false;
   const copies = copiesOf(unit, records);
   if (copies.length === 0) return presentContent(unit, records).hash !== unit.hash;
@@ -42,7 +43,10 @@ export function isAnyWaiting(unit: Unit, records: Records): boolean {
  * The assignments that tell which file the unit has: those of present machines that run it, or else
  * any others.
  */
-function copiesOf({ name }: Unit, { assignments, machines }: Records): readonly Assignment[] {
+function copiesOf(
+  { name }: Unit,
+  { assignments, machines }: ClusterSnapshot,
+): readonly Assignment[] {
   const stored = [...(assignments.get(name)?.values() ?? [])].filter(
     ({ role }) => role !== 'successor',
   );

@@ -1,4 +1,4 @@
-import { isActive, isHolder, movesUnderWay, readPeer } from '@muster/core';
+import { changeOf, isActive, isHolder, movesUnderWay, readPeer } from '@muster/core';
 import type { Assignment, PlannedMove, RequestedMove, StartedMove } from '@muster/core';
 import { DownBudget } from './down-budget.ts';
 import type { BudgetRefusal } from './down-budget.ts';
@@ -155,10 +155,22 @@ function stepOf(
   const isAsDecided = holder.modRevision === revisions[i] || holder.isPaused === true;
   if (holder.machine === from && isAsDecided) return 'waits';
   if (holder.machine !== to) return 'gone';
-  if (hasFailedOn(model, unit, to)) return 'failed';
+  if (hasFailedOn(model, unit, to) || hasFailedItsChange(model, holder)) return 'failed';
   const reporting = [...(snapshot.states.get(unit)?.keys() ?? [])];
   const isAlone = assignments.length === 1 && reporting.every((machine) => machine === to);
   return isAlone && hasArrived(model, unit, to) ? 'there' : 'arrives';
+}
+
+/** A stored failure counts even if systemd has started the copy again. */
+function hasFailedItsChange({ snapshot }: Model, { unit, machine, hash }: Assignment): boolean {
+  const failures = changeOf(snapshot, unit)?.failures ?? [];
+  return failures.some(
+    (each) =>
+      each.unit === unit &&
+      each.machine === machine &&
+      each.hash === hash &&
+      each.isRestart !== true,
+  );
 }
 
 /** Whether the units may be stopped whatever `MaxUnavailable=` says. */

@@ -1,18 +1,22 @@
-import { defaultAvailability } from '@muster/core';
+import { defaultAvailability, templateOf } from '@muster/core';
 import { hasArrived } from '../hosts/unit-status.ts';
 import type { PlanState } from './plan-state.ts';
+import { specOn } from '../model/rolling-units.ts';
 import { isUnlisted } from '../model/copy-address.ts';
 
 /**
  * Whether this leader has seen the unit up on the machine for `MinReadySec=` without a break, so
- * that an older copy may end. If it has not been up for long enough, this sets a deadline for the
+ * that an older copy may end. The first copy with a new file needs `CanarySec=`. If it has not been up for long enough, this sets a deadline for the
  * next plan.
  */
 export function isProven(plan: PlanState, name: string, machine: string): boolean {
   if (!hasArrived(plan.model, name, machine)) return false;
   // Clients need this time to change over, so it begins when they can find the copy.
   if (isUnlisted(plan.model, name, machine)) return false;
-  const { snapshot, specs } = plan.model;
-  const { minReadyMs } = specs.get(name)?.requirements.availability ?? defaultAvailability;
-  return plan.upTimer.hasLasted(snapshot, { unit: name, machine }, minReadyMs);
+  const { snapshot } = plan.model;
+  const spec = specOn(plan.model, name, machine);
+  const { minReadyMs } = spec?.requirements.availability ?? defaultAvailability;
+  const hasLasted = plan.upTimer.hasLasted(snapshot, { unit: name, machine }, minReadyMs);
+  const hasNewFile = spec?.hash === snapshot.units.get(name)?.hash;
+  return hasLasted && !(hasNewFile && plan.canaries.has(templateOf(name) ?? name));
 }

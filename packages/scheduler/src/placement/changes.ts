@@ -1,4 +1,4 @@
-import { countersFor, isTrigger, predecessorsOf, waitsForTurn } from '@muster/core';
+import { countersFor, isTrigger, predecessorsOf, storedFacts, waitsForTurn } from '@muster/core';
 import type {
   Assignment,
   Placement,
@@ -12,6 +12,7 @@ import type { PlanState, DesiredPlacements } from './plan-state.ts';
 import { hasToEndFirst, leavingAssignment } from './leaving.ts';
 import { isWanted } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
+import { failureOfNewFile, heldFile } from '../model/held-file.ts';
 import { presentContent } from '../model/rolling-units.ts';
 import { credentialRevisionFor } from './credential-revision.ts';
 import { homeChange } from './home.ts';
@@ -152,8 +153,8 @@ interface PlacementContent {
 
 /** The file that a unit without a machine comes back with; undefined: the latest one. */
 function keptContent({ model, turns }: PlanState, unit: Unit | undefined): string | undefined {
-  if (unit === undefined || !isWanted(unit) || turns.has(copyKey(unit.name, null)))
-    return undefined;
+  if (unit === undefined || turns.has(copyKey(unit.name, null))) return undefined;
+  if (!isWanted(unit) && failureOfNewFile(model.snapshot, unit) === null) return undefined;
   const { hash } = presentContent(unit, model.snapshot);
   return hash === unit.hash ? undefined : hash;
 }
@@ -199,12 +200,13 @@ export function assignmentFor(
   // An heir must not be started beside the old unit either: see `getsNoFile`.
   const isWaitingHeir =
     place.role === 'successor' && predecessorsOf(model.snapshot, unit.name).length > 0;
-  const isBound = isKept
-    ? stored.onPartition === 'stop'
-    : isWaitingHeir || spec?.requirements.onPartition === 'stop';
   const { hash, restarts, starts } = isKept
     ? { hash: stored.hash, restarts: stored.restarts, starts: stored.starts ?? 0 }
-    : contentFor(unit, { place, stored, hasTurn }, spec?.hash);
+    : contentFor(model, unit, { place, stored, hasTurn }, spec?.hash);
+  const facts = hash === spec?.hash ? spec : storedFacts(model.snapshot, unit.name, hash);
+  const isBound = isKept
+    ? stored.onPartition === 'stop'
+    : isWaitingHeir || facts.requirements.onPartition === 'stop';
   const { desiredState } = isKept ? stored : unit;
   const next: Omit<Assignment, 'modRevision'> = {
     unit: unit.name,
@@ -233,15 +235,23 @@ function pausedAssignment(usual: Omit<Assignment, 'modRevision'>): Omit<Assignme
 
 /** @param present - the file that the unit has at present, on another machine */
 function contentFor(
+  { snapshot }: Model,
   unit: Unit,
   { place: { machine }, stored, hasTurn }: Place,
-  present: string | undefined,
+  present = unit.hash,
 ): Pick<Assignment, 'hash' | 'restarts'> & { readonly starts: number } {
   const counters = countersFor(unit, machine);
-  if (unit.rolling === undefined || hasTurn === true) return { hash: unit.hash, ...counters };
-  if (stored === undefined) return { hash: present ?? unit.hash, ...counters };
-  if (!waitsForTurn(unit, stored)) return { hash: unit.hash, ...counters };
-  return { hash: stored.hash, restarts: stored.restarts, starts: counters.starts };
+  const { rolling, desiredState } = unit;
+  if (rolling === undefined) return { hash: unit.hash, ...counters };
+  const failure = failureOfNewFile(snapshot, unit);
+  const isDue = hasTurn === true || desiredState !== 'launched';
+  if (failure === null && isDue) return { hash: unit.hash, ...counters };
+  const waits = stored !== undefined && waitsForTurn(unit, stored);
+  const own =
+    waits && rolling.isFileOnly !== true ? { ...counters, restarts: stored.restarts } : counters;
+  if (failure === null) return { hash: stored?.hash ?? present, ...own };
+  const isRestarted = own.restarts > (stored?.restarts ?? 0) || own.starts > (stored?.starts ?? 0);
+  return { hash: heldFile(snapshot, { unit, failure }, { stored, present, isRestarted }), ...own };
 }
 
 /** Compares all but the runs, which `decideRuns` adds later. */

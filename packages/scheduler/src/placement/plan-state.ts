@@ -43,6 +43,8 @@ export interface PlanState {
   readonly retainedCopies: Set<string>;
   /** Copies whose turn has come, so that they get their new content in this plan. */
   readonly turns: Set<CopyKey>;
+  /** Templates and units whose change no copy has proven for `CanarySec=` yet. */
+  readonly canaries: Set<string>;
   /** Copies that get the latest values of their credentials in this plan. */
   readonly credentialTurns: Set<CopyKey>;
   /** unit → the unit with its new content, which it gets on the next machine that it comes to. */

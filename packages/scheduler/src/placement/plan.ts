@@ -1,4 +1,5 @@
 import type {
+  ChangeWrite,
   PlacementChange,
   PlacementFailures,
   Refusal,
@@ -65,6 +66,13 @@ export interface Relocation {
 
 /** What has to be written. The changes are committed in this order. */
 export interface Plan {
+  /** They are written first, because the turns in `changes` rely on them. */
+  readonly changeWrites: readonly ChangeWrite[];
+  /**
+   * One of them stores a new failure. The rest of the plan was decided without it, and must not be
+   * written.
+   */
+  readonly findsFailure: boolean;
   readonly changes: readonly PlacementChange[];
   /**
    * Sorted by unit. These are results, not errors: users see them, and the next plan tries again.

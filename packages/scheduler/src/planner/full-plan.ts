@@ -46,6 +46,7 @@ function partsOf(plan: Plan): Map<string, string> {
   const { changes, unplaced, cycles, wakeAt, exhausted, moves, requestedMoves } = plan;
   const parts = { changes, unplaced, cycles, wakeAt, exhausted, moves, requestedMoves };
   const maps = {
+    changeWrites: plan.changeWrites,
     relocations: sorted(plan.relocations),
     observedConditions: sorted(plan.observedConditions),
     arrivals: sorted(plan.arrivals),

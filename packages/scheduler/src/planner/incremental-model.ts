@@ -84,6 +84,9 @@ export class IncrementalModel {
     for (const machine of changed.machines) this.#readMachine(snapshot, machine);
     this.#readFiles(snapshot, changed.files);
     for (const name of changed.units) this.#readUnit(snapshot, name);
+    // A stored failure decides which file the units get.
+    for (const name of changed.changes)
+      for (const unit of [name, ...this.#instances.of(name)]) this.#readUnit(snapshot, unit);
     // The copies on present machines tell which unit file a unit has during a rolling change.
     const moved = [...changed.machines].flatMap((machine) => [...this.#known.of(machine)]);
     for (const name of new Set([...changed.assignments.keys(), ...moved])) {

@@ -1,5 +1,6 @@
 import { isHolder, predecessorsOf } from '@muster/core';
 import type { Assignment, Refusal, Unit } from '@muster/core';
+import { changeWrites, reviewChanges } from '../changes/plan-changes.ts';
 import { recordChange } from '../placement/changes.ts';
 import { assignmentsOf, isForgotten } from '../placement/plan-state.ts';
 import type { PlanState, DesiredPlacements } from '../placement/plan-state.ts';
@@ -51,6 +52,7 @@ export function planPlacements(model: Model, options: PlanOptions): Plan {
     paused: new Set(pausedForReboots(model)),
     retainedCopies: new Set(),
     turns: new Set(),
+    canaries: new Set(),
     credentialTurns: new Set(),
     renewing: new Map(),
     decided: new Set(),
@@ -59,6 +61,7 @@ export function planPlacements(model: Model, options: PlanOptions): Plan {
     deadlines: [...failing.deadlines],
   };
   withdrawDestroyed(plan);
+  const reviews = reviewChanges(plan);
   const moves = continueMoves(plan);
   const rolling = decideTurns(plan);
   const toDecide = placementOrder(model, unitsToDecide(plan), (unit) => isMoving(model, unit));
@@ -73,6 +76,7 @@ export function planPlacements(model: Model, options: PlanOptions): Plan {
   const wakeAt = deadlines.length === 0 ? null : deadlines.reduce((a, b) => Math.min(a, b));
   const { cycles } = model.replacements;
   return {
+    ...changeWrites(plan, reviews),
     changes,
     unplaced,
     relocations,

@@ -60,6 +60,10 @@ export class MovingCluster {
   lead(): boolean {
     const { cluster } = this;
     const plan = cluster.plan();
+    if (plan.findsFailure) {
+      cluster.carryOut(plan);
+      return this.lead();
+    }
     const model = buildModel(cluster.snapshot(), new Map());
     const { step, wakeAt } = this.#rebalancer.step(model, plan, { now: cluster.now, at: 7 });
     const isMoving = writeMoves(cluster, plan);
@@ -70,7 +74,7 @@ export class MovingCluster {
       cluster.rebalance = step.type === 'remove' ? null : { ...step.record, modRevision };
     }
     cluster.carryOut(plan);
-    return step !== null || isMoving || plan.changes.length > 0;
+    return step !== null || isMoving || plan.changes.length + plan.changeWrites.length > 0;
   }
 
   /** An agent carries out its assignments and reports the states. */

@@ -10,6 +10,7 @@ import type {
   Assignment,
   Brake,
   Capacity,
+  Change,
   ClusterSnapshot,
   CorruptRecord,
   DrainTask,
@@ -63,6 +64,7 @@ export class PlannedCluster {
   readonly settings = new Map<string, MachineSettings>();
   readonly addresses = new Map<string, Map<string, Address>>();
   readonly homes = new Map<string, Home>();
+  readonly changes = new Map<string, Change>();
   readonly credentials = new Map<string, Credential>();
   readonly corrupt: CorruptRecord[] = [];
   brake: Brake | null = null;
@@ -213,7 +215,7 @@ export class PlannedCluster {
       addresses: this.addresses,
       homes: this.homes,
       runs: new Map(),
-      changes: new Map(),
+      changes: this.changes,
       credentials: this.credentials,
       lastCordon: this.lastCordon,
       updateGroups: this.updateGroups,
@@ -280,13 +282,19 @@ export class PlannedCluster {
   applyPlan(mayDeclareAbsent = true): Plan {
     const plan = this.plan(mayDeclareAbsent);
     this.carryOut(plan);
-    return plan;
+    return plan.findsFailure ? this.applyPlan(mayDeclareAbsent) : plan;
   }
 
   /** Writes a plan, and remembers what the next one needs. */
-  carryOut({ changes, relocations, observedConditions, arrivals }: Plan): void {
+  carryOut({ changes, relocations, observedConditions, arrivals, ...plan }: Plan): void {
     Object.assign(this, { relocations, observedConditions, arrivals });
-    this.write(changes);
+    for (const { name, record } of plan.changeWrites) {
+      const modRevision = this.revision++;
+      const createRevision = this.changes.get(name)?.createRevision ?? modRevision;
+      if (record === null) this.changes.delete(name);
+      else this.changes.set(name, { ...record, name, createRevision, modRevision });
+    }
+    if (!plan.findsFailure) this.write(changes);
   }
 
   write(changes: readonly PlacementChange[]): void {
@@ -356,7 +364,7 @@ export class PlannedCluster {
       if (plan.changes.length > 0) {
         plans.push(plan);
         this.report();
-      } else if (!this.waitForArrivals()) return plans;
+      } else if (plan.changeWrites.length === 0 && !this.waitForArrivals()) return plans;
     }
     throw new Error(`no rest after ${rounds} plans: ${JSON.stringify(this.where())}`);
   }

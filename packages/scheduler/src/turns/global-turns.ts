@@ -1,10 +1,10 @@
-import { waitsForTurn } from '@muster/core';
+import { changeOf, waitsForTurn } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { restartsCopy } from './content-change.ts';
 import { DownBudget, isUpOn } from '../moves/down-budget.ts';
-import { awayObstacle, holdersOf, isStartingOn } from './turn-context.ts';
+import { awayObstacle, holdersOf, isStartingOn, storedFailureOf } from './turn-context.ts';
 import type { Obstacle, TurnContext } from './turn-context.ts';
 import { hasFailedOn } from '../hosts/unit-status.ts';
 import { copyKey } from '../hosts/copy-key.ts';
@@ -18,6 +18,8 @@ export function decideCopies(context: TurnContext, next: UnitSpec): Obstacle | n
   const { name } = next;
   const unit = model.snapshot.units.get(name);
   if (unit === undefined) return null;
+  const stored = storedFailureOf(model, name);
+  if (stored !== null) return stored;
   const all = holdersOf(model, name);
   if (all.length === 0) turns.add(copyKey(name, null));
   const copies = all.filter(({ machine }) => (model.hosts.get(machine)?.rank ?? -1) >= 0);
@@ -35,6 +37,13 @@ export function decideCopies(context: TurnContext, next: UnitSpec): Obstacle | n
   for (const { machine } of withoutRestart) turns.add(copyKey(name, machine));
   // The others are decided by the next plan, in which these count as having the new content.
   if (withoutRestart.length > 0) return machineByMachine;
+  // The new file may be the reason why a machine is gone.
+  const unseen = changeOf(model.snapshot, name)?.trials.find((id) => {
+    return all.some(
+      (copy) => copy.machine === id && !copies.includes(copy) && !waitsForTurn(unit, copy),
+    );
+  });
+  if (unseen !== undefined) return { type: 'busy', reason: `it has to be up on ${unseen} first` };
   const failed = updated.find(({ machine }) => hasFailedOn(model, name, machine));
   if (failed === undefined) return restartCopies(context, next, { updated, waiting });
   return { type: 'held', reason: `${name} has failed on ${failed.machine}` };
@@ -43,7 +52,7 @@ export function decideCopies(context: TurnContext, next: UnitSpec): Obstacle | n
 const machineByMachine: Obstacle = { type: 'busy', reason: 'it is changed machine by machine' };
 
 function restartCopies(
-  { model, turns, isProven }: TurnContext,
+  { model, turns, isProven, canaries }: TurnContext,
   next: UnitSpec,
   { updated, waiting }: Readonly<Record<'updated' | 'waiting', readonly Assignment[]>>,
 ): Obstacle {
@@ -56,8 +65,12 @@ function restartCopies(
   // A copy that hangs in its start must not hold up the change that corrects it.
   const starting = waiting.find(({ machine }) => isStartingOn(model, name, machine));
   if (starting !== undefined && settling.length === 0) turns.add(copyKey(name, starting.machine));
+  let tried = updated.length;
   for (const { machine } of waiting) {
-    if (budget.spendCopy(next, machine)) turns.add(copyKey(name, machine));
+    if (canaries?.has(name) === true && tried > 0 && isUpOn(model, name, machine)) continue;
+    if (!budget.spendCopy(next, machine)) continue;
+    turns.add(copyKey(name, machine));
+    tried += 1;
   }
   const areUp = waiting.every(({ machine }) => isUpOn(model, name, machine));
   if (!areUp || budget.hasCopyDown(name)) return machineByMachine;

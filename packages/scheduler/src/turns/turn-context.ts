@@ -1,5 +1,6 @@
-import { activityOf, isHolder } from '@muster/core';
+import { activityOf, holdingFailure, isHolder } from '@muster/core';
 import type { Assignment } from '@muster/core';
+import { mayBeLiftedSoon } from '../changes/lifting.ts';
 import { answeringState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { isForPresentChange } from '../moves/move-progress.ts';
@@ -27,6 +28,8 @@ export interface TurnContext {
   readonly activeMoves: Pick<ReadonlySet<string>, 'has'>;
   /** Whether the copy has been up for long enough. */
   readonly isProven: (name: string, machine: string) => boolean;
+  /** Templates and units of which only one copy gets a change, until that is proven. */
+  readonly canaries?: ReadonlySet<string>;
   /** Gets the copies whose turn has come, as in `PlanState`. */
   readonly turns: Set<CopyKey>;
 }
@@ -52,6 +55,18 @@ export function awayObstacle({ hosts }: Model, machine: string): Obstacle {
     ? `musterd was stopped on ${machine}`
     : `machine ${machine} is absent`;
   return { type: 'away', reason };
+}
+
+/** Says that a stored failure holds the unit back; null: none does. */
+export function storedFailureOf(model: Model, name: string): Obstacle | null {
+  const unit = model.snapshot.units.get(name);
+  const failure = unit === undefined ? null : holdingFailure(model.snapshot, unit);
+  if (failure === null) return null;
+  if (mayBeLiftedSoon(model, failure))
+    return { type: 'busy', reason: `${failure.unit} has to be up first` };
+  const isGlobal = model.specs.get(failure.unit)?.requirements.isGlobal === true;
+  const where = isGlobal ? ` on ${failure.machine}` : '';
+  return { type: 'held', reason: `${failure.unit} has failed${where}` };
 }
 
 /** Looks for a unit that was tried on other machines with the present change, and ran on none. */

@@ -15,7 +15,13 @@ import {
 import { groupOf } from '../moves/departure.ts';
 import { DownBudget, isDownOn, isUpOn } from '../moves/down-budget.ts';
 import { decideCopies } from './global-turns.ts';
-import { awayObstacle, failedMoveOf, holdersOf, isStartingOn } from './turn-context.ts';
+import {
+  awayObstacle,
+  failedMoveOf,
+  holdersOf,
+  isStartingOn,
+  storedFailureOf,
+} from './turn-context.ts';
 import type { Obstacle, TurnContext } from './turn-context.ts';
 import { decideCredentialTurns } from './credential-turns.ts';
 import { hasFailedOn } from '../hosts/unit-status.ts';
@@ -47,13 +53,14 @@ interface Waiting {
  * does not wait. Restarts for credentials get what is left of the budget.
  */
 export function decideTurns(plan: PlanState): RollingChanges {
-  const { model, activeMoves, turns } = plan;
+  const { model, activeMoves, turns, canaries } = plan;
   if (model.pending.size + model.credentials.outdated.size === 0)
     return { settling: new Set(), toMove: [] };
   const context: TurnContext = {
     model,
     activeMoves,
     turns,
+    canaries,
     isProven: (name, machine) => isProven(plan, name, machine),
   };
   const rolling = new Turns(context).decide();
@@ -138,6 +145,9 @@ class Turns {
     const { name } = next;
     const model = this.#model;
     const group = this.#groupOf(name);
+    const stored = storedFailureOf(model, name);
+    // A failed move says more: on which machine it was tried last.
+    if (stored !== null) return group.failure?.type === 'held' ? group.failure : stored;
     const [holder] = holdersOf(model, name);
     if (holder === undefined) {
       if (moved.has(name)) return movingObstacle(name);
@@ -238,6 +248,9 @@ class Turns {
     if (activeMoves.has(name)) return movingObstacle(name);
     // New instances try the content at no cost.
     if (group.added.size > 0 && isUpOn(model, name, host.id)) return unprovenObstacle(group.added);
+    const awaitsCanary = this.#context.canaries?.has(templateOf(name) ?? name) === true;
+    if (awaitsCanary && group.busy.size > 0 && isUpOn(model, name, host.id))
+      return unprovenObstacle(group.busy);
     // A unit that hangs in its start must not hold up the change that corrects it.
     const isStarting = group.busy.size === 0 && isStartingOn(model, name, host.id);
     const refusal = isStarting ? null : budget.refusal(next);

@@ -1,0 +1,66 @@
+import {
+  changeOf,
+  failedChangePhrase,
+  failureText,
+  formatTimeSpan,
+  storedFacts,
+} from '@muster/core';
+import type { Assignment, ChangeFailure, Crash, Requirements, UnitState } from '@muster/core';
+import { answeringState, conditionOn, hasFailedOn } from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+
+/** The way in which a copy fails a change. */
+export type Fault = Pick<ChangeFailure, 'code' | 'reason' | 'invocationId'>;
+
+export function requirementsOf({ snapshot }: Model, { unit, hash }: Assignment): Requirements {
+  return storedFacts(snapshot, unit, hash).requirements;
+}
+
+/** Judges a copy that has had its turn. null: it has not failed the change, at least so far. */
+export function faultOf(model: Model, copy: Assignment): Fault | null {
+  const { unit, machine } = copy;
+  const state = answeringState(model, unit, machine);
+  if (state === null) return null;
+  const crash = crashFaultOf(model, copy);
+  if (!hasFailedOn(model, unit, machine)) return crash;
+  const { invocationId } = state;
+  if (conditionOn(model, unit, machine) === 'unhealthy')
+    return { code: 'unhealthy', reason: unhealthyPhrase(model, copy, state), invocationId };
+  return { code: crash?.code ?? 'failed', reason: failedChangePhrase(state), invocationId };
+}
+
+function unhealthyPhrase(model: Model, copy: Assignment, state: UnitState): string {
+  const startMs = requirementsOf(model, copy).check?.startMs;
+  if (state.check?.hasPassed !== false || startMs === undefined) return failedChangePhrase(state);
+  return `${failedChangePhrase(state)}, for ${formatTimeSpan(startMs)} (CheckStartSec=)`;
+}
+
+/**
+ * Judges a run that systemd may have replaced since. Without a check, a crash right after the start
+ * is tolerated until the unit flaps, because many programs wait for their database in that way.
+ */
+export function crashFaultOf(model: Model, copy: Assignment): Fault | null {
+  const crash = unforgivenCrash(model, copy);
+  if (crash === null) return null;
+  const { result, exit = null, ranMs, upMs, invocationId } = crash;
+  const { check, availability } = requirementsOf(model, copy);
+  const how = failureText(copy.unit, result, exit);
+  if (upMs === 0) {
+    if (check === null && ranMs < availability.minReadyMs) return null;
+    const reason = `its start failed after ${formatTimeSpan(ranMs)}: ${how}`;
+    return { code: 'failed', reason, invocationId };
+  }
+  const isLate = upMs >= availability.minReadyMs;
+  if (check === null && !isLate) return null;
+  const reason = `it crashed after ${formatTimeSpan(upMs)}: ${how}`;
+  return { code: isLate ? 'crashed' : 'failed', reason, invocationId };
+}
+
+/** A copy that got its file before the present change began may have crashed weeks ago. */
+export function unforgivenCrash(model: Model, copy: Assignment): Crash | null {
+  const crash = answeringState(model, copy.unit, copy.machine)?.crash;
+  const change = changeOf(model.snapshot, copy.unit);
+  if (crash === undefined || crash.result === 'success' || change === null) return null;
+  if (copy.modRevision < change.createRevision) return null;
+  return change.forgiven.includes(crash.invocationId ?? '') ? null : crash;
+}

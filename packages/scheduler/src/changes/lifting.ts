@@ -1,0 +1,60 @@
+import { hasCountersOf, isHolder, storedFacts } from '@muster/core';
+import type { Assignment, ChangeFailure, Unit } from '@muster/core';
+import { hasArrived } from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+import type { PlanState } from '../placement/plan-state.ts';
+import { crashFaultOf, faultOf, requirementsOf } from './faults.ts';
+
+/** A copy that has crashed after `MinReadySec=` proves nothing by staying up for that long again. */
+const afterCrashMs = 10 * 60_000;
+
+/** Returns the copy that has failed, if it is to run on with the new file. */
+function retriedCopy({ snapshot }: Model, failure: ChangeFailure): Assignment | null {
+  const { unit, machine, hash, rolledBack } = failure;
+  const record = snapshot.units.get(unit);
+  const { isGlobal } = storedFacts(snapshot, unit, hash);
+  const isThis = (other: { readonly unit: string; readonly machine: string }): boolean =>
+    other.unit === unit && (!isGlobal || other.machine === machine);
+  if (record?.desiredState !== 'launched' || rolledBack.some(isThis)) return null;
+  const copies = [...(snapshot.assignments.get(unit)?.values() ?? [])];
+  return copies.find((copy) => isHolder(copy) && isThis(copy) && copy.hash === hash) ?? null;
+}
+
+function hasCrashedLate(model: Model, failure: ChangeFailure, copy: Assignment): boolean {
+  return failure.code === 'crashed' || crashFaultOf(model, copy)?.code === 'crashed';
+}
+
+/** Returns the failed copy if it has been up with the new file for long enough since. */
+export function recoveredCopy(plan: PlanState, failure: ChangeFailure): Assignment | null {
+  const { model, upTimer } = plan;
+  const copy = retriedCopy(model, failure);
+  if (copy?.desiredState !== 'launched' || !hasArrived(model, copy.unit, copy.machine)) return null;
+  const { minReadyMs } = requirementsOf(model, copy).availability;
+  const ms = hasCrashedLate(model, failure, copy) ? Math.max(afterCrashMs, minReadyMs) : minReadyMs;
+  return upTimer.hasLasted(model.snapshot, copy, ms) ? copy : null;
+}
+
+/**
+ * Whether a user has stopped the failed instance, so that the change goes on with the others. With a
+ * check only `rollout retry` does that.
+ * @param held - the units that the failure holds back
+ */
+export function isSetAside(
+  { snapshot }: Model,
+  { unit, hash }: ChangeFailure,
+  held: readonly Unit[],
+): boolean {
+  if (snapshot.units.get(unit)?.desiredState !== 'loaded') return false;
+  if (storedFacts(snapshot, unit, hash).requirements.check !== null) return false;
+  return held.some(({ desiredState }) => desiredState === 'launched');
+}
+
+/** Whether the failed copy is on its way up again, so that the change may go on in a moment. */
+export function mayBeLiftedSoon(model: Model, failure: ChangeFailure): boolean {
+  const copy = retriedCopy(model, failure);
+  if (copy === null || failure.code === 'companion' || !model.hosts.has(copy.machine)) return false;
+  if (hasCrashedLate(model, failure, copy)) return false;
+  const unit = model.snapshot.units.get(copy.unit);
+  if (unit !== undefined && !hasCountersOf(unit, copy)) return true;
+  return hasArrived(model, copy.unit, copy.machine) || faultOf(model, copy) === null;
+}

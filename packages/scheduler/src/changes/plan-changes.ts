@@ -1,0 +1,126 @@
+import { changeOf, failureAmong, templateOf } from '@muster/core';
+import type { Change, ChangeContent, ChangeWrite } from '@muster/core';
+import { copyKey, copyOf } from '../hosts/copy-key.ts';
+import { hasArrived } from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+import type { Plan } from '../placement/plan.ts';
+import type { PlanState } from '../placement/plan-state.ts';
+import { hasAgent, membersOf } from './members.ts';
+import type { Member } from './members.ts';
+import { reviewChange } from './review.ts';
+import type { Review } from './review.ts';
+import { companionsOf, withRollback } from './rollbacks.ts';
+
+/** By the name of the record. */
+export type Reviews = ReadonlyMap<string, Review>;
+
+/**
+ * Judges the rolling changes that are under way or about to begin. It has to run before moves and
+ * turns are decided, and `changeWrites` after them.
+ */
+export function reviewChanges(plan: PlanState): Reviews {
+  const { pending, snapshot } = plan.model;
+  const reviews = new Map<string, Review>();
+  const waiting = [...pending.keys()].map((unit) => templateOf(unit) ?? unit);
+  for (const name of [...new Set([...snapshot.changes.keys(), ...waiting])].sort()) {
+    // A record that cannot be parsed is left alone, and the change goes on without one.
+    if (snapshot.corrupt.some(({ key }) => key.endsWith(`/change/${name}`))) continue;
+    const stored = snapshot.changes.get(name) ?? null;
+    if (stored === null && !canBegin(plan.model, name)) {
+      updateLostCopies(plan, name);
+      continue;
+    }
+    const review = reviewChange(plan, name, stored);
+    reviews.set(name, review);
+    if (review.awaitsCanary) plan.canaries.add(name);
+  }
+  for (const { rollbacks } of reviews.values())
+    for (const member of rollbacks) rollBackCompanions(plan.model, reviews, member);
+  return reviews;
+}
+
+function canBegin(model: Model, name: string): boolean {
+  const { units, waiting } = membersOf(model, name);
+  const isUnplaced = (unit: string): boolean =>
+    model.pending.has(unit) && !model.snapshot.assignments.has(unit);
+  return (
+    waiting.some(({ copy }) => hasAgent(model, copy.machine)) ||
+    units.some((unit) => isUnplaced(unit.name))
+  );
+}
+
+/**
+ * After a complete change, gives the new file to copies that wait for their lost machine. It would
+ * otherwise boot with the replaced file, and keep that while a later change is stuck.
+ */
+function updateLostCopies({ model, options, turns }: PlanState, name: string): void {
+  const { waiting, updated } = membersOf(model, name);
+  const proven = new Set(
+    updated
+      .filter(({ copy }) => hasArrived(model, copy.unit, copy.machine))
+      .map(({ unit }) => unit.rolling?.id),
+  );
+  for (const { unit, copy } of waiting) {
+    const { isGlobal, isSticky, machineId } = model.specs.get(unit.name)?.requirements ?? {};
+    const stays = isGlobal === true || isSticky === true || typeof machineId === 'string';
+    if (stays && options.absentSince.has(copy.machine) && proven.has(unit.rolling?.id))
+      turns.add(copyKey(unit.name, copy.machine));
+  }
+}
+
+function rollBackCompanions(model: Model, reviews: Map<string, Review>, failed: Member): void {
+  for (const member of companionsOf(model, failed)) {
+    const { name, hash, rolling } = member.unit;
+    const key = templateOf(name) ?? name;
+    const review = reviews.get(key);
+    if (review === undefined || rolling === undefined) continue;
+    const { failures } = review.record;
+    const own = {
+      id: rolling.id,
+      hash,
+      unit: name,
+      machine: member.copy.machine,
+      invocationId: null,
+      code: 'companion' as const,
+      reason: `it was restarted together with ${failed.unit.name}, which has failed`,
+      rolledBack: [],
+    };
+    const all = failureAmong(failures, member.unit) === null ? [...failures, own] : failures;
+    const record = { ...review.record, failures: withRollback(all, member) };
+    reviews.set(key, { ...review, record, isComplete: false });
+  }
+}
+
+/** Returns what has to be written before the plan's assignments. */
+export function changeWrites(
+  { model, turns }: PlanState,
+  reviews: Reviews,
+): Pick<Plan, 'changeWrites' | 'findsFailure'> {
+  const { snapshot } = model;
+  const trials = new Map<string, string[]>();
+  for (const { unit, machine } of reviews.size === 0 ? [] : [...turns].map(copyOf)) {
+    if (machine === '' || model.specs.get(unit)?.requirements.isGlobal !== true) continue;
+    trials.set(unit, [...(trials.get(unit) ?? []), machine]);
+  }
+  const writes: ChangeWrite[] = [];
+  let findsFailure = false;
+  for (const [name, review] of reviews) {
+    const stored = changeOf(snapshot, name);
+    const tried = [...new Set([...review.record.trials, ...(trials.get(name) ?? [])])].sort();
+    const record = review.isComplete ? null : { ...review.record, trials: tried };
+    if (isSame(stored, record)) continue;
+    writes.push({ name, record, expect: stored?.modRevision ?? 0 });
+    findsFailure ||= (record?.failures ?? []).some(
+      ({ id }) => stored?.failures.some((known) => known.id === id) !== true,
+    );
+  }
+  return { changeWrites: writes, findsFailure };
+}
+
+/** The good files never change. */
+function isSame(stored: Change | null, next: ChangeContent | null): boolean {
+  if (stored === null || next === null) return stored === next;
+  const textOf = ({ requests, failures, trials, forgiven }: ChangeContent): string =>
+    JSON.stringify([requests, failures, trials, forgiven]);
+  return textOf(stored) === textOf(next);
+}

@@ -1,0 +1,232 @@
+import { failureAmong, movesUnderWay, storedFacts, waitsForTurn } from '@muster/core';
+import type {
+  Assignment,
+  Change,
+  ChangeContent,
+  ChangeFailure,
+  RollingRequest,
+  Unit,
+} from '@muster/core';
+import { answeringState, hasArrived, isRunning, isAtRest } from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+import { isForPresentChange } from '../moves/move-progress.ts';
+import { isUnlisted } from '../model/copy-address.ts';
+import type { PlanState } from '../placement/plan-state.ts';
+import { crashFaultOf, faultOf, requirementsOf, unforgivenCrash } from './faults.ts';
+import type { Fault } from './faults.ts';
+import { isSetAside, recoveredCopy } from './lifting.ts';
+import { hasAgent, isCurrent, membersOf } from './members.ts';
+import type { Member, Members } from './members.ts';
+import { mayRollBack, withRollback } from './rollbacks.ts';
+
+/** How the change of one template or unit stands, before this plan gives any turns. */
+export interface Review {
+  readonly record: ChangeContent;
+  /** Nothing is left to do on the machines that have an agent, and a copy has proven the change. */
+  readonly isComplete: boolean;
+  /** No copy has been up for `CanarySec=` yet. */
+  readonly awaitsCanary: boolean;
+  /** The copies that this plan adds to those that go back. */
+  readonly rollbacks: readonly Member[];
+}
+
+/** Each is a few bytes, and the oldest are of runs that no state names any more. */
+const maxForgiven = 64;
+
+/** @param stored - null: the change begins */
+export function reviewChange(plan: PlanState, name: string, stored: Change | null): Review {
+  const { model } = plan;
+  const all = membersOf(model, name);
+  const requests = requestsOf(model, all, stored);
+  const isLive = ({ rolling }: Unit): boolean => requests.some(({ id }) => id === rolling?.id);
+  const members = {
+    units: all.units.filter(isLive),
+    waiting: all.waiting,
+    updated: all.updated.filter(({ unit }) => isLive(unit)),
+  };
+  const good = stored?.good ?? goodFiles(model, all);
+  const standing = afterLifting(plan, all, stored);
+  const trials = (stored?.trials ?? []).filter((id) => isOnTrial(plan, members, id));
+  const before = { good, requests, trials, ...standing };
+  // A lifted failure still counts in the snapshot. The next plan judges the copies anew.
+  const isLifting = standing.failures.length < (stored?.failures.length ?? 0);
+  const { failures, rollbacks } = isLifting
+    ? { failures: standing.failures, rollbacks: [] }
+    : withFaults(plan, members, { record: before, since: stored?.createRevision ?? Infinity });
+  const { isProven, awaitsCanary } = proofOf(plan, members, before);
+  const isComplete = failures.length === 0 && !isLifting && isProven && !awaitsCanary;
+  return { record: { ...before, failures }, isComplete, awaitsCanary, rollbacks };
+}
+
+/** A unit keeps the id of its last rolling change for ever, so the record says which ids count. */
+function requestsOf(model: Model, { units }: Members, stored: Change | null): RollingRequest[] {
+  const ids = new Set(units.map(({ rolling }) => rolling?.id));
+  const known = (stored?.requests ?? []).filter(({ id }) => ids.has(id));
+  const added = new Map<string, boolean>();
+  for (const { name, hash, rolling } of units) {
+    if (rolling === undefined || !model.pending.has(name)) continue;
+    if (known.some(({ id }) => id === rolling.id)) continue;
+    added.set(rolling.id, added.get(rolling.id) !== false && model.specs.get(name)?.hash === hash);
+  }
+  const requests = [...added].map(([id, isRestart]): RollingRequest => {
+    return isRestart ? { id, isRestart } : { id };
+  });
+  return [...known, ...requests];
+}
+
+/** The old file of each instance that waits is good if some instance has been up with it. */
+function goodFiles(model: Model, { units, waiting, updated }: Members): Map<string, string> {
+  const working = new Set(
+    [...waiting, ...updated]
+      .filter(({ copy }) => hasBeenUp(model, copy))
+      .map(({ copy }) => copy.hash),
+  );
+  return new Map(
+    units.flatMap(({ name }) => {
+      const old = model.pending.has(name) ? model.specs.get(name)?.hash : undefined;
+      return old !== undefined && working.has(old) ? [[name, old] as const] : [];
+    }),
+  );
+}
+
+/** A copy without a state is taken to have been up, as for `Assignment.wasUp`. */
+function hasBeenUp(model: Model, { unit, machine }: Assignment): boolean {
+  const state = answeringState(model, unit, machine);
+  if (state === null || state.check?.hasPassed === true) return true;
+  return isRunning(model, unit, machine) || isAtRest(model, unit, machine);
+}
+
+function afterLifting(
+  plan: PlanState,
+  { units }: Members,
+  stored: Change | null,
+): Pick<Change, 'failures' | 'forgiven'> {
+  const { model } = plan;
+  const all = stored?.failures ?? [];
+  const forgiven = [...(stored?.forgiven ?? [])];
+  const failures = all.filter((failure) => {
+    const held = units.filter((unit) => failureAmong(all, unit) === failure);
+    if (held.length === 0) return false;
+    if (failure.code === 'companion') return hasCause(model, failure);
+    if (isSetAside(model, failure, held)) return false;
+    const copy = recoveredCopy(plan, failure);
+    const crash = copy && unforgivenCrash(model, copy);
+    if (crash !== null) forgiven.push(crash.invocationId ?? '');
+    return copy === null;
+  });
+  return { failures, forgiven: forgiven.slice(-maxForgiven) };
+}
+
+function hasCause({ snapshot }: Model, { id }: ChangeFailure): boolean {
+  return [...snapshot.changes.values()].some(({ failures }) =>
+    failures.some((failure) => failure.id === id && failure.code !== 'companion'),
+  );
+}
+
+/** A machine that was cut off stays present until its lease ends, so its trial lasts that much longer. */
+function isOnTrial({ model, upTimer, options }: PlanState, members: Members, id: string): boolean {
+  const copy = members.updated.find((each) => each.copy.machine === id)?.copy;
+  if (copy === undefined) return false;
+  if (!hasArrived(model, copy.unit, id)) return true;
+  const ms = requirementsOf(model, copy).availability.minReadyMs + options.certainAfterMs;
+  return !upTimer.hasLasted(model.snapshot, copy, ms);
+}
+
+/** @param since - the create revision of the record. Older assignments are of a completed change. */
+function withFaults(
+  plan: PlanState,
+  members: Members,
+  { record, since }: { readonly record: ChangeContent; readonly since: number },
+): Pick<Review, 'rollbacks'> & Pick<Change, 'failures'> {
+  const { model } = plan;
+  let { failures } = record;
+  const rollbacks: Member[] = [];
+  const note = ({ name, hash, rolling }: Unit, machine: string, fault: Fault): void => {
+    const request = record.requests.find(({ id }) => id === rolling?.id);
+    if (request === undefined || failureAmong(failures, { hash, rolling: request }) !== null)
+      return;
+    // The way back to what has worked is not barred, even if that fails too.
+    if (request.isRestart !== true && record.good.get(name) === hash) return;
+    failures = [...failures, { ...request, hash, unit: name, machine, ...fault, rolledBack: [] }];
+  };
+  for (const member of members.updated.filter(isCurrent)) {
+    const { unit, copy } = member;
+    const fault = vanishingOf(plan, record, copy.machine) ?? judge(model, member);
+    if (fault === null) continue;
+    note(unit, copy.machine, fault);
+    if (copy.modRevision < since || !mayRollBack(model, member, members)) continue;
+    failures = withRollback(failures, member);
+    rollbacks.push(member);
+  }
+  for (const move of model.snapshot.moves?.moves ?? []) {
+    if (move.isOver !== true || !isForPresentChange(model, move)) continue;
+    const unit = members.waiting.find((each) => move.units.includes(each.unit.name))?.unit;
+    const reason = move.failure ?? move.reason;
+    if (unit !== undefined) note(unit, move.to, { code: 'failed', reason, invocationId: null });
+  }
+  return { failures, rollbacks };
+}
+
+function vanishingOf(
+  { model, options }: PlanState,
+  { trials }: ChangeContent,
+  machine: string,
+): Fault | null {
+  if (!options.absentSince.has(machine) || !trials.includes(machine)) return null;
+  if (model.snapshot.maintenance.get(machine)?.task?.state === 'rebooting') return null;
+  const reason = 'its machine has vanished before the new copy had proven itself';
+  return { code: 'vanished', reason, invocationId: null };
+}
+
+/** Without a check, a unit that gets its new file by a move is tried on further machines first. */
+function judge(model: Model, { unit, copy }: Member): Fault | null {
+  const isTriedElsewhere = movesUnderWay(model.snapshot.moves).some(({ asker, units }) => {
+    return asker.type === 'rolling' && units.includes(unit.name);
+  });
+  if (!isTriedElsewhere || requirementsOf(model, copy).check !== null) return faultOf(model, copy);
+  const crash = crashFaultOf(model, copy);
+  return crash?.code === 'crashed' ? crash : null;
+}
+
+function proofOf(
+  { model, upTimer }: PlanState,
+  { units, waiting, updated }: Members,
+  { good, trials }: ChangeContent,
+): { readonly isProven: boolean; readonly awaitsCanary: boolean } {
+  const { snapshot } = model;
+  const hasLasted = (member: Member, ms: number): boolean => {
+    const { unit, machine } = member.copy;
+    if (!isCurrent(member) || !hasArrived(model, unit, machine)) return false;
+    return !isUnlisted(model, unit, machine) && upTimer.hasLasted(snapshot, member.copy, ms);
+  };
+  const [proven, unproven] = [[] as Member[], [] as Member[]];
+  for (const member of updated) {
+    const { minReadyMs } = requirementsOf(model, member.copy).availability;
+    (hasLasted(member, minReadyMs) ? proven : unproven).push(member);
+  }
+  const launched = units.filter(({ desiredState }) => desiredState === 'launched');
+  const needsCanary = launched.some(({ name, hash }) => {
+    const { availability, replacement } = storedFacts(snapshot, name, hash).requirements;
+    return replacement.canaryMs > availability.minReadyMs && good.get(name) !== hash;
+  });
+  const hasCanary = (): boolean =>
+    proven.some((each) => hasLasted(each, requirementsOf(model, each.copy).replacement.canaryMs));
+  const isBusy =
+    waiting.some(({ copy }) => hasAgent(model, copy.machine)) ||
+    unproven.some(({ copy }) => hasAgent(model, copy.machine) || trials.includes(copy.machine)) ||
+    launched.some((unit) => isBetweenMachines(model, unit));
+  return {
+    isProven: launched.length === 0 || (!isBusy && proven.length > 0),
+    awaitsCanary: needsCanary && !hasCanary(),
+  };
+}
+
+/** Whether an old copy is still there, beside the new one or before it. */
+function isBetweenMachines({ snapshot, hosts }: Model, unit: Unit): boolean {
+  const copies = [...(snapshot.assignments.get(unit.name)?.values() ?? [])];
+  if (copies.length === 0) return (snapshot.states.get(unit.name)?.size ?? 0) > 0;
+  return copies.some((copy) => {
+    const isOld = copy.role === 'released' ? waitsForTurn(unit, copy) : copy.isLeaving === true;
+    return isOld && hasAgent({ hosts }, copy.machine);
+  });
+}

@@ -1,0 +1,62 @@
+import { failureAmong, movesUnderWay } from '@muster/core';
+import type { ChangeFailure } from '@muster/core';
+import { conditionOn, hasFailedOn } from '../hosts/unit-status.ts';
+import { goodFileOf } from '../model/held-file.ts';
+import type { Model } from '../model/model.ts';
+import { groupOf } from '../moves/departure.ts';
+import { requirementsOf } from './faults.ts';
+import { isCurrent } from './members.ts';
+import type { Member, Members } from './members.ts';
+
+/** Whether a copy that has failed the change is rolled back now. */
+export function mayRollBack(model: Model, member: Member, { waiting }: Members): boolean {
+  const { unit, copy } = member;
+  if (requirementsOf(model, copy).replacement.goesBack !== 'at-once') return false;
+  // A move that fails gives the clients back to the old copy.
+  const isMoving = movesUnderWay(model.snapshot.moves).some(({ units }) => {
+    return units.includes(unit.name);
+  });
+  if (isMoving || !hasWayBack(model, member)) return false;
+  // If the old file is no better, the cause is elsewhere.
+  const old = waiting.filter((each) => model.hosts.has(each.copy.machine));
+  return old.length === 0 || !old.every((each) => isUnhealthy(model, each));
+}
+
+function hasWayBack({ snapshot }: Model, { unit }: Member): boolean {
+  return (goodFileOf(snapshot, unit) ?? unit.hash) !== unit.hash;
+}
+
+function isUnhealthy(model: Model, { copy: { unit, machine } }: Member): boolean {
+  return conditionOn(model, unit, machine) === 'unhealthy' && hasFailedOn(model, unit, machine);
+}
+
+/** Returns the copies that were restarted together with this one, and that go back with it. */
+export function companionsOf(model: Model, { unit, copy }: Member): Member[] {
+  const { snapshot, hosts } = model;
+  const host = hosts.get(copy.machine);
+  const spec = host?.placed.get(unit.name);
+  if (host === undefined || spec === undefined) return [];
+  return groupOf(model, spec, host).flatMap(({ name }) => {
+    const other = snapshot.units.get(name);
+    const own = snapshot.assignments.get(name)?.get(host.id);
+    if (other === undefined || own === undefined || name === unit.name) return [];
+    const member = { unit: other, copy: own };
+    const isTied = other.rolling?.id === unit.rolling?.id && isCurrent(member);
+    const mayGoBack = requirementsOf(model, own).replacement.goesBack !== 'never';
+    return isTied && mayGoBack && hasWayBack(model, member) ? [member] : [];
+  });
+}
+
+/** Returns the failures with this copy among those that go back. */
+export function withRollback(
+  failures: readonly ChangeFailure[],
+  { unit, copy: { machine } }: Member,
+): readonly ChangeFailure[] {
+  const holding = failureAmong(failures, unit);
+  return failures.map((failure) => {
+    const { rolledBack } = failure;
+    const isListed = rolledBack.some((each) => each.unit === unit.name && each.machine === machine);
+    if (failure !== holding || isListed) return failure;
+    return { ...failure, rolledBack: [...rolledBack, { unit: unit.name, machine }] };
+  });
+}

@@ -1,0 +1,33 @@
+import type { ChangeWrite, Clock, ClusterView, Leadership, Log } from '@muster/core';
+import { untilSeen } from './until-seen.ts';
+
+/**
+ * Writes the records of rolling changes, and waits a short time until the snapshot contains them.
+ * @returns false: a record has been changed, or another daemon leads
+ */
+export async function writeChanges(
+  { clock, log }: { readonly clock: Clock; readonly log: Log },
+  {
+    view,
+    leadership,
+    signal,
+  }: {
+    readonly view: Pick<ClusterView, 'snapshot'>;
+    readonly leadership: Pick<Leadership, 'writeChanges'>;
+    readonly signal: AbortSignal;
+  },
+  writes: readonly ChangeWrite[],
+): Promise<boolean> {
+  if (writes.length === 0) return true;
+  const known = new Set(writes.flatMap(({ name }) => view.snapshot().changes.get(name)?.failures));
+  const result = await leadership.writeChanges(writes);
+  const isSeen = ({ name, expect }: ChangeWrite): boolean =>
+    (view.snapshot().changes.get(name)?.modRevision ?? 0) !== expect;
+  await untilSeen(clock, signal, () => writes.every(isSeen));
+  if (result !== 'committed') return false;
+  for (const failure of writes.flatMap(({ record }) => record?.failures ?? [])) {
+    const { unit, machine, reason, rolledBack } = failure;
+    if (!known.has(failure)) log.warn({ unit, machine, reason, rolledBack }, 'a change has failed');
+  }
+  return true;
+}

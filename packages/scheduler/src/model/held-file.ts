@@ -1,0 +1,69 @@
+import { changeOf, holdingFailure, lastGoodFile, storedFacts } from '@muster/core';
+import type { Assignment, ChangeFailure, ClusterSnapshot, Unit } from '@muster/core';
+
+/** Returns the stored failure that keeps the unit's new file from further copies; null: none does. */
+export function failureOfNewFile(snapshot: ClusterSnapshot, unit: Unit): ChangeFailure | null {
+  const failure = holdingFailure(snapshot, unit);
+  return failure?.isRestart === true ? null : failure;
+}
+
+/**
+ * Returns the file for a copy that is started while a failure is stored.
+ * @param had - the file with which the instance may have run. null: it has never run.
+ */
+function fileForStart(snapshot: ClusterSnapshot, unit: Unit, had: string | null): string {
+  const { replacement } = storedFacts(snapshot, unit.name, had ?? unit.hash).requirements;
+  if (had !== null && replacement.goesBack === 'never') return had;
+  return goodFileOf(snapshot, unit) ?? had ?? unit.hash;
+}
+
+/** Like `lastGoodFile`, but also null if the text is gone, as after an older leader has swept it. */
+export function goodFileOf(snapshot: ClusterSnapshot, unit: Unit): string | null {
+  const good = lastGoodFile(snapshot, unit);
+  return good !== null && snapshot.files.has(good) ? good : null;
+}
+
+/**
+ * Returns the file of a copy while a failure is stored.
+ * @param stored - its assignment; undefined: the machine gets the unit anew
+ * @param present - the file that the unit has on other machines
+ * @param isRestarted - whether a user has asked to start or restart the copy
+ */
+export function heldFile(
+  snapshot: ClusterSnapshot,
+  { unit, failure }: { readonly unit: Unit; readonly failure: ChangeFailure },
+  copy: {
+    readonly stored: Assignment | undefined;
+    readonly present: string;
+    readonly isRestarted: boolean;
+  },
+): string {
+  const { stored, present, isRestarted } = copy;
+  const { isGlobal } = storedFacts(snapshot, unit.name, present);
+  if (stored === undefined || stored.role === 'successor' || stored.isLeaving === true)
+    return fileForStart(snapshot, unit, isGlobal ? null : present);
+  const isLaunchedAnew =
+    stored.desiredState === 'loaded' &&
+    stored.isPaused !== true &&
+    unit.desiredState === 'launched';
+  if (stored.hash !== unit.hash)
+    return isLaunchedAnew || isRestarted ? fileForStart(snapshot, unit, stored.hash) : stored.hash;
+  const isThis = (other: { unit: string; machine: string }): boolean =>
+    other.unit === unit.name && (!isGlobal || other.machine === stored.machine);
+  if (failure.rolledBack.some(isThis)) return goodFileOf(snapshot, unit) ?? stored.hash;
+  // A unit that was stopped before the failure has got the new file, but has never run it.
+  const isUntried = isLaunchedAnew && !isThis(failure);
+  return isUntried ? fileForStart(snapshot, unit, stored.hash) : stored.hash;
+}
+
+/** Returns the file with which a unit that has no copy starts while a failure is stored. */
+export function fileWithoutCopy(snapshot: ClusterSnapshot, unit: Unit): string {
+  const { name, hash } = unit;
+  const change = changeOf(snapshot, name);
+  const mayHaveRun =
+    snapshot.homes.has(name) ||
+    change?.good.has(name) === true ||
+    change?.failures.some((failure) => failure.unit === name) === true;
+  const had = snapshot.placements.get(name)?.hash ?? (mayHaveRun ? hash : null);
+  return fileForStart(snapshot, unit, had);
+}
