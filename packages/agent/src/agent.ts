@@ -14,6 +14,8 @@ import { FileComparison } from './act/file-comparison.ts';
 import { FirstStarts } from './act/first-starts.ts';
 import type { Known } from './act/first-starts.ts';
 import { JobEnds } from './act/job-ends.ts';
+import { Leaving } from './act/leaving.ts';
+import type { LeavingOptions } from './act/leaving.ts';
 import { Healing } from './decide/healing.ts';
 import { SelfFencing, clearFencedMarks } from './outages/self-fencing.ts';
 import { isUp } from './decide/is-up.ts';
@@ -35,11 +37,9 @@ import { ReadAhead } from './act/read-ahead.ts';
 import { recheckStarts } from './act/recheck-starts.ts';
 import { TaskPlanner } from './act/task-planner.ts';
 
-export interface AgentOptions extends ProviderOptions {
+export interface AgentOptions extends ProviderOptions, LeavingOptions {
   readonly registry: AgentRegistry;
   readonly systemd: Systemd;
-  /** Returns whether a name leads clients to this machine's copy of a unit, because it is up. */
-  readonly isListed?: (unit: string) => boolean;
   readonly checkpoints: CheckpointStore;
   readonly clock: Clock;
   readonly log: Log;
@@ -77,6 +77,8 @@ interface AssignmentSource {
  * `FirstStarts` lets a few new units go ahead of that comparison.
  */
 export class Agent {
+  /** Lets clients leave before a stop, also before one of the whole machine. */
+  readonly leaving: Leaving;
   readonly #options: AgentOptions;
   readonly #loop: ReconcileLoop;
   readonly #applier: Applier;
@@ -129,10 +131,12 @@ export class Agent {
     this.#jobs = new JobEnds(options, this.#applier);
     this.#providers = providersOf(options);
     this.#firstStarts = new FirstStarts(options, this.#providers);
-    this.#preparations = new Preparations(this.#providers, () => {
+    const unsettle = (): void => {
       this.#settled = null;
       this.#loop.kick();
-    });
+    };
+    this.#preparations = new Preparations(this.#providers, unsettle);
+    this.leaving = new Leaving(options, unsettle);
     this.#publisher = new Publisher(options);
     this.#healing = new Healing(log);
     this.#comparison = new FileComparison(log);
@@ -145,6 +149,7 @@ export class Agent {
     const { registry, systemd, offlineStart } = this.#options;
     const unsubscribe = [
       registry.onChange(() => this.#loop.kick()),
+      this.leaving.watch(),
       offlineStart?.onChange(() => this.#loop.kick()),
       ...this.#providers.map((provider) =>
         provider.keeper?.onChange(() => {
@@ -264,7 +269,9 @@ export class Agent {
       for (const { keeper } of this.#providers) keeper?.setUnits(present);
     const mustStayUp = this.#healing.rule(present);
     const tasks = this.#planner.tasks(present, { ...facts, bootId, mustStayUp }, source.plan);
-    const sorted = await this.#preparations.sort(tasks, present, texts);
+    const prepared = await this.#preparations.sort(tasks, present, texts);
+    const serving = this.#publisher.serving();
+    const sorted = await this.leaving.sort(prepared, { inputs: present, serving, checkpoints });
     if (this.#applier.postpone(sorted)) this.#loop.kick();
     await this.#act(sorted.ready, source, checkpoints);
     this.#isForRequest = (isBusy || ended.length > 0) && this.#jobs.awaited.size <= 1;
@@ -272,6 +279,7 @@ export class Agent {
       isAllPublished &&
       tasks.length === 0 &&
       !wasPulling &&
+      this.leaving.isIdle() &&
       present.every((input) => this.#comparison.compare(input) !== null) &&
       this.#jobs.awaited.size === 0 &&
       checkpoints.unwritten.size === 0 &&

@@ -8,4 +8,4 @@ export type { CredentialFiles } from './credentials/credential-files.ts';
 export { CredentialKeeper } from './credentials/credential-keeper.ts';
 export { fetchFromStore } from './credentials/held-values.ts';
 export type { FetchValue } from './credentials/held-values.ts';
-export { listedOn } from './report/is-listed.ts';
+export { OwnAddresses } from './act/own-addresses.ts';

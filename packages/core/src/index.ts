@@ -89,7 +89,7 @@ export {
   lastGoodFile,
 } from './status/failed-change.ts';
 export type { Check, Probe } from './options/health-check.ts';
-export { waitsForRestart } from './model/unit-state.ts';
+export { drainingSubState, waitsForRestart } from './model/unit-state.ts';
 export type { ProblemDetails, UnitState } from './model/unit-state.ts';
 export type { AgentRegistry, AgentSnapshot, StateReport } from './interfaces/agent-registry.ts';
 export type {

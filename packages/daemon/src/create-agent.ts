@@ -1,9 +1,9 @@
 import { join } from 'node:path';
-import { Agent, listedOn } from '@muster/agent';
+import { Agent, OwnAddresses } from '@muster/agent';
 import type { OfflineStart } from '@muster/agent';
 import type { MachineFacts, Registry } from '@muster/registry';
 import { FileCheckpointStore, openSystemd, Podman } from '@muster/systemd';
-import { leaveCluster, untilMayEnd } from './leave-cluster.ts';
+import { leaveCluster, untilClientsLeft, untilMayEnd } from './leave-cluster.ts';
 import type { Config } from './config/config-model.ts';
 import { createCredentialKeeper } from './credentials/create-keeper.ts';
 import type { DaemonLog } from './telemetry/log.ts';
@@ -101,7 +101,7 @@ export function createAgent(
   const agent = new Agent({
     containers,
     credentials: createCredentialKeeper({ config, env, clock, log: agentLog }, registry),
-    isListed: listedOn(machine.id, registry.addresses),
+    addresses: new OwnAddresses(machine.id, registry.addresses, clock),
     registry: retirement.agentRegistry(),
     systemd,
     checkpoints,
@@ -125,7 +125,12 @@ export function createAgent(
     fail,
   };
   const run = async (signal: AbortSignal): Promise<void> => {
-    const system = await createSystemPart(parts, { registry, running, systemd });
+    const system = await createSystemPart(parts, {
+      registry,
+      running,
+      systemd,
+      clients: agent.leaving,
+    });
     void registerMachine(registration, signal);
     // The first unit that starts may already read this file.
     await environment.update();
@@ -145,6 +150,7 @@ export function createAgent(
       config: running.config,
       log: agentLog,
     };
+    await untilClientsLeft(parts, agent.leaving, running.config);
     const end = retirement.isOver ? 'ended' : await untilMayEnd(parts, leaving);
     loops.abort();
     await work;

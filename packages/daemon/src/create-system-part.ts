@@ -10,6 +10,7 @@ import { bootNotesFile } from './updates/boot-notes.ts';
 import { localMembers } from './updates/local-members.ts';
 import { readOsVersion } from './updates/os-version.ts';
 import { rebootRequiredFile } from './updates/reboot-need.ts';
+import type { RebooterOptions } from './updates/rebooter.ts';
 import { runShellCommand } from './updates/shell-command.ts';
 import type { CommandEnd } from './updates/shell-command.ts';
 import { SystemLoop } from './updates/system-loop.ts';
@@ -29,7 +30,17 @@ const commandLimitMs = { needed: 30_000, reboot: 10 * 60_000 };
  */
 export async function createSystemPart(
   { clock, env, log: rootLog }: DaemonParts,
-  { registry, running, systemd }: { registry: Registry; running: RunningConfig; systemd: Systemd },
+  {
+    registry,
+    running,
+    systemd,
+    clients,
+  }: {
+    registry: Registry;
+    running: RunningConfig;
+    systemd: Systemd;
+    clients: RebooterOptions['clients'];
+  },
 ): Promise<SystemPart | null> {
   if (running.config.agent.manager === 'user') return null;
   const log = rootLog.child({ component: 'updates' });
@@ -53,6 +64,7 @@ export async function createSystemPart(
       host,
       systemd,
       agent: registry.agent,
+      clients,
       maintenance: () => registry.maintenance(),
       localMembers: async () =>
         localMembers(await registry.members.locate(), running.machine.address),

@@ -5,6 +5,7 @@ import { isDown, messageOf } from '@muster/core';
 import type { CheckpointStore, Systemd } from '@muster/core';
 import type { Registry } from '@muster/registry';
 import type { Config } from './config/config-model.ts';
+import { readMembership } from './config/membership.ts';
 import type { DaemonParts } from './daemon-parts.ts';
 import type { DaemonLog } from './telemetry/log.ts';
 
@@ -56,6 +57,24 @@ export async function untilMayEnd(parts: Clocks, leaving: Leaving): Promise<Shut
     return end;
   } finally {
     controller.abort();
+  }
+}
+
+/**
+ * Runs when musterd is told to stop. If that is for `musterctl leave`, which stops the remaining
+ * units next, this waits until their clients have left. Never rejects.
+ */
+export async function untilClientsLeft(
+  { clock, stopDeadline }: Clocks,
+  clients: Pick<Agent['leaving'], 'mayGoDown'>,
+  config: Pick<Config, 'state'>,
+): Promise<void> {
+  const membership = await readMembership(config.state);
+  if (typeof membership === 'string' || membership?.leaving === undefined) return;
+  const never = new AbortController().signal;
+  while (!clients.mayGoDown()) {
+    stopDeadline.extend('The machine leaves the cluster: its units wait for their clients');
+    await clock.sleep(extendEveryMs, never);
   }
 }
 

@@ -1,3 +1,4 @@
+import type { Agent } from '@muster/agent';
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
 import type { DesiredState, Unit, UnitCounts, UnitState } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
@@ -28,6 +29,8 @@ export class MemoryMachine {
   systemd: FakeSystemd;
   /** The machine's podman, from the next start of musterd on. */
   containers: FakeContainers | undefined;
+  /** That of the latest musterd. */
+  agent: Agent | undefined;
   readonly credentials = new MemoryCredentialFiles();
   readonly #cluster: MemoryCluster;
   readonly #knownStore = new MemoryKnownStore();
@@ -84,6 +87,7 @@ export class MemoryMachine {
         leaseStore: this.#leaseStore,
         assignments: this.cachedAssignments,
         duplicateMachine: this.#duplicateMachine,
+        onAgent: (agent) => (this.agent = agent),
         clock,
         log,
         machine: { id: this.id, bootId: this.bootId, metadata: {}, address: this.address },

@@ -3,9 +3,9 @@ import {
   AssignmentCache,
   CredentialKeeper,
   fetchFromStore,
-  listedOn,
   OfflineStart,
   offlineStartBarrier,
+  OwnAddresses,
   untilUnitsEnded,
 } from '@muster/agent';
 import type { CredentialFiles, ShutdownEnd } from '@muster/agent';
@@ -47,6 +47,8 @@ export interface MusterdParts {
   readonly log: Log;
   /** Called after each plan of a leader: whether a plan from scratch is the same. */
   readonly planChecked?: (isRight: boolean) => void;
+  /** Called with the agent before it runs. */
+  readonly onAgent?: (agent: Agent) => void;
   /** Lets a test change what the leader writes. */
   readonly alterCampaign?: (campaign: Campaign) => Campaign;
   readonly machine: {
@@ -81,7 +83,7 @@ export async function runMusterd(parts: MusterdParts, signal: AbortSignal): Prom
     systemd,
     containers: parts.containers,
     credentials: credentialsOf(parts),
-    isListed: listedOn(parts.machine.id, registry.addresses),
+    addresses: new OwnAddresses(parts.machine.id, registry.addresses, clock),
     checkpoints,
     clock,
     log,
@@ -89,6 +91,7 @@ export async function runMusterd(parts: MusterdParts, signal: AbortSignal): Prom
     pollMs: 1000,
     offlineStart: offlineStart,
   });
+  parts.onAgent?.(agent);
   const assignmentCache = new AssignmentCache({
     registry: registry.agent,
     assignments,

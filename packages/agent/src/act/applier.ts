@@ -369,7 +369,7 @@ export class Applier {
  * Throws if the lease has ended since the task was decided, as after a suspend. Another machine may
  * have the unit by now.
  */
-function assertHeld({ isHealing }: UnitTask, { isHeld }: AgentState): void {
-  if (isHealing || isHeld()) return;
+function assertHeld({ isHealing, hasBegun }: UnitTask, { isHeld }: AgentState): void {
+  if (isHealing || hasBegun === true || isHeld()) return;
   throw new StoreUnavailableError('the lease of this machine has ended since the task was decided');
 }

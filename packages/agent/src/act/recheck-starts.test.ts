@@ -43,6 +43,9 @@ test.each<[string, Partial<UnitCheckpoint>, string]>([
     fileHash: 'h',
     loaded: loaded('activating'),
   };
-  const [checked] = await recheckStarts([input], { findUnits: async () => [loaded('inactive')] });
+  const [checked] = await recheckStarts([input], {
+    findUnits: async () => [loaded('inactive')],
+    runs: async () => new Map(),
+  });
   expect(checked?.loaded?.activeState).toBe(expected);
 });

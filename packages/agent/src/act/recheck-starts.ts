@@ -1,23 +1,38 @@
 import type { Systemd } from '@muster/core';
 import { isUp } from '../decide/is-up.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
-import { isStartRequested } from '../decide/requested-start.ts';
+import { isCheckRestartOpen, isStartRequested } from '../decide/requested-start.ts';
 import { byName } from './pass-inputs.ts';
 
 /**
  * Reads the units again that are to be started and seem to be up. The list of all units can be too
- * old to show that a unit is stopping, and the request would then be lost.
+ * old to show that a unit is stopping, and the request would then be lost. For the same reason
+ * it reads the present run of units whose unhealthy run is to be restarted.
  */
 export async function recheckStarts(
-  inputs: readonly UnitInput[],
-  systemd: Pick<Systemd, 'findUnits'>,
+  all: readonly UnitInput[],
+  systemd: Pick<Systemd, 'findUnits' | 'runs'>,
 ): Promise<readonly UnitInput[]> {
+  const inputs = await withRuns(all, systemd);
   const doubtful = new Set(inputs.filter(isDoubtful));
   if (doubtful.size === 0) return inputs;
   const found = byName(await systemd.findUnits([...doubtful].map(({ unit }) => unit)));
   return inputs.map((input) =>
     doubtful.has(input) ? { ...input, loaded: found.get(input.unit) ?? null } : input,
   );
+}
+
+async function withRuns(
+  inputs: readonly UnitInput[],
+  systemd: Pick<Systemd, 'runs'>,
+): Promise<readonly UnitInput[]> {
+  const named = inputs.filter(isCheckRestartOpen).flatMap(({ loaded }) => loaded ?? []);
+  if (named.length === 0) return inputs;
+  const runs = await systemd.runs(named);
+  return inputs.map((input) => {
+    const run = runs.get(input.unit);
+    return run === undefined ? input : { ...input, invocationId: run.invocationId };
+  });
 }
 
 function isDoubtful({ assignment, checkpoint, loaded }: UnitInput): boolean {

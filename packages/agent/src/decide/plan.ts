@@ -4,7 +4,7 @@ import { credentialRevisions, needsNewCredentials } from './new-credentials.ts';
 import { isEnding, isUp } from './is-up.ts';
 import { awaitsLeader, jobForRun, nextMark } from './once.ts';
 import { planReleased, planRemoval, recordOnly } from './plan-ends.ts';
-import { isStartRequested } from './requested-start.ts';
+import { isCheckRestartOpen, isStartRequested } from './requested-start.ts';
 import { isSameCheckpoint } from './same-checkpoint.ts';
 import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
 
@@ -17,6 +17,8 @@ import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts'
  */
 export function planUnit(input: UnitInput, facts: MachineFacts): UnitTask | null {
   const task = withMark(nextStep(input, facts), input, facts);
+  if (task?.job === 'stop' && input.checkpoint?.leavesUntil !== undefined)
+    return { ...task, hasBegun: true };
   return facts.isHeld || task?.isHealing === true ? task : null;
 }
 
@@ -140,6 +142,8 @@ function requestForLaunched(
   if (isOutdated(input, checkpoint.hash)) return request('restart', 'new content');
   if (checkpoint.restarts < assignment.restarts) return request('restart', 'restart requested');
   if (needsNewCredentials(assignment, checkpoint, loaded)) return newCredentials;
+  if (isRunning && isCheckRestartOpen(input) && input.invocationId === assignment.restartOf)
+    return request('restart', 'it is unhealthy');
   if (checkpoint.pending === 'stop') return request('start', 'launched again after a stop');
   if (isStartDuringWait) return { ...request('start', 'start requested'), keepsEpoch: true };
   if (isStartRequested(assignment, checkpoint) && !isRunning)
@@ -270,6 +274,7 @@ function checkpointAfter({
     ...(running === undefined || running === assignment.hash ? {} : { runsWith: running }),
     ...(assignment.starts === undefined ? {} : { starts: assignment.starts }),
     ...(assignment.createRevision === undefined ? {} : { stay: assignment.createRevision }),
+    ...(assignment.restartOf === undefined ? {} : { restartOf: assignment.restartOf }),
     ...(assignment.run == null ? {} : { run: assignment.run.id }),
     ...credentialRevisions(assignment.credentialRevision, checkpoint?.providedRevision),
   };

@@ -1,4 +1,5 @@
 import type { Assignment, UnitCheckpoint } from '@muster/core';
+import type { UnitInput } from './unit-task.ts';
 
 /** Returns whether a user has asked to start the unit again, and the agent has not answered yet. */
 export function isStartRequested(
@@ -7,4 +8,9 @@ export function isStartRequested(
 ): boolean {
   if (assignment === null || checkpoint?.restarts !== assignment.restarts) return false;
   return (checkpoint.starts ?? 0) < (assignment.starts ?? 0);
+}
+
+/** Returns whether the leader has named a run to restart, and the agent has not answered yet. */
+export function isCheckRestartOpen({ assignment, checkpoint }: UnitInput): boolean {
+  return assignment?.restartOf !== undefined && assignment.restartOf !== checkpoint?.restartOf;
 }

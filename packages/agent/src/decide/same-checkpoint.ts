@@ -13,6 +13,7 @@ export function isSameCheckpoint(a: UnitCheckpoint, b: UnitCheckpoint): boolean 
     a.restarts === b.restarts &&
     (a.starts ?? 0) === (b.starts ?? 0) &&
     a.credentialRevision === b.credentialRevision &&
+    a.restartOf === b.restartOf &&
     a.pending === b.pending &&
     a.wasStarted === b.wasStarted
   );

@@ -22,6 +22,8 @@ export interface UnitInput {
   readonly loaded: LoadedUnit | null;
   /** Only for a job with `Once=yes`: its mark, read after `loaded`. null: it has none. */
   readonly mark?: RunMark | null;
+  /** The id of the present run. It is read only while `isCheckRestartOpen`. */
+  readonly invocationId?: string | null;
   /** Older unit files from which the assigned one differs in nothing that needs a restart. */
   readonly equivalentHashes?: readonly string[];
 }
@@ -69,6 +71,8 @@ export interface UnitTask {
   readonly checkpoint: UnitCheckpoint | null;
   /** The agent starts the unit again without a request. This is repeated with growing delays. */
   readonly isHealing: boolean;
+  /** The stop has begun with the wait for clients, and is completed even without the lease. */
+  readonly hasBegun?: true;
   /** The unit was stopped for a lost lease, and has got new content since. */
   readonly wasFenced?: true;
   /** The mark to give a job with `Once=yes` before any job is requested. null removes it. */

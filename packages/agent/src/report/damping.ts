@@ -1,3 +1,4 @@
+import { drainingSubState } from '@muster/core';
 import type { StateReport } from '@muster/core';
 
 /** The state of a unit that etcd has, and how many more writes the unit may cause. */
@@ -64,12 +65,13 @@ function creditAt(published: PublishedState | undefined, now: number): Credit {
 
 /**
  * Returns whether a user may wait for this report: it answers a request, brings a failure or a
- * problem, or says that the unit begins or ends flapping.
+ * problem, or says that the unit begins or ends flapping or waiting for its clients.
  */
 function isAwaited(published: StateReport, report: StateReport): boolean {
   return (
     published.answers !== report.answers ||
     published.hash !== report.hash ||
+    (published.subState === drainingSubState) !== (report.subState === drainingSubState) ||
     published.pulling !== report.pulling ||
     published.problem !== report.problem ||
     (published.flapping === undefined) !== (report.flapping === undefined) ||

@@ -1,8 +1,10 @@
+import { drainingSubState, isActive, isServing } from '@muster/core';
 import type { AgentRegistry, Clock, Log, StateReport, Systemd } from '@muster/core';
 import { allowPublish } from './damping.ts';
 import type { PublishedState } from './damping.ts';
 import { ObservedStates } from './observed-states.ts';
-import type { PassEvents } from './observed-states.ts';
+import type { Observed, PassEvents } from './observed-states.ts';
+import type { OwnAddresses } from '../act/own-addresses.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
 import { sameReport } from '../decide/states.ts';
 
@@ -12,7 +14,7 @@ export interface PublisherOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly bootId: string;
-  readonly isListed?: (unit: string) => boolean;
+  readonly addresses?: Pick<OwnAddresses, 'isListed'>;
 }
 
 /** While a job is younger than this, the unit's state is not published: the job ends soon. */
@@ -72,11 +74,11 @@ export class Publisher {
    * takes them out of their names. Never rejects.
    */
   async announceStops(units: readonly string[]): Promise<void> {
-    const { registry, clock, log, isListed } = this.#options;
+    const { registry, clock, log, addresses } = this.#options;
     const reports = new Map<string, StateReport>();
     for (const unit of units) {
       const published = this.#published.get(unit);
-      if (published === undefined || isListed?.(unit) !== true) continue;
+      if (published === undefined || addresses?.isListed(unit) !== true) continue;
       const report = {
         ...published.report,
         activeState: 'deactivating',
@@ -110,6 +112,13 @@ export class Publisher {
     });
   }
 
+  /** Returns the units that can serve clients, also those that wait for them to leave. */
+  serving(): ReadonlySet<string> {
+    const units = new Set<string>();
+    for (const [unit, { report }] of this.#observed.states) if (isServing(report)) units.add(unit);
+    return units;
+  }
+
   /** Returns the units that are flapping. */
   flapping(): readonly string[] {
     return this.#observed.flapping();
@@ -133,8 +142,9 @@ export class Publisher {
     for (const { unit } of inputs) {
       const observed = this.#observed.states.get(unit);
       if (observed === undefined) continue;
-      const { report, unchangedSince } = observed;
+      const { unchangedSince } = observed;
       const published = this.#published.get(unit);
+      const report = this.#reportOf(observed, published?.report);
       if (published !== undefined && sameReport(published.report, report)) continue;
       const requestedAt = events.awaited.get(unit)?.since;
       const isYoung = requestedAt !== undefined && now - requestedAt < youngJobMs;
@@ -153,6 +163,15 @@ export class Publisher {
       if (!this.#observed.states.has(unit) && !events.unreadable.has(unit)) changes.set(unit, null);
     }
     return { changes, delayed };
+  }
+
+  /** A copy that waits for its clients to leave is reported as stopping, although it is active. */
+  #reportOf({ report, input }: Observed, published: StateReport | undefined): StateReport {
+    if (input.checkpoint?.leavesUntil === undefined || !isActive(report)) return report;
+    const { check: _check, ...rest } = report;
+    const hasBegun = published?.activeState === 'deactivating';
+    const since = hasBegun ? published.since : this.#options.clock.now();
+    return { ...rest, activeState: 'deactivating', subState: drainingSubState, since };
   }
 
   #remember(changes: ReadonlyMap<string, PublishedState | null>): void {

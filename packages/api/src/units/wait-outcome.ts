@@ -1,5 +1,6 @@
 import {
   activityOf,
+  drainingSubState,
   failureOf,
   hasCountersOf,
   isActive,
@@ -71,7 +72,8 @@ export function waitOutcome(
 
 function whenGone({ assignments, states }: WaitSubject): WaitOutcome {
   for (const machine of assignments.keys()) return pending(`still assigned to ${machine}`);
-  for (const [machine, { problem }] of states) {
+  for (const [machine, { problem, subState }] of states) {
+    if (subState === drainingSubState) return waitsForClients(machine);
     return pending(`${machine} still reports it${problem === null ? '' : `: ${problem}`}`);
   }
   return { type: 'done', machines: [], hasEnded: false, note: null };
@@ -160,6 +162,7 @@ function onMachine(
   if (!isUpToDate) return pending('the scheduler has not seen the change yet');
   const state = states.get(assignment.machine);
   if (state?.pulling !== undefined) return pending(`pulling ${state.pulling} on ${state.machine}`);
+  if (state?.subState === drainingSubState) return waitsForClients(state.machine);
   if (!doesAnswer(state, assignment)) {
     return pending(`${assignment.machine} has not carried it out yet`);
   }
@@ -178,6 +181,10 @@ function hasReached(state: UnitState, until: 'loaded' | 'launched'): boolean {
   if (until === 'loaded') return activityOf(state) !== 'stopping';
   // Without a result it is not known yet whether the unit has run.
   return isActive(state) || (isDown(state) && state.result !== null);
+}
+
+function waitsForClients(machine: string): WaitOutcome {
+  return pending(`its clients are leaving ${machine} (DrainSec=)`);
 }
 
 function failed(machine: string | null, reason: string): WaitOutcome {

@@ -122,6 +122,13 @@ export interface UnitCheckpoint {
     UnitCheckpoint,
     'hash' | 'restarts' | 'credentialRevision' | 'providedRevision'
   >;
+  /** As in the assignment. */
+  readonly restartOf?: string;
+  /**
+   * The copy is about to be stopped, and is kept out of its names. It waits for its clients until
+   * this time at most, in boot-clock ms.
+   */
+  readonly leavesUntil?: number;
   /** systemd has accepted a start or restart in this boot. */
   readonly wasStarted: boolean;
   /** How the last job ended, see `JobEnd`. null: there was none, or it has not ended yet. */

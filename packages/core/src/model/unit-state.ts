@@ -76,6 +76,12 @@ export interface ProblemDetails {
   readonly credential: string;
 }
 
+/**
+ * The only sub-state that is not systemd's. It comes with `deactivating`, while the unit still runs
+ * and waits for its clients to leave (`DrainSec=`).
+ */
+export const drainingSubState = 'draining';
+
 /** Returns whether a service in this sub-state has ended and waits for systemd to start it again. */
 export function waitsForRestart(subState: string): boolean {
   return subState.startsWith('auto-restart');

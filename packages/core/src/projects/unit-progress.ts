@@ -4,6 +4,7 @@ import { hasCountersOf } from '../model/restart-counters.ts';
 import { failedRunPhrase, isJobDone } from '../model/run.ts';
 import { waitsForTurn } from '../model/rolling.ts';
 import type { Unit } from '../model/unit.ts';
+import { drainingSubState } from '../model/unit-state.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
 import { outcomeOf } from '../status/condition.ts';
@@ -114,6 +115,8 @@ function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
     copy.desiredState === unit.desiredState &&
     hasCountersOf(unit, copy);
   if (state?.pulling !== undefined) return progress('changing', here, `pulling ${state.pulling}`);
+  if (state?.subState === drainingSubState)
+    return progress('changing', here, 'its clients are leaving');
   if (!isAssigned || !isAnswer(snapshot, state, copy))
     return progress('changing', here, 'its machine is at work');
   const facts = storedFacts(snapshot, unit.name, unit.hash);

@@ -1,3 +1,4 @@
+import type { Agent } from '@muster/agent';
 import { SystemdRefusedError } from '@muster/core';
 import type { AgentRegistry, Clock, Log } from '@muster/core';
 import type { HostSystem } from '@muster/systemd';
@@ -10,6 +11,7 @@ import type { SystemState } from './system-state.ts';
 export interface RebooterOptions {
   readonly state: SystemState;
   readonly agent: Pick<AgentRegistry, 'snapshot'>;
+  readonly clients: Pick<Agent['leaving'], 'mayGoDown' | 'staysUp'>;
   readonly host: Pick<HostSystem, 'blockers' | 'isGoingDown' | 'reboot'>;
   /** Runs `updates.reboot`. null: it is not set. */
   readonly rebootCommand: () => Promise<CommandEnd> | null;
@@ -26,8 +28,9 @@ interface Failure {
 const retryMs = 60_000;
 
 /**
- * Uses the permission to reboot: it says in etcd that the machine goes down, and then requests the
- * reboot. If musterd dies in between, the next one checks everything again.
+ * Uses the permission to reboot: it says in etcd that the machine goes down, lets the clients of
+ * its units leave, and then requests the reboot. If musterd dies in between, the next one checks
+ * everything again.
  */
 export class Rebooter {
   readonly #options: RebooterOptions;
@@ -40,14 +43,18 @@ export class Rebooter {
 
   /** @throws if etcd or the system does not answer; no reboot is requested after that */
   async follow(permission: Permission | null): Promise<void> {
-    const { state, clock, log } = this.#options;
+    const { state, clients, clock, log } = this.#options;
     if (permission === null) {
       this.#last = null;
       return this.#stayUp(null);
     }
     const { since, origin } = permission.task;
     if (this.#last?.since === since && clock.monotonic() < this.#last.retryAt) return;
-    if (!(await this.#mayReboot(permission)) || !(await this.#confirm(permission))) return;
+    if (!(await this.#mayReboot(permission))) return;
+    // `goesDown` comes first, or the leader would withdraw the permission when the copies leave.
+    // After a wait for clients, etcd confirms it once more.
+    if (state.notes.goesDown && !clients.mayGoDown()) return;
+    if (!(await this.#confirm(permission)) || !clients.mayGoDown()) return;
     log.info({ by: origin.by }, 'rebooting this machine');
     const failure = await this.#request();
     this.#last = { since, retryAt: failure === null ? Infinity : clock.monotonic() + retryMs };
@@ -89,8 +96,9 @@ export class Rebooter {
 
   /** Takes `goesDown` back only when systemd and logind say that no shutdown is under way. */
   async #stayUp(staysUp: string | null): Promise<void> {
-    const { state, host } = this.#options;
+    const { state, host, clients } = this.#options;
     if (state.notes.goesDown && (await host.isGoingDown())) return;
+    if (state.notes.goesDown) clients.staysUp();
     state.found({ staysUp });
     await state.note({ goesDown: false });
   }

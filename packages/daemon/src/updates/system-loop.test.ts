@@ -43,6 +43,9 @@ class TestMachine {
   /** For each request to reboot, what etcd had as `goesDown`. */
   readonly reboots: unknown[] = [];
   engineCalls = 0;
+  hasClients = false;
+  /** The copies are kept out of their names. */
+  isLeaving = false;
   stop = (): Promise<void> => Promise.resolve();
   #notes: BootNotes | null = null;
 
@@ -76,6 +79,13 @@ class TestMachine {
       clock,
       log,
       agent: registry.agent,
+      clients: {
+        mayGoDown: () => {
+          this.isLeaving = true;
+          return !this.hasClients;
+        },
+        staysUp: () => void (this.isLeaving = false),
+      },
       maintenance: () => registry.maintenance(),
       systemd: { files: () => Promise.resolve(new Map([['own.service', '']])) },
       localMembers: () => Promise.resolve(['e1']),
@@ -200,6 +210,33 @@ describe('the permission', () => {
     machine.store.put('/muster/maintenance/a', '{}');
     await machine.pass(2);
     expect(machine.system).toEqual(atRest);
+  });
+
+  test('is used only when the clients have left, also by the next musterd', async () => {
+    machine.hasClients = true;
+    await machine.permit();
+    const { writes } = machine.store;
+    await machine.pass(20);
+    expect([machine.system?.goesDown, machine.store.writes]).toEqual([true, writes]);
+    await machine.start();
+    expect(machine.reboots).toEqual([]);
+    machine.hasClients = false;
+    await machine.pass(2);
+    expect(machine.reboots).toEqual([true]);
+  });
+
+  test.each([
+    ['it ends', () => void machine.store.put('/muster/maintenance/a', '{}')],
+    ['a program blocks the shutdown', () => void (machine.blockers = [backup])],
+  ])('gives the copies their clients back if %s while they leave', async (_, change) => {
+    machine.hasClients = true;
+    await machine.permit();
+    expect(machine.isLeaving).toBe(true);
+    change();
+    await machine.pass(2);
+    machine.hasClients = false;
+    await machine.pass(2);
+    expect([machine.reboots, machine.isLeaving]).toEqual([[], false]);
   });
 
   const outside = 'its own clock is outside of the window';

@@ -8,10 +8,11 @@ export function parseCheckpoint(text: string): Parsed<UnitCheckpoint> {
     answers: f.count('answers'),
     incarnation: f.count('incarnation'),
     hash: f.text('hash'),
-    ...f.optionalTexts('runsWith'),
+    ...f.optionalTexts('runsWith', 'restartOf'),
     desiredState: f.oneOf('desiredState', ['loaded', 'launched']),
     restarts: f.count('restarts'),
     ...f.optionalCounts('starts', 'stay', 'run', 'credentialRevision', 'providedRevision'),
+    ...f.optionalCounts('leavesUntil'),
     pending: f.isNull('pending') ? null : f.oneOf('pending', ['start', 'stop', 'restart']),
     ...f.optionalPart('begins', (begins) => ({
       hash: begins.text('hash'),

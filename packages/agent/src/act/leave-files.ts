@@ -1,0 +1,92 @@
+import { expandSpecifiers, factsOf, reachablePorts } from '@muster/core';
+import type { AgentRegistry, Log } from '@muster/core';
+import type { Bond } from '../decide/leave.ts';
+import { readContent } from '../decide/unit-options.ts';
+import type { UnitInput } from '../decide/unit-task.ts';
+
+/** A copy whose file cannot be read now is taken to have this `DrainSec=`. */
+const unreadDrainMs = 10_000;
+
+interface Reading {
+  readonly hasName: boolean;
+  readonly drainMs: number | null;
+  readonly bonds: readonly Bond[];
+}
+
+/** What the running and the next file of each unit say about its stop. */
+export class LeaveFiles {
+  readonly #log: Pick<Log, 'debug'>;
+  /** hash → text. null: etcd no longer has it. */
+  readonly #texts = new Map<string, string | null>();
+  /** By hash and unit. */
+  readonly #readings = new Map<string, Reading>();
+
+  constructor(log: Pick<Log, 'debug'>) {
+    this.#log = log;
+  }
+
+  /** Reads the files of these units that are not known yet. Never rejects. */
+  async read(
+    inputs: readonly UnitInput[],
+    reader: Pick<AgentRegistry, 'unitFiles'>,
+  ): Promise<void> {
+    const missing = [...new Set(inputs.flatMap(hashesOf))].filter((hash) => !this.#texts.has(hash));
+    if (missing.length === 0) return;
+    try {
+      const texts = await reader.unitFiles(missing);
+      for (const hash of missing) this.#texts.set(hash, texts.get(hash) ?? null);
+    } catch (err) {
+      this.#log.debug({ err }, 'cannot read now whether a stop has to wait for clients');
+    }
+  }
+
+  /** Forgets the files that none of these units has. */
+  keepOnly(inputs: readonly UnitInput[]): void {
+    if (this.#texts.size === 0) return;
+    const wanted = new Set(inputs.flatMap(hashesOf));
+    const unwanted = [...this.#texts.keys()].filter((hash) => !wanted.has(hash));
+    for (const hash of unwanted) this.#texts.delete(hash);
+    if (unwanted.length > 0) this.#readings.clear();
+  }
+
+  /** Returns the `DrainSec=` of the next file, or else of the running one. null: it never waits. */
+  drainMs(input: UnitInput): number | null {
+    const hashes = hashesOf(input);
+    if (!hashes.every((hash) => this.#texts.has(hash))) return unreadDrainMs;
+    const [running, next] = hashes.map((hash) => this.#reading(input.unit, hash));
+    return running?.hasName === true ? (next?.drainMs ?? running.drainMs) : null;
+  }
+
+  bonds(input: UnitInput): readonly Bond[] {
+    return hashesOf(input).flatMap((hash) => this.#reading(input.unit, hash)?.bonds ?? []);
+  }
+
+  #reading(unit: string, hash: string): Reading | null {
+    const text = this.#texts.get(hash);
+    if (text == null) return null;
+    const key = `${hash} ${unit}`;
+    const reading = this.#readings.get(key) ?? readFile(unit, text);
+    this.#readings.set(key, reading);
+    return reading;
+  }
+}
+
+/** Returns the hash of the file with which the unit runs, and then that of the assigned one. */
+function hashesOf({ checkpoint, assignment }: UnitInput): string[] {
+  const hashes = [checkpoint?.runsWith ?? checkpoint?.hash, assignment?.hash];
+  return hashes.flatMap((hash) => (hash === undefined || hash === '' ? [] : hash));
+}
+
+function readFile(unit: string, text: string): Reading {
+  const { requirements, stopping } = factsOf(unit, text);
+  const { boundTo } = readContent(text);
+  const causes = [...stopping.stoppedBy, ...boundTo.map((name) => expandSpecifiers(name, unit))];
+  return {
+    hasName: reachablePorts(unit, requirements.resources).length > 0,
+    drainMs: requirements.replacement.drainMs,
+    bonds: [
+      ...causes.map((cause): Bond => [cause, unit]),
+      ...stopping.stops.map((follower): Bond => [unit, follower]),
+    ],
+  };
+}
