@@ -1,4 +1,4 @@
-import { changeOf, failureAmong, templateOf } from '@muster/core';
+import { changeOf, failureAmong, isHolder, templateOf, waitsForTurn } from '@muster/core';
 import type { Change, ChangeContent, ChangeWrite } from '@muster/core';
 import { copyKey, copyOf } from '../hosts/copy-key.ts';
 import { hasArrived } from '../hosts/unit-status.ts';
@@ -26,16 +26,14 @@ export function reviewChanges(plan: PlanState): Reviews {
     // A record that cannot be parsed is left alone, and the change goes on without one.
     if (snapshot.corrupt.some(({ key }) => key.endsWith(`/change/${name}`))) continue;
     const stored = snapshot.changes.get(name) ?? null;
-    if (stored === null && !canBegin(plan.model, name)) {
-      updateLostCopies(plan, name);
-      continue;
-    }
+    if (stored === null && !canBegin(plan.model, name)) continue;
     const review = reviewChange(plan, name, stored);
     reviews.set(name, review);
     if (review.awaitsCanary) plan.canaries.add(name);
   }
   for (const { rollbacks } of reviews.values())
     for (const member of rollbacks) rollBackCompanions(plan.model, reviews, member);
+  for (const name of lostMembers(plan)) if (!reviews.has(name)) updateLostCopies(plan, name);
   return reviews;
 }
 
@@ -47,6 +45,19 @@ function canBegin(model: Model, name: string): boolean {
     waiting.some(({ copy }) => hasAgent(model, copy.machine)) ||
     units.some((unit) => isUnplaced(unit.name))
   );
+}
+
+/** Returns the templates and units of which a copy waits for its turn on a lost machine. */
+function lostMembers({ model: { assigned, snapshot }, options }: PlanState): Set<string> {
+  const names = new Set<string>();
+  for (const machine of options.absentSince.keys()) {
+    for (const name of assigned.get(machine) ?? []) {
+      const [unit, copy] = [snapshot.units.get(name), snapshot.assignments.get(name)?.get(machine)];
+      if (unit !== undefined && copy !== undefined && isHolder(copy) && waitsForTurn(unit, copy))
+        names.add(templateOf(name) ?? name);
+    }
+  }
+  return names;
 }
 
 /**
