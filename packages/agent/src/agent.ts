@@ -206,6 +206,10 @@ export class Agent {
     return this.#publisher.flapping();
   }
 
+  unhealthy(): number {
+    return this.#publisher.unhealthy();
+  }
+
   async #pass(signal: AbortSignal): Promise<void> {
     const { registry, systemd, bootId } = this.#options;
     const source = await this.#findSource();

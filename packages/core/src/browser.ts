@@ -4,4 +4,5 @@ export { groupBy } from './runtime/group-by.ts';
 export type { Several } from './runtime/group-by.ts';
 export { conditionOf } from './status/condition.ts';
 export { explainedFailure, needsAttention } from './status/explained-failure.ts';
+export { checkNote } from './status/failure-phrases.ts';
 export { some } from './text/first-few.ts';

@@ -88,6 +88,7 @@ export {
   holdingFailure,
   lastGoodFile,
 } from './status/failed-change.ts';
+export { lacksCheck } from './options/health-check.ts';
 export type { Check, Probe } from './options/health-check.ts';
 export { drainingSubState, waitsForRestart } from './model/unit-state.ts';
 export type { ProblemDetails, UnitState } from './model/unit-state.ts';
@@ -262,6 +263,7 @@ export { factsOf, forgetFacts, storedFacts } from './unit-facts/unit-facts.ts';
 export { causeCodes, causesOf, compactionRemedy } from './status/causes.ts';
 export { explainedFailure } from './status/explained-failure.ts';
 export type { UnitFacts } from './unit-facts/unit-facts.ts';
+export { printable } from './text/printable.ts';
 export { conditionNotMet } from './interfaces/systemd.ts';
 export { activityOf, isActive, isDown } from './status/activity.ts';
 export type { SystemdState } from './status/activity.ts';
@@ -273,8 +275,11 @@ export {
   outcomeOf,
   refusalOf,
 } from './status/condition.ts';
+export { changeFailurePhrase, heldBackNote, rollbackPhrase } from './status/change-causes.ts';
 export type { Condition, Outcome } from './status/condition.ts';
 export {
+  checkNote,
+  crashNote,
   failedChangePhrase,
   failureOf,
   failurePhrase,

@@ -81,7 +81,7 @@ function touchAll({ registry, bus, agent, scheduler, api, ...metrics }: Metrics)
       revision: () => 7,
       isTrusted: () => true,
     },
-    agent: { activeStates: () => new Map([['active', 1]]), flapping: () => [] },
+    agent: { activeStates: () => new Map([['active', 1]]), flapping: () => [], unhealthy: () => 0 },
     offlineStart: { units: () => 1 },
   });
   registry.call('read')('ok');

@@ -19,7 +19,8 @@ import type {
   UnitWriteResult,
   UpdateGroup,
 } from '@muster/core';
-import { StoreUnavailableError } from '@muster/core';
+import { StoreUnavailableError, templateOf } from '@muster/core';
+import { parseChange } from './records/change-codec.ts';
 import { recordWrite, writeChanges } from './records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from './records/conditional-writes.ts';
 import type { SharedView } from './view/cluster-view.ts';
@@ -220,9 +221,11 @@ export class StoreUnitRegistry implements UnitRegistry {
     const placement = this.#parse(head.gets[1]?.keys[0], (s) => parsePlacement(name, s));
     const machines = placement?.machines.map(({ machine }) => machine) ?? [];
     const { revision } = head;
+    const group = templateOf(name) ?? name;
     const found = await this.#read(
       [
         keys.file(unit.hash),
+        keys.change(group),
         ...machines.map((machine) => keys.assignment(machine, name)),
         ...machines.map((machine) => keys.state(machine, name)),
       ],
@@ -242,6 +245,7 @@ export class StoreUnitRegistry implements UnitRegistry {
       unit,
       file: found.get(keys.file(unit.hash))?.value ?? null,
       failures: placement?.failures ?? null,
+      change: this.#parse(found.get(keys.change(group)), (stored) => parseChange(group, stored)),
       assignments: each(keys.assignment, parseAssignment),
       states: each(keys.state, parseState),
     };

@@ -66,6 +66,12 @@ export class ObservedStates {
       .map(({ report }) => report.unit);
   }
 
+  /** Returns the number of units that fail their check. */
+  unhealthy(): number {
+    const states = [...this.#states.values()];
+    return states.filter(({ report }) => report.check?.status === 'failing').length;
+  }
+
   /** Updates the states. If a call to systemd fails, all of them stay as they were. */
   async update(inputs: readonly UnitInput[], events: PassEvents): Promise<void> {
     const now = this.#clock.monotonic();

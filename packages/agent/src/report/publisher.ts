@@ -124,6 +124,10 @@ export class Publisher {
     return this.#observed.flapping();
   }
 
+  unhealthy(): number {
+    return this.#observed.unhealthy();
+  }
+
   /** Publishes all states again, and removes those of units that have left this machine. */
   async #beginSession(session: string): Promise<void> {
     this.#leftover = new Set(await this.#options.registry.publishedUnits());

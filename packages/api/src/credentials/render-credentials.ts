@@ -1,5 +1,6 @@
 import {
   activityOf,
+  checkNote,
   conditionOf,
   failedChangePhrase,
   failureOf,
@@ -7,6 +8,7 @@ import {
   isActive,
   isDown,
   isHolder,
+  isServing,
   outcomeOf,
   restartRevisionFor,
   storedFacts,
@@ -80,7 +82,7 @@ function afterTurn(snapshot: ClusterSnapshot, copy: Assignment, credential: stri
   if (failure !== null)
     return { state: copy.desiredState === 'launched' ? 'failed' : 'skipped', reason: failure };
   if (isDown(state)) return { state: 'skipped', reason: 'it does not run' };
-  return { state: isActive(state) ? 'up' : 'restarting', reason: null };
+  return { state: isServing(state) ? 'up' : 'restarting', reason: null };
 }
 
 /** One crash is enough here, because the operator has just given the unit a value to try. */
@@ -88,6 +90,7 @@ function failureAfterRestart(copy: Assignment, state: UnitState, facts: UnitFact
   if (activityOf(state) === 'restarting')
     return `it ended (${failureStatus(state) ?? state.subState})`;
   if (conditionOf(state, copy.desiredState) === 'failed') return failureOf(state);
+  if (state.check?.status === 'failing' && !isServing(state)) return checkNote(state);
   // A unit that flapped with the old value is reported as flapping for some more minutes.
   if (isActive(state)) return null;
   return outcomeOf(state, copy, facts) === 'failed' ? failedChangePhrase(state) : null;

@@ -3,6 +3,7 @@ import path from 'node:path';
 import type {
   Assignment,
   AuditEntry,
+  CheckState,
   Leader,
   Machine,
   MachineSettings,
@@ -120,6 +121,33 @@ function summarize(...changes: RecordChange[]): string | null {
   );
   return [`${type}: ${text}`, ...more].join(' | ');
 }
+
+test('a check has an event for each verdict, and none for another answer', () => {
+  const checked = (status: CheckState['status'], answer = '500'): UnitState =>
+    state({
+      check: { status, hasPassed: false, fault: { code: 'status', question: 'GET /up', answer } },
+    });
+  const [pending, passing, failing] = [checked('pending'), checked('passing'), checked('failing')];
+  const crash = { invocationId: '1', result: 'timeout', ranMs: 10_000, upMs: 10_000 };
+  const steps: [UnitState | null, UnitState][] = [
+    [null, pending],
+    [pending, checked('pending', '503')],
+    [pending, passing],
+    [passing, failing],
+    [failing, checked('failing', '503')],
+    [failing, passing],
+    [state(), state({ invocationId: '2', crash })],
+  ];
+  expect(steps.map(([from, to]) => summarize(ofState(from, to))?.split(' | ')[0])).toEqual([
+    'unit-state: web.service on 1234abcd: active (running): waits for its check: GET /up: 500',
+    undefined,
+    'unit-healthy: web.service on 1234abcd: passes its check',
+    'unit-unhealthy: web.service on 1234abcd: unhealthy: GET /up: 500',
+    undefined,
+    'unit-healthy: web.service on 1234abcd: passes its check again',
+    'unit-state: web.service on 1234abcd: active (running), ran again: an earlier run has crashed after 10s (timeout)',
+  ]);
+});
 
 test('a whole event', () => {
   const changed = ofUnit(unit(), unit({ desiredState: 'launched', modRevision: 9 }));

@@ -2,6 +2,7 @@ import type { ChangeBatch, RecordChange } from '@muster/core';
 import type { EventBody, EventContent } from '@muster/protocol';
 import { brakeEvent, lossEvent } from './brake-events.ts';
 import { certificateEvent } from './certificate-events.ts';
+import { changeEvent } from './change-events.ts';
 import { leaderEvent, machineEvent, settingsEvent } from './machine-events.ts';
 import { maintenanceEvent } from './maintenance-events.ts';
 import { policyEvent } from './policy-events.ts';
@@ -69,6 +70,8 @@ function contentOf(change: RecordChange, transaction: Transaction): EventContent
       return credentialEvent(change);
     case 'home':
       return homeEvent(change);
+    case 'change':
+      return changeEvent(change);
     case 'corrupt': {
       const { key, problem } = change;
       return {

@@ -1,4 +1,4 @@
-import { activityOf, failureStatus, flapsPhrase } from '@muster/core';
+import { activityOf, checkNote, crashNote, failureStatus, flapsPhrase } from '@muster/core';
 import type { Assignment, AuditEntry, RecordChange, Unit, UnitState } from '@muster/core';
 import { shortHash, shortId, transition } from '@muster/protocol';
 import type { AssignmentFacts, EventContent, StateFacts, UnitFacts } from '@muster/protocol';
@@ -153,7 +153,7 @@ function reassignmentPhrases(before: Assignment, after: Assignment): string[] {
   return what.length > 0 ? what : ['the unit was created again'];
 }
 
-/** Returns null when systemd reports the same as before. */
+/** Returns null when systemd reports the same as before, and the check has no new verdict. */
 export function stateEvent(
   change: Change<'state'>,
   { goneMachines }: Transaction,
@@ -168,8 +168,22 @@ export function stateEvent(
     const what = reason === null ? 'no longer there' : `not known any more, ${reason}`;
     return { ...common, time: null, reason, text: `${place}: ${what}${was}` };
   }
-  if (before !== null && !isUnitChange(before, after)) return null;
-  const reason = after.problem ?? failureStatus(after) ?? flapsPhrase(after);
+  const [was, is] = [before?.check?.status, after.check?.status];
+  if (is === 'failing' && was !== is) {
+    const reason = checkNote(after);
+    return { ...common, type: 'unit-unhealthy', time: null, reason, text: `${place}: ${reason}` };
+  }
+  if (before !== null && !isUnitChange(before, after)) {
+    if (is !== 'passing' || was === is || was === undefined) return null;
+    const text = `${place}: passes its check${was === 'failing' ? ' again' : ''}`;
+    return { ...common, type: 'unit-healthy', time: null, reason: null, text };
+  }
+  const crash = details.changed.includes('crash') ? after.crash : undefined;
+  const reason =
+    after.problem ??
+    failureStatus(after) ??
+    flapsPhrase(after) ??
+    (crash === undefined ? checkNote(after) : crashNote(unit, crash));
   const hasBegun = before === null || before.since !== after.since;
   const text = withReason(`${place}: ${describeStateChange(before, after)}`, reason);
   return { ...common, time: hasBegun ? after.since : null, reason, text };
@@ -177,7 +191,7 @@ export function stateEvent(
 
 function stateFacts(state: UnitState): StateFacts {
   const { loadState, activeState, subState, result, exit, flapping } = state;
-  const { problem, invocationId, hash, since } = state;
+  const { check, crash, problem, invocationId, hash, since } = state;
   return {
     loadState,
     activeState,
@@ -185,6 +199,8 @@ function stateFacts(state: UnitState): StateFacts {
     result,
     ...(exit === undefined ? {} : { exit }),
     ...(flapping === undefined ? {} : { flapping }),
+    ...(check === undefined ? {} : { check }),
+    ...(crash === undefined ? {} : { crash }),
     problem,
     invocationId,
     hash,

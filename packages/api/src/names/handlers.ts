@@ -1,4 +1,4 @@
-import { hostsLines, nameTable, networkNames, parseUnitName } from '@muster/core';
+import { checkNote, hostsLines, nameTable, networkNames, parseUnitName } from '@muster/core';
 import type { Address, ClusterSnapshot } from '@muster/core';
 import type { NamesBody } from '@muster/protocol';
 import type { TargetsBody } from '@muster/protocol/schemas/discovery-schemas';
@@ -29,7 +29,9 @@ function renderNames(snapshot: ClusterSnapshot): NamesBody {
   const addresses = addressesIn(snapshot);
   const names = nameTable(addresses).map(({ name, isGroup, address }) => {
     const { ip, ports, unit, machine, isUp } = address;
-    return { name, isGroup, address: ip, ports, unit, machine, isUp };
+    const note = checkNote(snapshot.states.get(unit)?.get(machine) ?? {});
+    const row = { name, isGroup, address: ip, ports, unit, machine, isUp };
+    return note === null ? row : { ...row, checkNote: note };
   });
   return { revision: snapshot.revision, names, hosts: hostsLines(addresses) };
 }

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import {
   changedOptions,
   isActive,
+  lacksCheck,
   needsRestart,
   ownerPhrase,
   parseRequirements,
@@ -116,7 +117,14 @@ function written(draft: Draft, due: DueUnit, sizes: ReadonlyMap<string, number>)
   const { maxUnavailable } = parseRequirements(after, name).requirements.availability;
   const size = isGlobal ? snapshot.assignments.get(name)?.size : sizes.get(templateOf(name) ?? '');
   const atOnce = unitsThatMayBeDown(maxUnavailable, size ?? 1);
-  return { ...common, action: 'update', options, isRestarted: true, atOnce };
+  return {
+    ...common,
+    action: 'update',
+    options,
+    isRestarted: true,
+    ...(lacksCheck(after, name) ? { lacksCheck: true } : {}),
+    atOnce,
+  };
 }
 
 /** After a rollout that was not completed, machines have other files than the unit's record. */

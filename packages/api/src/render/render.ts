@@ -4,6 +4,7 @@ import {
   exitText,
   factsOf,
   failurePhrase,
+  heldBackNote,
   olderMachines,
   parseIfValid,
   storedFacts,
@@ -120,7 +121,10 @@ export function renderDetail(detail: UnitDetail): UnitDetailBody {
     options: parseIfValid(text)?.options ?? [],
     assignments: [...assignments.values()]
       .sort((a, b) => compare(a.machine, b.machine))
-      .map(renderAssignment),
+      .map((assignment) => {
+        const heldBack = heldBackNote(detail.change, unit, assignment);
+        return { ...renderAssignment(assignment), ...(heldBack === null ? {} : { heldBack }) };
+      }),
     states: [...states.values()]
       .sort((a, b) => compare(a.machine, b.machine))
       .map((state) => {
@@ -190,6 +194,8 @@ function renderState(
     result,
     exit: exit === undefined ? null : { ...exit, text: exitText(exit) },
     flapping,
+    ...(state.check === undefined ? {} : { check: state.check }),
+    ...(state.crash === undefined ? {} : { crash: state.crash }),
     ...(state.pulling === undefined ? {} : { pulling: state.pulling }),
     problem,
     ...(state.problemDetails === undefined ? {} : { problemDetails: state.problemDetails }),
@@ -245,6 +251,7 @@ export function renderCluster(snapshot: ClusterSnapshot): ClusterBody {
   const problems: ClusterBody['problems'][number][] = [];
   const failed = new Set<string>();
   const flaps = new Set<string>();
+  const unhealthy = new Set<string>();
   let states = 0;
   for (const [unit, byMachine] of snapshot.states) {
     for (const state of byMachine.values()) {
@@ -252,6 +259,7 @@ export function renderCluster(snapshot: ClusterSnapshot): ClusterBody {
       states += 1;
       if (activityOf(state) === 'failed') failed.add(unit);
       if (flapping !== undefined) flaps.add(unit);
+      if (state.check?.status === 'failing') unhealthy.add(unit);
       if (problem !== null) problems.push({ unit, machine, problem });
     }
   }
@@ -270,6 +278,7 @@ export function renderCluster(snapshot: ClusterSnapshot): ClusterBody {
       states,
       failed: failed.size,
       flapping: flaps.size,
+      ...(unhealthy.size === 0 ? {} : { unhealthy: unhealthy.size }),
     },
     policy: renderPolicy(snapshot),
     rebalance: renderRebalance(snapshot),

@@ -76,7 +76,7 @@ async function locate(report: Partial<UnitState>, silentMachines = 0): Promise<o
     machine: `silent-${i}`,
   }));
   const records = { assignments: [assignment, ...silent], states: [{ ...up, ...report }] };
-  const detail = { revision: 1, unit, file: null, failures: null, ...records };
+  const detail = { revision: 1, unit, file: null, failures: null, change: null, ...records };
   const units = { ...options.units, detail: async () => detail };
   const found = (await readPlacements(units, [unit], options)).get(unit.name);
   return { asked, failed: [...(found?.failed ?? [])], ended: [...(found?.ended ?? [])] };

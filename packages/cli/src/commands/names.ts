@@ -19,7 +19,7 @@ export function addNames(program: Command, context: Context): void {
         .choices(['table', 'wide', 'json', 'yaml', 'name', 'hosts'])
         .default('table'),
     )
-    .addOption(new FieldsOption(columns(false).wide))
+    .addOption(new FieldsOption(columns(false, true).wide))
     .option('-l, --full', 'do not shorten machine ids')
     .option('--no-legend', 'do not print the header')
     .action(async ({ output, ...options }: Options) => {
@@ -28,7 +28,13 @@ export function addNames(program: Command, context: Context): void {
       if (output === 'hosts') for (const line of hosts) context.terminal.print(line);
       else {
         const rows = output === 'table' ? oneForEachCopy(names) : names;
-        await printList(context, columns(options.full === true), { ...options, output }, rows);
+        const hasNotes = rows.some(({ checkNote }) => checkNote !== undefined);
+        await printList(
+          context,
+          columns(options.full === true, hasNotes),
+          { ...options, output },
+          rows,
+        );
       }
       assertCurrent(context, client);
     });
@@ -41,7 +47,7 @@ function oneForEachCopy(names: readonly Row[]): Row[] {
   return names.filter((row) => row.isGroup || !inGroups.has(copyOf(row)));
 }
 
-function columns(isFull: boolean): Columns<Row> {
+function columns(isFull: boolean, showsChecks: boolean): Columns<Row> {
   const normal = ['name', 'address', 'ports', 'unit', 'machine'];
   return {
     cells: {
@@ -54,9 +60,10 @@ function columns(isFull: boolean): Columns<Row> {
       unit: ({ unit }) => unit,
       machine: ({ machine }) => machineLabel(machine, null, isFull),
       up: ({ isUp }) => (isUp ? 'yes' : { text: 'no', colour: 'red' }),
+      check: ({ checkNote }) => checkNote ?? '-',
     },
     normal,
-    wide: [...normal, 'up'],
+    wide: [...normal, 'up', ...(showsChecks ? ['check'] : [])],
     nameOf: ({ name }) => name,
   };
 }

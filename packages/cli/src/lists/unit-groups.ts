@@ -1,6 +1,7 @@
-import { activityOf, isActive, parseUnitName, templateOf } from '@muster/core';
+import { activityOf, parseUnitName, templateOf } from '@muster/core';
 import type { StatesBody, UnitBody } from '@muster/protocol';
 import type { Columns } from './list.ts';
+import { isWell } from './unit-rows.ts';
 import type { Cell } from '../output/table.ts';
 
 /**
@@ -12,10 +13,12 @@ export interface UnitGroup {
   readonly group: string;
   /** Units whose desired state is loaded or launched. */
   readonly wanted: number;
-  /** Units that are active on all their machines. */
+  /** Units that are active on all their machines, and pass their check if they have one. */
   readonly active: number;
-  /** Units that have failed on at least one machine. */
+  /** Units that have failed or are unhealthy on at least one machine. */
   readonly failed: number;
+  /** The part of `failed` that is unhealthy. Absent: none is. */
+  readonly unhealthy?: number;
   /** Units that are on no present machine. */
   readonly pending: number;
   readonly other: number;
@@ -76,9 +79,10 @@ function summary(group: string, members: Members | undefined): UnitGroup {
     units.filter(({ desiredState }) => desiredState !== 'inactive').map(({ name }) => name),
   );
   const own = states.filter(({ unit, isCurrent }) => isCurrent && wanted.has(unit));
-  const broken = own.filter((state) => activityOf(state) === 'failed');
+  const sick = own.filter(({ check }) => check?.status === 'failing');
+  const broken = [...own.filter((state) => activityOf(state) === 'failed'), ...sick];
   const failed = namesOf(broken);
-  const down = namesOf(own.filter((state) => !isActive(state)));
+  const down = namesOf(own.filter((state) => !isWell(state)));
   const up = own.filter(({ unit }) => !down.has(unit));
   const active = namesOf(up).size;
   const waiting = pending.filter(({ unit }) => wanted.has(unit));
@@ -87,6 +91,7 @@ function summary(group: string, members: Members | undefined): UnitGroup {
     wanted: wanted.size,
     active,
     failed: failed.size,
+    ...(sick.length === 0 ? {} : { unhealthy: namesOf(sick).size }),
     pending: waiting.length,
     other: Math.max(0, wanted.size - active - failed.size - waiting.length),
     inactive: units.length - wanted.size,
@@ -110,12 +115,23 @@ export function templateLine(
   unitStates: UnitStates,
 ): { readonly text: string; readonly areAllActive: boolean } {
   const group = groupsOf(units, unitStates).get(template) ?? emptyGroup(template);
-  const { wanted, active, failed, pending, other, inactive, machines, failure } = group;
+  const {
+    wanted,
+    active,
+    failed,
+    pending,
+    other,
+    inactive,
+    machines,
+    failure,
+    unhealthy = 0,
+  } = group;
   const count = machines.length;
   const where = active === 0 ? '' : `, on ${count} ${count === 1 ? 'machine' : 'machines'}`;
   const parts = [
     `${active} of ${wanted} instances are active${where}`,
-    ...(failed === 0 ? [] : [`${failed} failed`]),
+    ...(failed === unhealthy ? [] : [`${failed - unhealthy} failed`]),
+    ...(unhealthy === 0 ? [] : [`${unhealthy} unhealthy`]),
     ...(pending === 0 ? [] : [`${pending} pending (${failure ?? ''})`]),
     ...(other === 0 ? [] : [`${other} not active`]),
     ...(inactive === 0 ? [] : [`${inactive} inactive as asked`]),

@@ -6,7 +6,7 @@ import { machinesFor, statesOf } from './list-filters.ts';
 import type { FilterOptions, ListMachines } from './list-filters.ts';
 import { chooseColumns } from './list.ts';
 import type { Columns, ListOptions } from './list.ts';
-import { emptyRow, unitColumns, unitRows } from './unit-rows.ts';
+import { emptyRow, unitColumns, unitRows, whyNotUp } from './unit-rows.ts';
 import type { UnitRow } from './unit-rows.ts';
 
 export interface UnitListOptions extends ListOptions, FilterOptions {
@@ -69,9 +69,7 @@ export function unitList(
       );
       const machineOf = machineLabels(machines, options.full === true);
       // With --watch the header is printed only once, so it has the column from the beginning.
-      const hasFailures =
-        options.watch === true ||
-        items.some(({ failure, pending: why }) => failure !== null || why !== undefined);
+      const hasFailures = options.watch === true || items.some((row) => whyNotUp(row) !== null);
       const showsFailures = hasFailures && programName !== 'fleetctl';
       return { columns: unitColumns(machineOf, options, showsFailures), items };
     },

@@ -1,4 +1,4 @@
-import { activityOf, isActive, isDown } from '@muster/core';
+import { activityOf, checkNote, isDown, isServing } from '@muster/core';
 import type { StatesBody, UnitBody, UnitStateBody } from '@muster/protocol';
 import type { Columns, ListOptions } from './list.ts';
 import { filterByUnit } from '../units/select-units.ts';
@@ -9,7 +9,7 @@ import type { Cell } from '../output/table.ts';
  * null.
  */
 export type UnitRow = {
-  readonly [K in keyof UnitStateBody]: K extends 'unit' | 'isCurrent'
+  readonly [K in keyof UnitStateBody]: K extends 'unit' | 'isCurrent' | 'check'
     ? UnitStateBody[K]
     : UnitStateBody[K] | null;
 } & {
@@ -25,7 +25,7 @@ export interface RowFilter {
   readonly args: readonly string[];
   /** Machine ids; null for all machines. */
   readonly machines: ReadonlySet<string> | null;
-  /** Load, active or sub states, or `pending`; null for all states. */
+  /** Load, active or sub states, `unhealthy` or `pending`; null for all states. */
   readonly states: ReadonlySet<string> | null;
 }
 
@@ -52,8 +52,9 @@ export function unitRows(
 }
 
 /** Returns the words that --state is compared with. */
-function wordsOf({ loadState, activeState, subState, pending }: UnitRow): string[] {
+function wordsOf({ loadState, activeState, subState, pending, check }: UnitRow): string[] {
   const words = [loadState, activeState, subState].filter((state) => state !== null);
+  if (check?.status === 'failing') words.push('unhealthy');
   return pending === undefined ? words : [...words, 'pending'];
 }
 
@@ -126,7 +127,7 @@ export function unitColumns(
       result: ({ result }) => result ?? '-',
       since: ({ since }) => (since === null ? '-' : new Date(since).toISOString()),
       exit: ({ exit }) => exit?.text ?? '-',
-      failure: ({ failure, pending }) => failure ?? pending ?? '-',
+      failure: (row) => whyNotUp(row) ?? '-',
       problem: ({ problem }) => problem ?? '-',
     },
     normal: ['unit', 'machine', 'active', 'sub', ...(showsFailures ? ['failure'] : [])],
@@ -135,11 +136,23 @@ export function unitColumns(
   };
 }
 
-function activeCell({ activeState, subState, pending }: UnitRow): Cell {
+/** Returns the text of the column `failure`; null: the row needs none. */
+export function whyNotUp(row: UnitRow): string | null {
+  return row.failure ?? row.pending ?? checkNote(row);
+}
+
+/** Like `isServing`, but a check that is only advisory counts too once it fails. */
+export function isWell(state: Pick<UnitStateBody, 'activeState' | 'subState' | 'check'>): boolean {
+  return isServing(state) && state.check?.status !== 'failing';
+}
+
+function activeCell(row: UnitRow): Cell {
+  const { activeState, subState, pending, check } = row;
   if (activeState === null)
     return pending === undefined ? '-' : { text: 'pending', colour: 'yellow' };
-  const state = { activeState, subState: subState ?? '' };
-  if (isActive(state)) return { text: activeState, colour: 'green' };
+  const state = { ...row, activeState, subState: subState ?? '' };
+  if (isWell(state)) return { text: activeState, colour: 'green' };
   if (activityOf(state) === 'stopped') return activeState;
-  return { text: activeState, colour: isDown(state) ? 'red' : 'yellow' };
+  const isWrong = isDown(state) || check?.status === 'failing';
+  return { text: activeState, colour: isWrong ? 'red' : 'yellow' };
 }

@@ -60,9 +60,10 @@ function policyLines({ placement, rebalance, origin }: ClusterBody['policy']): s
 }
 
 /** Returns null if no unit fails. */
-function failingWords({ failed, flapping }: ClusterBody['counts']): string | null {
+function failingWords({ failed, flapping, unhealthy = 0 }: ClusterBody['counts']): string | null {
   const words = [
     ...(failed > 0 ? [`${failed} failed`] : []),
+    ...(unhealthy > 0 ? [`${unhealthy} unhealthy`] : []),
     ...(flapping > 0 ? [`${flapping} restarted again and again`] : []),
   ];
   return words.length === 0 ? null : words.join(', ');

@@ -1,4 +1,4 @@
-import { conditionOf, isActive } from '@muster/core';
+import { conditionOf, isServing } from '@muster/core';
 import type { EventBody } from '@muster/protocol';
 import { paintCell } from './table.ts';
 import type { Cell } from './table.ts';
@@ -13,9 +13,13 @@ export function eventLine(event: EventBody, hasColour: boolean): string {
   return `${time.padEnd(timeWidth)}  ${type}  ${event.text}`;
 }
 
-const colours: Readonly<Partial<Record<EventBody['type'], 'red' | 'yellow'>>> = {
+const colours: Readonly<Partial<Record<EventBody['type'], 'red' | 'yellow' | 'green'>>> = {
   'machine-left': 'red',
   'record-corrupt': 'red',
+  'unit-unhealthy': 'red',
+  'change-failed': 'red',
+  'change-rolled-back': 'yellow',
+  'unit-healthy': 'green',
   'machine-away': 'yellow',
   'leader-lost': 'yellow',
 };
@@ -28,7 +32,7 @@ function typeCell(event: EventBody): Cell {
   }
   const { to } = event.details;
   if (to !== null && conditionOf(to, null) === 'failed') return { text, colour: 'red' };
-  return isActive(to) ? { text, colour: 'green' } : text;
+  return isServing(to) ? { text, colour: 'green' } : text;
 }
 
 /** Formats a time as ISO 8601, with milliseconds and the offset of the local time zone. */

@@ -48,12 +48,17 @@ export function planLines(plan: LocatedPlan, style: PlanStyle): string[] {
   ];
 }
 
-/** Returns each warning once, with the units that it is about. */
+/** Returns each warning once, with the units that it is about, and then the advice of a check. */
 export function warningLines({ changes }: LocatedPlan): string[] {
   const all = changes.flatMap(({ unit, warnings }) => warnings.map((text) => ({ unit, text })));
-  return groupsOf(all, ({ text }) => text).map((group) =>
+  const warnings = groupsOf(all, ({ text }) => text).map((group) =>
     printable(`warning: ${nameList(group.map(({ unit }) => unit))}: ${group[0].text}`),
   );
+  const unchecked = changes.filter(({ lacksCheck }) => lacksCheck === true).map(({ unit }) => unit);
+  if (unchecked.length === 0) return warnings;
+  const advice =
+    'with Check=/up or Check=tcp in [X-Fleet], a restart drops no request and a bad version is rolled back; Check=none hides this note';
+  return [...warnings, printable(`note: ${nameList(unchecked)}: ${advice}`)];
 }
 
 function summaryLine(plan: LocatedPlan, sections: readonly PlanSection[]): string {

@@ -2,6 +2,7 @@ import { MusterError } from '../runtime/errors.ts';
 import type { Holder } from '../model/access.ts';
 import type { Assignment } from '../model/assignment.ts';
 import type { Brake, Leader, Policy } from '../model/cluster.ts';
+import type { Change as RollingChange } from '../model/change.ts';
 import type { Credential } from '../model/credential.ts';
 import type { Home } from '../model/home.ts';
 import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
@@ -52,6 +53,7 @@ export type RecordChange = { readonly index: number } & (
   | Change<'settings', MachineSettings, 'machine'>
   | Change<'credential', Credential, 'name'>
   | Change<'home', Home, 'unit'>
+  | Change<'change', RollingChange, 'name'>
   | Change<'holder', Holder>
   | Change<'leader', Leader>
   | Change<'brake', Brake>

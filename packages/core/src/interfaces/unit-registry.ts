@@ -1,3 +1,4 @@
+import type { Change } from '../model/change.ts';
 import type { CredentialRegistry } from './discovery.ts';
 import type { History } from './history.ts';
 import type { ProjectRegistry } from './projects.ts';
@@ -20,6 +21,8 @@ export interface UnitDetail {
   readonly file: string | null;
   /** As in `Placement`. null: there are none. */
   readonly failures: PlacementFailures | null;
+  /** The rolling change of its template, or of the unit itself. null: there is none. */
+  readonly change: Change | null;
   readonly assignments: readonly Assignment[];
   readonly states: readonly UnitState[];
 }

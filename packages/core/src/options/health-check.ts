@@ -3,6 +3,7 @@ import { formatTimeSpan, parseTimeSpan } from '../text/time-span.ts';
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
+import { reachablePorts } from './network-name.ts';
 import { lastFleetLine } from './option-values.ts';
 import { isIpAddress } from './ports.ts';
 import type { PortClaim } from './ports.ts';
@@ -113,6 +114,14 @@ export function readCheck(
   return { check: { probe, ...times }, problems, warnings };
 }
 
+/** Whether the unit has clients by its name and could have a check, but its file does not mention one. */
+export function lacksCheck(file: UnitFile, name: string): boolean {
+  const ports = reachablePorts(name, readResources(file, name).resources);
+  return (
+    ports.length > 0 && lastFleetLine(file, 'Check') === null && typeProblem(file, name) === null
+  );
+}
+
 /** Whether this is a template that names ports which only its instances can tell. */
 export function portsDependOnInstance({ options }: UnitFile, name: string): boolean {
   return (
@@ -128,21 +137,26 @@ const examples =
 /** @returns a text: what is wrong, as a phrase with an example */
 function readProbe(text: string, source: Source): Probe | string {
   const { file, name } = source;
-  const quadletType = quadletTypeIn(file);
-  if (!name.endsWith('.service') || (quadletType ?? 'container') !== 'container')
-    return 'is only for a service or a container: move it there, as in Check=http://:8080/up';
-  if (isOneshot(file))
-    return 'is for a service that stays up, and a oneshot ends: remove it, or write Check=none';
+  const unfit = typeProblem(file, name);
+  if (unfit !== null) return unfit;
   if (text === 'container') return containerProblem(file) ?? { type: 'container' };
   if (/^exec(?:\s|$)/.test(text)) {
     const command = text.slice('exec'.length).trim();
-    if (quadletType !== null)
+    if (quadletTypeIn(file) !== null)
       return 'would run outside the container: write HealthCmd= in [Container], and Check=container';
     return commandProblem(command) ?? { type: 'exec', command };
   }
   // A template is never probed. Its check is read like that of an instance, to find mistakes early.
   const instance = parseUnitName(name).isTemplate ? name.replace('@.', '@1.') : name;
   return readNetworkProbe(expandSpecifiers(text, instance), source);
+}
+
+function typeProblem(file: UnitFile, name: string): string | null {
+  if (!name.endsWith('.service') || (quadletTypeIn(file) ?? 'container') !== 'container')
+    return 'is only for a service or a container: move it there, as in Check=http://:8080/up';
+  if (isOneshot(file))
+    return 'is for a service that stays up, and a oneshot ends: remove it, or write Check=none';
+  return null;
 }
 
 /** Finds commands that systemd refuses, and those that would pass whatever the service does. */

@@ -1,4 +1,5 @@
 import { some } from '../text/first-few.ts';
+import { failedChanges } from './change-causes.ts';
 import type { Evidence, Finder, Finding } from './finding.ts';
 import { absentMachines, skewedClocks, stoppedUpdates, unwritableDisks } from './machine-causes.ts';
 import { copiesThat, skippedAfterBeingUp, unitsWithoutMachine } from './unit-causes.ts';
@@ -40,6 +41,7 @@ const finders = {
   'unit-failed': copiesThat('failed', ['has failed', 'have failed']),
   'unit-refused': copiesThat('failed', ['has failed', 'have failed'], { isRefused: true }),
   'unit-flapping': copiesThat('flapping', ['is flapping', 'are flapping']),
+  'unit-unhealthy': copiesThat('unhealthy', ['is unhealthy', 'are unhealthy']),
   'unit-restarting': copiesThat('restarting', ['waits for a restart', 'wait for a restart']),
   'unit-ended': copiesThat('ended', ['has ended', 'have ended']),
   'unit-unknown': copiesThat('unknown', ['has an unknown result', 'have an unknown result']),
@@ -59,13 +61,16 @@ const finders = {
       since,
       causedBy: stuckAt?.unit ?? null,
     })),
-  'rolling-change-stuck': ({ stuckRollingChanges }) =>
-    stuckRollingChanges.map(({ group, why, stuckAt }) => ({
-      subject: group,
-      title: `The rolling change of ${group} is stuck`,
-      why: why ?? '',
-      causedBy: stuckAt?.unit ?? null,
-    })),
+  'change-failed': failedChanges,
+  'rolling-change-stuck': ({ snapshot: { changes }, stuckRollingChanges }) =>
+    stuckRollingChanges
+      .filter(({ group }) => (changes.get(group)?.failures.length ?? 0) === 0)
+      .map(({ group, why, stuckAt }) => ({
+        subject: group,
+        title: `The rolling change of ${group} is stuck`,
+        why: why ?? '',
+        causedBy: stuckAt?.unit ?? null,
+      })),
 } satisfies Record<string, Finder>;
 
 export const causeCodes: readonly string[] = Object.keys(finders);

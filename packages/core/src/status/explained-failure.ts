@@ -20,7 +20,7 @@ export function explainedFailure(state: JudgedState): string | null {
   if (condition === 'ended') return 'it has ended without an error, but it should stay up';
   if (condition === 'unknown')
     return 'it ended while musterd was not running; musterctl start runs it again';
-  if (failure === null || refusalOf(state) !== null) return failure;
+  if (failure === null || condition === 'unhealthy' || refusalOf(state) !== null) return failure;
   const meaning = (exit && exitMeaning(exit, result)) ?? resultMeanings.get(result);
   return meaning === undefined ? failure : `${failure}: ${meaning}`;
 }

@@ -1,5 +1,7 @@
+import type { Crash } from '../model/check-state.ts';
 import { exitText, failureText } from '../model/exit-status.ts';
 import type { UnitState } from '../model/unit-state.ts';
+import { formatTimeSpan } from '../text/time-span.ts';
 import { activityOf, isActive } from './activity.ts';
 import { conditionOf, refusalOf } from './condition.ts';
 
@@ -52,6 +54,19 @@ export function checkPhrase({ check }: Pick<UnitState, 'check'>): string | null 
   if (check?.status !== 'failing') return null;
   const { fault } = check;
   return fault === undefined ? 'its check fails' : `${fault.question}: ${fault.answer}`;
+}
+
+/** Says that a copy is unhealthy or has not passed its check yet; null: neither is the case. */
+export function checkNote({ check }: Pick<UnitState, 'check'>): string | null {
+  if (check === undefined || check.status === 'passing') return null;
+  if (check.status === 'failing') return `unhealthy: ${checkPhrase({ check })}`;
+  const { fault } = check;
+  return `waits for its check${fault === undefined ? '' : `: ${fault.question}: ${fault.answer}`}`;
+}
+
+export function crashNote(unit: string, { result, exit, ranMs }: Crash): string {
+  const how = failureText(unit, result, exit ?? null);
+  return `an earlier run has crashed after ${formatTimeSpan(ranMs)} (${how})`;
 }
 
 export function flapsPhrase({ flapping }: UnitState): string | null {

@@ -3,7 +3,7 @@ import type { PendingUnit } from '../interfaces/explainer.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { JudgedState } from './explained-failure.ts';
 
-export type Copy = JudgedState & Pick<UnitState, 'unit' | 'machine' | 'since'>;
+export type Copy = JudgedState & Pick<UnitState, 'unit' | 'machine' | 'since' | 'check'>;
 
 /** All that is known about the cluster, from which its causes are found. */
 export interface Evidence {

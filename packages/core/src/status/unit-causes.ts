@@ -24,20 +24,22 @@ export function copiesThat(condition: Condition, verbs: Verbs, { isRefused = fal
       const units = [...new Set(group.map((copy) => copy.unit))];
       const machines = [...new Set(group.map((copy) => copy.machine))];
       // A copy that is restarted gets a new state each time, so that the begin is not known.
-      const isRestarted = condition === 'flapping' || condition === 'restarting';
+      // Nor does a state say since when its check fails.
+      const isUndated = ['flapping', 'restarting', 'unhealthy'].includes(condition);
       return {
         subject,
         title: `${clause(unit, units.length, verbs)} on ${some(machines, 2)}`,
         why: explainedFailure(first) ?? '',
         units,
         machines,
-        since: isRestarted ? null : group.reduce((at, { since }) => Math.min(at, since), Infinity),
+        since: isUndated ? null : group.reduce((at, { since }) => Math.min(at, since), Infinity),
         example: { unit, machine, since: first.since },
       };
     });
 }
 
-function failureKind({ unit, condition, problem, loadState, result, exit }: Copy): string {
+function failureKind({ unit, condition, problem, loadState, result, exit, check }: Copy): string {
+  if (condition === 'unhealthy') return check?.fault?.code ?? '';
   if (condition === 'flapping') return '';
   return problem?.replaceAll(unit, '').slice(0, 500) ?? `${loadState} ${result} ${exit?.status}`;
 }

@@ -21,6 +21,7 @@ interface MetricSources {
   readonly agent: {
     activeStates(): ReadonlyMap<string, number>;
     flapping(): readonly string[];
+    unhealthy(): number;
   } | null;
   readonly offlineStart: { units(): number | null };
 }
@@ -133,6 +134,11 @@ function addUnitStates(factory: MetricFactory, agent: () => MetricSources['agent
     'muster_agent_units_flapping',
     'Units of this machine that are restarted again and again; no value where none can run.',
     () => agent()?.flapping().length ?? null,
+  );
+  factory.computedGauge(
+    'muster_agent_units_unhealthy',
+    'Units of this machine that are active but fail their check; no value where none can run.',
+    () => agent()?.unhealthy() ?? null,
   );
 }
 

@@ -218,3 +218,21 @@ describe('a plan warns of a unit that could not be placed again', () => {
       ]);
     }));
 });
+
+test('a plan suggests a check only for the named services without one that it restarts', () =>
+  withCluster(2, async (cluster) => {
+    const unitsWith = (program: string): Units => [
+      ...template('web', 2, program, 'Ports=80'),
+      service('checked', program, 'Ports=81\nCheck=tcp'),
+      service('silenced', program, 'Ports=82\nCheck=none'),
+      service('nameless', program, 'Ports=127.0.0.1:83'),
+      service('same', 'v1', 'Ports=84'),
+    ];
+    const suggested = async (program: string): Promise<string[]> => {
+      const { changes } = await cluster.plan({ units: unitsWith(program) });
+      return changes.filter(({ lacksCheck }) => lacksCheck).map(({ unit }) => unit);
+    };
+    expect(await suggested('v1')).toEqual([]);
+    await cluster.apply({ units: unitsWith('v1') });
+    expect(await suggested('v2')).toEqual(['web@1.service', 'web@2.service']);
+  }));

@@ -116,6 +116,9 @@ export const clusterAnswer = Type.Object(
       states: count(),
       failed: count({ description: 'Units that have failed on at least one machine.' }),
       flapping: count({ description: 'Units that restart again and again on some machine.' }),
+      unhealthy: Type.Optional(
+        count({ description: 'Units that fail their check on some machine. Absent: none.' }),
+      ),
     }),
     policy: policyAnswer,
     rebalance,

@@ -20,6 +20,11 @@ export const namesAnswer = Type.Object(
         unit,
         machine,
         isUp: Type.Boolean({ description: 'false: no copy with this name is up.' }),
+        checkNote: Type.Optional(
+          Type.String({
+            description: 'For people: the copy is unhealthy, or waits for its check.',
+          }),
+        ),
       }),
       { description: 'One row for each name and copy.' },
     ),

@@ -1,6 +1,7 @@
 import type {
   Assignment,
   Brake,
+  ChangeFailure,
   Holder,
   Loss,
   Machine,
@@ -24,6 +25,11 @@ export const eventTypes = [
   'unit-reassigned',
   'unit-withdrawn',
   'unit-state',
+  'unit-unhealthy',
+  'unit-healthy',
+  'change-failed',
+  'change-rolled-back',
+  'change-cleared',
   'machine-joined',
   'machine-changed',
   'machine-away',
@@ -76,6 +82,8 @@ export type StateFacts = Pick<
   | 'result'
   | 'exit'
   | 'flapping'
+  | 'check'
+  | 'crash'
   | 'problem'
   | 'invocationId'
   | 'hash'
@@ -116,7 +124,18 @@ type EventDetails =
       readonly type: 'unit-assigned' | 'unit-reassigned' | 'unit-withdrawn';
       readonly details: Transition<AssignmentFacts>;
     }
-  | { readonly type: 'unit-state'; readonly details: Transition<StateFacts> }
+  | {
+      readonly type: 'unit-state' | 'unit-unhealthy' | 'unit-healthy';
+      readonly details: Transition<StateFacts>;
+    }
+  | {
+      readonly type: 'change-failed' | 'change-rolled-back' | 'change-cleared';
+      /** `name` is the template, or the unit if it is no instance. */
+      readonly details: { readonly name: string } & Pick<
+        ChangeFailure,
+        'hash' | 'code' | 'invocationId' | 'rolledBack'
+      >;
+    }
   | {
       readonly type:
         'machine-joined' | 'machine-changed' | 'machine-away' | 'machine-back' | 'machine-left';

@@ -98,6 +98,9 @@ const unitChange = Type.Object(
     hasHeir: Type.Optional(
       Type.Literal(true, { description: 'Another unit waits to take over its data.' }),
     ),
+    lacksCheck: Type.Optional(
+      Type.Literal(true, { description: 'It has a name and is restarted, but has no `Check=`.' }),
+    ),
     inheritsFrom: Type.Optional(
       Type.Array(Type.String(), {
         description:

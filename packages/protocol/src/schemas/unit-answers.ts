@@ -1,5 +1,13 @@
 import * as Type from '@sinclair/typebox';
-import { conditions, desiredStates, exitCodes, pendingCodes, roles, verdicts } from '@muster/core';
+import {
+  checkStatuses,
+  conditions,
+  desiredStates,
+  exitCodes,
+  pendingCodes,
+  roles,
+  verdicts,
+} from '@muster/core';
 import { changeFields, machine, origin, reason, revision, silentSince } from './common-answers.ts';
 import { count, nullable, words } from './schema.ts';
 
@@ -65,6 +73,54 @@ export const unitsAnswer = Type.Object(
   { title: 'Units' },
 );
 
+const exitFields = {
+  code: words(exitCodes, { description: '`dumped`: killed, with a core dump.' }),
+  status: count({ description: 'The exit status, or the number of the signal.' }),
+};
+
+const check = Type.Object(
+  {
+    status: words(checkStatuses, {
+      description: '`pending`: this run has not passed yet, and `CheckStartSec=` is not over.',
+    }),
+    hasPassed: Type.Boolean({ description: 'This run has passed at some time.' }),
+    isOutdated: Type.Optional(
+      Type.Literal(true, { description: 'The check has changed, and has no new result yet.' }),
+    ),
+    isAdvisory: Type.Optional(
+      Type.Literal(true, { description: 'It comes from `HealthCmd=` alone, and is only shown.' }),
+    ),
+    fault: Type.Optional(
+      Type.Object(
+        {
+          code: Type.String({
+            description:
+              '`status`, `redirect`, `timeout`, `refused`, `connection`, `exit` or `container`. Later versions may add codes.',
+          }),
+          question: Type.String({ description: 'For people: `GET http://10.0.0.1:8080/up`.' }),
+          answer: Type.String({ description: 'For people: `500`, or `no answer in 2s`.' }),
+        },
+        { description: 'The last probe that failed. Absent while the check passes.' },
+      ),
+    ),
+  },
+  { title: 'Check', description: 'The result of its check. Only while a unit with one is active.' },
+);
+
+const crash = Type.Object(
+  {
+    invocationId: nullable(Type.String(), { description: 'Identifies the run in the journal.' }),
+    result: Type.String({ description: "systemd's `Result` of that run." }),
+    exit: Type.Optional(Type.Object(exitFields)),
+    ranMs: count({ description: 'The time from its start to its end.' }),
+    upMs: count({ description: 'The part of `ranMs` in which it was active.' }),
+  },
+  {
+    title: 'Crash',
+    description: 'The last run that has crashed since muster started the unit with this file.',
+  },
+);
+
 export const stateAnswer = Type.Object(
   {
     unit,
@@ -72,7 +128,7 @@ export const stateAnswer = Type.Object(
     condition: Type.Optional(
       words(conditions, {
         description:
-          'How the copy fares, compared with what is asked of it. `failed`, `flapping`, `ended` (it should stay up, but has ended without an error) and `unknown` (it ended while musterd was not running) need attention. `skipped`: a condition of its unit file is not met. `idle`: it is only loaded. Older versions do not send it, and later ones may add values.',
+          'How the copy fares, compared with what is asked of it. `failed`, `flapping`, `unhealthy` (it is active, but fails its check), `ended` (it should stay up, but has ended without an error) and `unknown` (it ended while musterd was not running) need attention. `skipped`: a condition of its unit file is not met. `idle`: it is only loaded. Older versions do not send it, and later ones may add values.',
       }),
     ),
     loadState: Type.String({ description: '`LoadState` of org.freedesktop.systemd1(5).' }),
@@ -84,8 +140,7 @@ export const stateAnswer = Type.Object(
     }),
     exit: nullable(
       Type.Object({
-        code: words(exitCodes, { description: '`dumped`: killed, with a core dump.' }),
-        status: count({ description: 'The exit status, or the number of the signal.' }),
+        ...exitFields,
         text: Type.String({ description: 'As systemctl(1) shows it: `203/EXEC`.' }),
       }),
       { description: 'How the main process of a service failed. null: it did not.' },
@@ -94,6 +149,8 @@ export const stateAnswer = Type.Object(
       description:
         'Restarts within 10 minutes that nobody asked for, if there were at least 5 at the last report.',
     }),
+    check: Type.Optional(check),
+    crash: Type.Optional(crash),
     pulling: Type.Optional(Type.String({ description: 'The image that the unit waits for.' })),
     problem: nullable(Type.String(), {
       description: 'Why muster could not carry out the assignment. null: it could.',
@@ -161,6 +218,11 @@ export const unitDetailAnswer = Type.Object(
         restarts: count(),
         starts: count(),
         reason,
+        heldBack: Type.Optional(
+          Type.String({
+            description: 'Only while a change of the unit has failed: which file it has, and why.',
+          }),
+        ),
         revision: count(),
       }),
       { description: "The leader's orders. Sorted by machine." },

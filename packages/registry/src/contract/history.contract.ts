@@ -339,6 +339,7 @@ function describeChange(change: ChangeBatch['changes'][number]): string {
     case 'updates':
     case 'credential':
     case 'home':
+    case 'change':
     case 'holder':
     case 'project':
     case 'revision':

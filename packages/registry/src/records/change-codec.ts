@@ -1,4 +1,4 @@
-import { changeFailureCodes, groupBy, parseRecord } from '@muster/core';
+import { changeFailureCodes, groupBy, parseRecord, printable } from '@muster/core';
 import type {
   Change,
   ChangeContent,
@@ -50,7 +50,7 @@ function readFailure(f: Fields): ChangeFailure {
     invocationId: f.textOrNull('invocationId'),
     // A later version may write other codes.
     code: changeFailureCodes.find((known) => known === code) ?? 'failed',
-    reason: f.text('reason'),
+    reason: printable(f.text('reason')),
     rolledBack: f
       .objects('rolledBack')
       .map((copy) => ({ unit: copy.text('unit'), machine: copy.text('machine') })),

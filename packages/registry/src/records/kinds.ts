@@ -39,7 +39,11 @@ export const kinds = {
   }),
   home: named(['home', 'unit'], parseHome, { field: 'homes', changed: 'units', hasEvents }),
   runs: named(['runs', 'unit'], parseRuns, { field: 'runs', changed: 'units' }),
-  change: named(['change', 'name'], parseChange, { field: 'changes', changed: 'changes' }),
+  change: named(['change', 'name'], parseChange, {
+    field: 'changes',
+    changed: 'changes',
+    hasEvents,
+  }),
   assignment: paired(['assignment', 'machine', 'unit'], codec.parseAssignment, {
     field: 'assignments',
     changed: 'assignments',

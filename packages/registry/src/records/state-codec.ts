@@ -1,4 +1,4 @@
-import { checkStatuses, exitCodes, parseRecord, runStages } from '@muster/core';
+import { checkStatuses, exitCodes, parseRecord, printable, runStages } from '@muster/core';
 import type { CheckState, Crash, Fields, Parsed, StateReport, UnitState } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 
@@ -56,6 +56,7 @@ export function parseState(
   }));
 }
 
+/** A unit's file and its program have a say in these texts, which end up on terminals. */
 function readCheckState(f: Fields): CheckState {
   return {
     status: f.oneOf('status', checkStatuses),
@@ -63,8 +64,8 @@ function readCheckState(f: Fields): CheckState {
     ...f.marks('isOutdated', 'isAdvisory'),
     ...f.optionalPart('fault', (fault) => ({
       code: fault.text('code'),
-      question: fault.text('question'),
-      answer: fault.text('answer'),
+      question: printable(fault.text('question')),
+      answer: printable(fault.text('answer')),
     })),
   };
 }

@@ -1,4 +1,12 @@
-import { isTrigger, isHolder, parseUnitName, predecessorsOf } from '@muster/core';
+import {
+  changeOf,
+  checkNote,
+  heldBackNote,
+  isTrigger,
+  isHolder,
+  parseUnitName,
+  predecessorsOf,
+} from '@muster/core';
 import type {
   Assignment,
   ClusterSnapshot,
@@ -216,10 +224,13 @@ function notesOn(
   for (const { machine } of holders) {
     const failure = spec && failureNote(model, spec, machine);
     if (failure !== null) notes.push(failure);
-    if (
-      isTrigger(unit.name) &&
-      snapshot.assignments.get(unit.name)?.get(machine)?.isPaused === true
-    )
+    const check = checkNote(snapshot.states.get(unit.name)?.get(machine) ?? {});
+    if (check !== null) notes.push(`on ${machine}: ${check}`);
+    const copy = snapshot.assignments.get(unit.name)?.get(machine);
+    const heldBack = copy && heldBackNote(changeOf(snapshot, unit.name), unit, copy);
+    // The copies of a global unit share one note for each file.
+    if (heldBack != null && !notes.includes(heldBack)) notes.push(heldBack);
+    if (isTrigger(unit.name) && copy?.isPaused === true)
       notes.push(`it is stopped on ${machine}, so that no job runs during a move or a reboot`);
     if (snapshot.machines.get(machine)?.awaySince != null) {
       notes.push(`musterd was stopped on ${machine}: nobody watches it there`);

@@ -8,6 +8,9 @@ import { EventLog } from './event-log.ts';
 import { MachineMemory } from './machine-memory.ts';
 import { sleep, whileVisible } from './waiting.ts';
 
+/** These events change only the list of states. */
+const stateTypes = ['unit-state', 'unit-unhealthy', 'unit-healthy'];
+
 const minIntervalMs = 400;
 /** Not every change has an event, and the stream can be refused or broken. */
 const pollMs = { following: 15_000, withoutStream: 5000, duringWork: 2000 };
@@ -130,7 +133,7 @@ export class LiveCluster {
         this.#reader.expireUpdates();
       else if (event.revision <= this.#reader.revision) continue;
       this.#wanted = event.revision;
-      this.#needsAllLists ||= event.type !== 'unit-state';
+      this.#needsAllLists ||= !stateTypes.includes(event.type);
       this.#wake.abort();
     }
     const isFollowing = this.log?.isFollowing ?? false;

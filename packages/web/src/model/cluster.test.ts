@@ -99,3 +99,13 @@ test('a rebalance and a rollout are under way until they fail or are stuck', asy
   };
   expect(workUnderWay(await read(stuck))).toEqual([]);
 });
+
+test('an unhealthy copy looks like a failed one, and one that waits for its check says so', async () => {
+  const fault = { code: 'status', question: 'GET /up', answer: '500' };
+  made.report('web@1.service', { check: { status: 'failing', hasPassed: true, fault } });
+  made.report('web@2.service', { check: { status: 'pending', hasPassed: false, fault } });
+  expect((await read()).copies.filter(({ status }) => status !== 'up')).toMatchObject([
+    { status: 'failed', reason: 'unhealthy: GET /up: 500' },
+    { status: 'changing', reason: 'waits for its check: GET /up: 500' },
+  ]);
+});

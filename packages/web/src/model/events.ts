@@ -18,7 +18,15 @@ export interface Entry extends Pick<
 export const minuteMs = 60_000;
 export const minuteOf = (time: number | null): number => Math.floor((time ?? 0) / minuteMs);
 
-const wrongTypes = ['brake-on', 'rebalance-failed', 'reboot-problem', 'record-corrupt'];
+const wrongTypes = [
+  'unit-unhealthy',
+  'change-failed',
+  'brake-on',
+  'rebalance-failed',
+  'reboot-problem',
+  'record-corrupt',
+];
+const routineTypes = ['unit-reassigned', 'unit-withdrawn', 'unit-healthy'];
 
 /** @param arrival - null for an event from the history */
 export function entryOf(event: EventBody, arrival: number | null): Entry {
@@ -53,13 +61,17 @@ function kindOf(event: EventBody): Entry['kind'] {
   const isLost = event.type === 'machine-left' && event.details.from?.isShuttingDown !== true;
   if (isLost || wrongTypes.includes(type)) return 'wrong';
   if (by !== null) return 'people';
-  return type === 'unit-reassigned' || type === 'unit-withdrawn' ? 'routine' : 'decided';
+  return routineTypes.includes(type) ? 'routine' : 'decided';
 }
 
 function whatOf(event: EventBody): string {
   const why = event.reason === null ? '' : `: ${event.reason}`;
   if (event.type === 'unit-state')
     return `${event.details.to?.activeState ?? 'no longer there'}${why}`;
+  // The question of a check names the machine, and would keep the lines apart.
+  if (event.type === 'unit-unhealthy')
+    return `unhealthy: ${event.details.to?.check?.fault?.answer ?? 'the check fails'}`;
+  if (event.type === 'unit-healthy') return 'the check passes';
   if (event.type === 'unit-submitted')
     return `submitted, to be ${event.details.to?.desiredState}, by ${event.by}`;
   if (event.type === 'unit-changed') return `${changeOf(event.details)}, by ${event.by}`;

@@ -1,5 +1,5 @@
 import type { Condition } from '@muster/core';
-import { conditionOf, explainedFailure, needsAttention } from '@muster/core/browser';
+import { checkNote, conditionOf, explainedFailure, needsAttention } from '@muster/core/browser';
 import type { UnitBody, UnitStateBody } from '@muster/protocol';
 
 /** The worst comes first. `pending`: no machine can take the unit. */
@@ -43,7 +43,7 @@ const statusByCondition: Readonly<Record<Condition, Status>> = {
   idle: 'idle',
 };
 
-/** Returns the status of a copy that systemd has reported on, and why it has failed. */
+/** Returns the status of a copy that systemd has reported on, and why it is not up. */
 export function judge(
   state: UnitStateBody,
   unit: UnitBody | undefined,
@@ -55,5 +55,5 @@ export function judge(
   const hasFailed = condition === 'restarting' && needsAttention(judged);
   // A newer musterd can send a condition that this page does not know.
   const status = hasFailed ? 'failed' : (statusByCondition[condition] ?? 'changing');
-  return { status, reason: explainedFailure(judged) };
+  return { status, reason: explainedFailure(judged) ?? checkNote(state) };
 }

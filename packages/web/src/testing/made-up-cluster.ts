@@ -222,7 +222,7 @@ export class MadeUpCluster {
 class Journals implements Inspector {
   readonly written = new EventEmitter();
   readonly #texts = new Map<string, string>();
-  readonly status = async (): Promise<string> => '';
+  readonly status = async (): Promise<string> => '   Active: active (running)\n';
   readonly use: Inspector['use'] = async () => [
     { unit: 'api@1.service', memoryBytes: 3 * 2 ** 30, cpuNs: performance.now() * 2e6, tasks: 9 },
   ];

@@ -1,7 +1,14 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { explainedFailure, factsOf, isActive, parseUnitName } from '@muster/core';
-import type { FailuresBody, UnitBody, UnitStateBody } from '@muster/protocol';
+import {
+  checkNote,
+  crashNote,
+  explainedFailure,
+  factsOf,
+  isActive,
+  parseUnitName,
+} from '@muster/core';
+import type { FailuresBody, UnitBody, UnitDetailBody, UnitStateBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { causeLines } from '../../output/cause-lines.ts';
 import { clusterLines } from '../../output/cluster-lines.ts';
@@ -19,6 +26,8 @@ import { rebootLines } from '../../updates/update-lines.ts';
 import { selectUnits } from '../../units/select-units.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { templateLine } from '../../lists/unit-groups.ts';
+import { isWell } from '../../lists/unit-rows.ts';
+import { machineLabels, withMachineLabels } from '../../output/machine-label.ts';
 
 interface Options extends DataOptions {
   readonly machine?: string;
@@ -147,14 +156,16 @@ async function showStatus(
     }
     for (const machineId of machineIds) {
       const text = await statusOrNull(context, client, { unit, machine: machineId });
-      statuses.push(text === null ? unknownStatus(context) : unitStatusOf(text));
-      if (text === null) continue;
+      if (text === null) {
+        statuses.push(unknownStatus(context));
+        continue;
+      }
       if (!isFirst) terminal.print('');
       isFirst = false;
-      const notes =
-        programName === 'fleetctl' ? [] : await clusterNotes(client, unit.name, machineId);
-      await terminal.write(Buffer.from(withNotes(text, notes)));
-      const status = statuses.at(-1) ?? 0;
+      const detail = programName === 'fleetctl' ? null : await client.unit(unit.name);
+      await terminal.write(Buffer.from(withNotes(text, clusterNotes(detail, machineId))));
+      const status = unitStatusOf(text) || checkStatusOf(detail, machineId);
+      statuses.push(status);
       if (status !== 0 && programDefaults[programName].stopsAtFirstStatus)
         throw new UnitStatusError(status);
     }
@@ -176,18 +187,33 @@ async function showGroup(
 }
 
 /** Returns what only the cluster knows about a unit, not the systemd of its machine. */
-async function clusterNotes(client: ApiClient, name: string, machine: string): Promise<string[]> {
-  const unit = await client.unit(name);
-  const state = unit?.states.find((each) => each.machine === machine);
+function clusterNotes(unit: UnitDetailBody | null, machine: string): string[] {
+  if (unit === null) return [];
+  const state = unit.states.find((each) => each.machine === machine);
   const flapping = state?.flapping ?? null;
+  const heldBack = unit.assignments.find((each) => each.machine === machine)?.heldBack;
   return [
-    ...reservationNotes(unit?.file ?? null, name),
+    ...reservationNotes(unit.file, unit.name),
+    ...(state === undefined ? [] : runNotes(state)),
     ...(state === undefined ? [] : endNotes(state)),
     ...(state?.pulling === undefined ? [] : [`pulling ${state.pulling}`]),
     ...(state?.problem == null ? [] : [state.problem]),
     ...(flapping === null ? [] : [`flapping, restarted ${flapping} times in 10 min`]),
-    ...(unit?.failures == null ? [] : [failureNote(unit.failures)]),
+    ...(unit.failures === null ? [] : [failureNote(unit.failures)]),
+    ...(heldBack === undefined ? [] : [withMachineLabels(heldBack, machineLabels([], false))]),
   ];
+}
+
+/** For systemctl(1), a unit is well as soon as it is active. */
+function runNotes(state: UnitStateBody): string[] {
+  const crash = state.crash && isActive(state) ? crashNote(state.unit, state.crash) : null;
+  return [checkNote(state), crash].filter((note) => note !== null);
+}
+
+/** Returns the exit status for a copy that systemd calls active. */
+function checkStatusOf(unit: UnitDetailBody | null, machine: string): number {
+  const state = unit?.states.find((each) => each.machine === machine);
+  return state?.check === undefined || isWell(state) ? 0 : notActive;
 }
 
 /** systemctl(1) knows neither that a unit should stay up, nor why systemd refuses its type. */

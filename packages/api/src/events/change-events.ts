@@ -1,0 +1,38 @@
+import { changeFailurePhrase, rollbackPhrase } from '@muster/core';
+import type { ChangeFailure, RecordChange } from '@muster/core';
+import { shortId } from '@muster/protocol';
+import type { EventContent } from '@muster/protocol';
+
+/** Returns null unless a failure is stored, has sent further copies back, or is gone. */
+export function changeEvent({
+  name,
+  before,
+  after,
+}: Extract<RecordChange, { readonly type: 'change' }>): EventContent | null {
+  const [then, now] = [before?.failures ?? [], after?.failures ?? []];
+  const event = (
+    type: Extract<EventContent['type'], `change-${string}`>,
+    { unit, machine, reason, hash, code, invocationId, rolledBack }: ChangeFailure,
+    what: string,
+  ): EventContent => {
+    const details = { name, hash, code, invocationId, rolledBack };
+    const text = `the rolling change of ${name} ${what}`;
+    return { type, time: null, unit, machine, by: null, reason, text, details };
+  };
+  for (const failure of now) {
+    const known = then.find(({ id }) => id === failure.id);
+    const back = rollbackPhrase(failure.rolledBack.slice(known?.rolledBack.length ?? 0));
+    if (known === undefined) {
+      const why = changeFailurePhrase({ ...failure, machine: shortId(failure.machine) });
+      return event(
+        'change-failed',
+        failure,
+        `has failed: ${why}${back === null ? '' : `; ${back}`}`,
+      );
+    }
+    if (back !== null) return event('change-rolled-back', failure, `is ${back}`);
+  }
+  const gone = then.find(({ id }) => !now.some((failure) => failure.id === id));
+  if (gone === undefined) return null;
+  return event('change-cleared', gone, `is no longer held back by the failure of ${gone.unit}`);
+}

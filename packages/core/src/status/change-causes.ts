@@ -1,0 +1,56 @@
+import type { Assignment } from '../model/assignment.ts';
+import type { Change, ChangeFailure } from '../model/change.ts';
+import type { Unit } from '../model/unit.ts';
+import { some } from '../text/first-few.ts';
+import { failureAmong } from './failed-change.ts';
+import type { Finder } from './finding.ts';
+
+export function changeFailurePhrase({ unit, machine, reason }: ChangeFailure): string {
+  return `${unit} failed on ${machine}: ${reason}`;
+}
+
+/** Names the copies that a failure has sent back; null: there are none. */
+export function rollbackPhrase(copies: ChangeFailure['rolledBack']): string | null {
+  const units = [...new Set(copies.map(({ unit }) => unit))];
+  return units.length === 0 ? null : `rolled back to the last good file: ${some(units)}`;
+}
+
+/**
+ * Says which file a copy has while a stored failure holds its unit back, and why; null: none does.
+ * @param change - the record of the unit's template, or of the unit itself
+ */
+export function heldBackNote(
+  change: Change | null,
+  unit: Unit,
+  { hash }: Pick<Assignment, 'hash'>,
+): string | null {
+  const failure = change && failureAmong(change.failures, unit);
+  if (change === null || failure === null) return null;
+  const why = changeFailurePhrase(failure);
+  if (hash === unit.hash) {
+    return failure.isRestart === true
+      ? `its rolling restart has failed: ${why}`
+      : `it has the new file, whose rolling change has failed: ${why}`;
+  }
+  const which = [...change.good.values()].includes(hash) ? 'its last good file' : 'an earlier file';
+  return `it runs ${which}, ${hash.slice(0, 7)}, because the new one has failed: ${why}`;
+}
+
+/** Finds the stored failures of changes. A rollout that is stuck already tells of its own. */
+export const failedChanges: Finder = ({ snapshot: { changes, units }, stuckRollouts }) =>
+  [...changes.values()].flatMap(({ name, failures }) =>
+    failures.flatMap((failure) => {
+      const { id, unit, machine, rolledBack } = failure;
+      const owner = (units.get(unit) ?? units.get(name))?.project?.name;
+      if (stuckRollouts.some(({ project }) => project === owner)) return [];
+      return {
+        subject: `${name} ${id}`,
+        title: `The rolling change of ${name} has failed`,
+        why: [changeFailurePhrase(failure), rollbackPhrase(rolledBack) ?? []].flat().join('\n'),
+        remedy: `Correct it, or try it again: musterctl rollout retry ${name}`,
+        units: [unit],
+        machines: [machine],
+        causedBy: unit,
+      };
+    }),
+  );
