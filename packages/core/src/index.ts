@@ -16,7 +16,7 @@ export {
   TextEncodingError,
   UnitFileSyntaxError,
 } from './runtime/errors.ts';
-export { departures, pendingCodes, verdicts } from './interfaces/explainer.ts';
+export { departures, pendingCodes, restartOrders, verdicts } from './interfaces/explainer.ts';
 export type {
   Explainer,
   Explanation,
@@ -24,6 +24,7 @@ export type {
   PendingUnit,
   Preview,
   Refusal,
+  RestartWay,
   SideEffect,
   UnitDeparture,
 } from './interfaces/explainer.ts';

@@ -189,7 +189,9 @@ test.each([
   cluster.unit('web@7.service', fleet);
   roll(restarting(''));
   world.finish();
-  expect([unitsWith('new'), stuck()]).toEqual([[], [reason]]);
+  const remedy =
+    'MaxUnavailable=1 lets no more be down; with a higher one in the new file, or fewer instances, the others go on';
+  expect([unitsWith('new'), stuck()]).toEqual([[], [`${reason}, and ${remedy}`]]);
   cluster.unit('web@7.service', fleet, 'loaded');
   expect(complete()).toBe(1);
 });

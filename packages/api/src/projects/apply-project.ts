@@ -66,11 +66,13 @@ export async function planProject(
     changes: changes.map((change) => {
       const { unit } = change;
       const inheritsFrom = draft.homes.get(unit)?.inheritedFrom;
+      const way = preview.ways?.get(unit);
       const placed = {
         ...change,
         isFirst: early.has(unit),
         ...(draft.predecessors.has(unit) ? { hasHeir: true as const } : {}),
         ...(inheritsFrom === undefined ? {} : { inheritsFrom }),
+        ...(way === undefined ? {} : { way }),
         placement: placements.get(unit) ?? null,
       };
       return { ...placed, warnings: [...change.warnings, ...warningsOf(placed)] };

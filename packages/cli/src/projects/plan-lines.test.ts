@@ -147,3 +147,15 @@ test.each([
   const lines = optionLines(option(before, after), { isFull: false, isRestarted: true });
   expect(lines.join('\n')).toBe(`[Service] X=${shown}`);
 });
+
+test('a plan says how the only instance is restarted, and why', () => {
+  const restarted = { isRestarted: true, atOnce: 1 };
+  const lines = text([
+    changes('app', { ...restarted, way: { order: 'successor-first', reason: 'it is alone' } }),
+    changes('db', { ...restarted, way: { order: 'in-place', reason: 'it must not run twice' } }),
+  ]).split('\n');
+  expect(lines.filter((line) => line.includes('because'))).toEqual([
+    '  app.service: the old copy runs until the new one is up elsewhere, because it is alone',
+    '  db.service: in place, because it must not run twice',
+  ]);
+});

@@ -175,9 +175,12 @@ function phrasesOf(change: LocatedChange): string[] {
   return isSame && !change.isRestarted ? ['the file in use stays the same'] : phrases;
 }
 
-function paceText({ unit, atOnce, isGlobal }: LocatedChange): string | null {
+function paceText({ unit, atOnce, isGlobal, way }: LocatedChange): string | null {
   if (atOnce === null) return null;
-  if (atOnce === 0) return 'the old copy runs until the new one is up elsewhere';
+  const overlap = 'the old copy runs until the new one is up elsewhere';
+  if (way !== undefined)
+    return `${way.order === 'in-place' ? 'in place' : overlap}, because ${way.reason}`;
+  if (atOnce === 0) return overlap;
   if (isGlobal) return `${counted(atOnce, 'machine')} at a time`;
   return templateOf(unit) === null ? null : `${atOnce} at a time`;
 }

@@ -106,6 +106,19 @@ export interface SideEffect {
 }
 
 /**
+ * - `successor-first`: the old copy runs until the new one is up on another machine.
+ * - `in-place`: the unit is down while it is restarted.
+ */
+export const restartOrders = ['successor-first', 'in-place'] as const;
+
+/** How a rolling change restarts a unit with a check while no other instance is up. */
+export interface RestartWay {
+  readonly order: (typeof restartOrders)[number];
+  /** One phrase about the unit, which it calls "it". */
+  readonly reason: string;
+}
+
+/**
  * The result of a dry run: the cluster after the leader has carried out everything that follows.
  */
 export interface Preview {
@@ -113,6 +126,8 @@ export interface Preview {
   readonly units: readonly Explanation[];
   /** Sorted by unit. */
   readonly others: readonly SideEffect[];
+  /** By unit. Absent: no unit has one. */
+  readonly ways?: ReadonlyMap<string, RestartWay>;
 }
 
 /**

@@ -32,7 +32,7 @@ export interface StartedMove extends PlannedMove {
 export type MoveAsker =
   | { readonly type: 'drain'; readonly machine: string }
   | { readonly type: 'user'; readonly by: string }
-  /** A unit with `MaxUnavailable=0` gets its new content on another machine. */
+  /** A unit that is not to be down gets its new content on another machine. */
   | {
       readonly type: 'rolling';
       /** Mod revision of `unit/<name>` with the new content, or of a newer credential. */

@@ -102,6 +102,11 @@ export class UnitFacts {
     return this.#read().data;
   }
 
+  /** Like `data`, unless the file has `Sticky=no`, which says that they may be lost. */
+  get dataToKeep(): readonly string[] {
+    return this.#source.text.includes('\nSticky=') && !this.isSticky ? [] : this.data;
+  }
+
   /** Whether it is a oneshot that is not global, and whose file does not say if it may run again. */
   get mayRunAgainUnasked(): boolean {
     return this.isOneshot && !this.isGlobal && !this.#source.text.includes('\nOnce=');

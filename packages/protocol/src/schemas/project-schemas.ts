@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { desiredStates, projectNamePattern } from '@muster/core';
+import { desiredStates, projectNamePattern, restartOrders } from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
 import { unitName } from './requests.ts';
 import { count, nullable, request, requestList, words } from './schema.ts';
@@ -94,6 +94,14 @@ const unitChange = Type.Object(
       description:
         'For a restart: how many instances or copies may be down at once. 0: it starts on another machine first.',
     }),
+    way: Type.Optional(
+      Type.Object(
+        { order: words(restartOrders), reason: Type.String() },
+        {
+          description: 'For the restart of the only instance of a unit with a check: how, and why.',
+        },
+      ),
+    ),
     isFirst: Type.Boolean({ description: 'It is destroyed first: a new unit needs its place.' }),
     hasHeir: Type.Optional(
       Type.Literal(true, { description: 'Another unit waits to take over its data.' }),

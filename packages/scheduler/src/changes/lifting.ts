@@ -1,4 +1,4 @@
-import { hasCountersOf, isHolder, storedFacts } from '@muster/core';
+import { hasCountersOf, isHolder, storedFacts, waitsForTurn } from '@muster/core';
 import type { Assignment, ChangeFailure, Unit } from '@muster/core';
 import { hasArrived } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -17,7 +17,9 @@ function retriedCopy({ snapshot }: Model, failure: ChangeFailure): Assignment | 
     other.unit === unit && (!isGlobal || other.machine === machine);
   if (record?.desiredState !== 'launched' || rolledBack.some(isThis)) return null;
   const copies = [...(snapshot.assignments.get(unit)?.values() ?? [])];
-  return copies.find((copy) => isHolder(copy) && isThis(copy) && copy.hash === hash) ?? null;
+  const copy = copies.find((each) => isHolder(each) && isThis(each) && each.hash === hash) ?? null;
+  // After a restart by a move has failed, the old copy has the same file, but has not been restarted.
+  return failure.isRestart === true && copy !== null && waitsForTurn(record, copy) ? null : copy;
 }
 
 function hasCrashedLate(model: Model, failure: ChangeFailure, copy: Assignment): boolean {

@@ -31,6 +31,8 @@ export class AffinityGraph {
   /** unit → units that it follows, sorted. Units that follow none are missing. */
   readonly #peers = new Map<string, readonly string[]>();
   readonly #followers = new SetsByKey();
+  /** The matches of patterns that only another version of a unit's file has. */
+  readonly #otherMatches = new Map<string, readonly string[]>();
   #cycles: Cycles | null = new Map();
 
   constructor(specs: ReadonlyMap<string, UnitSpec>) {
@@ -40,6 +42,24 @@ export class AffinityGraph {
   /** The units that this one follows. */
   of(name: string): readonly string[] {
     return this.#peers.get(name) ?? [];
+  }
+
+  /** Like `of`, but also for a file that the unit does not have yet, or not any more. */
+  peersOf({ name, requirements: { machineOf } }: UnitSpec): readonly string[] {
+    if (machineOf === this.#specs.get(name)?.requirements.machineOf) return this.of(name);
+    const found = new Set(machineOf.flatMap((word) => this.#matchesOf(word)));
+    found.delete(name);
+    return [...found].sort();
+  }
+
+  #matchesOf(word: string): readonly string[] {
+    if (readPeer(word).type === 'name') return [word];
+    const known = this.#otherMatches.get(word);
+    if (known !== undefined) return known;
+    const glob = compileGlob(word);
+    const matches = [...this.#wanted].filter((name) => glob.matches(name));
+    this.#otherMatches.set(word, matches);
+    return matches;
   }
 
   /** unit → its followers. Names that do not exist as units are included. */
@@ -63,7 +83,8 @@ export class AffinityGraph {
   unmatched({ name, requirements }: UnitSpec): string | null {
     const found = requirements.machineOf.find((word) => {
       const pattern = this.#patterns.get(word);
-      return pattern?.matches.size === 0 && !pattern.glob.matches(name);
+      const matches = pattern?.matches.size ?? this.#matchesOf(word).length;
+      return matches === 0 && !(pattern?.glob ?? compileGlob(word)).matches(name);
     });
     return found ?? null;
   }
@@ -89,6 +110,7 @@ export class AffinityGraph {
   /** Has to be called when a unit becomes `inactive`, or is not `inactive` any more. */
   setWanted(name: string, isWanted: boolean): void {
     if (isWanted === this.#wanted.has(name) || parseUnitName(name).isTemplate) return;
+    this.#otherMatches.clear();
     if (isWanted) this.#wanted.add(name);
     else this.#wanted.delete(name);
     for (const { matches, users } of this.#index.matching(name)) {

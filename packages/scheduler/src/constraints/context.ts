@@ -8,7 +8,7 @@ import type { ReplacementGraph } from './replacement-graph.ts';
 /** What constraints may read of the rest of the cluster. */
 export interface ConstraintContext {
   readonly snapshot: ClusterSnapshot;
-  readonly affinity: Pick<AffinityGraph, 'of' | 'unmatched'>;
+  readonly affinity: Pick<AffinityGraph, 'of' | 'peersOf' | 'unmatched'>;
   readonly replacements: ReplacementGraph;
   /** Units with readable files, by name. */
   readonly specs: ReadonlyMap<string, UnitSpec>;

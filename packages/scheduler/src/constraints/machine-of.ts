@@ -14,7 +14,7 @@ function missingPeerReason(
 ): Refusal | null {
   // Fast path: most units have no `MachineOf=`.
   if (unit.requirements.machineOf.length === 0) return null;
-  for (const peer of affinity.of(unit.name)) {
+  for (const peer of affinity.peersOf(unit)) {
     const isPlaced = host.placed.has(peer);
     if (together.has(peer) || (isPlaced && !host.incoming.has(peer))) continue;
     const reason = `${affinityPhrase(unit, peer)} is not on it${isPlaced ? ' yet' : ''}`;

@@ -3,7 +3,7 @@ import type { Explainer, UnitDeparture, RequestedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import { isOver, isRunning, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { depart, groupOf, groupsOn, takeoverHost } from '../moves/departure.ts';
+import { depart, groupOf, groupsOn, renewedGroupOf, takeoverHost } from '../moves/departure.ts';
 import { DownBudget, unspent } from '../moves/down-budget.ts';
 import { startOfMove } from '../moves/move-group.ts';
 import { jobsOfMove } from '../moves/move-progress.ts';
@@ -195,7 +195,7 @@ function noOtherPlace(
   const from = stored && hosts.get(stored.machine);
   const unit = model.pending.get(name);
   if (from === undefined || unit === undefined) return null;
-  const departure = depart(model, groupOf(model, unit, from), from, {
+  const departure = depart(model, renewedGroupOf(model, unit, from), from, {
     isForced: false,
     budget,
     busy: movingUnits(model),

@@ -70,7 +70,13 @@ function unitsBetweenMachines({ snapshot }: Model): ReadonlySet<string> {
 function judge(situation: Situation, obstacle: Obstacle): Answer {
   const { type, reason } = obstacle;
   if (type === 'failed') return { reason, isStuck: staysDown(situation, obstacle.unit) !== null };
-  if (type === 'down') return judgeDown(situation, obstacle.units) ?? { reason, isStuck: false };
+  if (type === 'down') {
+    const stuck = judgeDown(situation, obstacle.units);
+    if (stuck === null) return { reason, isStuck: false };
+    if (obstacle.limit === undefined) return stuck;
+    const remedy = `${obstacle.limit} lets no more be down; with a higher one in the new file, or fewer instances, the others go on`;
+    return { ...stuck, reason: `${stuck.reason}, and ${remedy}` };
+  }
   if (type === 'move') return judgeMove(situation, obstacle.unit, reason);
   if (type === 'away') return { reason, isStuck: false, isAway: true };
   return { reason, isStuck: type === 'held' };

@@ -21,9 +21,10 @@ import type { Host } from '../hosts/host.ts';
 import { failureNote } from './explain-failure.ts';
 import type { DryRun } from './dry-run.ts';
 import { describeLoad } from '../hosts/load.ts';
-import { isWanted } from '../hosts/unit-status.ts';
+import { isRunning, isWanted } from '../hosts/unit-status.ts';
 import { rejectionReason } from '../constraints/filter.ts';
 import { dataPhrase, homeOf } from '../constraints/sticky.ts';
+import { restartWay } from '../turns/only-instance.ts';
 
 /** Pure. @returns null: nothing is stored about such a unit */
 export function explainUnit(
@@ -236,6 +237,7 @@ function notesOn(
       notes.push(`musterd was stopped on ${machine}: nobody watches it there`);
     }
   }
+  if (spec !== null) notes.push(...wayNotes(model, spec, holders));
   const home = spec && homeOf(snapshot, spec);
   if (home !== null && !model.hosts.has(home)) {
     notes.push(
@@ -254,6 +256,21 @@ function notesOn(
     notes.push('there is no leader: nothing is moved until there is one');
   }
   return notes;
+}
+
+/** Says how a rolling change would restart a copy that is up. */
+function wayNotes(
+  model: DryRun['model'],
+  spec: UnitSpec,
+  [holder]: readonly MachineVerdict[],
+): string[] {
+  const host = holder && model.hosts.get(holder.machine);
+  if (host === undefined || !isRunning(model, spec.name, host.id)) return [];
+  const way = restartWay(model, model.pending.get(spec.name) ?? spec, host);
+  if (way === null) return [];
+  const how =
+    way.order === 'in-place' ? 'restarts it in place' : 'starts it on another machine first';
+  return [`a rolling change ${how}, because ${way.reason}`];
 }
 
 function byMachine(verdicts: readonly MachineVerdict[]): MachineVerdict[] {

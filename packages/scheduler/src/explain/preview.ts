@@ -49,7 +49,7 @@ export function previewUnits(
   const present = withoutEnding(snapshot);
   const before = runUntilSettled(present, cache, new Set());
   const changed = runUntilSettled(withUnits(present, request), cache, names);
-  const moved = rollingMoves(changed.outcome.model, snapshot, request.rolling ?? []);
+  const { moved, ways } = rollingMoves(changed.outcome.model, snapshot, request.rolling ?? []);
   const last = { units: [], files: new Map(), destroyed: destroyedLater };
   const after =
     moved === null && destroyedLater.length === 0
@@ -61,6 +61,7 @@ export function previewUnits(
       return explanation === null ? [] : [markNewMachines(explanation, snapshot, name)];
     }),
     others: sideEffects(before, after, names),
+    ...(ways.size === 0 ? {} : { ways }),
   };
 }
 

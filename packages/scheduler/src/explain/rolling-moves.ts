@@ -1,23 +1,25 @@
-import { isHolder } from '@muster/core';
-import type { Assignment, ClusterSnapshot } from '@muster/core';
+import { isHolder, templateOf } from '@muster/core';
+import type { Assignment, ClusterSnapshot, RestartWay } from '@muster/core';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import { isRunning } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { textNeedsRestart } from '../model/rolling-units.ts';
 import { findTarget, groupOf } from '../moves/departure.ts';
 import { orderFor } from '../moves/move-group.ts';
+import { restartWay } from '../turns/only-instance.ts';
 
 /**
- * Carries out the moves by which units with `MaxUnavailable=0` get their new file.
+ * Carries out the moves by which units get their new file without being down.
  * @param model - of a cluster in which they have got it in place; it is changed
  * @param before - the cluster with their old files
- * @returns the snapshot after the moves. null: there are none.
+ * @returns `moved` is the snapshot after the moves, or null if there are none
  */
 export function rollingMoves(
   model: Model,
   before: ClusterSnapshot,
   names: readonly string[],
-): ClusterSnapshot | null {
+): { readonly moved: ClusterSnapshot | null; readonly ways: ReadonlyMap<string, RestartWay> } {
+  const ways = new Map<string, RestartWay>();
   const moved = new Map<string, ReadonlyMap<string, Assignment>>();
   for (const name of names.toSorted()) {
     const unit = model.specs.get(name);
@@ -25,8 +27,11 @@ export function rollingMoves(
     const from = copy && model.hosts.get(copy.machine);
     if (unit === undefined || copy === undefined || from?.placed.has(name) !== true) continue;
     const { isGlobal, availability } = unit.requirements;
-    if (isGlobal || availability.maxUnavailable.amount > 0) continue;
-    if (!isRunning({ snapshot: before }, name, from.id) || !isRestarted(model, copy)) continue;
+    if (!isRestarted(model, copy)) continue;
+    const way = hasSibling(model, name) ? null : restartWay(model, unit, from, copy.hash);
+    if (way !== null) ways.set(name, { order: way.order, reason: way.reason });
+    const hasToMove = availability.maxUnavailable.amount === 0 || way?.order === 'successor-first';
+    if (isGlobal || !hasToMove || !isRunning({ snapshot: before }, name, from.id)) continue;
     const group = groupOf(model, unit, from);
     if (orderFor(group) !== 'successor-first') continue;
     for (const each of group) removeUnit(from, each.name);
@@ -39,10 +44,20 @@ export function rollingMoves(
       moved.set(each.name, new Map([[to.id, { ...stored, machine: to.id, reason }]]));
     }
   }
-  if (moved.size === 0) return null;
+  if (moved.size === 0) return { moved: null, ways };
   const { snapshot } = model;
   const states = new Map([...snapshot.states].filter(([name]) => !moved.has(name)));
-  return { ...snapshot, states, assignments: new Map([...snapshot.assignments, ...moved]) };
+  const assignments = new Map([...snapshot.assignments, ...moved]);
+  return { moved: { ...snapshot, states, assignments }, ways };
+}
+
+/** Another instance that has a machine gets its turn first if it is not up, and is up afterwards. */
+function hasSibling({ instances, snapshot }: Model, name: string): boolean {
+  for (const other of instances.get(templateOf(name) ?? '') ?? []) {
+    const isLaunched = snapshot.units.get(other)?.desiredState === 'launched';
+    if (other !== name && isLaunched && snapshot.assignments.has(other)) return true;
+  }
+  return false;
 }
 
 function isRestarted({ snapshot: { units, files } }: Model, copy: Assignment): boolean {

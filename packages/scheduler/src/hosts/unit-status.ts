@@ -1,13 +1,21 @@
 import {
   activityOf,
   conditionOf,
+  isActive,
   isDown,
   isServing,
   isWrong,
   outcomeOf,
   parseUnitName,
 } from '@muster/core';
-import type { ClusterSnapshot, Condition, Outcome, Unit, UnitState } from '@muster/core';
+import type {
+  CheckState,
+  ClusterSnapshot,
+  Condition,
+  Outcome,
+  Unit,
+  UnitState,
+} from '@muster/core';
 import type { UnitSpec } from './unit-spec.ts';
 
 interface WithSnapshot {
@@ -61,6 +69,20 @@ export function conditionOn(model: WithSpecs, name: string, machine: string): Co
   const copy = model.snapshot.assignments.get(name)?.get(machine);
   if (state === null || copy === undefined) return 'changing';
   return conditionOf(state, copy.desiredState, model.specs.get(name));
+}
+
+/**
+ * The verdict of `Check=` on an active copy, since its machine carried out the current assignment.
+ * null: the copy has no check, or is not active.
+ */
+export function checkStatusOn(
+  model: WithSnapshot,
+  name: string,
+  machine: string,
+): CheckState['status'] | null {
+  const state = answeringState(model, name, machine);
+  const check = state?.check;
+  return check === undefined || check.isAdvisory === true || !isActive(state) ? null : check.status;
 }
 
 function outcomeOn(model: WithSpecs, name: string, machine: string): Outcome {

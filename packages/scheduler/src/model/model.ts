@@ -36,7 +36,7 @@ export interface Model extends ConstraintContext {
   readonly instances: ReadonlyMap<string, ReadonlySet<string>>;
   readonly groupCounts: GroupCounts;
   /** Which units follow which others by `MachineOf=`. */
-  readonly affinity: Pick<AffinityGraph, 'of' | 'followers' | 'cycles' | 'unmatched'>;
+  readonly affinity: Pick<AffinityGraph, 'of' | 'peersOf' | 'followers' | 'cycles' | 'unmatched'>;
   /** Which units replace which others by `Replaces=`. */
   readonly replacements: ReplacementGraph;
   /**
@@ -52,6 +52,8 @@ export interface Model extends ConstraintContext {
    * stored.
    */
   readonly failing: ReadonlySet<string>;
+  /** Units with `CheckRestartSec=` that are unhealthy, or were restarted for it. */
+  readonly unhealthy: ReadonlySet<string>;
   /** Names of destroyed units that still have assignments or a placement. */
   readonly orphans: ReadonlySet<string>;
 }

@@ -1,4 +1,4 @@
-import { isHolder, needsRestart, parseIfValid, waitsForTurn } from '@muster/core';
+import { holdingFailure, isHolder, needsRestart, parseIfValid, waitsForTurn } from '@muster/core';
 import type { Assignment, ClusterSnapshot, Unit } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { failureOfNewFile, fileWithoutCopy } from './held-file.ts';
@@ -53,6 +53,20 @@ function copiesOf(
   const holders = stored.filter(isHolder);
   const present = holders.filter(({ machine }) => machines.has(machine));
   return [present, holders, stored].find((each) => each.length > 0) ?? [];
+}
+
+/**
+ * The unit with the new content that a rolling move gives it; undefined: it keeps the present one. So
+ * it does if its change has failed, or if a newer revision is about to change it again.
+ */
+export function renewalOf(
+  { snapshot, pending }: Pick<Model, 'snapshot' | 'pending'>,
+  name: string,
+): UnitSpec | undefined {
+  const [next, unit] = [pending.get(name), snapshot.units.get(name)];
+  if (next === undefined || unit === undefined) return undefined;
+  const isSuperseded = [...snapshot.projects.values()].some((p) => p.unwritten.includes(name));
+  return isSuperseded || holdingFailure(snapshot, unit) !== null ? undefined : next;
 }
 
 /** The unit with the file that this machine has, which may be an older one. */

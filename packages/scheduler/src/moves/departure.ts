@@ -4,9 +4,10 @@ import { evictionReason, rejectionReason } from '../constraints/filter.ts';
 import { missingResources } from '../constraints/resources.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
-import { isOver, isRunning, presentState } from '../hosts/unit-status.ts';
+import { checkStatusOn, isOver, isRunning, presentState } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
+import { renewalOf } from '../model/rolling-units.ts';
 import { hostsFor } from '../selection/feasible-hosts.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
 import { plannedMachine } from '../selection/planned-machine.ts';
@@ -126,25 +127,36 @@ export function groupsOn(model: Model, host: Host): MoveGroup[] {
  * The unit with all units on this host that it follows or that follow it, directly or through
  * others. Global units do not move, because they are on the other machines already.
  */
-export function groupOf({ affinity }: Model, unit: UnitSpec, host: Host): MoveGroup {
+export function groupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup {
+  return tiedUnits(model, unit, (name) => host.placed.get(name));
+}
+
+/**
+ * Like `groupOf`, with the new content of those units that wait for their turn. A unit that only
+ * their old `MachineOf=` names stays behind.
+ */
+export function renewedGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup {
+  const next = (name: string): UnitSpec | undefined =>
+    host.placed.has(name) ? (renewalOf(model, name) ?? host.placed.get(name)) : undefined;
+  return tiedUnits(model, next(unit.name) ?? unit, next);
+}
+
+function tiedUnits(
+  { affinity }: Model,
+  unit: UnitSpec,
+  specOf: (name: string) => UnitSpec | undefined,
+): MoveGroup {
   if (unit.requirements.isGlobal) return [unit];
   const units = new Map([[unit.name, unit]]);
   // The loop also visits units that are added to the map meanwhile.
-  for (const name of units.keys()) {
-    for (const other of [...affinity.of(name), ...(affinity.followers.get(name) ?? [])]) {
-      const spec = host.placed.get(other);
+  for (const [name, member] of units) {
+    for (const other of [...affinity.peersOf(member), ...(affinity.followers.get(name) ?? [])]) {
+      const spec = specOf(other);
       if (spec !== undefined && !spec.requirements.isGlobal) units.set(other, spec);
     }
   }
   const [first = unit, ...others] = [...units.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
   return [first, ...others];
-}
-
-/** Like `groupOf`, with the new content of those units that wait for their turn. */
-export function renewedGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup {
-  const next = (each: UnitSpec): UnitSpec => model.pending.get(each.name) ?? each;
-  const [first, ...others] = groupOf(model, host.placed.get(unit.name) ?? unit, host);
-  return [next(first), ...others.map(next)];
 }
 
 /** Whether this is new content of a unit that cannot have it on its present machine. */
@@ -155,7 +167,7 @@ function isMisplaced(model: Model, unit: UnitSpec, host: Host): boolean {
 
 /**
  * - `up`: it runs.
- * - `down`: it should run but does not, or is only loaded.
+ * - `down`: it should run but does not, is unhealthy, or is only loaded.
  * - `job`: it does work that comes to an end.
  * - `finished`: its work is done. Without `Once=yes` it would run again on another machine.
  */
@@ -206,6 +218,9 @@ function standingOf(
   const activity = activityOf(state);
   if (activity === 'failed' || (state.problem !== null && !isActive(state)))
     return { type: 'down' };
+  const check = checkStatusOn(model, name, host.id);
+  if (check === 'failing') return { type: 'down' };
+  if (check === 'pending') return { type: 'job', reason: `${name} has not passed its check yet` };
   if (isOver(model, name, host.id)) return { type: 'finished' };
   if (isRunning(model, name, host.id)) {
     // If a timer or a person has started the unit, it would not be started on the other machine.

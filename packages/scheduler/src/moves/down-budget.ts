@@ -8,7 +8,13 @@ import {
   unitsThatMayBeDown,
   waitsForTurn,
 } from '@muster/core';
-import { answeringState, hasFinished, isAtRest, isRunning } from '../hosts/unit-status.ts';
+import {
+  answeringState,
+  checkStatusOn,
+  hasFinished,
+  isAtRest,
+  isRunning,
+} from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import { copyKey } from '../hosts/copy-key.ts';
@@ -62,7 +68,8 @@ export class DownBudget {
     if (most === 0) return { reason: 'MaxUnavailable=0 does not let it be down', isFinal: true };
     const [first = '', ...others] = [...down].sort();
     const more = others.length === 0 ? ' is' : ` and ${others.length} more are`;
-    return { reason: `${first}${more} down or about to be restarted`, isFinal: false };
+    const reason = `${first}${more} down or about to be restarted (${limitOf(requirements)})`;
+    return { reason, isFinal: false };
   }
 
   /**
@@ -78,7 +85,11 @@ export class DownBudget {
     if (!isRunning(this.#model, name, machine)) return null;
     const { maxUnavailable } = requirements.availability;
     const isGiven = maxUnavailable.isDefault !== true;
-    if (requirements.isGlobal && !isGiven) return null;
+    if (requirements.isGlobal && !isGiven) {
+      if (requirements.check === null) return null;
+      const { size, down } = this.#copiesAround(name, machine);
+      return size > 1 && down.length === size - 1 ? 'no other copy of it is up' : null;
+    }
     if (maxUnavailable.amount === 0) return 'MaxUnavailable=0 does not let it be down';
     const { size, here, down } = requirements.isGlobal
       ? this.#copiesAround(name, machine)
@@ -114,6 +125,11 @@ export class DownBudget {
   /** The units of this unit's group that count as down. */
   downWith(name: string): ReadonlySet<string> {
     return this.#groupOf(name).down;
+  }
+
+  /** The number of launched units in this unit's group. */
+  sizeOf(name: string): number {
+    return this.#groupOf(name).size;
   }
 
   /** Counts the unit as down from now on. */
@@ -171,10 +187,21 @@ export function unspent(budget: DownBudget): Pick<DownBudget, 'refusal' | 'spend
   return { refusal: (unit) => budget.refusal(unit), spend: () => undefined };
 }
 
-/** Whether the unit is certainly down, so that stopping it makes nothing worse. */
+/** The option as a unit file has it, for messages. */
+export function limitOf({ availability }: UnitSpec['requirements']): string {
+  const { amount, isPercent } = availability.maxUnavailable;
+  return `MaxUnavailable=${amount}${isPercent ? '%' : ''}`;
+}
+
+/** Whether the unit is certainly down or unhealthy, so that stopping it takes down none that is up. */
 function isDownEverywhere(model: Model, name: string): boolean {
   const machines = [...(model.snapshot.assignments.get(name)?.keys() ?? [])];
-  return machines.every((id) => !model.hosts.has(id) || isDownOn(model, name, id));
+  return machines.every(
+    (id) =>
+      !model.hosts.has(id) ||
+      isDownOn(model, name, id) ||
+      checkStatusOn(model, name, id) === 'failing',
+  );
 }
 
 /**

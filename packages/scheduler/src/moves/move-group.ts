@@ -1,8 +1,8 @@
-import { activityOf, isActive, isHolder, isWrong, parseUnitName } from '@muster/core';
+import { activityOf, isActive, isHolder, isServing, parseUnitName } from '@muster/core';
 import type { MoveOrder, PlannedMove, RequestedMove } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { answeringState, conditionOn, presentState } from '../hosts/unit-status.ts';
+import { answeringState, hasFailedOn, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { DownBudget } from './down-budget.ts';
 import { triggeredJobs } from './triggered-jobs.ts';
@@ -66,9 +66,10 @@ function mayBeMoved(model: Model, name: string): boolean {
   const reporting = [...(snapshot.states.get(name)?.keys() ?? [])];
   if (machine === null || reporting.some((each) => each !== machine)) return false;
   const state = answeringState(model, name, machine);
-  if (state === null || isWrong(conditionOn(model, name, machine))) return false;
+  if (state === null || hasFailedOn(model, name, machine)) return false;
   const isLaunched = snapshot.units.get(name)?.desiredState === 'launched';
-  return activityOf(state) === (isLaunched ? 'running' : 'stopped');
+  const activity = activityOf(state);
+  return isLaunched ? activity === 'running' && isServing(state) : activity === 'stopped';
 }
 
 /** The machine on which the unit belongs; null: none. */

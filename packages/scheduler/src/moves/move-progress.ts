@@ -10,7 +10,7 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { failureVerb, hasArrived, hasFailedOn, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { specOn } from '../model/rolling-units.ts';
+import { renewalOf, specOn } from '../model/rolling-units.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
 import type { MoveProgress, MoveState, Plan } from '../placement/plan.ts';
 import { isCalledOff, keepSuccessors, prepareSuccessors } from './successors.ts';
@@ -59,9 +59,12 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   for (const unit of at('leaves', 'arrives')) plan.activeMoves.set(unit, move);
   if (isRolling(move)) {
     const hasBegun = at('waits').length < move.units.length;
-    if (!hasBegun && !isForPresentChange(model, move)) return { type: 'void' };
+    const isNeeded = move.units.some(
+      (unit) => renewalOf(model, unit) !== undefined || model.credentials.outdated.has(unit),
+    );
+    if (!hasBegun && !(isNeeded && isForPresentChange(model, move))) return { type: 'void' };
     for (const unit of at('waits', 'leaves')) {
-      const next = model.pending.get(unit);
+      const next = renewalOf(model, unit);
       if (next !== undefined) plan.renewing.set(unit, next);
     }
   }

@@ -132,9 +132,12 @@ class Mover {
     const isRolling = asker.type === 'rolling';
     const drained = isRolling ? null : asker.machine;
     if (drained !== null && this.#mayBlameUpdate(drained, to)) this.#noteFailure(drained, ended);
+    const group = this.#groupOf(spec, from, isRolling);
+    // With a check, the first failure fails the change, as it does in a restart in place.
+    const isFinal = isRolling && group.some(({ requirements }) => requirements.check !== null);
     const departure =
-      failedOn.length < maxAttempts
-        ? depart(this.#model, this.#groupOf(spec, from, isRolling), from, {
+      !isFinal && failedOn.length < maxAttempts
+        ? depart(this.#model, group, from, {
             isForced: !isRolling,
             budget: this.#budget,
             busy: this.#busy,
@@ -169,7 +172,7 @@ class Mover {
     for (const name of units) failed.set(name, failure);
   }
 
-  /** Moves a unit that may not be down to another machine, where it gets its new content. */
+  /** Moves a unit that is not to be down to another machine, where it gets its new content. */
   #renew(name: string): void {
     const from = this.#holderOf(name);
     const spec = from?.placed.get(name);

@@ -42,7 +42,7 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
         ? stored
         : assignmentFor(plan.model, unit, { place, stored, hasTurn, hasCredentialTurn });
     const next = usual !== undefined && plan.paused.has(copy) ? pausedAssignment(usual) : usual;
-    if (next !== undefined) all.push(next);
+    if (next !== undefined) all.push(withRestartOf(plan, next, stored));
   }
   const unwanted = assignmentsOf(plan, name).filter(({ machine }) => !wanted.has(machine));
   const leaving = unwanted.filter((stored) => hasToEndFirst(plan, stored));
@@ -52,7 +52,8 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
   const assign = assignments
     .filter((next) => {
       const stored = current?.get(next.machine);
-      return !sameAssignment(stored, next) || !isSameRun(stored?.run, next.run);
+      const isSame = sameAssignment(stored, next) && isSameRun(stored?.run, next.run);
+      return !isSame || stored?.restartOf !== next.restartOf;
     })
     .map((next) =>
       wanted.has(next.machine) && wasUp(plan, next) ? { ...next, wasUp: true as const } : next,
@@ -227,6 +228,18 @@ export function assignmentFor(
   return credentialRevision === 0 ? next : { ...next, credentialRevision };
 }
 
+/** A copy keeps `Assignment.restartOf` while it is to run there, unless this plan changes it. */
+function withRestartOf(
+  { checkRestarts }: PlanState,
+  next: Omit<Assignment, 'modRevision'>,
+  stored: Assignment | undefined,
+): Omit<Assignment, 'modRevision'> {
+  const decided = checkRestarts.get(copyKey(next.unit, next.machine));
+  const restartOf = decided === undefined ? stored?.restartOf : decided;
+  const isToRun = next.role === 'holder' && next.desiredState === 'launched';
+  return restartOf == null || !isToRun ? next : { ...next, restartOf };
+}
+
 /** See `Assignment.isPaused`. */
 function pausedAssignment(usual: Omit<Assignment, 'modRevision'>): Omit<Assignment, 'modRevision'> {
   const desiredState = isTrigger(usual.unit) ? 'loaded' : usual.desiredState;
@@ -254,7 +267,7 @@ function contentFor(
   return { hash: heldFile(snapshot, { unit, failure }, { stored, present, isRestarted }), ...own };
 }
 
-/** Compares all but the runs, which `decideRuns` adds later. */
+/** Compares all but `run` and `restartOf`, which are added later. */
 export function sameAssignment(
   a: Assignment | undefined,
   b: Omit<Assignment, 'modRevision'>,

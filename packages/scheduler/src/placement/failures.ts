@@ -5,6 +5,7 @@ import {
   hasCountersOf,
   isActive,
   isDown,
+  isServing,
   parseUnitName,
   rescheduleDelayMs,
   waitsForTurn,
@@ -122,7 +123,11 @@ const failedJobs = ['dependency', 'failed', 'timeout', 'assert', 'unsupported'];
 function observedIn(state: UnitState): ObservedCondition['condition'] | null {
   const { result, problem } = state;
   // After a failed pull the old copy runs on. Another machine might not start it at all.
-  if (isActive(state)) return conditionOf(state, 'launched') === 'up' ? 'up' : null;
+  // An unhealthy copy stays as well: the cause is rarely its machine.
+  if (isActive(state)) {
+    const isUp = isServing(state) && conditionOf({ ...state, check: null }, 'launched') === 'up';
+    return isUp ? 'up' : null;
+  }
   if (problem !== null || activityOf(state) === 'failed') return 'failed';
   if (!isDown(state) || result === null) return null;
   if (failedJobs.includes(result)) return 'failed';

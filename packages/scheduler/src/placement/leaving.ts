@@ -59,7 +59,7 @@ export function leavingAssignment(
   stored: Assignment,
   reason: string,
 ): Omit<Assignment, 'modRevision'> {
-  const { modRevision: _, at: __, ...rest } = stored;
+  const { modRevision: _, at: __, restartOf: ___, ...rest } = stored;
   return { ...rest, desiredState: 'loaded', role: 'holder', isLeaving: true, reason };
 }
 

@@ -47,6 +47,8 @@ export interface PlanState {
   readonly canaries: Set<string>;
   /** Copies that get the latest values of their credentials in this plan. */
   readonly credentialTurns: Set<CopyKey>;
+  /** copy → the `Assignment.restartOf` that it gets in this plan; null: it loses it. */
+  readonly checkRestarts: Map<CopyKey, string | null>;
   /** unit → the unit with its new content, which it gets on the next machine that it comes to. */
   readonly renewing: Map<string, UnitSpec>;
   /** Units that are decided: nothing moves them any more in this plan. */

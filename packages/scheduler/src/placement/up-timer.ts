@@ -41,10 +41,16 @@ export class UpTimer {
     const isLaunched = assignments.get(unit)?.get(machine ?? '')?.desiredState === 'launched';
     const run = isLaunched && isActive(state) ? state?.invocationId : null;
     const key = `${copyKey(unit, machine)} ${(state ?? units.get(unit))?.hash} ${run}`;
-    const since = this.#before?.get(key) ?? this.#now;
-    this.arrivals.set(key, since);
+    const since = this.since(key);
     if (this.#now >= since + ms) return true;
     this.deadlines.push(since + ms);
     return false;
+  }
+
+  /** Since when each decision has asked for this key, in boot-clock ms. */
+  since(key: string): number {
+    const since = this.#before?.get(key) ?? this.#now;
+    this.arrivals.set(key, since);
+    return since;
   }
 }

@@ -22,6 +22,7 @@ import { GroupCounts } from '../model/group-counts.ts';
 import { groupCorruptRecords } from '../model/unreadable.ts';
 import { hasOtherContent, updateHostContents } from '../hosts/host-contents.ts';
 import { CredentialIndex } from '../model/credential-index.ts';
+import { hasRestartToHandle } from '../turns/check-restarts.ts';
 
 /**
  * Builds the model of a snapshot from scratch. @param cache - gets all units, and loses those that
@@ -59,6 +60,7 @@ export class IncrementalModel {
   readonly #credentials = new CredentialIndex();
   readonly #unsettled = new Set<string>();
   readonly #failing = new Set<string>();
+  readonly #unhealthy = new Set<string>();
   readonly #orphans = new Set<string>();
   #corrupt: readonly CorruptRecord[] = [];
   #unreadableRecords = groupCorruptRecords([]);
@@ -130,6 +132,7 @@ export class IncrementalModel {
       credentials: this.#credentials,
       unsettled: this.#unsettled,
       failing: this.#failing,
+      unhealthy: this.#unhealthy,
       orphans: this.#orphans,
     };
   }
@@ -346,8 +349,10 @@ export class IncrementalModel {
       const isKnown = assignments.has(name) || placements.has(name);
       toggle(this.#orphans, name, unit === undefined && isKnown);
     }
-    for (const name of this.#dirtyFailures)
+    for (const name of this.#dirtyFailures) {
       toggle(this.#failing, name, hasFailureToHandle(model, name));
+      toggle(this.#unhealthy, name, hasRestartToHandle(model, name));
+    }
     this.#dirty.clear();
     this.#dirtyFailures.clear();
   }

@@ -19,6 +19,7 @@ import { isFull } from '../constraints/resources.ts';
 import { keepReleased, decideReleased } from '../placement/released.ts';
 import { planReschedules } from '../placement/failures.ts';
 import { applyTurns, decideTurns } from '../turns/turns.ts';
+import { decideCheckRestarts } from '../turns/check-restarts.ts';
 import { continueMoves } from '../moves/move-progress.ts';
 import { prepareHeir } from '../moves/successors.ts';
 import { pausedForReboots } from '../reboots/pause-jobs.ts';
@@ -54,6 +55,7 @@ export function planPlacements(model: Model, options: PlanOptions): Plan {
     turns: new Set(),
     canaries: new Set(),
     credentialTurns: new Set(),
+    checkRestarts: new Map(),
     renewing: new Map(),
     decided: new Set(),
     upTimer: new UpTimer(options),
@@ -64,6 +66,7 @@ export function planPlacements(model: Model, options: PlanOptions): Plan {
   const reviews = reviewChanges(plan);
   const moves = continueMoves(plan);
   const rolling = decideTurns(plan);
+  decideCheckRestarts(plan);
   const toDecide = placementOrder(model, unitsToDecide(plan), (unit) => isMoving(model, unit));
   evictUnfit(plan, toDecide);
   evictFailed(plan, toDecide);
@@ -127,7 +130,8 @@ function unfinishedRelocations(
  * The units that this plan has to decide: those that are not settled, and all their followers,
  * because a unit that moves may take them along.
  */
-function unitsToDecide({ model, failing, turns, credentialTurns, paused }: PlanState): Unit[] {
+function unitsToDecide(plan: PlanState): Unit[] {
+  const { model, failing, turns, credentialTurns, checkRestarts, paused } = plan;
   const { unsettled, affinity, snapshot } = model;
   const { rebalance, moves } = snapshot;
   const moved = [...(rebalance?.moves ?? []), ...(moves?.moves ?? [])].flatMap(
@@ -138,7 +142,9 @@ function unitsToDecide({ model, failing, turns, credentialTurns, paused }: PlanS
     ...failing.moves.keys(),
     ...failing.recovered,
     ...moved,
-    ...[...turns, ...credentialTurns, ...paused].map((copy) => copyOf(copy).unit),
+    ...[...turns, ...credentialTurns, ...checkRestarts.keys(), ...paused].map(
+      (copy) => copyOf(copy).unit,
+    ),
   ]);
   // The loop also visits names that are added to the set meanwhile.
   for (const name of names) {

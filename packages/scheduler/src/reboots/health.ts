@@ -1,6 +1,12 @@
 import { anyOtherVersion } from '@muster/core';
 import type { MachineSystem, RebootTask } from '@muster/core';
-import { conditionOn, hasArrived, hasFailedOn, hasFinished } from '../hosts/unit-status.ts';
+import {
+  checkStatusOn,
+  conditionOn,
+  hasArrived,
+  hasFailedOn,
+  hasFinished,
+} from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { Reboot, RebootContext } from './context.ts';
 import { membersUnknown } from './etcd-rule.ts';
@@ -51,7 +57,10 @@ function systemAilment(system: MachineSystem | undefined, task: RebootTask): str
 function unitAilment(model: Model, { id, task }: Reboot): string | null {
   const names = unitsOn(model, id).filter((name) => task.failedBefore?.includes(name) !== true);
   const failed = names.find((name) => isFailing(model, name, id));
-  if (failed !== undefined) return `${failed} has failed there`;
+  if (failed !== undefined) {
+    const isUnhealthy = checkStatusOn(model, failed, id) === 'failing';
+    return `${failed} ${isUnhealthy ? 'is unhealthy' : 'has failed'} there`;
+  }
   const starting = names.find((name) => !hasArrived(model, name, id));
   return starting === undefined ? null : `${starting} is not up yet`;
 }

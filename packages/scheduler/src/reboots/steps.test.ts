@@ -4,6 +4,8 @@ import { minuteMs, origin, Scene } from '../testing/reboot-scene.ts';
 
 type Case = [why: string, arrange: () => unknown];
 
+const unhealthy = { check: { status: 'failing', hasPassed: true } } as const;
+
 let s: Scene;
 beforeEach(() => {
   s = new Scene();
@@ -71,6 +73,10 @@ test.each<Case>([
     'a global unit is down elsewhere',
     () => s.run('Global=true', { all: null }).cluster.state('all.service', 'm2', 'failed'),
   ],
+  [
+    'a unit that stays is unhealthy',
+    () => s.run('Check=tcp:80', { a: 'm1' }).cluster.state('a.service', 'm1', 'active', unhealthy),
+  ],
   ['it is the only machine', () => [2, 3, 4, 5, 6].map((i) => s.cluster.machines.delete(`m${i}`))],
 ])('a machine begins and gets its permission when %s', (_, arrange) => {
   arrange();
@@ -123,6 +129,20 @@ test.each<Case>([
   [
     'a.service: its copy on m2 is down',
     () => s.run('Global=true\nMaxUnavailable=1', { a: null }).task('rebooting', {}, 'm2'),
+  ],
+  [
+    'a.service: no other copy of it is up',
+    () => {
+      s.run('Global=true\nCheck=tcp:80', { a: null });
+      for (const i of [2, 3, 4, 5, 6]) s.cluster.state('a.service', `m${i}`, 'active', unhealthy);
+    },
+  ],
+  [
+    'web@1.service: web@2.service is down',
+    () =>
+      s
+        .run('Check=tcp:80', { 'web@1': 'm1', 'web@2': 'm2' })
+        .cluster.state('web@2.service', 'm2', 'active', unhealthy),
   ],
 ])('"%s" holds up a reboot that is not forced', (why, arrange) => {
   arrange();
@@ -263,6 +283,7 @@ describe('after the reboot', () => {
       () => s.system({ failedUnits: ['sshd.service'] }),
     ],
     ['a.service has failed there', () => s.cluster.state('a.service', 'm1', 'failed')],
+    ['a.service is unhealthy there', () => s.cluster.state('a.service', 'm1', 'active', unhealthy)],
     ['a.service is not up yet', () => s.cluster.states.clear()],
     ['its member e1 of etcd does not answer', () => s.etcd(false, true, true)],
   ])('"%s" becomes a problem after 10 minutes', (why, arrange) => {

@@ -13,7 +13,7 @@ export function hostsFor(
   const [unit] = group;
   if (unit === undefined) return [];
   const together = new Set(group.map(({ name }) => name));
-  const follows = model.affinity.of(unit.name).filter((peer) => !together.has(peer));
+  const follows = model.affinity.peersOf(unit).filter((peer) => !together.has(peer));
   return model.index.mayTake(unit, { follows, usedHosts: hostsWith(model, unit.name) });
 }
 

@@ -1,5 +1,5 @@
 import { parseUnitFile, runtimeHash } from '@muster/core';
-import type { Assignment, Rebalance } from '@muster/core';
+import type { Assignment, Rebalance, UnitState } from '@muster/core';
 import { buildModel } from '../planner/incremental-model.ts';
 import { nextMoves } from '../moves/mover.ts';
 import type { Plan } from '../placement/plan.ts';
@@ -25,10 +25,16 @@ export class MovingCluster {
   badWord: string | null = null;
   /** Units fail if they are started with the credential that was set at this revision. */
   badValue: number | null = null;
+  /** Whether a copy with `Check=` fails it. A new run is pending until its agent acts again. */
+  isUnhealthy: (copy: Assignment, text: string) => boolean = () => false;
+  /** `unit machine` → the invocation id of a copy with `Check=`. */
+  readonly #runs = new Map<string, string>();
   /** `unit machine` → the file and the number of restarts with which the unit was last started. */
   readonly #contents = new Map<string, string>();
   /** When the leader plans again, in boot-clock ms; null: only when something changes. */
   wakeAt: number | null = null;
+  /** `finish` lets no time pass beyond this one, in boot-clock ms. */
+  endsAt = Infinity;
   #rebalancer = new Rebalancer();
 
   /** @param cluster - its launched units are taken to run */
@@ -88,9 +94,11 @@ export class MovingCluster {
       assigned.add(unit);
       const { isLeaving, role, desiredState } = assignment;
       const isBroken = this.#isBroken(assignment);
+      const wasRunning = running.has(unit);
       if (isLeaving === true) running.delete(unit);
       else if (role === 'holder' && desiredState === 'launched') {
-        if (this.#hasChanged(assignment) && running.delete(unit)) {
+        const isOrdered = (assignment.restartOf ?? '') === this.#runs.get(`${unit} ${machine}`);
+        if ((this.#hasChanged(assignment) || isOrdered) && running.delete(unit)) {
           cluster.state(unit, machine, 'activating', { subState: 'start' });
           continue;
         }
@@ -104,6 +112,7 @@ export class MovingCluster {
       const hasEnded = !isUp && isLeaving !== true && ending.has(unit);
       cluster.state(unit, machine, isUp ? 'active' : hasFailed ? 'failed' : 'inactive', {
         result: hasEnded ? 'success' : null,
+        ...(isUp ? this.#checkOf(assignment, wasRunning) : {}),
       });
     }
     for (const [unit, byMachine] of cluster.states) {
@@ -112,6 +121,17 @@ export class MovingCluster {
       byMachine.delete(machine);
       if (byMachine.size === 0) cluster.states.delete(unit);
     }
+  }
+
+  #checkOf(copy: Assignment, wasRunning: boolean): Partial<UnitState> {
+    const text = this.cluster.files.get(copy.hash) ?? '';
+    if (!text.includes('\nCheck=')) return {};
+    const key = `${copy.unit} ${copy.machine}`;
+    if (!wasRunning) this.#runs.set(key, `run-${this.cluster.revision}`);
+    const verdict = this.isUnhealthy(copy, text) ? 'failing' : 'passing';
+    const status = wasRunning ? verdict : 'pending';
+    const check = { status, hasPassed: status === 'passing' } as const;
+    return { check, invocationId: this.#runs.get(key) ?? 'run-0' };
   }
 
   /** Whether the unit has to be restarted, because its file or its counter has changed. */
@@ -142,15 +162,22 @@ export class MovingCluster {
       // The leader can be faster than the agents.
       for (let more = 0; more < this.hurry; more += 1) this.lead();
       look();
+      const isProbing = this.#isProbing();
       for (const machine of this.cluster.machines.keys()) {
         this.act(machine);
         look();
       }
+      if (isProbing || this.#isProbing()) quiet = 0;
       if (quiet < 2) continue;
-      if (this.wakeAt === null) return;
+      if (this.wakeAt === null || this.wakeAt > this.endsAt) return;
       this.cluster.now = Math.max(this.cluster.now, this.wakeAt);
     }
     throw new Error(`it has no end: ${JSON.stringify(this.cluster.rebalance)}`);
+  }
+
+  #isProbing(): boolean {
+    const states = [...this.cluster.states.values()].flatMap((each) => [...each.values()]);
+    return states.some(({ check }) => check?.status === 'pending');
   }
 
   /** Like `finish`. @returns where the unit runs after each change: `m1 m2`, or `none` */

@@ -60,6 +60,13 @@ export function mayCauseEviction(next: UnitSpec, host: Host): boolean {
   );
 }
 
+/** Whether the unit itself is stopped for its new content, and not only a neighbour. */
+export function interruptsItself(model: Model, next: UnitSpec, host: Host): boolean {
+  const copy = model.snapshot.assignments.get(next.name)?.get(host.id);
+  if (copy !== undefined && restartsCopy(model, next, copy)) return true;
+  return model.affinity.peersOf(next).some((peer) => !host.placed.has(peer));
+}
+
 /** Whether the new content reserves other resources or ports than the present one. */
 export function changesResources(next: UnitSpec, host: Host): boolean {
   return next.resourceKey !== null && next.resourceKey !== host.placed.get(next.name)?.resourceKey;

@@ -4,8 +4,10 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { answeringState, isAtRest, hasFailedOn, isRunning } from '../hosts/unit-status.ts';
 import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
 import type { Model } from '../model/model.ts';
-import { DownBudget, isDownOn, isUpOn } from '../moves/down-budget.ts';
+import { renewalOf } from '../model/rolling-units.ts';
+import { DownBudget, isDownOn, isUpOn, limitOf } from '../moves/down-budget.ts';
 import { orderFor } from '../moves/move-group.ts';
+import { successorObstacle } from './only-instance.ts';
 import { awayObstacle, failedMoveOf, holdersOf, isStartingOn } from './turn-context.ts';
 import type { Obstacle, TurnContext } from './turn-context.ts';
 import { copyKey, copyOf } from '../hosts/copy-key.ts';
@@ -14,7 +16,7 @@ import type { CopyKey } from '../hosts/copy-key.ts';
 export interface CredentialTurns {
   /** Copies that get the latest values now. */
   readonly turns: ReadonlySet<CopyKey>;
-  /** Units that may not be down, and get the values by a move. */
+  /** Units that are not to be down, and get the values by a move. */
   readonly toMove: readonly string[];
   /** Units that count as down, because they have not proven a change yet. */
   readonly settling: ReadonlySet<string>;
@@ -42,7 +44,7 @@ export function decideCredentialTurns(
  * - `changing`: its machine has not carried out the assignment, or may reboot.
  * - `idle`: it is down or at rest, and gets the values at its next start.
  * - `working`: it is a oneshot at work, which is not interrupted.
- * - `troubled`: it hangs in its start or is flapping, perhaps because of the value before.
+ * - `troubled`: it hangs in its start, is unhealthy or is flapping, perhaps because of the value before.
  */
 type Readiness = 'away' | 'changing' | 'idle' | 'working' | 'troubled' | 'up';
 
@@ -177,13 +179,22 @@ class Decision {
           reason: `MaxUnavailable=0 does not let it be down; musterctl restart ${unit} gives it the new value`,
         };
       }
-      // A move would give it the new file as well, out of turn.
-      if (this.#model.pending.has(unit)) return busyObstacle(unit);
-      return { type: 'move', unit, reason: `${unit} has to move because of MaxUnavailable=0` };
+      const reason = `${unit} has to move because of MaxUnavailable=0`;
+      return this.#unlessRenewed(unit) ?? { type: 'move', unit, reason };
     }
+    const host = this.#model.hosts.get(copy.machine);
+    const move = host && successorObstacle(this.#model, spec, host);
+    if (move != null) return this.#unlessRenewed(unit) ?? move;
     // The copies of a global unit are its group, and the queue has all of them.
     const refusal = isGlobal ? null : this.#budget.refusal(spec);
-    return refusal && { type: 'down', units: this.#budget.downWith(unit), reason: refusal.reason };
+    if (refusal === null) return null;
+    const limit = limitOf(spec.requirements);
+    return { type: 'down', units: this.#budget.downWith(unit), reason: refusal.reason, limit };
+  }
+
+  /** A move would give the unit its new file as well, out of turn. */
+  #unlessRenewed(unit: string): Obstacle | null {
+    return renewalOf(this.#model, unit) === undefined ? null : busyObstacle(unit);
   }
 
   /** A restart loads all new values, so the copy waits in the queue of each. */

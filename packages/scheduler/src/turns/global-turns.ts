@@ -3,7 +3,8 @@ import type { Assignment } from '@muster/core';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { restartsCopy } from './content-change.ts';
-import { DownBudget, isUpOn } from '../moves/down-budget.ts';
+import { DownBudget, isUpOn, limitOf } from '../moves/down-budget.ts';
+import { unwellTurn } from './unwell-turns.ts';
 import { awayObstacle, holdersOf, isStartingOn, storedFailureOf } from './turn-context.ts';
 import type { Obstacle, TurnContext } from './turn-context.ts';
 import { hasFailedOn } from '../hosts/unit-status.ts';
@@ -65,14 +66,20 @@ function restartCopies(
   // A copy that hangs in its start must not hold up the change that corrects it.
   const starting = waiting.find(({ machine }) => isStartingOn(model, name, machine));
   if (starting !== undefined && settling.length === 0) turns.add(copyKey(name, starting.machine));
-  let tried = updated.length;
-  for (const { machine } of waiting) {
-    if (canaries?.has(name) === true && tried > 0 && isUpOn(model, name, machine)) continue;
-    if (!budget.spendCopy(next, machine)) continue;
+  const size = updated.length + waiting.length;
+  const others = waiting.filter(({ machine }) => !turns.has(copyKey(name, machine)));
+  let given = waiting.length - others.length;
+  for (const { machine } of others) {
+    const hasCanary = canaries?.has(name) === true && updated.length + given > 0;
+    if (hasCanary && isUpOn(model, name, machine)) continue;
+    const isNext =
+      unwellTurn(model, next, machine, { size, busy: settling.length + given }) === 'goes';
+    if (!isNext && !budget.spendCopy(next, machine)) continue;
     turns.add(copyKey(name, machine));
-    tried += 1;
+    given += 1;
   }
   const areUp = waiting.every(({ machine }) => isUpOn(model, name, machine));
-  if (!areUp || budget.hasCopyDown(name)) return machineByMachine;
+  if (!areUp || budget.hasCopyDown(name))
+    return { type: 'busy', reason: `${machineByMachine.reason} (${limitOf(next.requirements)})` };
   return { type: 'held', reason: 'MaxUnavailable=0 does not let it be down, and it is global' };
 }

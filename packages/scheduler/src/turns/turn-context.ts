@@ -1,7 +1,7 @@
 import { activityOf, holdingFailure, isHolder } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { mayBeLiftedSoon } from '../changes/lifting.ts';
-import { answeringState } from '../hosts/unit-status.ts';
+import { answeringState, checkStatusOn } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { isForPresentChange } from '../moves/move-progress.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
@@ -9,7 +9,7 @@ import type { CopyKey } from '../hosts/copy-key.ts';
 /**
  * The obstacle that keeps a unit from its turn in a rolling change:
  * - `failed`: `unit` has failed with the new content.
- * - `down`: `units` have to be up first.
+ * - `down`: `units` have to be up first. `limit` is the `MaxUnavailable=` that they use up.
  * - `move`: `unit` has to get its new content on another machine first.
  * - `busy`: something is under way that ends by itself.
  * - `held`: only a person can let it go on.
@@ -17,7 +17,7 @@ import type { CopyKey } from '../hosts/copy-key.ts';
  */
 export type Obstacle = { readonly reason: string } & (
   | { readonly type: 'failed' | 'move'; readonly unit: string }
-  | { readonly type: 'down'; readonly units: ReadonlySet<string> }
+  | { readonly type: 'down'; readonly units: ReadonlySet<string>; readonly limit?: string }
   | { readonly type: 'busy' | 'held' | 'away' }
 );
 
@@ -40,8 +40,12 @@ export function holdersOf({ snapshot }: Model, name: string): Assignment[] {
   return stored.filter(isHolder).sort((a, b) => (a.machine < b.machine ? -1 : 1));
 }
 
-/** Whether a service is still starting. A oneshot in the same state is at work instead. */
+/**
+ * Whether a service is still starting, or has not passed its check yet. A oneshot in the same state
+ * is at work instead.
+ */
 export function isStartingOn(model: Model, name: string, machine: string): boolean {
+  if (checkStatusOn(model, name, machine) === 'pending') return true;
   const state = answeringState(model, name, machine);
   const activity = state && activityOf(state);
   return (

@@ -8,13 +8,17 @@ import type { RollingChanges } from '../placement/plan.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import {
   changesResources,
+  interruptsItself,
   mayCauseEviction,
   needsOtherMachine,
   restartsCopy,
 } from './content-change.ts';
-import { groupOf } from '../moves/departure.ts';
-import { DownBudget, isDownOn, isUpOn } from '../moves/down-budget.ts';
+import { rejectionReason } from '../constraints/filter.ts';
+import { renewedGroupOf } from '../moves/departure.ts';
+import { DownBudget, isDownOn, isUpOn, limitOf } from '../moves/down-budget.ts';
 import { decideCopies } from './global-turns.ts';
+import { successorObstacle } from './only-instance.ts';
+import { unwellTurn } from './unwell-turns.ts';
 import {
   awayObstacle,
   failedMoveOf,
@@ -24,7 +28,7 @@ import {
 } from './turn-context.ts';
 import type { Obstacle, TurnContext } from './turn-context.ts';
 import { decideCredentialTurns } from './credential-turns.ts';
-import { hasFailedOn } from '../hosts/unit-status.ts';
+import { checkStatusOn, hasFailedOn } from '../hosts/unit-status.ts';
 import { copyKey, copyOf } from '../hosts/copy-key.ts';
 
 /** Units of one template that were changed with one request. */
@@ -247,20 +251,29 @@ class Turns {
     if (group.failure !== null) return group.failure;
     if (activeMoves.has(name)) return movingObstacle(name);
     // New instances try the content at no cost.
-    if (group.added.size > 0 && isUpOn(model, name, host.id)) return unprovenObstacle(group.added);
+    const added = new Set([...group.added].filter((each) => !isUnplaceable(model, each)));
+    if (added.size > 0 && isUpOn(model, name, host.id)) return unprovenObstacle(added);
     const awaitsCanary = this.#context.canaries?.has(templateOf(name) ?? name) === true;
     if (awaitsCanary && group.busy.size > 0 && isUpOn(model, name, host.id))
       return unprovenObstacle(group.busy);
+    const limit = limitOf(next.requirements);
+    const size = budget.sizeOf(name);
+    const unwell = unwellTurn(model, next, host.id, { size, busy: group.busy.size });
+    if (unwell === 'waits') return unprovenObstacle(group.busy, ` (${limit})`);
     // A unit that hangs in its start must not hold up the change that corrects it.
     const isStarting = group.busy.size === 0 && isStartingOn(model, name, host.id);
-    const refusal = isStarting ? null : budget.refusal(next);
+    const refusal = isStarting || unwell === 'goes' ? null : budget.refusal(next);
     if (refusal?.isFinal === true || needsOtherMachine(model, next, host)) {
       if (group.busy.size > 0) return unprovenObstacle(group.busy);
       const why = refusal?.isFinal === true ? 'MaxUnavailable=0' : 'its new content';
       return { type: 'move', unit: name, reason: `${name} has to move because of ${why}` };
     }
+    const move = interruptsItself(model, next, host) ? successorObstacle(model, next, host) : null;
+    // Another instance may be about to come up, and then this one need not move.
+    if (move !== null)
+      return group.busy.size === 0 ? move : unprovenObstacle(group.busy, ` (${limit})`);
     if (refusal === null) return this.#resizeObstacle(unit);
-    return { type: 'down', units: budget.downWith(name), reason: refusal.reason };
+    return { type: 'down', units: budget.downWith(name), reason: refusal.reason, limit };
   }
 
   /**
@@ -268,7 +281,7 @@ class Turns {
    * with it. Several instances of one template are not: they have to take turns.
    */
   #companionsOf(unit: Waiting): Waiting[] {
-    const tied = groupOf(this.#model, unit.next, unit.host)
+    const tied = renewedGroupOf(this.#model, unit.next, unit.host)
       .flatMap(({ name }) => this.#waiting.get(name) ?? [])
       .filter(({ group }) => group.id === unit.group.id);
     const counts = new Map<Group, number>();
@@ -292,21 +305,33 @@ class Turns {
 }
 
 /**
- * Units that are down come first, as this makes nothing worse. Those that would evict a neighbour
+ * Units that are down come first, as this makes nothing worse, and then unhealthy ones. Those that would evict a neighbour
  * come last: it may have moved away in its own turn by then.
  */
 function rankOf(model: Model, { next, host }: Waiting): number {
   const { name } = next;
-  if (isDownOn(model, name, host.id) || hasFailedOn(model, name, host.id)) return 0;
-  if (!isUpOn(model, name, host.id)) return 1;
-  return mayCauseEviction(next, host) && !needsOtherMachine(model, next, host) ? 3 : 2;
+  if (isDownOn(model, name, host.id)) return 0;
+  if (checkStatusOn(model, name, host.id) === 'failing') return 1;
+  if (hasFailedOn(model, name, host.id)) return 2;
+  if (!isUpOn(model, name, host.id)) return 3;
+  return mayCauseEviction(next, host) && !needsOtherMachine(model, next, host) ? 5 : 4;
+}
+
+/** Whether the unit has no machine, and none would take it. A follower may yet get its peer. */
+function isUnplaceable(model: Model, name: string): boolean {
+  const unit = model.specs.get(name);
+  if (unit === undefined || unit.requirements.machineOf.length > 0) return false;
+  if (holdersOf(model, name).length > 0) return false;
+  return model.schedulable.every(
+    (host) => host.terminating.size === 0 && rejectionReason({ model }, unit, host) !== null,
+  );
 }
 
 function movingObstacle(name: string): Obstacle {
   return { type: 'busy', reason: `${name} is moving` };
 }
 
-function unprovenObstacle(units: ReadonlySet<string>): Obstacle {
+function unprovenObstacle(units: ReadonlySet<string>, more = ''): Obstacle {
   const [first = ''] = units;
-  return { type: 'down', units, reason: `${first} has to be up first` };
+  return { type: 'down', units, reason: `${first} has to be up first${more}` };
 }

@@ -1,0 +1,110 @@
+import { movesUnderWay, templateOf, unitsThatMayBeDown } from '@muster/core';
+import type { Assignment } from '@muster/core';
+import { copyKey } from '../hosts/copy-key.ts';
+import { answeringState, checkStatusOn, conditionOn, isRunning } from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+import { specOn } from '../model/rolling-units.ts';
+import type { PlanState } from '../placement/plan-state.ts';
+import { holdersOf } from './turn-context.ts';
+
+const maxIntervalMs = 15 * 60_000;
+
+/**
+ * Decides which unhealthy copies are restarted now for `CheckRestartSec=`. A restarted copy keeps
+ * `Assignment.restartOf` until it is up again, so that any leader knows which ones use up the
+ * `MaxUnavailable=` of their group. It has to run after the turns are decided.
+ */
+export function decideCheckRestarts(plan: PlanState): void {
+  const { unhealthy, specs, instances } = plan.model;
+  const groups = new Map<string, Iterable<string>>();
+  for (const name of unhealthy) {
+    const template = specs.get(name)?.requirements.isGlobal === true ? null : templateOf(name);
+    groups.set(template ?? name, instances.get(template ?? '') ?? [name]);
+  }
+  for (const names of groups.values()) decideGroup(plan, [...names].sort());
+}
+
+/** Whether `decideCheckRestarts` has something to do for the unit, now or later. */
+export function hasRestartToHandle(model: Model, name: string): boolean {
+  for (const copy of model.snapshot.assignments.get(name)?.values() ?? []) {
+    if (copy.restartOf !== undefined) return true;
+    const isUnhealthy = checkStatusOn(model, name, copy.machine) === 'failing';
+    if (isUnhealthy && restartMsOf(model, copy) !== null) return true;
+  }
+  return false;
+}
+
+function decideGroup(plan: PlanState, names: readonly string[]): void {
+  const { model } = plan;
+  const copies = names
+    .flatMap((name) => holdersOf(model, name))
+    .filter(({ desiredState, machine }) => desiredState === 'launched' && model.hosts.has(machine));
+  const { rebalance, moves } = model.snapshot;
+  // A stored move ends when the assignment changes.
+  const moving = [...(rebalance?.moves ?? []), ...movesUnderWay(moves)].flatMap((m) => m.units);
+  const taken = new Set(
+    copies.filter((copy) => copy.restartOf !== undefined || isBeingStarted(plan, copy)),
+  );
+  for (const copy of copies) {
+    const { unit, machine, restartOf } = copy;
+    if (moving.includes(unit) || !canAct(model, copy)) continue;
+    const restartMs = restartMsOf(model, copy);
+    if (restartOf !== undefined && (restartMs === null || isRunning(model, unit, machine))) {
+      plan.checkRestarts.set(copyKey(unit, machine), null);
+      continue;
+    }
+    const run = restartMs === null ? null : dueRun(plan, copy, restartMs);
+    const limit = specOn(model, unit, machine)?.requirements.availability.maxUnavailable;
+    if (run === null || limit === undefined || hasTurn(plan, copy)) continue;
+    // The copy counts as down already, so `MaxUnavailable=0` does not forbid its restart.
+    const most = Math.max(1, unitsThatMayBeDown(limit, copies.length));
+    const rank = taken.has(copy) ? [...taken].indexOf(copy) : taken.size;
+    if (rank >= most) continue;
+    taken.add(copy);
+    plan.checkRestarts.set(copyKey(unit, machine), run);
+  }
+}
+
+/**
+ * Returns the invocation id of a run that has been unhealthy for long enough; null: there is none.
+ * A copy that was restarted in vain also waits for as long as it had been ailing before this run,
+ * which doubles the interval.
+ */
+function dueRun(
+  { model, upTimer, options, deadlines }: PlanState,
+  { unit, machine, restartOf }: Assignment,
+  restartMs: number,
+): string | null {
+  const isUnhealthy = checkStatusOn(model, unit, machine) === 'failing';
+  if (!isUnhealthy && restartOf === undefined) return null;
+  const first = upTimer.since(`${copyKey(unit, machine)} unhealthy`);
+  const run = answeringState(model, unit, machine)?.invocationId ?? null;
+  if (!isUnhealthy || run === null || run === restartOf) return null;
+  const since = upTimer.since(`${copyKey(unit, machine)} unhealthy in ${run}`);
+  const due = since + Math.max(restartMs, Math.min(maxIntervalMs, restartMs + since - first));
+  if (options.now >= due) return run;
+  deadlines.push(due);
+  return null;
+}
+
+function restartMsOf(model: Model, { unit, machine }: Assignment): number | null {
+  return specOn(model, unit, machine)?.requirements.check?.restartMs ?? null;
+}
+
+/** Where musterd was stopped, the last report may be out of date. */
+function canAct({ hosts, snapshot, unreadableUnits }: Model, copy: Assignment): boolean {
+  const isRebooting = snapshot.maintenance.get(copy.machine)?.task?.state === 'rebooting';
+  const hasAgent = (hosts.get(copy.machine)?.rank ?? -1) >= 0;
+  return hasAgent && !isRebooting && !unreadableUnits.has(copy.unit);
+}
+
+function hasTurn({ turns, credentialTurns }: PlanState, { unit, machine }: Assignment): boolean {
+  return turns.has(copyKey(unit, machine)) || credentialTurns.has(copyKey(unit, machine));
+}
+
+/** Whether the copy is down for a moment, as in a rolling change or a move. */
+function isBeingStarted(plan: PlanState, copy: Assignment): boolean {
+  const condition = conditionOn(plan.model, copy.unit, copy.machine);
+  const isOnItsWay = condition === 'starting' || condition === 'changing';
+  return hasTurn(plan, copy) || (isOnItsWay && canAct(plan.model, copy));
+}

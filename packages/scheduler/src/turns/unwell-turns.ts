@@ -1,0 +1,36 @@
+import { lastGoodFile, templateOf, unitsThatMayBeDown } from '@muster/core';
+import type { UnitSpec } from '../hosts/unit-spec.ts';
+import { checkStatusOn } from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+
+/**
+ * Decides about the turn of a copy that is active but does not pass its check. It counts as down, yet
+ * may answer most requests, so only `MaxUnavailable=` of them are replaced at a time. Back to the last
+ * good file they all go at once.
+ * @param group - its size, and how many of it have had their turn and are not proven yet
+ * @returns null: the copy is not in this condition
+ */
+export function unwellTurn(
+  model: Model,
+  next: UnitSpec,
+  machine: string,
+  group: { readonly size: number; readonly busy: number },
+): 'goes' | 'waits' | null {
+  const status = checkStatusOn(model, next.name, machine);
+  if (status === null || status === 'passing') return null;
+  const most = unitsThatMayBeDown(next.requirements.availability.maxUnavailable, group.size);
+  return group.busy < Math.max(1, most) || isWayBack(model, next, machine) ? 'goes' : 'waits';
+}
+
+/** Whether the copy is to get a file that has worked before. */
+function isWayBack({ snapshot }: Model, { name, hash }: UnitSpec, machine: string): boolean {
+  if (snapshot.assignments.get(name)?.get(machine)?.hash === hash) return false;
+  if (lastGoodFile(snapshot, { name, hash }) === hash) return true;
+  // The good files of a change are forgotten when it is complete. Only a project still knows them.
+  const owner = snapshot.units.get(name)?.project;
+  if (owner === undefined) return false;
+  const revision = snapshot.projectRevisions.get(owner.name)?.get(owner.revision);
+  const wanted = revision?.units.get(name) ?? revision?.units.get(templateOf(name) ?? '');
+  const completed = snapshot.projects.get(owner.name)?.done ?? [];
+  return wanted?.hash === hash && completed.includes(revision?.restores ?? 0);
+}
