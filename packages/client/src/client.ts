@@ -40,6 +40,8 @@ export interface JournalOptions {
   readonly until?: string;
   readonly grep?: string;
   readonly output?: string;
+  /** The invocation id of one run. */
+  readonly invocation?: string;
   /** Machine id; absent: the machine that has the unit. */
   readonly machine?: string;
   /** Called when the server has accepted the request, before the first log line. */

@@ -87,6 +87,7 @@ export {
   failureAmong,
   failureOfFile,
   holdingFailure,
+  isInOpenChange,
   lastGoodFile,
 } from './status/failed-change.ts';
 export { lacksCheck } from './options/health-check.ts';
@@ -255,8 +256,11 @@ export {
   wantedRevision,
 } from './projects/due-units.ts';
 export type { DueUnit, DueUnits } from './projects/due-units.ts';
-export { goesEarly, rolloutScope } from './projects/rollout-scope.ts';
-export { removalProgress, unitProgress } from './projects/unit-progress.ts';
+export { earlyEnds } from './projects/early-ends.ts';
+export { excessPhrase, groupNameOf, groupSizes, splitStep, stepBudget } from './projects/handovers.ts';
+export type { Handover, HandoverStep } from './model/project.ts';
+export { rolloutScope } from './projects/rollout-scope.ts';
+export { assignedProgress, presentProgress, removalProgress, unitProgress } from './projects/unit-progress.ts';
 export { stronglyConnectedComponents } from './runtime/strongly-connected.ts';
 export { heirsOf, inheritedHomes, predecessorsOf } from './projects/heirs.ts';
 export { heldUnits } from './projects/rollout-order.ts';

@@ -148,7 +148,7 @@ function filesToStore({ snapshot, last, wanted }: Draft): ReadonlyMap<string, st
 function switchOf(
   { origin }: ProjectWriter,
   draft: Draft,
-  { first, needRoom, preview }: Forecast,
+  { first, needRoom, handovers, preview }: Forecast,
 ): RevisionSwitch {
   const { snapshot, project } = draft;
   const { number, units, adopted } = draft.next;
@@ -175,6 +175,7 @@ function switchOf(
       dropped,
       adopted,
       needRoom,
+      ...(handovers.length === 0 ? {} : { handovers }),
       planned: plannedMachines(preview),
     },
     expired,

@@ -50,6 +50,13 @@ export function nextRevision(
   const recounted = recountedTemplates(basis);
   const adopted = adoptedUnits(basis);
   const resetTemplates = templatesToReset(basis);
+  const dropped = droppedUnits(basis, recounted);
+  const running = new Set(
+    own
+      .filter(({ name }) => !wanted.has(name) && !dropped.has(name))
+      .filter(({ desiredState }) => desiredState === 'launched')
+      .map(({ name }) => templateOf(name)),
+  );
   const units = new Map<string, ProjectUnit>();
   for (const [name, unit] of wanted) {
     const before = last?.units.get(name);
@@ -60,9 +67,17 @@ export function nextRevision(
       resetTemplates.has(name) ||
       (current === undefined && recounted.has(templateOf(name) ?? ''));
     const isKept = before !== undefined && isSame(before, unit) && !isAskedAgain;
-    units.set(name, { ...unit, since: isKept ? before.since : number });
+    const { hash, desiredState, isCounted } = unit;
+    const isOwed = before?.hasInstances === true && before.since > (project.done.at(-1) ?? 0);
+    const hasInstances = isKept ? before.hasInstances === true : isOwed || running.has(name);
+    units.set(name, {
+      hash,
+      desiredState,
+      ...(isCounted === true ? { isCounted } : hasInstances ? { hasInstances } : {}),
+      since: isKept ? before.since : number,
+    });
   }
-  const content = { units, dropped: droppedUnits(basis, recounted), adopted };
+  const content = { units, dropped, adopted };
   return { ...content, number, isNeeded: differs(basis, content) };
 }
 

@@ -1,7 +1,9 @@
-import { groupReasons, summarizeRefusals } from '@muster/core';
-import type { Explainer, Explanation, Preview, RevisionContent } from '@muster/core';
+import { groupReasons, storedFacts, summarizeRefusals } from '@muster/core';
+import type { Explainer, Explanation, Handover, Preview, RevisionContent, Unit } from '@muster/core';
 import type { UnitChangeBody } from '@muster/protocol';
 import type { Draft } from './draft.ts';
+import { planHandovers } from './plan-handovers.ts';
+import type { Place } from './plan-handovers.ts';
 
 /** Each candidate for an early end costs one more preview, in which the whole cluster is planned. */
 const maxPlannedUnits = 20_000;
@@ -47,6 +49,7 @@ export interface Forecast {
   /** The early units that only make room. `needRoom` has the units that need it. */
   readonly first: ReadonlySet<string>;
   readonly needRoom: readonly string[];
+  readonly handovers: readonly Handover[];
   /** The cluster when the rollout is complete. */
   readonly preview: Preview;
 }
@@ -81,38 +84,63 @@ function unitsInTheWay(
   explainer: Explainer,
   draft: Draft,
   inherited: readonly string[],
-): Pick<Forecast, 'first' | 'needRoom'> {
+): Pick<Forecast, 'first' | 'needRoom' | 'handovers'> {
   const { snapshot } = draft;
+  const nothing = { first: new Set<string>(), needRoom: [], handovers: [] };
+  // A unit without a machine is in the way too, if it would take the place that another one leaves.
   let first = draft.destroyed.filter(
-    (name) => snapshot.assignments.has(name) && !draft.predecessors.has(name),
+    (name) =>
+      (snapshot.assignments.has(name) || snapshot.units.get(name)?.desiredState !== 'inactive') &&
+      !draft.predecessors.has(name),
   );
-  if (first.length === 0) return { first: new Set(), needRoom: [] };
+  if (first.length === 0) return nothing;
   // A rollout that this one takes over may have left units without a place.
   const isDue = new Set(draft.due.map(({ name }) => name));
+  const isChanged = ({ project }: Unit): boolean =>
+    (project?.revision ?? 0) > (draft.project.done.at(-1) ?? 0);
   const unplaced = [...draft.next.units.keys()].flatMap((name) => {
     const current = snapshot.units.get(name);
-    if (current === undefined || isDue.has(name) || snapshot.assignments.has(name)) return [];
+    if (current === undefined || isDue.has(name)) return [];
+    const { isGlobal } = storedFacts(snapshot, name, current.hash);
+    if (snapshot.assignments.has(name) && !(isGlobal && isChanged(current))) return [];
     return [{ name, current, hash: current.hash, desiredState: current.desiredState }];
   });
   const all = { ...draft, due: [...draft.due, ...unplaced] };
+  const globals = new Set(
+    all.due
+      .filter(({ name, hash }) => storedFacts(draft.wanted, name, hash).isGlobal)
+      .map(({ name }) => name),
+  );
+  const without = (destroyed: readonly string[]): readonly Explanation[] =>
+    previewDraft(explainer, all, [...inherited, ...destroyed]).units;
+  /** Names a global unit once for each machine that refuses it. */
   const pending = (destroyed: readonly string[]): string[] =>
-    previewDraft(explainer, all, [...inherited, ...destroyed])
-      .units.filter(({ status }) => status === 'pending')
-      .map(({ unit }) => unit);
+    without(destroyed).flatMap(({ unit, status, machines }) => {
+      if (!globals.has(unit)) return status === 'pending' ? [unit] : [];
+      return machines.filter(({ verdict }) => verdict === 'refuses').map(() => unit);
+    });
   const most = pending([]);
-  const least = new Set(most.length === 0 ? [] : pending(first));
-  if (least.size >= most.length) return { first: new Set(), needRoom: [] };
+  const least = most.length === 0 ? [] : pending(first);
+  if (least.length >= most.length) return nothing;
   // Tries to spare half of the candidates at once, then a quarter, and so on.
   let previews = Math.max(4, maxPlannedUnits / (snapshot.units.size + all.due.length));
   for (let size = first.length; size > 1;) {
     size = Math.ceil(size / 2);
     for (let at = 0; at < first.length && previews > 0; previews -= 1) {
       const fewer = first.toSpliced(at, size);
-      if (pending(fewer).length <= least.size) first = fewer;
+      if (pending(fewer).length <= least.length) first = fewer;
       else at += size;
     }
   }
-  return { first: new Set(first), needRoom: most.filter((name) => !least.has(name)) };
+  const handovers = planHandovers(snapshot, first, (gone) => without(gone).flatMap(placesOf));
+  const needRoom = new Set(handovers.flatMap(({ steps }) => steps.flatMap(({ starts }) => starts)));
+  return { first: new Set(first), needRoom: [...needRoom], handovers };
+}
+
+function placesOf({ unit, machines }: Explanation): Place[] {
+  return machines
+    .filter(({ verdict }) => verdict === 'takes' || verdict === 'holds')
+    .map(({ machine }) => ({ unit, machine }));
 }
 
 export function placementOf({

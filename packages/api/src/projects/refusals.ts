@@ -1,4 +1,4 @@
-import { factsOf, firstFewSentences, ownerPhrase, parseUnitName, templateOf } from '@muster/core';
+import { excessPhrase, factsOf, firstFewSentences, groupSizes, olderMachines, stepBudget, ownerPhrase, parseUnitName, templateOf } from '@muster/core';
 import type { Preview } from '@muster/core';
 import { olderVersionProblem } from '../http/assert-heeded.ts';
 import type { Draft } from './draft.ts';
@@ -11,12 +11,14 @@ import { homeName, stickyProblem } from '../units/sticky-files.ts';
 const fewUnits = 2;
 
 /** Says why a draft must not be applied, in one sentence for each reason. */
-export function refusalsOf(draft: Draft, { preview, first }: Forecast): readonly string[] {
+export function refusalsOf(draft: Draft, forecast: Forecast): readonly string[] {
+  const { preview, first } = forecast;
   const older = draft.next.isNeeded ? olderVersionProblem(draft.snapshot, 'projects') : null;
   const reasons = [
     older ?? ignoredSticky(draft) ?? ignoredHeir(draft) ?? brokenOnce(draft),
     ...firstFewSentences(strandedHeirs(draft, preview), (each) => each),
     ...firstFewSentences(foreignUnits(draft), (each) => each),
+    beyondBudget(draft, forecast),
     tooMany(draft, first),
   ];
   return reasons.filter((reason) => reason !== null);
@@ -83,14 +85,26 @@ function foreignUnits({ snapshot, project, last, next, request, due, blocked }: 
   return sentences;
 }
 
-/** @param first - the units that end at once, because new ones need their places */
+/** The leader would never make such a step, as that of a global unit whose port a new one needs. */
+function beyondBudget({ snapshot, next, wanted }: Draft, { handovers }: Forecast): string | null {
+  if (handovers.length === 0 || !next.isNeeded) return null;
+  const content = { units: next.units, files: wanted.files };
+  const sizeOf = groupSizes(snapshot, content);
+  const phrases = handovers
+    .flatMap(({ steps }) => steps)
+    .map((step) => excessPhrase(step, stepBudget(snapshot, content, step, sizeOf)));
+  return phrases.find((phrase) => phrase !== null) ?? null;
+}
+
+/** @param first - the units that end early, because new ones need their places */
 function tooMany(draft: Draft, first: ReadonlySet<string>): string | null {
   const { snapshot, project, request, next, destroyed } = draft;
   if (request.destroy === true || !next.isNeeded) return null;
   const own = [...snapshot.units.values()].filter((unit) => unit.project?.name === project.name);
   const count = destroyed.length;
-  // Such a rename stops a service before its successor has proven itself, so a person has to agree.
-  const renamed = first.size > 0 ? 0 : renamedCount(draft);
+  // An older leader would end all those units at once, so a person has to agree.
+  const mayEndAtOnce = first.size > 0 && olderMachines(snapshot, 'checks').length > 0;
+  const renamed = mayEndAtOnce ? 0 : renamedCount(draft);
   const allowed = request.most ?? Math.max(fewUnits, own.length / 2) + renamed;
   if (count <= allowed) return null;
   const limit = request.most ?? 'half';

@@ -79,13 +79,7 @@ export function renderRollout(
     revision: snapshot.revision,
     ...summaryOf(snapshot, project, revision, units),
     completed: project.done,
-    units: units.map(({ unit, to, state, machines, reason }) => ({
-      unit,
-      to,
-      state,
-      machines,
-      reason,
-    })),
+    units: units.map(({ isUnderWay: _, ...unit }) => unit),
   };
 }
 
@@ -145,7 +139,9 @@ function standingOf(snapshot: ClusterSnapshot, units: readonly RolloutUnit[]): S
     units.find(({ state }) => state === 'changing') ?? units.find(({ isUnderWay }) => isUnderWay);
   if (busy !== undefined) return { state: 'rolling', why: phrase(busy) };
   const cause =
-    units.find(({ state }) => state === 'failed' || state === 'blocked') ??
+    units.find(({ failure }) => failure?.code !== undefined && failure.code !== 'companion') ??
+    units.find(({ state }) => state === 'failed') ??
+    units.find(({ state }) => state === 'blocked') ??
     units.find(({ state, to }) => state === 'waiting' && to !== null);
   if (cause === undefined)
     return { state: 'rolling', why: 'its units have to stay up for MinReadySec=' };

@@ -1,7 +1,8 @@
 import {
   dueUnits,
-  goesEarly,
+  earlyEnds,
   heldUnits,
+  isInOpenChange,
   isRolledOut,
   movesUnderWay,
   owedRuns,
@@ -11,6 +12,7 @@ import {
 } from '@muster/core';
 import type { ClusterSnapshot, Explainer, Project, ProjectRevision, Unit } from '@muster/core';
 import type { RolloutBody } from '@muster/protocol';
+import { withFailure } from './failed-runs.ts';
 import { placementOf, pruneHint } from './placements.ts';
 
 export type RolloutUnit = RolloutBody['units'][number] & {
@@ -38,23 +40,33 @@ export function rolloutUnits(
   ): void => {
     rows.set(unit, { unit, to, state, machines: [], reason, isUnderWay: state === 'changing' });
   };
-  for (const unit of toDestroy) {
-    if (goesEarly(snapshot, revision, unit))
-      set(unit.name, 'changing', 'it is being destroyed', null);
-    else set(unit.name, 'waiting', 'it goes when the others are up', null);
-  }
+  for (const { name } of toDestroy) set(name, 'waiting', 'it goes when the others are up', null);
   for (const name of destroyed) {
     const { state, reason } = removalProgress(snapshot, name);
     set(name, state === 'done' ? 'done' : 'changing', reason, null);
   }
   if (!isRolledOut(project)) {
     const { due, blocked } = dueUnits(snapshot, project, revision);
-    for (const [name, why] of owedRuns(snapshot, project, revision, scope))
-      set(name, 'blocked', why, 'launched');
+    addOwedRuns(snapshot, explainer, owedRuns(snapshot, project, revision, scope), rows);
     const open = [...rows.values()].filter(
       ({ state, to }) => to !== null && state !== 'done' && state !== 'skipped',
     );
-    const unproven = new Set(open.map(({ unit }) => unit));
+    const notUp = new Set(open.map(({ unit }) => unit));
+    const early = earlyEnds(snapshot, revision, scope, notUp);
+    for (const name of early.going) set(name, 'changing', 'it is being destroyed', null);
+    for (const [name, why] of early.waiting) {
+      const { state, to = 'launched' } = rows.get(name) ?? {};
+      const isShown = state === 'failed' || (state === 'changing' && snapshot.states.has(name));
+      if (!isShown) set(name, 'waiting', why, to);
+    }
+    for (const [name, machine] of early.awaited) {
+      if (destroyed.every((each) => rows.get(each)?.state === 'done'))
+        set(name, 'blocked', `${machine} was cleared for it, but does not take it`, 'launched');
+    }
+    const onTrial = changed.filter(
+      (unit) => isInOpenChange(snapshot, unit) && rows.get(unit.name)?.state === 'done',
+    );
+    const unproven = new Set([...notUp, ...onTrial.map(({ name }) => name)]);
     const held = heldUnits(snapshot, { project, revision, due, blocked, unproven });
     for (const { name, desiredState } of due) {
       const first = held.get(name);
@@ -65,7 +77,32 @@ export function rolloutUnits(
       set(name, 'blocked', `it ${why}`, revision.units.get(name)?.desiredState ?? 'launched');
     }
   }
-  return [...rows.values()].sort((a, b) => (a.unit < b.unit ? -1 : 1));
+  return [...rows.values()]
+    .map((row) => withFailure(snapshot, revision, row))
+    .sort((a, b) => (a.unit < b.unit ? -1 : 1));
+}
+
+function addOwedRuns(
+  snapshot: ClusterSnapshot,
+  explainer: Explainer,
+  owed: ReturnType<typeof owedRuns>,
+  rows: Map<string, RolloutUnit>,
+): void {
+  const isSkipped = (unit: string): boolean => rows.get(unit)?.state === 'skipped';
+  const pending = [...owed.keys()].some(isSkipped) ? explainer.pending(snapshot) : [];
+  const failingOver = new Set(pending.filter(({ code }) => code === 'placing').map((p) => p.unit));
+  for (const [unit, { reason, failed }] of owed) {
+    const common = { unit, to: 'launched', machines: [], reason, isUnderWay: false } as const;
+    if (failed !== undefined) {
+      const { machine, invocationId } = failed;
+      const failure = { machine, invocationId };
+      const { isUnderWay = false } = rows.get(unit) ?? {};
+      rows.set(unit, { ...common, state: 'failed', machines: [machine], failure, isUnderWay });
+    } else if (failingOver.has(unit)) {
+      const moves = { reason: 'it has no machine yet', isUnderWay: true };
+      rows.set(unit, { ...common, state: 'changing', ...moves });
+    } else rows.set(unit, { ...common, state: 'blocked' });
+  }
 }
 
 export function changedUnits(

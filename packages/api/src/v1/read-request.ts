@@ -121,13 +121,12 @@ export function readUnitName(name: string): string {
 }
 
 export function readJournalQuery(query: URLSearchParams): JournalQuery {
-  const { lines = '10', follow, since, until, grep, output } = checkQuery(journalQuery, query);
+  const { lines = '10', follow, since, output, ...limits } = checkQuery(journalQuery, query);
   return {
     lines: lines === 'all' ? null : Number(lines),
     follow: follow === 'true',
     since: since ?? null,
-    ...(until === undefined ? {} : { until }),
-    ...(grep === undefined ? {} : { grep }),
+    ...limits,
     output: output ?? 'short',
   };
 }

@@ -5,10 +5,10 @@ import { InterruptedError, OperationError } from '../args/errors.ts';
 import type { Context } from '../connection/context.ts';
 import { isUnavailable } from '../connection/is-unavailable.ts';
 import { confirm } from '../output/confirm.ts';
-import { nameList } from '../output/fold-names.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
 import { counted, printable } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
+import { FailedRuns, stuckText } from './failed-runs.ts';
 import type { LocatedPlan } from './located-plan.ts';
 import { explainRefusal, fetchPlan, printPlan, printRefusals } from './plan-project.ts';
 import type { Planned, ProjectChange } from './plan-project.ts';
@@ -112,10 +112,11 @@ async function follow(
   const { client, terminal, project, plan, machineOf, options } = apply;
   const isText = options.output === 'text';
   const isDestroying = apply.request.destroy === true;
-  const progress = isText ? new RolloutProgress(terminal, plan, machineOf) : null;
+  const runs = new FailedRuns(client);
+  const progress = isText ? new RolloutProgress(terminal, plan, machineOf, runs) : null;
   const wait = { project, number, revision, isDestroying, timeout: options.timeout, progress };
   const end = await waitForRollout(client, wait).finally(() => progress?.close());
-  await printResult(apply, end.result, end.rollout);
+  if (!isText) await printResult(apply, end.result, end.rollout && (await runs.added(end.rollout)));
   if (end.result === 'interrupted') throw new InterruptedError('interrupted; the rollout goes on');
   if (end.result !== 'done') {
     const text = failureText(apply, number, end);
@@ -136,16 +137,9 @@ function failureText(apply: Apply, number: number, { result, rollout }: RolloutE
   if (result === 'superseded') {
     return `revision ${number} of ${project} was superseded by revision ${rollout.number}${sourceText(rollout)}, which ${rollout.origin.by} applied`;
   }
-  const waiting = rollout.units.filter(({ state }) => state === 'waiting').map(({ unit }) => unit);
-  const stay = waiting.length === 1 ? 'stays as it was' : 'stay as they were';
-  const rest = waiting.length === 0 ? '' : `; ${nameList(waiting)} ${stay}`;
   // An undo leaves new units alone, and they may hold the place of those that come back.
-  const prune = apply.plan.changes.some(({ isFirst }) => isFirst) ? ' --prune' : '';
-  const remedy =
-    rollout.completed.length === 0
-      ? 'Correct it, and apply again'
-      : `Correct it, or: ${programName} rollout undo${prune} ${project}`;
-  return `${project} is stuck at revision ${number}${why}${rest}. ${remedy}`;
+  const needsPrune = apply.plan.changes.some(({ isFirst }) => isFirst);
+  return stuckText(rollout, programName, needsPrune);
 }
 
 /** Prints the one document of -o json or yaml. */

@@ -168,7 +168,7 @@ function phrasesOf(change: LocatedChange): string[] {
     action === 'create' && to === 'loaded' ? 'loaded, not started' : null,
     action === 'update' && from !== to ? `${from} -> ${to}` : null,
     change.isRestarted ? paceText(change) : null,
-    change.isFirst ? 'first of all, because a new unit needs the place' : null,
+    change.isFirst ? 'early, as a new unit needs the place' : null,
   ].filter((phrase) => phrase !== null);
   // This is so after an undo, for units that the undone revision had not reached.
   const isSame = action === 'update' && phrases.length === 0 && change.options.length === 0;

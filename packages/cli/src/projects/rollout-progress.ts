@@ -4,6 +4,9 @@ import { withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { messageIntervalMs } from '../progress/follow.ts';
+import { indented } from '../progress/run-lines.ts';
+import type { FailedRuns } from './failed-runs.ts';
+import { rollbackLine } from './failed-runs.ts';
 import type { LocatedChange, LocatedPlan } from './located-plan.ts';
 import { kindOf } from './plan-sections.ts';
 import { machinesText } from './rollout-lines.ts';
@@ -18,12 +21,28 @@ export class RolloutProgress {
   /** The state that was last printed for each unit. */
   readonly #printed = new Map<string, UnitProgress['state']>();
   readonly #reminder = setInterval(() => this.#remind(), messageIntervalMs).unref();
+  readonly #runs: FailedRuns;
+  /** Units that were seen to have failed, and whose failure was not stored then. */
+  readonly #suspects = new Set<string>();
+  /** The line about its rollback that was last printed for each unit. */
+  readonly #rollbacks = new Map<string, string>();
   #status: string | null = null;
 
-  constructor(terminal: Terminal, plan: LocatedPlan, machineOf: (id: string) => string) {
+  constructor(
+    terminal: Terminal,
+    plan: LocatedPlan,
+    machineOf: (id: string) => string,
+    runs: FailedRuns,
+  ) {
+    this.#runs = runs;
     this.#terminal = terminal;
     this.#machineOf = machineOf;
     this.#changes = new Map(plan.changes.map((change) => [change.unit, change]));
+  }
+
+  /** Fetches the journal lines that `show` prints with the failures of this answer. */
+  prepare(rollout: RolloutBody): Promise<void> {
+    return this.#runs.fetch(rollout);
   }
 
   show({ project, units, why, state }: RolloutBody): void {
@@ -31,9 +50,11 @@ export class RolloutProgress {
       (each) => each.state !== 'done' || each.to === null || !parseUnitName(each.unit).isTemplate,
     );
     for (const unit of shown) {
+      if (this.#isFirstSight(unit)) continue;
       // While others change, a blocked or skipped unit may still get a machine.
       if (unit.state === 'done' || unit.state === 'failed' || state !== 'rolling')
         this.#print(unit);
+      this.#printRollback(unit);
     }
     const done = shown.filter((unit) => unit.state === 'done').length;
     const waits = why === null ? '' : `; ${why}`;
@@ -62,7 +83,21 @@ export class RolloutProgress {
     if (!this.#terminal.isLive && this.#status !== null) this.#terminal.printError(this.#status);
   }
 
-  #print({ unit, to, state, machines, reason }: UnitProgress): void {
+  /** The leader stores a failure a moment after it has happened, with a fuller reason. */
+  #isFirstSight({ unit, failure }: UnitProgress): boolean {
+    if (failure === undefined || failure.isStored === true || this.#suspects.has(unit)) return false;
+    this.#suspects.add(unit);
+    return true;
+  }
+
+  #printRollback(unit: UnitProgress): void {
+    const line = rollbackLine(unit);
+    if (line === null || this.#rollbacks.get(unit.unit) === line) return;
+    this.#rollbacks.set(unit.unit, line);
+    this.#terminal.printError(printable(withMachineLabels(line, this.#machineOf)));
+  }
+
+  #print({ unit, to, state, machines, reason, failure }: UnitProgress): void {
     if (state === 'changing' || state === 'waiting' || this.#printed.get(unit) === state) return;
     this.#printed.set(unit, state);
     this.#reminder.refresh();
@@ -75,6 +110,7 @@ export class RolloutProgress {
     }
     const why = reason === null ? '' : `: ${withMachineLabels(reason, this.#machineOf)}`;
     this.#terminal.printError(printable(`Unit ${unit} ${state}${where}${why}`));
+    for (const line of indented(this.#runs.linesOf(failure))) this.#terminal.printError(line);
   }
 
   /** Returns null if the unit's desired state says best what has happened. */

@@ -17,7 +17,7 @@ export interface RolloutWait {
   readonly timeout: number | undefined;
   /** For how long musterd or etcd may be unavailable; absent: the default of `follow`. */
   readonly patienceMs?: number;
-  readonly progress: Pick<RolloutProgress, 'show' | 'setStatus'> | null;
+  readonly progress: Pick<RolloutProgress, 'prepare' | 'show' | 'setStatus'> | null;
 }
 
 export interface RolloutEnd {
@@ -48,6 +48,7 @@ export async function waitForRollout(client: Client, wait: RolloutWait): Promise
     ).catch(nullFor('not-found'));
     // A deployment that hangs is worse than one that fails, so a silent etcd uses up the patience.
     if (rollout?.silentSince !== undefined) throw new UnreachableError('etcd does not answer');
+    if (rollout?.number === wait.number) await progress?.prepare(rollout);
     return { revision: rollout?.revision ?? revision, rollout };
   };
   const { result, last } = await follow({
@@ -57,6 +58,7 @@ export async function waitForRollout(client: Client, wait: RolloutWait): Promise
       units = rollout?.units.length ?? 0;
       if (rollout?.number === wait.number) progress?.show(rollout);
       const now = resultOf(rollout, wait);
+      if (now === 'stuck' && rollout?.units.some(({ failure }) => failure?.rollback)) return true;
       stuckSince = now === 'stuck' ? (stuckSince ?? performance.now()) : null;
       return now !== null && (stuckSince === null || performance.now() - stuckSince >= stuckMs);
     },

@@ -2,15 +2,17 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { ApiClient } from '@muster/client';
-import type { ProjectsBody } from '@muster/protocol';
+import type { ProjectsBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
 import { assertCurrent, explainOldVersion } from '../connection/assert-current.ts';
 import type { Context } from '../connection/context.ts';
 import { readDirectories } from '../directory/read-directory.ts';
+import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 import { changeOf } from '../projects/directory-change.ts';
+import { FailedRuns, stuckText } from '../projects/failed-runs.ts';
 import { withoutFiles } from '../projects/located-plan.ts';
 import type { LocatedPlan } from '../projects/located-plan.ts';
 import { explainRefusal, fetchPlan, printPlan, printRefusals } from '../projects/plan-project.ts';
@@ -149,13 +151,19 @@ interface Outcome {
 }
 
 async function report(
-  { terminal, options: { output } }: Sync,
+  sync: Sync,
   { commit, project }: CommitContent,
   { plan, drift }: Outcome,
 ): Promise<void> {
   const result = plan?.hasChanges === true ? 'begun' : 'unchanged';
-  if (output !== 'text')
-    return printData(terminal, output, { result, project, commit, plan, drift });
+  const { terminal, client, options: { output } } = sync;
+  const isStuck = sync.projects.some((each) => each.project === project && each.state === 'stuck');
+  const stuck = isStuck && result === 'unchanged' ? await client.rollout(project) : null;
+  if (output !== 'text') {
+    const rollout = stuck && (await new FailedRuns(client).added(stuck));
+    return printData(terminal, output, { result, project, commit, plan, drift, ...(rollout && { rollout }) });
+  }
+  if (stuck?.state === 'stuck') await printStuck(sync, stuck);
   if (plan !== null) {
     if (plan.hasChanges)
       terminal.print(`Revision ${plan.number} of ${project} is being rolled out.`);
@@ -168,4 +176,13 @@ async function report(
     terminal.print(
       [`${noNews}, but the cluster differs from it:`, ...driftLines(drift)].join('\n'),
     );
+}
+
+/** A sync does not wait for its rollout, so the runs after it say if that has failed. */
+async function printStuck({ terminal, client, programName }: Sync, rollout: RolloutBody): Promise<void> {
+  const machineOf = machineLabels(await client.machines(), false);
+  const needsPrune = rollout.units.some(({ to, state }) => to === null && state === 'done');
+  const last = withMachineLabels(stuckText(rollout, programName, needsPrune), machineOf);
+  for (const line of await new FailedRuns(client).report(rollout, machineOf)) terminal.printError(line);
+  terminal.printError(printable(`warning: ${last}`));
 }

@@ -7,6 +7,8 @@ export interface JournalQuery {
   readonly until?: string;
   readonly grep?: string;
   readonly output: string;
+  /** Only the entries of the run with this invocation id. */
+  readonly invocation?: string;
 }
 
 /**

@@ -38,16 +38,35 @@ export interface WantedUnit {
 export interface ProjectUnit extends WantedUnit {
   /** The revision that last asked for the unit to be made like this. */
   readonly since: number;
+  /** A template without a number that had launched instances then. One has to prove its file. */
+  readonly hasInstances?: true;
 }
 
 /**
  * The policy for a unit that the directory does not have any more:
  * - `never`: it stays, until an apply is told to prune.
  * - `last`: it is destroyed when everything else is up.
- * - `first`: it is destroyed at once, because a new unit needs its place.
+ * - `first`: it is destroyed in a handover, because a new unit needs its place.
  */
 export const removals = ['never', 'last', 'first'] as const;
 export type Removal = (typeof removals)[number];
+
+/** Old units that have to end so that new ones have a place. */
+export interface HandoverStep {
+  readonly ends: readonly string[];
+  /** Other instances of their templates may take the places. Empty: `ends` have no machine. */
+  readonly starts: readonly string[];
+  /** Where the places are. Absent: on several machines, or it is not known. */
+  readonly machine?: string;
+}
+
+/**
+ * The replacement of units by others that cannot run beside them, as after the rename of a template
+ * with a port. Its steps share one `MaxUnavailable=`, and a failure stops them all.
+ */
+export interface Handover {
+  readonly steps: readonly HandoverStep[];
+}
 
 /** The units of a revision. */
 export interface RevisionContent {
@@ -70,6 +89,8 @@ export interface ProjectRevision extends RevisionContent {
   readonly restores?: number;
   /** The units for which others are destroyed `first`. */
   readonly needRoom: readonly string[];
+  /** The order in which that is done. An older leader destroys all those units at once. */
+  readonly handovers?: readonly Handover[];
   /**
    * Unit → the machine that the plan has named for it. Until the rollout is complete, the leader
    * prefers that machine. Otherwise the choice would depend on the order in which units come up.

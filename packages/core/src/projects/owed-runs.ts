@@ -1,53 +1,176 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
-import type { Project, ProjectRevision } from '../model/project.ts';
+import type { ChangeFailure } from '../model/change.ts';
+import { failureText } from '../model/exit-status.ts';
+import type { Project, ProjectRevision, ProjectUnit } from '../model/project.ts';
+import type { Unit } from '../model/unit.ts';
+import { groupBy } from '../runtime/group-by.ts';
+import { changeOf, failureOfFile, holdingFailure } from '../status/failed-change.ts';
+import { formatTimeSpan } from '../text/time-span.ts';
+import { storedFacts } from '../unit-facts/unit-facts.ts';
+import { groupNameOf } from './handovers.ts';
 import { lastCompleted } from './rollout-scope.ts';
 import type { RolloutScope } from './rollout-scope.ts';
 import { unitProgress } from './unit-progress.ts';
-import { storedFacts } from '../unit-facts/unit-facts.ts';
+
+/** Why a rollout waits for a unit, although that unit may have nothing left to do. */
+export interface OwedRun {
+  /** One phrase for people. */
+  readonly reason: string;
+  /** The run that has failed. Absent: none is known. */
+  readonly failed?: Pick<ChangeFailure, 'machine' | 'invocationId'>;
+}
+
+interface Basis {
+  readonly snapshot: ClusterSnapshot;
+  readonly project: Project;
+  readonly revision: ProjectRevision;
+  readonly scope: RolloutScope;
+  /** The units of the last completed revision. */
+  readonly known: ReadonlyMap<string, ProjectUnit>;
+  /** The units that this rollout has written, and that have to run. */
+  readonly written: readonly (readonly [string, ProjectUnit])[];
+}
+
+type Owed = readonly [unit: string, run: OwedRun];
 
 /**
- * A rollout passes over a unit that was stopped by hand, or that no agent has. This finds those that
- * have to run nevertheless: a oneshot that others come after, such as a migration, and a new unit
- * that may be the successor of one that is to be destroyed.
- * @returns unit → why the rollout waits for it
+ * A rollout passes over a unit that was stopped or destroyed by hand, or that no agent has. This
+ * finds those for which it has to wait nevertheless, because a failure that disappears is no success.
  */
 export function owedRuns(
   snapshot: ClusterSnapshot,
   project: Project,
   revision: ProjectRevision,
-  { toDestroy: [doomed] }: RolloutScope,
-): ReadonlyMap<string, string> {
+  scope: RolloutScope,
+): ReadonlyMap<string, OwedRun> {
   const lastDone = lastCompleted(project, revision);
-  const known = snapshot.projectRevisions.get(project.name)?.get(lastDone)?.units;
-  const owed = new Map<string, string>();
-  let predecessors: ReadonlySet<string> | undefined;
-  for (const [name, { hash, desiredState, since }] of revision.units) {
-    if (since <= lastDone || since > project.written || desiredState !== 'launched') continue;
-    const why = whyPassedOver(snapshot, name);
-    if (why === null) continue;
-    const {
-      isOneshot,
-      order: { before },
-    } = storedFacts(snapshot, name, hash);
-    predecessors ??= namedInAfter(snapshot, revision);
-    if (
-      isOneshot &&
-      (predecessors.has(name) || before.some((later) => revision.units.has(later)))
-    ) {
-      owed.set(name, `${why}, and it has to end well first`);
-    } else if (doomed !== undefined && known?.has(name) !== true) {
-      owed.set(name, `${why}, and it has to run before ${doomed.name} is destroyed`);
-    }
-  }
-  return owed;
+  const known = snapshot.projectRevisions.get(project.name)?.get(lastDone)?.units ?? new Map();
+  const unwritten = new Set(project.unwritten);
+  const written = [...revision.units].filter(
+    ([name, { since, desiredState, hasInstances }]) =>
+      since > lastDone &&
+      since <= project.written &&
+      !unwritten.has(name) &&
+      (desiredState === 'launched' || hasInstances === true),
+  );
+  const basis = { snapshot, project, revision, scope, known, written };
+  // For a unit with several reasons, the last one is shown.
+  return new Map([unprovenFiles, neededUnits, lateCrashes, storedFailures].flatMap((f) => f(basis)));
 }
 
-function whyPassedOver(snapshot: ClusterSnapshot, name: string): string | null {
+/** A new file has to be proven by one instance at least, or an undo would lead to it. */
+function unprovenFiles({ snapshot, project, scope, known, written }: Basis): Owed[] {
+  const keyOf = (name: string, hash: string): string => `${groupNameOf(name)} ${hash}`;
+  const proven = new Set(
+    [...known]
+      .filter(([, unit]) => unit.desiredState === 'launched' || unit.hasInstances === true)
+      .map(([name, { hash }]) => keyOf(name, hash)),
+  );
+  const open = written.filter(([name, { hash }]) => !proven.has(keyOf(name, hash)));
+  const changed = groupBy(scope.changed, ({ name, hash }) => keyOf(name, hash));
+  // The rollout waits for a unit that it does not pass over, so that one will prove the file.
+  const willProve = (unit: Unit): boolean => whyPassedOver(snapshot, unit.name)?.isFree !== false;
+  const groups = groupBy(open, ([name, { hash }]) => keyOf(name, hash));
+  return [...groups].flatMap(([key, listed]) => {
+    const instances = changed.get(key) ?? [];
+    if (instances.some(willProve)) return [];
+    return listed.flatMap(([name, { hasInstances }]): Owed[] => {
+      const owner = snapshot.units.get(name)?.project?.name ?? project.name;
+      if (owner !== project.name) return [];
+      const unit = hasInstances === true ? (instances[0]?.name ?? null) : name;
+      const { why, remedy } = unit === null ? noInstance : (whyPassedOver(snapshot, unit) ?? replaced);
+      return [[unit ?? name, { reason: `${why}, and its new file has to run first: ${remedy}` }]];
+    });
+  });
+}
+
+/**
+ * Finds the oneshots that others come after, such as a migration, and the new units that may be
+ * successors of one that is to be destroyed.
+ */
+function neededUnits({ snapshot, revision, scope, known, written }: Basis): Owed[] {
+  const [doomed] = scope.toDestroy;
+  let predecessors: ReadonlySet<string> | undefined;
+  return written.flatMap(([name, { hash, desiredState }]): Owed[] => {
+    const passed = desiredState === 'launched' ? whyPassedOver(snapshot, name) : null;
+    if (passed === null) return [];
+    const { why, remedy } = passed;
+    const { isOneshot, order } = storedFacts(snapshot, name, hash);
+    predecessors ??= namedInAfter(snapshot, revision);
+    const isFirst = predecessors.has(name) || order.before.some((each) => revision.units.has(each));
+    if (isOneshot && isFirst) return [[name, { reason: `${why}, and it has to end well first` }]];
+    if (doomed === undefined || known.has(name)) return [];
+    const reason = `${why}, and it has to run before ${doomed.name} is destroyed: ${remedy}`;
+    return [[name, { reason }]];
+  });
+}
+
+/**
+ * A new unit has no rolling change that would store its crash. One within `MinReadySec=` does not
+ * count, because many programs end until their database is up. A later one counts if the unit has
+ * a check, or if others are to be destroyed.
+ */
+function lateCrashes({ snapshot, scope, known }: Basis): Owed[] {
+  return scope.changed.flatMap(({ name, hash, desiredState }) => {
+    const crashed = [...(snapshot.states.get(name)?.values() ?? [])].find(
+      (state) => state.crash !== undefined && state.hash === hash,
+    );
+    if (crashed?.crash === undefined || desiredState !== 'launched') return [];
+    if (known.has(groupNameOf(name)) || changeOf(snapshot, name) !== null) return [];
+    const { availability, check } = storedFacts(snapshot, name, hash).requirements;
+    const { upMs, result, exit = null, invocationId } = crashed.crash;
+    if (upMs === 0 || upMs < availability.minReadyMs) return [];
+    if (check === null && scope.toDestroy.length === 0) return [];
+    const span = formatTimeSpan(Math.round(upMs / 1000) * 1000);
+    const reason = `${failureText(name, result, exit)} after ${span}; \`musterctl restart ${name}\` tries it again`;
+    return [[name, { reason, failed: { machine: crashed.machine, invocationId } }] as const];
+  });
+}
+
+/** A stored failure holds the rollout, whatever has become of the instance that has failed. */
+function storedFailures({ snapshot, scope, written }: Basis): Owed[] {
+  if (snapshot.changes.size === 0) return [];
+  const launched = scope.changed.filter(({ desiredState }) => desiredState === 'launched');
+  const failures = [
+    ...launched.map((unit) => holdingFailure(snapshot, unit)),
+    ...written.map(([name, { hash }]) => {
+      const change = changeOf(snapshot, name);
+      const isForced = snapshot.units.get(name)?.desiredState === 'launched';
+      return change === null || isForced ? null : failureOfFile(change, hash);
+    }),
+  ];
+  return [...new Set(failures)].flatMap((failure) =>
+    failure === null ? [] : [[failure.unit, { reason: failure.reason, failed: failure }] as const],
+  );
+}
+
+interface PassedOver {
+  readonly why: string;
+  readonly remedy: string;
+  /** Nothing has become of the unit: it is global, and waits for a machine that matches it. */
+  readonly isFree: boolean;
+}
+
+const replaced = {
+  why: 'it was replaced by hand',
+  remedy: '`apply --reset` gives it that file again',
+};
+const noInstance = {
+  why: 'it has no instance any more',
+  remedy: 'start one, or give it the number 0 in muster.yaml',
+};
+
+function whyPassedOver(snapshot: ClusterSnapshot, name: string): PassedOver | null {
   const unit = snapshot.units.get(name);
-  if (unit === undefined) return 'it was destroyed';
-  if (unit.desiredState !== 'launched') return 'it was stopped';
-  const { state, reason } = unitProgress(snapshot, unit);
-  return state === 'skipped' ? reason : null;
+  if (unit === undefined)
+    return { why: 'it was destroyed', remedy: '`apply --reset` creates it again', isFree: false };
+  if (unit.desiredState !== 'launched')
+    return { why: 'it was stopped', remedy: `\`musterctl start ${name}\``, isFree: false };
+  const { state, reason, machines } = unitProgress(snapshot, unit);
+  if (state !== 'skipped') return null;
+  const isFree = machines.length === 0;
+  const remedy = isFree ? 'add a machine that can take it' : 'bring that machine back';
+  return { why: reason ?? state, remedy, isFree };
 }
 
 function namedInAfter(snapshot: ClusterSnapshot, { units }: ProjectRevision): ReadonlySet<string> {

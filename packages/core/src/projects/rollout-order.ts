@@ -2,6 +2,7 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
 import { stronglyConnectedComponents } from '../runtime/strongly-connected.ts';
+import { globMatches } from '../text/glob.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 import type { DueUnit, DueUnits } from './due-units.ts';
 import { predecessorsOf } from './heirs.ts';
@@ -65,16 +66,25 @@ export function heldUnits(
 
 /**
  * An heir ends its predecessor, so the instances of a renamed template are created one after the
- * other. Additional ones come last, because they could take the machine of an heir.
+ * other. Additional ones come last, because they could take the machine of an heir. The same holds
+ * for instances that drive dropped units away with `Replaces=`.
  */
 function holdHeirs(
   snapshot: ClusterSnapshot,
   { revision, due, unproven }: Rollout,
   held: Map<string, string>,
 ): void {
-  const isHeir = (name: string): boolean =>
-    revision.units.has(name) && predecessorsOf(snapshot, name).length > 0;
-  for (const template of new Set([...snapshot.homes.keys()].filter(isHeir).map(templateOf))) {
+  const heirs = [...snapshot.homes.keys()].filter(
+    (name) => revision.units.has(name) && predecessorsOf(snapshot, name).length > 0,
+  );
+  const dropped = [...revision.dropped.keys()].filter((name) => snapshot.assignments.has(name));
+  const replacers = (dropped.length === 0 ? [] : due).filter(({ name, hash }) =>
+    storedFacts(snapshot, name, hash).requirements.replaces.some((pattern) =>
+      dropped.some((other) => globMatches(pattern, other)),
+    ),
+  );
+  const successors = new Set([...heirs, ...replacers.map(({ name }) => name)]);
+  for (const template of new Set([...successors].map(templateOf))) {
     if (template === null) continue;
     const isInstance = (name: string): boolean => templateOf(name) === template;
     const ready = due.filter(({ name }) => isInstance(name) && !held.has(name));
@@ -82,7 +92,7 @@ function holdHeirs(
     const first =
       [...unproven].find(isInstance) ??
       ready.find(({ current }) => current !== null)?.name ??
-      created.find(isHeir);
+      created.find((name) => successors.has(name));
     for (const name of created) if (first !== undefined && name !== first) held.set(name, first);
   }
 }

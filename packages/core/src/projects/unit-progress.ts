@@ -8,6 +8,7 @@ import { drainingSubState } from '../model/unit-state.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
 import { outcomeOf } from '../status/condition.ts';
+import { holdingFailure } from '../status/failed-change.ts';
 import { failedChangePhrase } from '../status/failure-phrases.ts';
 import { predecessorsOf } from './heirs.ts';
 import { isHolder } from '../model/assignment.ts';
@@ -24,7 +25,17 @@ export interface UnitProgress {
   readonly reason: string | null;
 }
 
+/** A launched unit that a stored failure names has failed, also if it is up again. */
 export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgress {
+  const failure = unit.desiredState === 'launched' ? holdingFailure(snapshot, unit) : null;
+  const copy = failure && [failure, ...failure.rolledBack].find((each) => each.unit === unit.name);
+  if (failure === null || copy == null) return presentProgress(snapshot, unit);
+  const reason = copy === failure ? failure.reason : `it was rolled back after ${failure.unit}`;
+  return progress('failed', [copy.machine], reason);
+}
+
+/** Like `unitProgress`, but judges only what the machines report now. */
+export function presentProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgress {
   if (unit.desiredState === 'inactive') return removalProgress(snapshot, unit.name);
   if (predecessorsOf(snapshot, unit.name).length > 0)
     return heirPreparation(snapshot, unit) ?? progress('unplaced', []);
@@ -68,6 +79,25 @@ export function heirPreparation(snapshot: ClusterSnapshot, unit: Unit): UnitProg
   return state.problem === null ? null : progress('failed', [home], state.problem);
 }
 
+/** Says how a copy fares with the file that it is assigned, such as after a rollback. */
+export function assignedProgress(snapshot: ClusterSnapshot, copy: Assignment): UnitProgress {
+  const here = [copy.machine];
+  const state = snapshot.states.get(copy.unit)?.get(copy.machine);
+  const isAtWork = state?.pulling !== undefined || state?.subState === drainingSubState;
+  if (isAtWork || !isAnswer(snapshot, state, copy))
+    return progress('changing', here, workPhrase(state));
+  const outcome = outcomeOf(state, copy, storedFacts(snapshot, copy.unit, copy.hash));
+  if (outcome === 'done') return progress('done', here);
+  if (outcome === 'failed') return progress('failed', here, failedChangePhrase(state));
+  const isLaunched = copy.desiredState === 'launched';
+  const activity = state.check?.status === 'pending' ? 'it has not passed its check yet' : null;
+  return progress(
+    'changing',
+    here,
+    isLaunched ? (activity ?? `it is ${state.activeState} (${state.subState})`) : null,
+  );
+}
+
 function isAnswer(
   { machines }: ClusterSnapshot,
   state: UnitState | undefined,
@@ -107,28 +137,23 @@ function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
   if (!isHolder(copy)) return progress('changing', here, 'it moves to another machine');
   if (copy.isPaused === true && copy.desiredState !== unit.desiredState)
     return progress('changing', here, 'it is paused until a job has ended');
-  if (waitsForTurn(unit, copy)) return progress('waiting', here, 'it waits for its turn');
-  const state = snapshot.states.get(unit.name)?.get(copy.machine);
+  // A stopped unit may keep its last good file for as long as the new one has failed.
+  const keepsFile = unit.desiredState !== 'launched' && unit.rolling?.isFileOnly === true;
+  if (!keepsFile && waitsForTurn(unit, copy))
+    return progress('waiting', here, 'it waits for its turn');
   const isAssigned =
     copy.incarnation === unit.createRevision &&
-    copy.hash === unit.hash &&
+    (keepsFile || copy.hash === unit.hash) &&
     copy.desiredState === unit.desiredState &&
     hasCountersOf(unit, copy);
-  if (state?.pulling !== undefined) return progress('changing', here, `pulling ${state.pulling}`);
-  if (state?.subState === drainingSubState)
-    return progress('changing', here, 'its clients are leaving');
-  if (!isAssigned || !isAnswer(snapshot, state, copy))
-    return progress('changing', here, 'its machine is at work');
-  const facts = storedFacts(snapshot, unit.name, unit.hash);
-  const outcome = outcomeOf(state, copy, facts);
-  if (outcome === 'done') return progress('done', here);
-  if (outcome === 'failed') return progress('failed', here, failedChangePhrase(state));
-  const isLaunched = unit.desiredState === 'launched';
-  return progress(
-    'changing',
-    here,
-    isLaunched ? `it is ${state.activeState} (${state.subState})` : null,
-  );
+  if (isAssigned) return assignedProgress(snapshot, copy);
+  return progress('changing', here, workPhrase(snapshot.states.get(unit.name)?.get(copy.machine)));
+}
+
+/** Says what a machine does that has not carried out an assignment yet. */
+function workPhrase(state: UnitState | undefined): string {
+  if (state?.pulling !== undefined) return `pulling ${state.pulling}`;
+  return state?.subState === drainingSubState ? 'its clients are leaving' : 'its machine is at work';
 }
 
 function progress(

@@ -54,3 +54,14 @@ export function lastGoodFile(
   for (const [other, file] of good) if (records.units.get(other)?.hash === hash) return file;
   return null;
 }
+
+/**
+ * Whether the unit is part of a rolling change that is not complete, so that it may still fail. A
+ * record can outlast that for the failure of other instances, which an undo has left with their file.
+ */
+export function isInOpenChange(records: Pick<Records, 'changes'>, unit: Unit): boolean {
+  const isRolling = unit.rolling !== undefined && unit.desiredState === 'launched';
+  const change = isRolling ? changeOf(records, unit.name) : null;
+  if (change === null) return false;
+  return change.failures.length === 0 || holdingFailure(records, unit) !== null;
+}

@@ -77,7 +77,8 @@ test('a revision is not complete while a change of the one before is stuck', asy
   expect(await cluster.programs()).toEqual({ b: 'v1' });
   await expect(cluster.plan({ undo: 0 })).rejects.toThrow('no completed revision before 2');
   await cluster.byHand({ name: 'a.service', desiredState: 'loaded' });
-  expect(await cluster.rollout()).toMatchObject(done);
+  expect(await cluster.rollout()).toMatchObject({ state: 'stuck' });
+  expect(await cluster.apply({ units: [service('a'), service('b')] })).toMatchObject(done);
 });
 
 test('a unit that fails within MinReadySec= completes no revision', async () => {
@@ -200,9 +201,14 @@ test('renamed units do not count as pruned, also when the rename is corrected', 
   expect(await cluster.programs()).toEqual({ 'www@1': 'v2', 'www@2': 'v2' });
 });
 
-test('a rename for which all instances have to end first needs a number', async () => {
+test('a rename whose instances have to make room needs a number only beside an older musterd', async () => {
   await cluster.apply({ units: template('web', 3, 'v1', 'Ports=80') });
   const request = { units: template('www', 3, 'v2', 'Ports=80'), prune: true };
+  expect((await cluster.plan(request)).refusals).toEqual([]);
+  const key = '/muster/machine/m3';
+  const record: unknown = JSON.parse(cluster.store.value(key) ?? '');
+  cluster.store.put(key, JSON.stringify(Object.assign({}, record, { recordVersion: 6 })));
+  await cluster.clock.advance(0);
   await expect(cluster.begin(request)).rejects.toThrow('say --most 4');
   const roomy = { units: template('www', 3, 'v2', 'Ports=81'), prune: true };
   expect(await cluster.apply(roomy)).toMatchObject(done);

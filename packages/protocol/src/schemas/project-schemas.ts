@@ -206,6 +206,34 @@ export const projectsAnswer = Type.Object(
   { title: 'Projects' },
 );
 
+const failure = Type.Object(
+  {
+    machine,
+    invocationId: nullable(Type.String(), {
+      description: 'The failed run, for `invocation` of the journal. null: it is not known.',
+    }),
+    code: Type.Optional(
+      Type.String({
+        description:
+          'Only for the unit whose failure is stored: `failed`, `unhealthy`, `crashed`, `vanished` or `companion`. A later version may have others.',
+      }),
+    ),
+    isStored: Type.Optional(
+      Type.Literal(true, { description: 'It holds the change back until that is tried again.' }),
+    ),
+    rollback: Type.Optional(
+      Type.Object(
+        {
+          state: words(['changing', 'done', 'failed']),
+          reason: nullable(reason),
+        },
+        { description: 'How the unit fares with its last good file. Absent: it has not got it.' },
+      ),
+    ),
+  },
+  { description: 'Only if the state is `failed`.' },
+);
+
 export const rolloutAnswer = Type.Object(
   {
     revision,
@@ -217,10 +245,16 @@ export const rolloutAnswer = Type.Object(
         to: nullable(words(desiredStates), { description: 'null: it is destroyed.' }),
         state: words(['done', 'skipped', 'changing', 'waiting', 'failed', 'blocked'], {
           description:
-            "`skipped`: its machine is absent, and is not waited for. `waiting`: its turn has not come. `blocked`: no machine can take it, or it is somebody else's.",
+            "`skipped`: its machine is absent, and is not waited for. `waiting`: its turn has not come. `blocked`: no machine can take it, it is somebody else's, or it has to run and does not.",
         }),
         machines: Type.Array(machine, { description: 'Where it is, or where it has failed.' }),
         reason: nullable(reason),
+        failure: Type.Optional(failure),
+        hasLastGoodFile: Type.Optional(
+          Type.Literal(true, {
+            description: 'The change has failed, and the unit runs the file from before.',
+          }),
+        ),
       }),
       { description: 'The units that this rollout changes. Sorted.' },
     ),

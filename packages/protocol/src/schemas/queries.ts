@@ -40,6 +40,13 @@ export const journalQuery = Type.Object({
   until: Type.Optional(
     Type.String({ description: 'A time as journalctl(1) takes it.', ...timeOptions }),
   ),
+  invocation: Type.Optional(
+    Type.String({
+      description: 'Only the entries of the run with this invocation id. An older musterd ignores it.',
+      pattern: '^[0-9a-f]{32}$',
+      fault: () => 'must be 32 hex digits',
+    }),
+  ),
   grep: Type.Optional(
     Type.String({
       description: 'A pattern for `journalctl --grep`.',

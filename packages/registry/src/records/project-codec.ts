@@ -1,5 +1,5 @@
 import { desiredStates, parseRecord, removals } from '@muster/core';
-import type { Fields, Parsed, Project, ProjectRevision, ProjectUnit } from '@muster/core';
+import type { Fields, Handover, Parsed, Project, ProjectRevision, ProjectUnit } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import { readOrigin } from './codec.ts';
 
@@ -27,7 +27,7 @@ export function encodeRevision(
   revision: Omit<ProjectRevision, 'createRevision'>,
   nonce: string,
 ): string {
-  const { origin, subject, restores, needRoom } = revision;
+  const { origin, subject, restores, needRoom, handovers } = revision;
   const units = objectOf(revision.units, ({ desiredState, ...rest }) =>
     desiredState === 'launched' ? rest : { ...rest, desiredState },
   );
@@ -42,6 +42,7 @@ export function encodeRevision(
     dropped,
     adopted,
     needRoom,
+    handovers: handovers && { all: handovers },
     planned,
     nonce,
   });
@@ -61,6 +62,7 @@ export function parseRevision(
     dropped: f.map('dropped', (each) => each.oneOf('removal', removals)),
     adopted: f.map('adopted', (each) => each.count('incarnation')),
     needRoom: f.listOfTexts('needRoom'),
+    ...f.optionalPart('handovers', (each) => each.objects('all').map(readHandover)),
     ...f.optionalPart('planned', readPlanned),
     createRevision: stored.createRevision,
   }));
@@ -82,13 +84,22 @@ function readPlanned(f: Fields): ReadonlyMap<string, string> {
   return new Map(machines.flatMap(([machine, units]) => units.map((unit) => [unit, machine])));
 }
 
+function readHandover(f: Fields): Handover {
+  const steps = f.objects('steps').map((step) => ({
+    ends: step.listOfTexts('ends'),
+    starts: step.listOfTexts('starts'),
+    ...step.optionalTexts('machine'),
+  }));
+  return { steps };
+}
+
 function readUnit(f: Fields): ProjectUnit {
   const isLaunched = f.optionalText('desiredState') === undefined;
   return {
     hash: f.text('hash'),
     desiredState: isLaunched ? 'launched' : f.oneOf('desiredState', desiredStates),
     since: f.count('since'),
-    ...f.marks('isCounted'),
+    ...f.marks('isCounted', 'hasInstances'),
   };
 }
 

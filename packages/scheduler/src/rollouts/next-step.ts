@@ -1,9 +1,10 @@
 import {
   dueUnits,
-  goesEarly,
+  earlyEnds,
   heldUnits,
   inheritedHomes,
   isDropped,
+  isInOpenChange,
   removalProgress,
   rolloutScope,
   storedFacts,
@@ -58,14 +59,20 @@ export function nextStep(
   const scope = rolloutScope(snapshot, project, revision);
   const { changed, toDestroy, destroyed } = scope;
   const readiness = readinessOf(snapshot, changed, options);
-  const unproven = new Set([
+  const notUp = new Set([
     ...readiness.unproven,
     ...owedRuns(snapshot, project, revision, scope).keys(),
   ]);
+  // Only the end of its rolling change rules out that a crash of a unit is about to be stored.
+  const onTrial = changed.filter(
+    (unit) => isInOpenChange(snapshot, unit) && unitProgress(snapshot, unit).state !== 'skipped',
+  );
+  const unproven = new Set([...notUp, ...onTrial.map(({ name }) => name)]);
   const writing = writingStep(snapshot, project, revision, unproven);
   if (writing !== null) return { ...readiness, step: writing };
-  const isUp = project.unwritten.length === 0 && unproven.size === 0;
-  const going = toDestroy.filter((unit) => isUp || goesEarly(snapshot, revision, unit));
+  const early = earlyEnds(snapshot, revision, scope, notUp);
+  const isUp = project.unwritten.length + unproven.size + early.waiting.size + early.awaited.size === 0;
+  const going = toDestroy.filter(({ name }) => isUp || early.going.has(name));
   const writes = going.map(({ name, modRevision }) => {
     return {
       name,
@@ -98,7 +105,7 @@ function writingStep(
   const held = heldUnits(snapshot, { project, revision, due, blocked, unproven });
   const writes = due
     .filter(({ name }) => !held.has(name))
-    .map((unit) => writeOf(revision, unit, snapshot.files.get(unit.hash) ?? ''));
+    .map((unit) => writeOf(snapshot, revision, unit));
   if (writes.length > 0) return { type: 'units', project, writes };
   const unwritten = [...blocked.keys(), ...held.keys()].sort();
   const isNoted =

@@ -1,19 +1,19 @@
-import { countRestart, keptRerun, templateOf } from '@muster/core';
-import type { DueUnit, ProjectRevision, Unit, UnitCounts, UnitWrite } from '@muster/core';
+import { changeOf, countRestart, failureOfFile, holdingFailure, keptRerun, templateOf } from '@muster/core';
+import type { ClusterSnapshot, DueUnit, ProjectRevision, Unit, UnitCounts, UnitWrite } from '@muster/core';
 
 /** The record that a revision gives a unit. Its author counts as the one who changed the unit. */
-export function writeOf(revision: ProjectRevision, due: DueUnit, file: string): UnitWrite {
+export function writeOf(snapshot: ClusterSnapshot, revision: ProjectRevision, due: DueUnit): UnitWrite {
   const { name, current, hash, desiredState } = due;
   return {
     name,
     expect: current?.modRevision ?? 0,
     set: {
       hash,
-      file,
+      file: snapshot.files.get(hash) ?? '',
       desiredState,
       ...countsOf(due),
       ...keptRerun(current, due),
-      ...rollingOf(due, `${revision.project}/${revision.number}`),
+      ...(heldBack(snapshot, due) ?? rollingOf(due, `${revision.project}/${revision.number}`)),
       project: { name: revision.project, revision: revision.number },
       origin: revision.origin,
     },
@@ -27,6 +27,19 @@ function countsOf({ current, desiredState }: DueUnit): UnitCounts {
   const isStopped = before !== desiredState && before !== 'inactive' && desiredState !== 'launched';
   if (isStopped) return countRestart(current);
   return perMachine === undefined ? { restarts } : { restarts, perMachine };
+}
+
+/** A unit that is added, started or stopped with a file that has failed does not get that file. */
+function heldBack(
+  snapshot: ClusterSnapshot,
+  { name, current, hash, desiredState }: DueUnit,
+): Pick<Unit, 'rolling'> | null {
+  const change = changeOf(snapshot, name);
+  if (change === null || desiredState === 'inactive') return null;
+  if (desiredState === 'launched' && current?.desiredState === 'launched') return null;
+  const own = current?.hash === hash ? holdingFailure(snapshot, current) : null;
+  const failure = own ?? failureOfFile(change, hash);
+  return failure && { rolling: { id: failure.id, isFileOnly: true } };
 }
 
 function rollingOf(

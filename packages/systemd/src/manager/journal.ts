@@ -30,7 +30,13 @@ export function journalArgs(
     ...(query.since === null || cursor !== null ? [] : [`--since=${query.since}`]),
     ...(query.until === undefined ? [] : [`--until=${query.until}`]),
     ...(query.grep === undefined ? [] : [`--grep=${query.grep}`]),
+    ...(query.invocation === undefined ? [] : runMatches(query.invocation)),
   ];
+}
+
+/** The first field marks what the unit's processes log, and the others what systemd says of them. */
+function runMatches(id: string): string[] {
+  return [`_SYSTEMD_INVOCATION_ID=${id}`, '+', `INVOCATION_ID=${id}`, '+', `USER_INVOCATION_ID=${id}`];
 }
 
 /**

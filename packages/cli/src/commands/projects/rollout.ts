@@ -8,6 +8,7 @@ import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { applyProject } from '../../projects/apply-project.ts';
+import { FailedRuns } from '../../projects/failed-runs.ts';
 import { withoutFiles } from '../../projects/located-plan.ts';
 import { parseProject, requestFlags, withApplyOptions } from '../../projects/project-options.ts';
 import type { ApplyOptions } from '../../projects/project-options.ts';
@@ -74,9 +75,12 @@ async function showRollout(
   { output, full = false }: ShowOptions,
 ): Promise<void> {
   const body = await client.rollout(project).catch(explainOldVersion);
-  if (output !== 'text') return printData(terminal, output, body);
+  const runs = new FailedRuns(client);
+  if (output !== 'text') return printData(terminal, output, await runs.added(body));
   const machineOf = machineLabels(await client.machines(), false);
   terminal.print(rolloutLines(body, { ...styleOf(terminal), machineOf, isFull: full }).join('\n'));
+  const failures = await runs.report(body, machineOf);
+  if (failures.length > 0) terminal.print(['', ...failures].join('\n'));
 }
 
 function styleOf({ hasColour }: Terminal): RolloutStyle {

@@ -1,0 +1,91 @@
+import { groupBy, groupNameOf, isHolder, splitStep } from '@muster/core';
+import type { ClusterSnapshot, Handover, HandoverStep } from '@muster/core';
+
+/** A copy of a new or changed unit in a preview. */
+export interface Place {
+  readonly unit: string;
+  readonly machine: string;
+}
+
+/** Each template or unit that makes room costs one more preview. Beyond this, all take turns. */
+const maxPairings = 50;
+
+/**
+ * Says which old units make room for which new ones, and in which steps.
+ * @param first - the units that have to end before the others are up
+ * @param placesWithout - previews the new and changed units after the end of some old ones
+ */
+export function planHandovers(
+  snapshot: ClusterSnapshot,
+  first: readonly string[],
+  placesWithout: (destroyed: readonly string[]) => readonly Place[],
+): Handover[] {
+  const all = placesWithout(first);
+  const before = placesWithout([]);
+  const gained = placesBeyond(all, before, ({ unit }) => groupNameOf(unit));
+  const local = placesBeyond(all, before, ({ unit, machine }) => `${groupNameOf(unit)} ${machine}`);
+  const old = [...groupBy(first, groupNameOf).keys()];
+  const newcomers = [...new Set(gained.map(({ unit }) => groupNameOf(unit)))];
+  const countIn = (places: readonly Place[], group: string): number =>
+    places.filter(({ unit }) => groupNameOf(unit) === group).length;
+  const needing = (group: string): string[] => {
+    if (old.length === 1 || newcomers.length === 1 || old.length > maxPairings) return newcomers;
+    const left = placesWithout(first.filter((name) => groupNameOf(name) !== group));
+    const short = newcomers.filter((each) => countIn(left, each) < countIn(all, each));
+    return short.length === 0 ? newcomers : short;
+  };
+  let sets: string[][] = [];
+  for (const group of old) {
+    const names = [group, ...needing(group)];
+    const joined = sets.filter((set) => set.some((name) => names.includes(name)));
+    sets = [...sets.filter((set) => !joined.includes(set)), [...names, ...joined.flat()]];
+  }
+  return sets.map((set) => {
+    const isIn = (unit: string): boolean => set.includes(groupNameOf(unit));
+    const machinesOf = (name: string): string => holdersOf(snapshot, name).join();
+    const ends = groupBy(first.filter(isIn), machinesOf);
+    const unplaced = ends.get('');
+    ends.delete('');
+    const starts = gained.map(({ unit }) => unit).filter(isIn);
+    const places = local.filter(({ unit }) => isIn(unit));
+    // A global unit ends on all its machines at once, and some units make room by letting others move.
+    const steps =
+      (places.length === starts.length ? stepsByMachine(ends, places) : null) ??
+      splitStep({ ends: [...ends.values()].flat(), starts });
+    return { steps: unplaced === undefined ? steps : [{ ends: unplaced, starts: [] }, ...steps] };
+  });
+}
+
+/** Compares only numbers, because it is chance which instance gets which place. */
+function placesBeyond(
+  after: readonly Place[],
+  before: readonly Place[],
+  keyOf: (place: Place) => string,
+): Place[] {
+  const had = groupBy(before, keyOf);
+  return [...groupBy(after, keyOf)].flatMap(([key, places]) => places.slice(had.get(key)?.length));
+}
+
+function holdersOf({ assignments, machines }: ClusterSnapshot, name: string): string[] {
+  return [...(assignments.get(name)?.values() ?? [])]
+    .filter((copy) => isHolder(copy) && machines.has(copy.machine))
+    .map(({ machine }) => machine);
+}
+
+/**
+ * The steps are in the order in which a rolling change would give the new units their turn.
+ * @returns null if the new places are not on the machines of the old units
+ */
+function stepsByMachine(
+  endsOn: ReadonlyMap<string, readonly string[]>,
+  places: readonly Place[],
+): HandoverStep[] | null {
+  const placesOn = [...groupBy(places, ({ machine }) => machine)];
+  if (placesOn.length !== endsOn.size || placesOn.some(([id]) => !endsOn.has(id))) return null;
+  return placesOn
+    .flatMap(([machine, there]) => {
+      const starts = there.map(({ unit }) => unit);
+      return splitStep({ machine, ends: endsOn.get(machine) ?? [], starts });
+    })
+    .sort(({ starts: [a = ''] }, { starts: [b = ''] }) => Number(a > b) - Number(a < b));
+}

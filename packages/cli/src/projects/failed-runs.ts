@@ -1,0 +1,99 @@
+import type { ApiClient } from '@muster/client';
+import type { RolloutBody } from '@muster/protocol';
+import { nameList } from '../output/fold-names.ts';
+import { withMachineLabels } from '../output/machine-label.ts';
+import { printable } from '../output/plain-text.ts';
+import { fetchRunLines, indented } from '../progress/run-lines.ts';
+
+type Row = RolloutBody['units'][number];
+
+/** If more units fail, they probably do so for the same reason. */
+const maxRuns = 3;
+
+/** Fetches and keeps the last journal lines of the runs that have failed in a rollout. */
+export class FailedRuns {
+  readonly #client: Pick<ApiClient, 'journal'>;
+  /** By invocation id. */
+  readonly #lines = new Map<string, readonly string[]>();
+
+  constructor(client: Pick<ApiClient, 'journal'>) {
+    this.#client = client;
+  }
+
+  /** A run without lines is not asked for again, because its machine may be slow to answer. */
+  async fetch({ units }: RolloutBody): Promise<void> {
+    const runs = units.flatMap(({ unit, failure }) => {
+      const { machine = '', invocationId = null, code } = failure ?? {};
+      return invocationId === null || code === 'vanished' ? [] : [{ unit, machine, invocationId }];
+    });
+    const missing = runs.slice(0, maxRuns).filter((run) => !this.#lines.has(run.invocationId));
+    await Promise.all(
+      missing.map(async (run) => {
+        this.#lines.set(run.invocationId, await fetchRunLines(this.#client, run));
+      }),
+    );
+  }
+
+  linesOf(failure: Row['failure']): readonly string[] {
+    return this.#lines.get(failure?.invocationId ?? '') ?? [];
+  }
+
+  /** Returns the rollout for `-o json`, with `lines` in each failure. */
+  async added(rollout: RolloutBody): Promise<RolloutBody> {
+    await this.fetch(rollout);
+    const units = rollout.units.map(({ failure, ...unit }) =>
+      failure === undefined ? unit : { ...unit, failure: { ...failure, lines: this.linesOf(failure) } },
+    );
+    return { ...rollout, units };
+  }
+
+  /** Describes the failures of which there is more to say than their reason. */
+  async report(rollout: RolloutBody, machineOf: (id: string) => string): Promise<string[]> {
+    await this.fetch(rollout);
+    const shown = (text: string): string => printable(withMachineLabels(text, machineOf));
+    return rollout.units.flatMap((row) => {
+      const { unit, reason, failure } = row;
+      const rollback = rollbackLine(row);
+      const more = [...indented(this.linesOf(failure)), ...(rollback ? [shown(rollback)] : [])];
+      if (failure === undefined || more.length === 0) return [];
+      const where = printable(machineOf(failure.machine));
+      return [`Unit ${unit} failed on ${where}: ${shown(reason ?? '-')}`, ...more];
+    });
+  }
+}
+
+/** Says how the rollback of a unit has ended; null: it has none, or it is under way. */
+export function rollbackLine({ unit, failure }: Row): string | null {
+  const { state, reason } = failure?.rollback ?? {};
+  if (state === 'done') return `Unit ${unit} is back on its last good file`;
+  return state === 'failed' ? `Unit ${unit} fails with its last good file as well: ${reason}` : null;
+}
+
+/**
+ * Says where a rollout is stuck, what runs meanwhile, and how to go on.
+ * @param needsPrune - new units hold the places of those that an undo would bring back
+ */
+export function stuckText(rollout: RolloutBody, programName: string, needsPrune: boolean): string {
+  const { project, number, units, completed, stuckAt } = rollout;
+  const { unit, failure } = units.find((each) => each.unit === stuckAt?.unit) ?? {};
+  const why = failure?.code === 'unhealthy' ? `${unit} failed its check` : rollout.why;
+  const say = (test: (row: Row) => boolean, one: string, several: string): string[] => {
+    const names = units.filter(test).map((row) => row.unit);
+    return names.length === 0 ? [] : [`${nameList(names)} ${names.length === 1 ? one : several}`];
+  };
+  const parts = [
+    `${project} is stuck at revision ${number}${why === null ? '' : `: ${why}`}`,
+    ...say((row) => row.failure?.rollback?.state === 'failed', 'fails with its last good file as well', 'fail with their last good file as well'),
+    ...say((row) => row.hasLastGoodFile === true, 'runs its last good file', 'run their last good file'),
+    ...say((row) => row.state === 'waiting' && row.hasLastGoodFile !== true, 'stays as it was', 'stay as they were'),
+  ];
+  const remedy =
+    completed.length === 0
+      ? 'Correct it, and apply again'
+      : `Correct it, or: ${programName} rollout undo${needsPrune ? ' --prune' : ''} ${project}`;
+  // An instance that keeps the new file lifts the failure itself, by staying up after a restart.
+  const needsRetry =
+    failure?.code !== undefined && (failure.rollback !== undefined || failure.code !== 'failed');
+  const retry = needsRetry ? `. If the file is not to blame: ${programName} rollout retry ${project}` : '';
+  return `${parts.join('; ')}. ${remedy}${retry}`;
+}

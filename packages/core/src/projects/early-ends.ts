@@ -1,0 +1,239 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import { movesUnderWay } from '../model/move.ts';
+import type { Handover, HandoverStep, ProjectRevision } from '../model/project.ts';
+import type { Unit } from '../model/unit.ts';
+import { groupBy } from '../runtime/group-by.ts';
+import { isServing } from '../status/condition.ts';
+import { storedFacts } from '../unit-facts/unit-facts.ts';
+import type { NamedCredential } from '../unit-file/named-credentials.ts';
+import { templateOf } from '../unit-file/unit-name.ts';
+import { excessPhrase, groupNameOf, groupSizes, handoversOf, stepBudget } from './handovers.ts';
+import type { StepBudget } from './handovers.ts';
+import { heirsOf } from './heirs.ts';
+import type { RolloutScope } from './rollout-scope.ts';
+import { heirPreparation, presentProgress, unitProgress } from './unit-progress.ts';
+
+/** What becomes of the units that a rollout destroys before the others are up. */
+export interface EarlyEnds {
+  /** The units to destroy now. */
+  readonly going: ReadonlySet<string>;
+  /** Units that have no place yet → why nothing is destroyed for them now. */
+  readonly waiting: ReadonlyMap<string, string>;
+  /** Global units that have not arrived on a machine that was cleared for them → that machine. */
+  readonly awaited: ReadonlyMap<string, string>;
+}
+
+/**
+ * Finds the units that are destroyed before the others are up: one of those needs their place or
+ * their data, or they are instances that are down and would use up `MaxUnavailable=` for ever.
+ * @param unproven - the units of the rollout that have not been up for `MinReadySec=`
+ */
+export function earlyEnds(
+  snapshot: ClusterSnapshot,
+  revision: ProjectRevision,
+  scope: RolloutScope,
+  unproven: ReadonlySet<string>,
+): EarlyEnds {
+  const decision = new Decision(snapshot, revision, scope, unproven);
+  for (const handover of handoversOf(revision)) decision.advance(handover);
+  for (const unit of scope.toDestroy) decision.consider(unit);
+  return decision;
+}
+
+class Decision implements EarlyEnds {
+  readonly going = new Set<string>();
+  readonly waiting = new Map<string, string>();
+  readonly awaited = new Map<string, string>();
+  readonly #snapshot: ClusterSnapshot;
+  readonly #revision: ProjectRevision;
+  readonly #scope: RolloutScope;
+  readonly #unproven: ReadonlySet<string>;
+  readonly #unwritten: ReadonlySet<string>;
+  readonly #doomed: ReadonlyMap<string, Unit>;
+  #sizeOf: ((unit: string) => number) | undefined;
+
+  constructor(
+    snapshot: ClusterSnapshot,
+    revision: ProjectRevision,
+    scope: RolloutScope,
+    unproven: ReadonlySet<string>,
+  ) {
+    this.#snapshot = snapshot;
+    this.#revision = revision;
+    this.#scope = scope;
+    this.#unproven = unproven;
+    this.#unwritten = new Set(snapshot.projects.get(revision.project)?.unwritten);
+    this.#doomed = new Map(scope.toDestroy.map((unit) => [unit.name, unit]));
+  }
+
+  /** Makes as many steps as the budget allows. Those whose old units do not serve come first. */
+  advance({ steps }: Handover): void {
+    const open = steps.filter(({ ends }) => ends.some((name) => this.#doomed.has(name)));
+    const { homeless, down, failed } = this.#successorsOf(steps, open);
+    if (homeless.length === 0 && down.length === 0) return;
+    // These have no place either, and would take the one that is freed.
+    for (const { ends } of open.filter(({ starts }) => starts.length === 0)) this.#end(ends);
+    const ranked = open
+      .filter(({ starts }) => starts.length > 0 && homeless.length > 0)
+      .map((step) => ({ step, ...this.#budgetOf(step) }))
+      .sort((a, b) => Math.sign(a.cost) - Math.sign(b.cost));
+    let obstacle = failed === undefined ? null : `${failed} has failed`;
+    const oldDown = open
+      .flatMap(({ ends, starts }) => (starts.length === 0 ? [] : ends))
+      .filter((name) => this.#isDown(name));
+    for (const { step, ...budget } of ranked) {
+      const others = oldDown.filter((name) => !step.ends.includes(name) && !this.going.has(name));
+      obstacle ??=
+        this.#unsetCredential(step) ??
+        excessPhrase(step, budget) ??
+        budgetObstacle(budget, budget.cost === 0 ? down : [...down, ...others]);
+      if (obstacle !== null) break;
+      this.#end(step.ends);
+      down.push(...step.starts.slice(0, 1));
+    }
+    for (const name of homeless) this.waiting.set(name, obstacle ?? 'its place is being freed');
+  }
+
+  /** Decides about a unit that is no part of a handover. */
+  consider(unit: Unit): void {
+    const { name } = unit;
+    const heirs = heirsOf(this.#snapshot, name).filter((heir) => this.#revision.units.has(heir));
+    if (heirs.length > 0) this.#bequeath(name, heirs);
+    else if (this.#revision.dropped.get(name) !== 'first' && this.#usesUpBudget(unit))
+      this.going.add(name);
+  }
+
+  /**
+   * Sorts the new units of a handover. Any instance may take a free place, so they are counted:
+   * those without a place are `homeless` as far as open steps will free one, and otherwise `down`.
+   */
+  #successorsOf(
+    steps: readonly HandoverStep[],
+    open: readonly HandoverStep[],
+  ): { homeless: string[]; down: string[]; failed: string | undefined } {
+    const [snapshot, { units: wanted }] = [this.#snapshot, this.#revision];
+    const groups = new Set(steps.flatMap(({ starts }) => starts.map(groupNameOf)));
+    // A unit that is not written waits for another one, which can still fail.
+    const isMember = (name: string): boolean =>
+      groups.has(groupNameOf(name)) && !this.#unwritten.has(name);
+    const later = open.flatMap(({ starts }) => starts).filter(isMember);
+    const places = groupBy(later, groupNameOf);
+    const cleared = steps.filter((step) => !open.includes(step));
+    const listed = [...wanted].filter(([, { desiredState }]) => desiredState !== 'inactive');
+    const names = [...listed.map(([name]) => name), ...this.#scope.changed.map(({ name }) => name)];
+    const found = { homeless: [] as string[], down: [] as string[] };
+    let failed: string | undefined;
+    for (const name of [...new Set(names.filter(isMember))].sort().reverse()) {
+      const unit = snapshot.units.get(name);
+      const state = unit && unitProgress(snapshot, unit).state;
+      const freed = cleared.filter(({ starts }) => starts.includes(name));
+      if (state === 'failed') failed = name;
+      if (unit !== undefined && storedFacts(snapshot, name, unit.hash).isGlobal) {
+        if (later.includes(name)) found.homeless.push(name);
+        if (this.#isArriving(unit, freed)) found.down.unshift(name);
+      } else if (state === 'waiting') {
+        // It runs on with its old file, until its turn comes.
+        if (later.includes(name)) found.homeless.push(name);
+        else if (freed.length > 0) found.down.unshift(name);
+      } else if (state === 'unplaced' && places.get(groupNameOf(name))?.pop() !== undefined) {
+        found.homeless.push(name);
+      } else if (this.#unproven.has(name)) found.down.unshift(name);
+    }
+    return { ...found, failed };
+  }
+
+  /** Whether a global unit has an unproven copy, or lacks one on a machine that was cleared for it. */
+  #isArriving(unit: Unit, freed: readonly HandoverStep[]): boolean {
+    const { assignments, machines } = this.#snapshot;
+    const copies = assignments.get(unit.name);
+    const missing = freed.find(({ machine = '' }) => machines.has(machine) && !copies?.has(machine));
+    if (missing?.machine !== undefined) this.awaited.set(unit.name, missing.machine);
+    if (missing !== undefined || unit.desiredState === 'inactive') return true;
+    // The copy on a machine that has vanished may be the cause.
+    if (freed.some(({ machine }) => machine !== undefined && !machines.has(machine))) return true;
+    return copies !== undefined && this.#unproven.has(unit.name);
+  }
+
+  /** If an old unit runs without the cluster having its credential, the machines have that. */
+  #unsetCredential({ ends, starts }: HandoverStep): string | null {
+    const { credentials, units } = this.#snapshot;
+    const namedBy = (unit: string): readonly NamedCredential[] =>
+      storedFacts(this.#snapshot, unit, units.get(unit)?.hash ?? '').credentials;
+    const inUse = new Set(ends.flatMap(namedBy).map(({ name }) => name));
+    for (const unit of starts) {
+      const unset = namedBy(unit).find(
+        ({ name, isOptional }) => !isOptional && !credentials.has(name) && !inUse.has(name),
+      );
+      if (unset !== undefined)
+        return `${unset.name} is not set: musterctl credential set ${unset.name}`;
+    }
+    return null;
+  }
+
+  /** `heldUnits` lets the heirs of a template come one after the other. */
+  #bequeath(name: string, heirs: readonly string[]): void {
+    const snapshot = this.#snapshot;
+    const ready = heirs
+      .flatMap((heir) => snapshot.units.get(heir) ?? [])
+      .filter(({ desiredState }) => desiredState !== 'inactive');
+    // Nothing is stopped for an heir whose image or credential cannot be had.
+    if (ready.length === 0 || ready.some((heir) => heirPreparation(snapshot, heir) !== null)) return;
+    const step = { ends: [name], starts: ready.map((heir) => heir.name) };
+    const budget = this.#budgetOf(step);
+    const down = [...this.#doomed.keys()].filter(
+      (other) =>
+        other !== name &&
+        groupNameOf(other) === groupNameOf(name) &&
+        (this.going.has(other) || this.#isDown(other)),
+    );
+    const obstacle =
+      budget.cost === 0 ? null : (excessPhrase(step, budget) ?? budgetObstacle(budget, down));
+    if (obstacle === null) this.going.add(name);
+    else for (const heir of step.starts) this.waiting.set(heir, obstacle);
+  }
+
+  /** Whether a dropped instance of a template that stays is down, and can be spared. */
+  #usesUpBudget(unit: Unit): boolean {
+    const { name, desiredState } = unit;
+    const [snapshot, template] = [this.#snapshot, templateOf(name) ?? ''];
+    if (desiredState !== 'launched' || !this.#revision.units.has(template)) return false;
+    if (movesUnderWay(snapshot.moves).some(({ units }) => units.includes(name))) return false;
+    const { state } = presentProgress(snapshot, unit);
+    if (state !== 'failed' && state !== 'unplaced') return false;
+    const copies = [...(snapshot.states.get(name)?.values() ?? [])];
+    if (!copies.some(({ check }) => check?.status === 'failing')) return true;
+    // An unhealthy instance may recover. If none is up, it even has clients.
+    const isSibling = (other: string): boolean => templateOf(other) === template;
+    const kept = [...this.#revision.units.keys()].filter(isSibling);
+    if (this.#serves(name) || !kept.some((other) => this.#serves(other))) return false;
+    const ending = this.#scope.destroyed.filter((other) => snapshot.states.has(other));
+    const { allowed } = this.#budgetOf({ ends: [name], starts: kept.slice(0, 1) });
+    return [...this.going, ...ending].filter(isSibling).length < Math.max(1, allowed);
+  }
+
+  #budgetOf(step: HandoverStep): StepBudget {
+    const wanted = { units: this.#revision.units, files: this.#snapshot.files };
+    this.#sizeOf ??= groupSizes(this.#snapshot, wanted);
+    return stepBudget(this.#snapshot, wanted, step, this.#sizeOf);
+  }
+
+  #end(names: readonly string[]): void {
+    for (const name of names) if (this.#doomed.has(name)) this.going.add(name);
+  }
+
+  #serves(name: string): boolean {
+    return [...(this.#snapshot.states.get(name)?.values() ?? [])].some(isServing);
+  }
+
+  #isDown(name: string): boolean {
+    const unit = this.#doomed.get(name);
+    if (unit?.desiredState !== 'launched' || this.#serves(name)) return false;
+    return presentProgress(this.#snapshot, unit).state !== 'done';
+  }
+}
+
+/** Says why a step has to wait while these units are down; null: it need not. */
+function budgetObstacle({ cost, allowed }: StepBudget, down: readonly string[]): string | null {
+  if ((down.length + 1) * Math.max(1, cost) <= Math.max(1, allowed)) return null;
+  return `${down[0]} has to be up first (MaxUnavailable=)`;
+}

@@ -1,0 +1,93 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import type { Handover, HandoverStep, ProjectRevision } from '../model/project.ts';
+import { unitsThatMayBeDown } from '../options/availability.ts';
+import { groupBy } from '../runtime/group-by.ts';
+import { isServing } from '../status/condition.ts';
+import { storedFacts } from '../unit-facts/unit-facts.ts';
+import { templateOf } from '../unit-file/unit-name.ts';
+
+/** Returns the name of the units that share a `MaxUnavailable=`: their template, or the one unit. */
+export function groupNameOf(unit: string): string {
+  return templateOf(unit) ?? unit;
+}
+
+/**
+ * Divides the exchange of units on one machine into as many steps as each template has instances
+ * for. Old units are rounded up and new ones down, so that each step frees enough.
+ */
+export function splitStep(whole: HandoverStep): HandoverStep[] {
+  const groupsIn = (names: readonly string[]): string[][] => [
+    ...groupBy(names.toSorted(), groupNameOf).values(),
+  ];
+  const [ends, starts] = [groupsIn(whole.ends), groupsIn(whole.starts)];
+  const count = Math.min(...[...ends, ...starts].map(({ length }) => length));
+  const part = (groups: string[][], i: number, round: (share: number) => number): string[] =>
+    groups.flatMap((names) =>
+      names.slice(round((names.length * i) / count), round((names.length * (i + 1)) / count)),
+    );
+  return Array.from({ length: ends.length === 0 ? 0 : count }, (_, i) => ({
+    ...whole,
+    ends: part(ends, i, Math.ceil),
+    starts: part(starts, i, Math.floor),
+  }));
+}
+
+/** An older musterd stores a revision without handovers. Its units are then paired by their names. */
+export function handoversOf({ handovers, dropped, needRoom }: ProjectRevision): readonly Handover[] {
+  if (handovers !== undefined || needRoom.length === 0) return handovers ?? [];
+  const ends = [...dropped].filter(([, removal]) => removal === 'first').map(([name]) => name);
+  return [{ steps: splitStep({ ends, starts: needRoom }) }];
+}
+
+/** The cost of a step, and what it may cost. */
+export interface StepBudget {
+  /** How many copies of one template or unit stop serving. */
+  readonly cost: number;
+  /** How many may be down. As in a rolling change, the new files say that. */
+  readonly allowed: number;
+}
+
+/** @param wanted - the units of the revision, and their files */
+export function stepBudget(
+  { states }: Pick<ClusterSnapshot, 'states'>,
+  wanted: Pick<ProjectRevision, 'units'> & Pick<ClusterSnapshot, 'files'>,
+  { ends, starts }: HandoverStep,
+  sizeOf: (unit: string) => number,
+): StepBudget {
+  const serving = (name: string): unknown[] =>
+    [...(states.get(name)?.values() ?? [])].filter(isServing);
+  const groups = [...groupBy(ends, groupNameOf).values()];
+  const cost = Math.max(0, ...groups.map((names) => names.flatMap(serving).length));
+  const limits = starts.flatMap((name) => {
+    const unit = wanted.units.get(name) ?? wanted.units.get(groupNameOf(name));
+    const facts = storedFacts(wanted, name, unit?.hash ?? '');
+    if (facts.isOneshot && starts.length > 1) return [];
+    const { maxUnavailable } = facts.requirements.availability;
+    return unitsThatMayBeDown(maxUnavailable, Math.max(cost, sizeOf(name)));
+  });
+  return { cost, allowed: Math.min(...limits) };
+}
+
+/** Returns a function that counts the instances of a unit's template, or the copies of a global unit. */
+export function groupSizes(
+  { machines }: Pick<ClusterSnapshot, 'machines'>,
+  wanted: Pick<ProjectRevision, 'units'> & Pick<ClusterSnapshot, 'files'>,
+): (unit: string) => number {
+  const launched = [...wanted.units].filter(([, unit]) => unit.desiredState === 'launched');
+  const groups = groupBy(launched, ([name]) => groupNameOf(name));
+  return (unit) =>
+    storedFacts(wanted, unit, wanted.units.get(unit)?.hash ?? '').isGlobal
+      ? machines.size
+      : (groups.get(groupNameOf(unit))?.length ?? 1);
+}
+
+/** Says why a step cannot be made however long one waits; null: it can. */
+export function excessPhrase(
+  { ends, starts }: HandoverStep,
+  { cost, allowed }: StepBudget,
+): string | null {
+  if (cost <= allowed) return null;
+  const what = cost === 1 ? ends[0] : `${cost} copies of ${groupNameOf(ends[0] ?? '')} at once`;
+  const file = groupNameOf(starts[0] ?? '');
+  return `${starts[0]} can start only after the end of ${what}, which its MaxUnavailable= does not allow: write MaxUnavailable=${cost} into ${file}, or let the two run side by side`;
+}

@@ -1,0 +1,172 @@
+import type { ProjectRequest } from '@muster/protocol';
+import { ProjectCluster, service, template } from './project-cluster.ts';
+import type { Units } from './project-cluster.ts';
+
+let cluster: ProjectCluster;
+beforeEach(async () => {
+  cluster = new ProjectCluster(3);
+  await cluster.start();
+});
+afterEach(() => cluster.stop());
+
+const port = 'Ports=80\n[Service]\nExecStop=/bin/sleep 1';
+const pruning = (units: Units): ProjectRequest => ({ units, prune: true, most: 100 });
+
+async function copies(): Promise<string[]> {
+  const each = await Promise.all(cluster.machines.map((machine) => machine.up()));
+  return each.flatMap((names) => [...names].map((name) => name.replace('.service', ''))).sort();
+}
+
+/** Lets time pass. @returns the smallest number of copies that were up */
+async function fewestIn(ms: number): Promise<number> {
+  let fewest = Infinity;
+  for (let passed = 0; passed < ms; passed += 250) {
+    await cluster.clock.advance(250);
+    fewest = Math.min(fewest, (await copies()).length);
+  }
+  return fewest;
+}
+
+async function fewestDuring(request: ProjectRequest): Promise<number> {
+  await cluster.begin(request);
+  return fewestIn(30_000);
+}
+
+describe.each([
+  ['a port', port],
+  ['Conflicts=', 'Conflicts=w*@*.service\n[Service]\nExecStop=/bin/sleep 1'],
+])('a renamed template with %s', (_, fleet) => {
+  const www = (program: string): ProjectRequest => pruning(template('www', 3, program, fleet));
+  beforeEach(() => cluster.apply({ units: template('web', 3, 'v1', fleet) }));
+
+  test('stops at the first failure, and a correction goes on one at a time', async () => {
+    expect(await fewestDuring(www('missing'))).toBe(2);
+    expect(await cluster.rollout()).toMatchObject({ why: 'www@1.service: 203/EXEC' });
+    expect(await fewestDuring(www('v2'))).toBe(2);
+    expect(await cluster.rollout()).toMatchObject({ state: 'done' });
+    expect(await copies()).toEqual(['www@1', 'www@2', 'www@3']);
+  });
+
+  test('is undone without touching the old instances that run', async () => {
+    await cluster.apply(www('missing'));
+    expect(await fewestDuring({ undo: 0, prune: true, most: 100 })).toBeGreaterThanOrEqual(2);
+    expect(await cluster.rollout()).toMatchObject({ state: 'done' });
+    expect(await copies()).toEqual(['web@1', 'web@2', 'web@3']);
+  });
+});
+
+describe('the instances of a renamed template with a port', () => {
+  const www = (program: string, more = ''): Units => template('www', 3, program, `${more}\n${port}`);
+  beforeEach(() => cluster.apply({ units: template('web', 3, 'v1', port) }));
+
+  test.each([
+    ['', 2],
+    ['MaxUnavailable=2', 1],
+  ])('go at the pace of %j, and the rollout never looks stuck', async (more, fewest) => {
+    await cluster.begin(pruning(www('v2', more)));
+    expect(await fewestIn(2_000)).toBe(fewest);
+    expect(await cluster.rollout()).toMatchObject({ state: 'done' });
+  });
+
+  test('wait for MinReadySec=, also if they were created without --prune', async () => {
+    await cluster.apply({ units: www('v2', 'MinReadySec=60') });
+    await fewestDuring(pruning(www('v2', 'MinReadySec=60')));
+    expect(await copies()).toEqual(['web@2', 'web@3', 'www@1']);
+  });
+
+  test.each([
+    ['stopped', () => cluster.byHand({ name: 'www@1.service', desiredState: 'loaded' })],
+    ['destroyed', () => cluster.destroy('www@1.service')],
+  ])('do not go on when the failed one is %s', async (_, happen) => {
+    await cluster.apply(pruning(www('missing')));
+    await happen();
+    expect(await fewestIn(20_000)).toBe(2);
+    expect(await cluster.rollout()).toMatchObject({ state: 'stuck' });
+  });
+
+  test('end nothing while their credential is not set', async () => {
+    expect(await fewestDuring(pruning(www('v2', '[Service]\nLoadCredential=key\n[X-Fleet]')))).toBe(3);
+    expect((await cluster.rollout()).why).toContain('key is not set');
+    await cluster.setCredential('key', 'one');
+    expect(await cluster.rollout()).toMatchObject({ state: 'done' });
+  });
+
+  test('replace an old one that is down first', async () => {
+    const [machine = 0] = await cluster.where('web@3.service');
+    cluster.machine(machine).systemd.crash('web@3.service');
+    await cluster.clock.advance(2_000);
+    expect(await fewestDuring(pruning(www('v2')))).toBe(2);
+    expect(await cluster.rollout()).toMatchObject({ state: 'done' });
+  });
+
+  test('are refused with MaxUnavailable=0', async () => {
+    await expect(cluster.begin(pruning(www('v2', 'MaxUnavailable=0')))).rejects.toThrow(
+      'write MaxUnavailable=1 into www@.service',
+    );
+  });
+
+  test('make room for a global unit machine by machine', async () => {
+    const all = (program: string): ProjectRequest =>
+      pruning([service('all', program, `Global=true\n${port}`)]);
+    expect(await fewestDuring(all('missing'))).toBe(2);
+    expect(await cluster.rollout()).toMatchObject({ why: 'all.service: 203/EXEC' });
+    expect(await fewestDuring(all('v2'))).toBe(2);
+    expect(await cluster.rollout()).toMatchObject({ state: 'done' });
+    expect(await copies()).toEqual(['all', 'all', 'all']);
+  });
+
+  test('make room for a template that gets their port', async () => {
+    const api = (fleet: string): Units => template('api', 3, 'v1', fleet);
+    await cluster.apply({ units: [...template('web', 3, 'v1', port), ...api('Ports=81')] });
+    expect(await fewestDuring(pruning(api('Ports=80')))).toBeGreaterThanOrEqual(2);
+    expect(await cluster.rollout()).toMatchObject({ state: 'done' });
+  });
+});
+
+test('a free machine is tried before anything is ended', async () => {
+  await cluster.apply({ units: template('web', 2, 'v1', port) });
+  expect(await fewestDuring(pruning(template('www', 2, 'missing', port)))).toBe(2);
+  expect(await fewestDuring(pruning(template('www', 2, 'v2', port)))).toBe(2);
+  expect(await copies()).toEqual(['www@1', 'www@2']);
+});
+
+test('of two renames, one that waits for a migration ends nothing', async () => {
+  const later = 'Ports=81\n[Unit]\nAfter=migrate.service';
+  await cluster.apply({
+    units: [...template('web', 3, 'v1', port), ...template('api', 3, 'v1', 'Ports=81')],
+  });
+  const migration = service('migrate', 'false', '[Service]\nType=oneshot');
+  await fewestDuring(
+    pruning([migration, ...template('www', 3, 'v2', port), ...template('rest', 3, 'v2', later)]),
+  );
+  expect(await copies()).toEqual(['api@1', 'api@2', 'api@3', 'www@1', 'www@2', 'www@3']);
+});
+
+test.each([
+  ['a global unit', (fleet: string) => [service('www', 'v2', `Global=true\n${fleet}`)]],
+  ['a template', (fleet: string) => template('www', 3, 'v2', fleet)],
+])('a global unit ends for %s only if all its copies may be down', async (_, unitsWith) => {
+  await cluster.apply({ units: [service('web', 'v1', `Global=true\n${port}`)] });
+  await expect(cluster.begin(pruning(unitsWith(port)))).rejects.toThrow(
+    '3 copies of web.service at once',
+  );
+  expect(await cluster.apply(pruning(unitsWith(`MaxUnavailable=3\n${port}`)))).toMatchObject({
+    state: 'done',
+  });
+  expect(await copies()).toHaveLength(3);
+});
+
+test('instances that replace the old ones with Replaces= come one after the other', async () => {
+  await cluster.apply({ units: template('web', 3) });
+  await fewestDuring(pruning(template('www', 3, 'missing', 'Replaces=web@*.service')));
+  const { units } = await cluster.snapshot();
+  expect([...units.keys()].filter((name) => /^www@\d/.test(name))).toEqual(['www@1.service']);
+  expect(await copies()).toEqual(['web@1', 'web@2', 'web@3']);
+});
+
+test('no unit is ended for an heir with MaxUnavailable=0', async () => {
+  const data = 'Sticky=yes\nMaxUnavailable=0\n[Service]\nStateDirectory=db';
+  await cluster.apply({ units: [service('db', 'v1', data)] });
+  expect(await fewestDuring(pruning([service('pg', 'v1', data)]))).toBe(1);
+  expect((await cluster.rollout()).why).toContain('write MaxUnavailable=1 into pg.service');
+});
