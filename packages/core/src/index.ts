@@ -257,10 +257,16 @@ export {
 } from './projects/due-units.ts';
 export type { DueUnit, DueUnits } from './projects/due-units.ts';
 export { earlyEnds } from './projects/early-ends.ts';
-export { excessPhrase, groupNameOf, groupSizes, splitStep, stepBudget } from './projects/handovers.ts';
+export {
+  excessPhrase,
+  groupNameOf,
+  groupSizes,
+  splitStep,
+  stepBudget,
+} from './projects/handovers.ts';
 export type { Handover, HandoverStep } from './model/project.ts';
 export { rolloutScope } from './projects/rollout-scope.ts';
-export { assignedProgress, presentProgress, removalProgress, unitProgress } from './projects/unit-progress.ts';
+export { assignedProgress, removalProgress, unitProgress } from './projects/unit-progress.ts';
 export { stronglyConnectedComponents } from './runtime/strongly-connected.ts';
 export { heirsOf, inheritedHomes, predecessorsOf } from './projects/heirs.ts';
 export { heldUnits } from './projects/rollout-order.ts';

@@ -76,6 +76,8 @@ const unordered = /^(?:Unit \S+ (?:launched|loaded|inactive|restarted|updated)\b
 const varying: readonly (readonly [pattern: RegExp, shown: string])[] = [
   [/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g, 'YYYY-MM-DDThh:mm:ss.sssZ'],
   [/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}[+-]\d\d:\d\d/g, 'YYYY-MM-DDThh:mm:ss.sss+hh:mm'],
+  // The journal lines of a failed run.
+  [/^( {2}\S+)\[\d+\]: /gm, '$1[…]: '],
   // systemctl status: times, process ids and sizes.
   [/ since \w{3} \d{4}-\d\d-\d\d \d\d:\d\d:\d\d \w+; .*ago$/gm, ' since …'],
   [/^( *(?:Main PID|Process): )\d+/gm, '$1…'],

@@ -6,7 +6,6 @@ import {
   isHolder,
   isServing,
   lastGoodFile,
-  presentProgress,
   templateOf,
 } from '@muster/core';
 import type { ChangeFailure, ClusterSnapshot, ProjectRevision, Unit } from '@muster/core';
@@ -35,17 +34,23 @@ export function withFailure(snapshot: ClusterSnapshot, revision: ProjectRevision
     ...(stored === null ? {} : { isStored: true as const }),
     ...(rollback ? { rollback } : {}),
   };
-  const goesOn = rollback ? rollback.state === 'changing' : isNamed && isRecovering(snapshot, stored);
+  const goesOn = rollback
+    ? rollback.state === 'changing'
+    : isNamed && isRecovering(snapshot, stored);
   return { ...marked, failure, isUnderWay: row.isUnderWay || goesOn };
 }
 
 /** Whether the failed unit is on its way up with the new file, which will lift the failure. */
-function isRecovering(snapshot: ClusterSnapshot, { unit: name, code }: ChangeFailure): boolean {
-  const unit = snapshot.units.get(name);
-  if (unit?.desiredState !== 'launched' || (code !== 'failed' && code !== 'unhealthy')) return false;
-  const states = [...(snapshot.states.get(name)?.values() ?? [])];
-  const { state } = presentProgress(snapshot, unit);
-  return (state === 'changing' || state === 'done') && states.every(({ crash }) => !crash);
+function isRecovering(snapshot: ClusterSnapshot, failure: ChangeFailure): boolean {
+  const { unit, machine, hash, code } = failure;
+  const holders = [...(snapshot.assignments.get(unit)?.values() ?? [])].filter(isHolder);
+  const copy = holders.length === 1 ? holders[0] : holders.find((each) => each.machine === machine);
+  if (copy?.hash !== hash || copy.desiredState !== 'launched') return false;
+  if (code !== 'failed' && code !== 'unhealthy') return false;
+  const state = snapshot.states.get(unit)?.get(copy.machine);
+  if (state === undefined || snapshot.machines.get(copy.machine)?.awaySince !== null) return false;
+  const now = assignedProgress(snapshot, copy).state;
+  return now === 'done' || (now === 'changing' && state.crash === undefined);
 }
 
 function storedFailure(
@@ -61,7 +66,11 @@ function storedFailure(
 }
 
 /** For a global unit, the copy that is least far counts. null: no copy goes back. */
-function rollbackOf(snapshot: ClusterSnapshot, unit: Unit, failure: ChangeFailure): Rollback | null {
+function rollbackOf(
+  snapshot: ClusterSnapshot,
+  unit: Unit,
+  failure: ChangeFailure,
+): Rollback | null {
   const isBack = failure.rolledBack.some((each) => each.unit === unit.name);
   if (!isBack || unit.desiredState !== 'launched') return null;
   const all = [...(snapshot.assignments.get(unit.name)?.values() ?? [])].filter(isHolder);

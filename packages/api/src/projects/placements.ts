@@ -1,5 +1,12 @@
 import { groupReasons, storedFacts, summarizeRefusals } from '@muster/core';
-import type { Explainer, Explanation, Handover, Preview, RevisionContent, Unit } from '@muster/core';
+import type {
+  Explainer,
+  Explanation,
+  Handover,
+  Preview,
+  RevisionContent,
+  Unit,
+} from '@muster/core';
 import type { UnitChangeBody } from '@muster/protocol';
 import type { Draft } from './draft.ts';
 import { planHandovers } from './plan-handovers.ts';

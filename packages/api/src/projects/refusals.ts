@@ -1,4 +1,14 @@
-import { excessPhrase, factsOf, firstFewSentences, groupSizes, olderMachines, stepBudget, ownerPhrase, parseUnitName, templateOf } from '@muster/core';
+import {
+  excessPhrase,
+  factsOf,
+  firstFewSentences,
+  groupSizes,
+  olderMachines,
+  stepBudget,
+  ownerPhrase,
+  parseUnitName,
+  templateOf,
+} from '@muster/core';
 import type { Preview } from '@muster/core';
 import { olderVersionProblem } from '../http/assert-heeded.ts';
 import type { Draft } from './draft.ts';

@@ -1,6 +1,7 @@
 import {
   dueUnits,
   earlyEnds,
+  groupNameOf,
   heldUnits,
   isInOpenChange,
   isRolledOut,
@@ -63,8 +64,10 @@ export function rolloutUnits(
       if (destroyed.every((each) => rows.get(each)?.state === 'done'))
         set(name, 'blocked', `${machine} was cleared for it, but does not take it`, 'launched');
     }
+    // Instances that are all up complete their change by themselves.
+    const openGroups = new Set([...notUp].map(groupNameOf));
     const onTrial = changed.filter(
-      (unit) => isInOpenChange(snapshot, unit) && rows.get(unit.name)?.state === 'done',
+      (unit) => openGroups.has(groupNameOf(unit.name)) && isInOpenChange(snapshot, unit),
     );
     const unproven = new Set([...notUp, ...onTrial.map(({ name }) => name)]);
     const held = heldUnits(snapshot, { project, revision, due, blocked, unproven });

@@ -42,7 +42,9 @@ export class FailedRuns {
   async added(rollout: RolloutBody): Promise<RolloutBody> {
     await this.fetch(rollout);
     const units = rollout.units.map(({ failure, ...unit }) =>
-      failure === undefined ? unit : { ...unit, failure: { ...failure, lines: this.linesOf(failure) } },
+      failure === undefined
+        ? unit
+        : { ...unit, failure: { ...failure, lines: this.linesOf(failure) } },
     );
     return { ...rollout, units };
   }
@@ -66,7 +68,9 @@ export class FailedRuns {
 export function rollbackLine({ unit, failure }: Row): string | null {
   const { state, reason } = failure?.rollback ?? {};
   if (state === 'done') return `Unit ${unit} is back on its last good file`;
-  return state === 'failed' ? `Unit ${unit} fails with its last good file as well: ${reason}` : null;
+  return state === 'failed'
+    ? `Unit ${unit} fails with its last good file as well: ${reason}`
+    : null;
 }
 
 /**
@@ -83,9 +87,21 @@ export function stuckText(rollout: RolloutBody, programName: string, needsPrune:
   };
   const parts = [
     `${project} is stuck at revision ${number}${why === null ? '' : `: ${why}`}`,
-    ...say((row) => row.failure?.rollback?.state === 'failed', 'fails with its last good file as well', 'fail with their last good file as well'),
-    ...say((row) => row.hasLastGoodFile === true, 'runs its last good file', 'run their last good file'),
-    ...say((row) => row.state === 'waiting' && row.hasLastGoodFile !== true, 'stays as it was', 'stay as they were'),
+    ...say(
+      (row) => row.failure?.rollback?.state === 'failed',
+      'fails with its last good file as well',
+      'fail with their last good file as well',
+    ),
+    ...say(
+      (row) => row.hasLastGoodFile === true,
+      'runs its last good file',
+      'run their last good file',
+    ),
+    ...say(
+      (row) => row.state === 'waiting' && row.hasLastGoodFile !== true,
+      'stays as it was',
+      'stay as they were',
+    ),
   ];
   const remedy =
     completed.length === 0
@@ -94,6 +110,8 @@ export function stuckText(rollout: RolloutBody, programName: string, needsPrune:
   // An instance that keeps the new file lifts the failure itself, by staying up after a restart.
   const needsRetry =
     failure?.code !== undefined && (failure.rollback !== undefined || failure.code !== 'failed');
-  const retry = needsRetry ? `. If the file is not to blame: ${programName} rollout retry ${project}` : '';
+  const retry = needsRetry
+    ? `. If the file is not to blame: ${programName} rollout retry ${project}`
+    : '';
   return `${parts.join('; ')}. ${remedy}${retry}`;
 }

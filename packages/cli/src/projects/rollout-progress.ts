@@ -85,7 +85,8 @@ export class RolloutProgress {
 
   /** The leader stores a failure a moment after it has happened, with a fuller reason. */
   #isFirstSight({ unit, failure }: UnitProgress): boolean {
-    if (failure === undefined || failure.isStored === true || this.#suspects.has(unit)) return false;
+    if (failure === undefined || failure.isStored === true || this.#suspects.has(unit))
+      return false;
     this.#suspects.add(unit);
     return true;
   }

@@ -156,12 +156,23 @@ async function report(
   { plan, drift }: Outcome,
 ): Promise<void> {
   const result = plan?.hasChanges === true ? 'begun' : 'unchanged';
-  const { terminal, client, options: { output } } = sync;
+  const {
+    terminal,
+    client,
+    options: { output },
+  } = sync;
   const isStuck = sync.projects.some((each) => each.project === project && each.state === 'stuck');
   const stuck = isStuck && result === 'unchanged' ? await client.rollout(project) : null;
   if (output !== 'text') {
     const rollout = stuck && (await new FailedRuns(client).added(stuck));
-    return printData(terminal, output, { result, project, commit, plan, drift, ...(rollout && { rollout }) });
+    return printData(terminal, output, {
+      result,
+      project,
+      commit,
+      plan,
+      drift,
+      ...(rollout && { rollout }),
+    });
   }
   if (stuck?.state === 'stuck') await printStuck(sync, stuck);
   if (plan !== null) {
@@ -179,10 +190,14 @@ async function report(
 }
 
 /** A sync does not wait for its rollout, so the runs after it say if that has failed. */
-async function printStuck({ terminal, client, programName }: Sync, rollout: RolloutBody): Promise<void> {
+async function printStuck(
+  { terminal, client, programName }: Sync,
+  rollout: RolloutBody,
+): Promise<void> {
   const machineOf = machineLabels(await client.machines(), false);
   const needsPrune = rollout.units.some(({ to, state }) => to === null && state === 'done');
   const last = withMachineLabels(stuckText(rollout, programName, needsPrune), machineOf);
-  for (const line of await new FailedRuns(client).report(rollout, machineOf)) terminal.printError(line);
+  for (const line of await new FailedRuns(client).report(rollout, machineOf))
+    terminal.printError(line);
   terminal.printError(printable(`warning: ${last}`));
 }

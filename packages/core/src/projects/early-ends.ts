@@ -146,7 +146,9 @@ class Decision implements EarlyEnds {
   #isArriving(unit: Unit, freed: readonly HandoverStep[]): boolean {
     const { assignments, machines } = this.#snapshot;
     const copies = assignments.get(unit.name);
-    const missing = freed.find(({ machine = '' }) => machines.has(machine) && !copies?.has(machine));
+    const missing = freed.find(
+      ({ machine = '' }) => machines.has(machine) && !copies?.has(machine),
+    );
     if (missing?.machine !== undefined) this.awaited.set(unit.name, missing.machine);
     if (missing !== undefined || unit.desiredState === 'inactive') return true;
     // The copy on a machine that has vanished may be the cause.
@@ -177,7 +179,8 @@ class Decision implements EarlyEnds {
       .flatMap((heir) => snapshot.units.get(heir) ?? [])
       .filter(({ desiredState }) => desiredState !== 'inactive');
     // Nothing is stopped for an heir whose image or credential cannot be had.
-    if (ready.length === 0 || ready.some((heir) => heirPreparation(snapshot, heir) !== null)) return;
+    if (ready.length === 0 || ready.some((heir) => heirPreparation(snapshot, heir) !== null))
+      return;
     const step = { ends: [name], starts: ready.map((heir) => heir.name) };
     const budget = this.#budgetOf(step);
     const down = [...this.#doomed.keys()].filter(

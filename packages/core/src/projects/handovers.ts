@@ -33,7 +33,11 @@ export function splitStep(whole: HandoverStep): HandoverStep[] {
 }
 
 /** An older musterd stores a revision without handovers. Its units are then paired by their names. */
-export function handoversOf({ handovers, dropped, needRoom }: ProjectRevision): readonly Handover[] {
+export function handoversOf({
+  handovers,
+  dropped,
+  needRoom,
+}: ProjectRevision): readonly Handover[] {
   if (handovers !== undefined || needRoom.length === 0) return handovers ?? [];
   const ends = [...dropped].filter(([, removal]) => removal === 'first').map(([name]) => name);
   return [{ steps: splitStep({ ends, starts: needRoom }) }];

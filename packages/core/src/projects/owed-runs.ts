@@ -7,6 +7,7 @@ import { groupBy } from '../runtime/group-by.ts';
 import { changeOf, failureOfFile, holdingFailure } from '../status/failed-change.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
+import { parseUnitName } from '../unit-file/unit-name.ts';
 import { groupNameOf } from './handovers.ts';
 import { lastCompleted } from './rollout-scope.ts';
 import type { RolloutScope } from './rollout-scope.ts';
@@ -55,7 +56,9 @@ export function owedRuns(
   );
   const basis = { snapshot, project, revision, scope, known, written };
   // For a unit with several reasons, the last one is shown.
-  return new Map([unprovenFiles, neededUnits, lateCrashes, storedFailures].flatMap((f) => f(basis)));
+  return new Map(
+    [unprovenFiles, neededUnits, lateCrashes, storedFailures].flatMap((f) => f(basis)),
+  );
 }
 
 /** A new file has to be proven by one instance at least, or an undo would lead to it. */
@@ -67,7 +70,10 @@ function unprovenFiles({ snapshot, project, scope, known, written }: Basis): Owe
       .map(([name, { hash }]) => keyOf(name, hash)),
   );
   const open = written.filter(([name, { hash }]) => !proven.has(keyOf(name, hash)));
-  const changed = groupBy(scope.changed, ({ name, hash }) => keyOf(name, hash));
+  const changed = groupBy(
+    scope.changed.filter(({ name }) => !parseUnitName(name).isTemplate),
+    ({ name, hash }) => keyOf(name, hash),
+  );
   // The rollout waits for a unit that it does not pass over, so that one will prove the file.
   const willProve = (unit: Unit): boolean => whyPassedOver(snapshot, unit.name)?.isFree !== false;
   const groups = groupBy(open, ([name, { hash }]) => keyOf(name, hash));
@@ -78,7 +84,8 @@ function unprovenFiles({ snapshot, project, scope, known, written }: Basis): Owe
       const owner = snapshot.units.get(name)?.project?.name ?? project.name;
       if (owner !== project.name) return [];
       const unit = hasInstances === true ? (instances[0]?.name ?? null) : name;
-      const { why, remedy } = unit === null ? noInstance : (whyPassedOver(snapshot, unit) ?? replaced);
+      const { why, remedy } =
+        unit === null ? noInstance : (whyPassedOver(snapshot, unit) ?? replaced);
       return [[unit ?? name, { reason: `${why}, and its new file has to run first: ${remedy}` }]];
     });
   });

@@ -153,7 +153,9 @@ function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
 /** Says what a machine does that has not carried out an assignment yet. */
 function workPhrase(state: UnitState | undefined): string {
   if (state?.pulling !== undefined) return `pulling ${state.pulling}`;
-  return state?.subState === drainingSubState ? 'its clients are leaving' : 'its machine is at work';
+  return state?.subState === drainingSubState
+    ? 'its clients are leaving'
+    : 'its machine is at work';
 }
 
 function progress(

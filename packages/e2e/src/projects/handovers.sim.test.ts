@@ -56,7 +56,8 @@ describe.each([
 });
 
 describe('the instances of a renamed template with a port', () => {
-  const www = (program: string, more = ''): Units => template('www', 3, program, `${more}\n${port}`);
+  const www = (program: string, more = ''): Units =>
+    template('www', 3, program, `${more}\n${port}`);
   beforeEach(() => cluster.apply({ units: template('web', 3, 'v1', port) }));
 
   test.each([
@@ -85,7 +86,9 @@ describe('the instances of a renamed template with a port', () => {
   });
 
   test('end nothing while their credential is not set', async () => {
-    expect(await fewestDuring(pruning(www('v2', '[Service]\nLoadCredential=key\n[X-Fleet]')))).toBe(3);
+    expect(await fewestDuring(pruning(www('v2', '[Service]\nLoadCredential=key\n[X-Fleet]')))).toBe(
+      3,
+    );
     expect((await cluster.rollout()).why).toContain('key is not set');
     await cluster.setCredential('key', 'one');
     expect(await cluster.rollout()).toMatchObject({ state: 'done' });

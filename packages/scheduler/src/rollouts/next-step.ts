@@ -71,7 +71,8 @@ export function nextStep(
   const writing = writingStep(snapshot, project, revision, unproven);
   if (writing !== null) return { ...readiness, step: writing };
   const early = earlyEnds(snapshot, revision, scope, notUp);
-  const isUp = project.unwritten.length + unproven.size + early.waiting.size + early.awaited.size === 0;
+  const isUp =
+    project.unwritten.length + unproven.size + early.waiting.size + early.awaited.size === 0;
   const going = toDestroy.filter(({ name }) => isUp || early.going.has(name));
   const writes = going.map(({ name, modRevision }) => {
     return {

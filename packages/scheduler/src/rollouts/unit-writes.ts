@@ -1,8 +1,26 @@
-import { changeOf, countRestart, failureOfFile, holdingFailure, keptRerun, templateOf } from '@muster/core';
-import type { ClusterSnapshot, DueUnit, ProjectRevision, Unit, UnitCounts, UnitWrite } from '@muster/core';
+import {
+  changeOf,
+  countRestart,
+  failureOfFile,
+  holdingFailure,
+  keptRerun,
+  templateOf,
+} from '@muster/core';
+import type {
+  ClusterSnapshot,
+  DueUnit,
+  ProjectRevision,
+  Unit,
+  UnitCounts,
+  UnitWrite,
+} from '@muster/core';
 
 /** The record that a revision gives a unit. Its author counts as the one who changed the unit. */
-export function writeOf(snapshot: ClusterSnapshot, revision: ProjectRevision, due: DueUnit): UnitWrite {
+export function writeOf(
+  snapshot: ClusterSnapshot,
+  revision: ProjectRevision,
+  due: DueUnit,
+): UnitWrite {
   const { name, current, hash, desiredState } = due;
   return {
     name,

@@ -36,7 +36,13 @@ export function journalArgs(
 
 /** The first field marks what the unit's processes log, and the others what systemd says of them. */
 function runMatches(id: string): string[] {
-  return [`_SYSTEMD_INVOCATION_ID=${id}`, '+', `INVOCATION_ID=${id}`, '+', `USER_INVOCATION_ID=${id}`];
+  return [
+    `_SYSTEMD_INVOCATION_ID=${id}`,
+    '+',
+    `INVOCATION_ID=${id}`,
+    '+',
+    `USER_INVOCATION_ID=${id}`,
+  ];
 }
 
 /**
