@@ -6,6 +6,7 @@ import type {
   JobEnd,
   Log,
   CheckpointStore,
+  Prober,
   Systemd,
 } from '@muster/core';
 import { Applier } from './act/applier.ts';
@@ -16,6 +17,7 @@ import type { Known } from './act/first-starts.ts';
 import { JobEnds } from './act/job-ends.ts';
 import { Leaving } from './act/leaving.ts';
 import type { LeavingOptions } from './act/leaving.ts';
+import { UnitHealth } from './checks/unit-health.ts';
 import { Healing } from './decide/healing.ts';
 import { SelfFencing, clearFencedMarks } from './outages/self-fencing.ts';
 import { isUp } from './decide/is-up.ts';
@@ -40,6 +42,7 @@ import { TaskPlanner } from './act/task-planner.ts';
 export interface AgentOptions extends ProviderOptions, LeavingOptions {
   readonly registry: AgentRegistry;
   readonly systemd: Systemd;
+  readonly prober: Prober;
   readonly checkpoints: CheckpointStore;
   readonly clock: Clock;
   readonly log: Log;
@@ -85,6 +88,7 @@ export class Agent {
   readonly #providers: readonly Provider[];
   readonly #preparations: Preparations;
   readonly #publisher: Publisher;
+  readonly #health: UnitHealth;
   readonly #fence: SelfFencing;
   /** null: the checkpoints have not been read yet. */
   #checkpoints: Checkpoints | null = null;
@@ -102,6 +106,8 @@ export class Agent {
   #wasRegistered = false;
   /** systemd has reported a change since the last list of all units was requested. */
   #hasSystemdChanged = false;
+  /** A probe or a preparation has had a result since the present pass began. */
+  #hasNews = false;
   /** The last pass served a request and left at most one job open, so few passes will follow. */
   #isForRequest = false;
   /** What the last pass read, if it left nothing to do or to publish. Else null. */
@@ -133,11 +139,13 @@ export class Agent {
     this.#firstStarts = new FirstStarts(options, this.#providers);
     const unsettle = (): void => {
       this.#settled = null;
+      this.#hasNews = true;
       this.#loop.kick();
     };
     this.#preparations = new Preparations(this.#providers, unsettle);
     this.leaving = new Leaving(options, unsettle);
-    this.#publisher = new Publisher(options);
+    this.#health = new UnitHealth(options, unsettle);
+    this.#publisher = new Publisher(options, this.#health);
     this.#healing = new Healing(log);
     this.#comparison = new FileComparison(log);
     this.#planner = new TaskPlanner(this.#applier, this.#comparison);
@@ -167,6 +175,7 @@ export class Agent {
     ];
     const parts = [this.#loop, this.#fence, offlineStart, ...this.#providers.map((p) => p.keeper)];
     await Promise.all(parts.flatMap((part) => part?.run(signal) ?? []));
+    this.#health.close();
     for (const undo of unsubscribe) undo?.();
   }
 
@@ -236,6 +245,7 @@ export class Agent {
     if (endedBefore.length === 0 && !this.#areFilesDue() && isSame(this.#settled, passInputs))
       return;
     this.#settled = null;
+    this.#hasNews = false;
     this.#firstStarts.cancel();
     const loaded = byName(listed);
     const ended = this.#jobs.shownIn(loaded, endedBefore);
@@ -251,7 +261,8 @@ export class Agent {
     if (source.isHeld()) await this.#comparison.read(inputs, source.reader);
     const isBusy = this.#inputs.hasNewAssignments;
     const wasPulling = this.#preparations.pulling().size > 0;
-    const events = { ...this.#events(snapshot, ended, checkpoints), isBusy };
+    const readable = source.isHeld() ? source.reader : null;
+    const events = { ...this.#events(snapshot, ended, checkpoints), isBusy, texts: readable };
     const isAllPublished = await this.#publisher.publish(inputs, events);
     this.#jobs.remove(ended);
     this.#healed = new Set();
@@ -289,7 +300,7 @@ export class Agent {
       checkpoints.unwritten.size === 0 &&
       !this.#applier.hasDelays();
     if (!isIdle) return;
-    if (!isBusy) this.#settled = passInputs;
+    if (!isBusy && !this.#hasNews) this.#settled = passInputs;
     if (facts.isHeld && fenced.size === 0 && this.#preparations.isIdle())
       this.#firstStarts.allow(latest);
   }
@@ -312,6 +323,8 @@ export class Agent {
   #events(snapshot: AgentSnapshot, ended: readonly JobEnd[], checkpoints: Checkpoints): PassEvents {
     return {
       ended: new Set(ended.map((end) => end.unit)),
+      checkpoints,
+      texts: this.#options.registry,
       healed: this.#healed,
       isBusy: false,
       isPartial: false,
@@ -350,6 +363,7 @@ export class Agent {
   ): Promise<void> {
     const tasks = all.slice(0, tasksPerPass);
     if (tasks.length === 0 && !this.#options.systemd.needsReload()) return;
+    this.#health.beforeTasks(tasks);
     const outcome = await this.#applier.apply(tasks, {
       checkpoints,
       files: this.#files,

@@ -28,7 +28,7 @@ export type {
   SideEffect,
   UnitDeparture,
 } from './interfaces/explainer.ts';
-export { exitCodes, exitText, failureText } from './model/exit-status.ts';
+export { exitCodes, exitText, failureText, readExit } from './model/exit-status.ts';
 export type { ProcessExit } from './model/exit-status.ts';
 export { HistoryCompactedError } from './interfaces/history.ts';
 export type {
@@ -78,7 +78,7 @@ export type {
   Metadata,
 } from './model/machine.ts';
 export type { DesiredState, MachineCounts, Origin, Revision, Unit } from './model/unit.ts';
-export { checkStatuses } from './model/check-state.ts';
+export { checkStatuses, readCheckState, readCrash } from './model/check-state.ts';
 export type { CheckFault, CheckState, Crash } from './model/check-state.ts';
 export { changeFailureCodes } from './model/change.ts';
 export type { Change, ChangeFailure, RollingRequest } from './model/change.ts';
@@ -90,8 +90,9 @@ export {
   isInOpenChange,
   lastGoodFile,
 } from './status/failed-change.ts';
+export type { Probe } from './model/probe.ts';
 export { lacksCheck } from './options/health-check.ts';
-export type { Check, Probe } from './options/health-check.ts';
+export type { Check } from './options/health-check.ts';
 export { drainingSubState, waitsForRestart } from './model/unit-state.ts';
 export type { ProblemDetails, UnitState } from './model/unit-state.ts';
 export type { AgentRegistry, AgentSnapshot, StateReport } from './interfaces/agent-registry.ts';
@@ -124,11 +125,18 @@ export type {
   UnitWrite,
   UnitWriteResult,
 } from './interfaces/unit-registry.ts';
-export type { CheckpointStore, UnitCheckpoint } from './interfaces/local-state.ts';
+export type {
+  CheckpointStore,
+  CheckTally,
+  RunNote,
+  UnitCheckpoint,
+} from './interfaces/local-state.ts';
+export type { Prober, ProbeRequest, ProbeResult } from './interfaces/prober.ts';
 export type {
   FileWrite,
   JobEnd,
   LoadedUnit,
+  RunTimes,
   Systemd,
   UnitDetails,
   UnitRun,

@@ -13,6 +13,7 @@ import type { Metrics } from './telemetry/metrics.ts';
 import { OutageLog } from './telemetry/outage-log.ts';
 import type { Admission } from './presence/admission.ts';
 import { registerMachine } from './presence/register.ts';
+import { MachineProber } from './probes/machine-prober.ts';
 import { Retirement } from './presence/retirement.ts';
 import type { RunningConfig } from './reload/reload.ts';
 import type { OfflinePart } from './create-offline-start.ts';
@@ -100,6 +101,7 @@ export function createAgent(
   const containers = new Podman({ manager, env, directory: config.runtime });
   const agent = new Agent({
     containers,
+    prober: new MachineProber({ address: () => running.machine.address, clock }),
     credentials: createCredentialKeeper({ config, env, clock, log: agentLog }, registry),
     addresses: new OwnAddresses(machine.id, registry.addresses, clock),
     registry: retirement.agentRegistry(),

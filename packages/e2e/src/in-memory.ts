@@ -10,7 +10,7 @@ import {
   openFakeRegistry,
 } from '@muster/registry';
 import type { Registry } from '@muster/registry';
-import { FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
+import { FakeProber, FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
 import { MemoryCredentialFiles } from './memory-credential-files.ts';
 import { runMusterd } from './memory-musterd.ts';
 import type { FakeContainers } from '@muster/systemd';
@@ -27,6 +27,8 @@ export class MemoryMachine {
   readonly id: string;
   /** A test may replace it before musterd starts. */
   systemd: FakeSystemd;
+  /** Answers the checks of the machine's units. Its comment says how a test scripts them. */
+  readonly prober: FakeProber;
   /** The machine's podman, from the next start of musterd on. */
   containers: FakeContainers | undefined;
   /** That of the latest musterd. */
@@ -50,6 +52,7 @@ export class MemoryMachine {
     this.id = id;
     this.#bootPrefix = bootPrefix;
     this.systemd = new FakeSystemd(cluster.clock);
+    this.prober = new FakeProber(() => this.systemd, cluster.clock);
     this.#checkpoints = new MemoryCheckpointStore(this.bootId);
   }
 
@@ -81,6 +84,7 @@ export class MemoryMachine {
       {
         registry,
         systemd: this.systemd,
+        prober: this.prober,
         containers: this.containers,
         credentialFiles: this.credentials,
         checkpoints: this.#checkpoints,

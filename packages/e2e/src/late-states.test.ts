@@ -13,7 +13,7 @@ import {
   openRegistryOn,
 } from '@muster/registry';
 import type { Store } from '@muster/registry';
-import { FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
+import { FakeProber, FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
 import { runMusterd } from './memory-musterd.ts';
 
 const silent = (): void => undefined;
@@ -66,6 +66,7 @@ async function setUp() {
     {
       registry,
       systemd,
+      prober: new FakeProber(() => systemd, clock),
       checkpoints: new MemoryCheckpointStore(machine.bootId),
       leaseStore: new MemoryLeaseStore(),
       assignments: new MemoryAssignmentStore(),

@@ -11,13 +11,13 @@ const order: Readonly<Record<string, string>> = {
   core: 'runtime text model unit-file quadlet interfaces options lint unit-facts status names projects updates',
   registry: 'store etcd memory records view history presence leader members discovery',
   systemd: 'dbus files lease-guard fake manager podman host analyze',
-  agent: 'decide credentials prepare act report outages',
+  agent: 'decide credentials prepare act checks report outages',
   scheduler:
     'collections hosts constraints model selection placement moves changes turns liveness rollouts reboots addresses planner explain leader',
   protocol: 'schemas',
   api: 'http v1 lists access listen render names credentials units projects machines updates cluster causes inspect events about fleet',
   daemon:
-    'runtime config state-files telemetry service-manager presence machine names credentials updates reload dev-etcd servers setup',
+    'runtime config state-files telemetry service-manager presence machine names credentials updates probes reload dev-etcd servers setup',
   cli: 'args directory output connection help progress units projects sync updates lists web completion commands/units commands/machines commands/projects commands/access commands',
   web: 'model live parts views',
 };

@@ -19,6 +19,7 @@ import type {
   Log,
   Metadata,
   CheckpointStore,
+  Prober,
   Systemd,
 } from '@muster/core';
 import type { Registry } from '@muster/registry';
@@ -34,6 +35,7 @@ export const offlineMs = 180_000;
 export interface MusterdParts {
   readonly registry: Registry;
   readonly systemd: Systemd;
+  readonly prober: Prober;
   /** Absent: the machine has no podman. */
   readonly containers?: Containers | undefined;
   /** Absent: units start without credentials. */
@@ -81,6 +83,7 @@ export async function runMusterd(parts: MusterdParts, signal: AbortSignal): Prom
   const agent = new Agent({
     registry: registry.agent,
     systemd,
+    prober: parts.prober,
     containers: parts.containers,
     credentials: credentialsOf(parts),
     addresses: new OwnAddresses(parts.machine.id, registry.addresses, clock),

@@ -11,5 +11,6 @@ export { podmanVersionReader } from './podman/generator.ts';
 export { Podman } from './podman/podman.ts';
 export { SecretLinks } from './podman/secret-links.ts';
 export { FakeContainers } from './fake/fake-containers.ts';
+export { FakeProber } from './fake/fake-prober.ts';
 export { QueuedLinter } from './analyze/queued-linter.ts';
 export { CannotWriteError } from './files/replace-file.ts';

@@ -287,6 +287,7 @@ export class Applier {
     if (task.remove) return;
     const { checkpoints } = state;
     if (task.job !== null) {
+      if (!task.isHealing) checkpoints.noteOrder(task.unit, task.job);
       const before = checkpointBefore(checkpoints.get(task.unit), task);
       if (before !== null)
         await (task.job === 'stop' ? checkpoints.keep(before) : checkpoints.save(before));

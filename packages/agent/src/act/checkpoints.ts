@@ -1,5 +1,8 @@
 import { messageOf } from '@muster/core';
-import type { CheckpointStore, Log, UnitCheckpoint } from '@muster/core';
+import type { CheckpointStore, Log, RunNote, UnitCheckpoint } from '@muster/core';
+import type { JobType } from '../decide/unit-task.ts';
+
+const noNote: RunNote = {};
 
 /**
  * The checkpoints of all units, in memory and in /run/muster.
@@ -10,17 +13,22 @@ import type { CheckpointStore, Log, UnitCheckpoint } from '@muster/core';
 export class Checkpoints {
   readonly #store: CheckpointStore;
   readonly #log: Pick<Log, 'warn'>;
-  readonly #checkpoints: Map<string, UnitCheckpoint>;
+  readonly #checkpoints = new Map<string, UnitCheckpoint>();
+  /** They are stored with the checkpoints, but kept apart here, so that no plan depends on them. */
+  readonly #notes = new Map<string, RunNote>();
   readonly #unwritten = new Map<string, string>();
 
   private constructor(
     store: CheckpointStore,
     log: Pick<Log, 'warn'>,
-    notes: ReadonlyMap<string, UnitCheckpoint>,
+    stored: ReadonlyMap<string, UnitCheckpoint>,
   ) {
     this.#store = store;
     this.#log = log;
-    this.#checkpoints = new Map(notes);
+    for (const [unit, { note, ...checkpoint }] of stored) {
+      this.#checkpoints.set(unit, checkpoint);
+      if (note !== undefined) this.#notes.set(unit, note);
+    }
   }
 
   /** @throws when the checkpoints cannot be read: the agent must not act as if there were none */
@@ -36,6 +44,29 @@ export class Checkpoints {
     return this.#checkpoints.get(unit) ?? null;
   }
 
+  noteOf(unit: string): RunNote {
+    return this.#notes.get(unit) ?? noNote;
+  }
+
+  /** Like `keep`, for what the agent has seen of a unit's runs. */
+  async note(unit: string, note: RunNote): Promise<void> {
+    this.#notes.set(unit, note);
+    const checkpoint = this.#checkpoints.get(unit);
+    if (checkpoint !== undefined) await this.#write(checkpoint);
+  }
+
+  /**
+   * Call this before the checkpoint of a job that follows from an order, which stores the change.
+   * The run that the job ends has not crashed, and a start or restart leaves old crashes behind.
+   */
+  noteOrder(unit: string, job: JobType): void {
+    const note = this.#notes.get(unit);
+    if (note === undefined) return;
+    const ends =
+      job === 'start' ? {} : { active: undefined, ended: note.active?.invocationId ?? note.ended };
+    this.#notes.set(unit, { ...note, ...ends, crash: job === 'stop' ? note.crash : undefined });
+  }
+
   /** Returns the units whose checkpoint could not be written, and why, in one sentence. */
   get unwritten(): ReadonlyMap<string, string> {
     return this.#unwritten;
@@ -46,20 +77,26 @@ export class Checkpoints {
    * @throws when it cannot be written; the old checkpoint stays then
    */
   async save(checkpoint: UnitCheckpoint): Promise<void> {
-    await this.#store.save(checkpoint);
+    await this.#store.save(this.#withNote(checkpoint));
     this.#checkpoints.set(checkpoint.unit, checkpoint);
     this.#unwritten.delete(checkpoint.unit);
   }
 
   /** Changes the checkpoint in any case. If it cannot be written, `retry` tries again. */
   async keep(checkpoint: UnitCheckpoint): Promise<void> {
-    this.#checkpoints.set(checkpoint.unit, checkpoint);
+    const { unit, hash } = checkpoint;
+    const note = this.noteOf(unit);
+    // A crash is always one of the file that the state names.
+    if (note.crash !== undefined && this.get(unit)?.hash !== hash)
+      this.#notes.set(unit, { ...note, crash: undefined });
+    this.#checkpoints.set(unit, checkpoint);
     await this.#write(checkpoint);
   }
 
   async remove(unit: string): Promise<void> {
     await this.#store.remove(unit);
     this.#checkpoints.delete(unit);
+    this.#notes.delete(unit);
     this.#unwritten.delete(unit);
   }
 
@@ -71,10 +108,15 @@ export class Checkpoints {
     }
   }
 
+  #withNote(checkpoint: UnitCheckpoint): UnitCheckpoint {
+    const note = this.#notes.get(checkpoint.unit);
+    return note === undefined ? checkpoint : Object.assign({}, checkpoint, { note });
+  }
+
   async #write(checkpoint: UnitCheckpoint): Promise<void> {
     const { unit } = checkpoint;
     try {
-      await this.#store.save(checkpoint);
+      await this.#store.save(this.#withNote(checkpoint));
       this.#unwritten.delete(unit);
     } catch (err) {
       if (!this.#unwritten.has(unit))

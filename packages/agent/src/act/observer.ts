@@ -1,4 +1,4 @@
-import type { PassEnd } from '@muster/core';
+import type { PassEnd, Probe, ProbeResult } from '@muster/core';
 import type { JobType } from '../decide/unit-task.ts';
 
 /** Counts what the agent does, for metrics. Must not throw. */
@@ -6,4 +6,5 @@ export interface AgentObserver {
   readonly passed: (pass: PassEnd) => void;
   /** Called after each task. `none`: the task only changed files and checkpoints. */
   readonly taskEnded: (job: JobType | 'none', result: 'done' | 'failed') => void;
+  readonly probed: (type: Probe['type'], result: ProbeResult['type']) => void;
 }

@@ -152,6 +152,8 @@ export function sameReport(a: StateReport, b: StateReport): boolean {
     a.isSkipped === b.isSkipped &&
     a.exit?.code === b.exit?.code &&
     a.exit?.status === b.exit?.status &&
+    a.exit?.option === b.exit?.option &&
+    sameHealth(a, b) &&
     (a.flapping === undefined) === (b.flapping === undefined) &&
     a.mark?.run === b.mark?.run &&
     a.mark?.stage === b.mark?.stage &&
@@ -162,5 +164,19 @@ export function sameReport(a: StateReport, b: StateReport): boolean {
     a.invocationId === b.invocationId &&
     a.hash === b.hash &&
     a.answers === b.answers
+  );
+}
+
+export function sameHealth(
+  a: Pick<StateReport, 'check' | 'crash'>,
+  b: Pick<StateReport, 'check' | 'crash'>,
+): boolean {
+  return (
+    a.check?.status === b.check?.status &&
+    a.check?.isOutdated === b.check?.isOutdated &&
+    a.check?.isAdvisory === b.check?.isAdvisory &&
+    a.check?.fault?.code === b.check?.fault?.code &&
+    a.crash?.invocationId === b.crash?.invocationId &&
+    a.crash?.ranMs === b.crash?.ranMs
   );
 }

@@ -65,7 +65,9 @@ function creditAt(published: PublishedState | undefined, now: number): Credit {
 
 /**
  * Returns whether a user may wait for this report: it answers a request, brings a failure or a
- * problem, or says that the unit begins or ends flapping or waiting for its clients.
+ * problem, or says that the unit begins or ends flapping or waiting for its clients. The verdicts
+ * of a check and crashes are awaited too: a check limits its own changes, and a unit that crashes
+ * often is flapping.
  */
 function isAwaited(published: StateReport, report: StateReport): boolean {
   return (
@@ -75,6 +77,17 @@ function isAwaited(published: StateReport, report: StateReport): boolean {
     published.pulling !== report.pulling ||
     published.problem !== report.problem ||
     (published.flapping === undefined) !== (report.flapping === undefined) ||
-    (report.activeState === 'failed' && published.activeState !== 'failed')
+    (report.activeState === 'failed' && published.activeState !== 'failed') ||
+    (report.check?.status === 'failing' && published.check?.status === 'passing') ||
+    (report.crash !== undefined && published.crash === undefined) ||
+    (report.flapping === undefined && hasNewVerdict(published, report))
+  );
+}
+
+function hasNewVerdict(published: StateReport, { check, crash }: StateReport): boolean {
+  return (
+    published.check?.status !== check?.status ||
+    published.check?.isOutdated !== check?.isOutdated ||
+    published.crash?.invocationId !== crash?.invocationId
   );
 }

@@ -1,16 +1,15 @@
-import { waitsForRestart } from '@muster/core';
+import { isActive, waitsForRestart } from '@muster/core';
 import type { Clock, Log, StateReport, Systemd, UnitRun } from '@muster/core';
 import type { AwaitedJob } from '../act/applier.ts';
+import type { Health, HealthEvents, UnitHealth } from '../checks/unit-health.ts';
 import { flapping, isCounterDue, noFlaps, recordCounter, recordRestarts } from './flaps.ts';
 import type { Flaps } from './flaps.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
-import { deriveState, sameReport } from '../decide/states.ts';
+import { deriveState, sameHealth, sameReport } from '../decide/states.ts';
 import type { Problem } from '../decide/states.ts';
 
 /** What has happened since the last pass and is not in the inputs. */
-export interface PassEvents {
-  /** Units with a job that has ended. */
-  readonly ended: ReadonlySet<string>;
+export interface PassEvents extends HealthEvents {
   /** Units that the agent started again without a request. */
   readonly healed: ReadonlySet<string>;
   /** The pass has new assignments. Restarts of active units are looked for in a later pass. */
@@ -37,6 +36,9 @@ export interface Observed {
   readonly isPlain: boolean;
 }
 
+/** Even a busy agent looks this often for services that systemd has restarted. */
+const lookEveryMs = 500;
+
 /**
  * The present states of this machine's units. `Publisher` decides when they are written to etcd.
  */
@@ -46,9 +48,15 @@ export class ObservedStates {
   readonly #log: Log;
   readonly #bootId: string;
   readonly #flaps = new Map<string, Flaps>();
+  readonly #health: UnitHealth;
   #states = new Map<string, Observed>();
+  #lookedAt = -Infinity;
 
-  constructor(options: { systemd: Systemd; clock: Clock; log: Log; bootId: string }) {
+  constructor(
+    options: { systemd: Systemd; clock: Clock; log: Log; bootId: string },
+    health: UnitHealth,
+  ) {
+    this.#health = health;
     this.#systemd = options.systemd;
     this.#clock = options.clock;
     this.#log = options.log;
@@ -76,7 +84,15 @@ export class ObservedStates {
   async update(inputs: readonly UnitInput[], events: PassEvents): Promise<void> {
     const now = this.#clock.monotonic();
     this.#forgetReplaced(inputs, events);
+    await this.#health.readFiles(inputs, events);
     const runs = await this.#runs(inputs, events);
+    const healths = new Map<string, Health>();
+    for (const input of inputs) {
+      const { unit } = input;
+      if (!unit.endsWith('.service') || (input.checkpoint === null && input.loaded === null))
+        continue;
+      healths.set(unit, await this.#health.look(input, runs.get(unit) ?? null, events));
+    }
     await this.#countRestarts(inputs, { runs, events, now });
     const { awaited, problems, unwritten } = events;
     const eventful = new Set(
@@ -87,7 +103,10 @@ export class ObservedStates {
       const { unit, checkpoint } = input;
       const before = this.#states.get(unit) ?? null;
       const isPlain = !eventful.has(unit);
-      if (isPlain && before?.isPlain === true && before.input === input && !runs.has(unit)) {
+      const health = healths.get(unit) ?? {};
+      const isUnchanged =
+        before?.input === input && !runs.has(unit) && sameHealth(before.report, health);
+      if (isPlain && isUnchanged && before.isPlain) {
         states.set(unit, before);
         continue;
       }
@@ -96,7 +115,7 @@ export class ObservedStates {
       const isNew = checkpoint === null && before === null && !events.problems.has(unit);
       const pulling = events.pulling.get(unit);
       if (isNew && pulling === undefined && input.assignment?.role !== 'released') continue;
-      const report = deriveState(input, {
+      const derived = deriveState(input, {
         bootId: this.#bootId,
         now: this.#clock.now(),
         run: runs.get(unit) ?? null,
@@ -109,6 +128,7 @@ export class ObservedStates {
         flapping: flapping(this.#flaps.get(unit), now),
         previous: before?.report ?? null,
       });
+      const report = Object.assign(derived, health);
       const isSame = before !== null && sameReport(before.report, report);
       states.set(unit, {
         report,
@@ -118,6 +138,7 @@ export class ObservedStates {
       });
       this.#logFlapping(before?.report ?? null, report);
     }
+    for (const unit of this.#states.keys()) if (!states.has(unit)) this.#health.forget(unit);
     this.#states = states;
     for (const unit of this.#flaps.keys()) if (!states.has(unit)) this.#flaps.delete(unit);
   }
@@ -137,22 +158,26 @@ export class ObservedStates {
   /** Reads the runs of changed units only, because each call costs PID 1 time. */
   async #runs(
     inputs: readonly UnitInput[],
-    { ended, awaited, isBusy }: PassEvents,
+    { ended, awaited, isBusy, isPartial }: PassEvents,
   ): Promise<ReadonlyMap<string, UnitRun>> {
-    const isQuiet = ended.size === 0 && awaited.size === 0 && !isBusy;
     const now = this.#clock.monotonic();
-    const changed = inputs.filter(({ unit, loaded }) => {
+    const isQuiet = ended.size === 0 && awaited.size === 0;
+    const looksAtAll = !isBusy && (isQuiet || now - this.#lookedAt >= lookEveryMs);
+    if (looksAtAll && !isPartial) this.#lookedAt = now;
+    const changed = inputs.filter((input) => {
+      const { unit, loaded } = input;
       if (loaded === null) return false;
       const isWaiting = waitsForRestart(loaded.subState);
       if (isWaiting && isCounterDue(this.#flaps.get(unit), now)) return true;
       if (loaded.activeState === 'activating') return false;
+      if (isActive(loaded) && this.#health.hasCheck(input)) return true;
       const previous = this.#states.get(unit)?.report;
       const isSame =
         previous?.activeState === loaded.activeState && previous.subState === loaded.subState;
       if (!isSame || ended.has(unit)) return true;
       // A service may have ended and started again between two passes. Only its invocation id shows
       // that. Reading the id costs PID 1 nothing, but it would delay the work of a busy pass.
-      return isQuiet && loaded.activeState === 'active' && unit.endsWith('.service');
+      return looksAtAll && loaded.activeState === 'active' && unit.endsWith('.service');
     });
     if (changed.length === 0) return new Map();
     return this.#systemd.runs(changed.flatMap(({ loaded }) => loaded ?? []));

@@ -1,5 +1,6 @@
 import { drainingSubState, isActive, isServing } from '@muster/core';
 import type { AgentRegistry, Clock, Log, StateReport, Systemd } from '@muster/core';
+import type { UnitHealth } from '../checks/unit-health.ts';
 import { allowPublish } from './damping.ts';
 import type { PublishedState } from './damping.ts';
 import { ObservedStates } from './observed-states.ts';
@@ -36,10 +37,12 @@ export class Publisher {
   /** Units with a state in etcd from an earlier musterd. They may have left this machine. */
   #leftover = new Set<string>();
   readonly #observed: ObservedStates;
+  readonly #health: UnitHealth;
 
-  constructor(options: PublisherOptions) {
+  constructor(options: PublisherOptions, health: UnitHealth) {
     this.#options = options;
-    this.#observed = new ObservedStates(options);
+    this.#health = health;
+    this.#observed = new ObservedStates(options, health);
   }
 
   /**
@@ -158,7 +161,9 @@ export class Publisher {
         published?.report.activeState === 'deactivating' &&
         report.activeState === 'active';
       const next =
-        isYoung || isQueued ? null : allowPublish(published, report, { now, unchangedSince });
+        isYoung || isQueued || this.#health.isUnknown(observed.input)
+          ? null
+          : allowPublish(published, report, { now, unchangedSince });
       if (next === null) delayed += 1;
       else changes.set(unit, next);
     }
@@ -183,6 +188,7 @@ export class Publisher {
     for (const [unit, published] of changes) {
       if (published === null) this.#published.delete(unit);
       else this.#published.set(unit, published);
+      this.#health.published(published?.report ?? {});
     }
   }
 }

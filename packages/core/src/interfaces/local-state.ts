@@ -1,5 +1,6 @@
 import type { DesiredState, Revision } from '../model/unit.ts';
 import type { Assignment } from '../model/assignment.ts';
+import type { CheckState, Crash } from '../model/check-state.ts';
 
 /**
  * Keeps on disk which etcd this machine belongs to. With it musterd recognises an etcd that was
@@ -133,6 +134,28 @@ export interface UnitCheckpoint {
   readonly wasStarted: boolean;
   /** How the last job ended, see `JobEnd`. null: there was none, or it has not ended yet. */
   readonly jobResult: string | null;
+  /** Only in the store: plans neither read it nor pass it on. */
+  readonly note?: RunNote;
+}
+
+/** What the agent has seen of the runs of a service. Times are boot-clock ms. */
+export interface RunNote {
+  /** The run that was active at the last look, unless muster has asked for its end since. */
+  readonly active?: { readonly invocationId: string; readonly since: number } | undefined;
+  /** The invocation id of the last run whose end is accounted for. */
+  readonly ended?: string | undefined;
+  readonly crash?: Crash | undefined;
+  /** `key` identifies the check that has probed the run. */
+  readonly check?:
+    (CheckTally & { readonly invocationId: string; readonly key: string }) | undefined;
+}
+
+export interface CheckTally {
+  readonly state: CheckState;
+  /** When the status began. */
+  readonly since: number;
+  /** How long a copy that fails, or fails soon, has to pass before it is up again. */
+  readonly holdMs: number;
 }
 
 /** Keeps checkpoints in `/run/muster`, where a reboot removes them. Each write is atomic. */

@@ -27,6 +27,17 @@ export interface UnitRun {
   readonly invocationId: string | null;
 }
 
+/** The latest times of a service, in boot-clock ms. null: that has not happened. */
+export interface RunTimes {
+  /** As in `Systemd.restarts`. */
+  readonly restarts: number;
+  /** When the present or the last run started its main process. */
+  readonly mainStartedAt: number | null;
+  /** When a run last became active, and when one last ceased to be so. */
+  readonly activeAt: number | null;
+  readonly activeUntil: number | null;
+}
+
 export interface UnitDetails extends UnitRun {
   /** Path of the unit file. '' if there is none. */
   readonly fragmentPath: string;
@@ -82,6 +93,8 @@ export interface Systemd {
    * has 0.
    */
   restarts(names: readonly string[]): Promise<ReadonlyMap<string, number>>;
+  /** Only for services that were just listed. */
+  runTimes(names: readonly string[]): Promise<ReadonlyMap<string, RunTimes>>;
   /** Only for loaded units. A unit that is no longer loaded is missing from the result. */
   details(names: readonly string[]): Promise<ReadonlyMap<string, UnitDetails>>;
   /**

@@ -1,3 +1,6 @@
+import type { Fields } from '../text/json-fields.ts';
+import { printable } from '../text/printable.ts';
+import { readExit } from './exit-status.ts';
 import type { ProcessExit } from './exit-status.ts';
 
 /**
@@ -25,8 +28,8 @@ export interface CheckState {
 
 export interface CheckFault {
   /**
-   * The kind of answer: `status`, `redirect`, `timeout`, `refused`, `connection`, `exit` or
-   * `container`. A later version may write others.
+   * The kind of answer: `status`, `redirect`, `timeout`, `refused`, `connection`, `exit`,
+   * `container`, or `no-verdict` if podman has none yet. A later version may write others.
    */
   readonly code: string;
   /** For people: `GET http://10.0.0.1:8080/up`. */
@@ -39,11 +42,35 @@ export interface CheckFault {
 export interface Crash {
   /** null: it is not known. */
   readonly invocationId: string | null;
-  /** systemd's `Result` of that run. */
+  /** systemd's `Result` of that run. `unknown`: the next run had begun before it could be read. */
   readonly result: string;
   readonly exit?: ProcessExit;
   /** The time from its start to its end, in ms. */
   readonly ranMs: number;
   /** The part of `ranMs` in which it was active. 0: its start has failed. */
   readonly upMs: number;
+}
+
+/** A unit's file and its program have a say in these texts, which end up on terminals. */
+export function readCheckState(f: Fields): CheckState {
+  return {
+    status: f.oneOf('status', checkStatuses),
+    hasPassed: f.flag('hasPassed'),
+    ...f.marks('isOutdated', 'isAdvisory'),
+    ...f.optionalPart('fault', (fault) => ({
+      code: fault.text('code'),
+      question: printable(fault.text('question')),
+      answer: printable(fault.text('answer')),
+    })),
+  };
+}
+
+export function readCrash(f: Fields): Crash {
+  return {
+    invocationId: f.textOrNull('invocationId'),
+    result: f.text('result'),
+    ...f.optionalPart('exit', readExit),
+    ranMs: f.count('ranMs'),
+    upMs: f.count('upMs'),
+  };
 }

@@ -1,12 +1,24 @@
+import type { Fields } from '../text/json-fields.ts';
+
 /** How the main process of a service last ended: systemd's ExecMainCode and ExecMainStatus. */
 export interface ProcessExit {
   readonly code: (typeof exitCodes)[number];
   /** The exit status if `code` is `exited`, else the number of the signal. */
   readonly status: number;
+  /** The process is not the main one, but that of this option, such as `ExecStartPost`. */
+  readonly option?: string;
 }
 
 /** `killed`: a signal ended the process. `dumped`: the same, with a core dump. */
 export const exitCodes = ['exited', 'killed', 'dumped'] as const;
+
+export function readExit(f: Fields): ProcessExit {
+  return {
+    code: f.oneOf('code', exitCodes),
+    status: f.count('status'),
+    ...f.optionalTexts('option'),
+  };
+}
 
 /** @see systemd.exec(5), "Process Exit Codes" */
 const statusNames: ReadonlyMap<number, string> = new Map([
@@ -38,7 +50,8 @@ function numbered(first: number, names: string): (readonly [number, string])[] {
 }
 
 /** Formats an exit like systemctl(1): `203/EXEC`, `1/FAILURE`, `42`, `killed/SEGV`. */
-export function exitText({ code, status }: ProcessExit): string {
+export function exitText({ code, status, option }: ProcessExit): string {
+  if (option !== undefined) return `${exitText({ code, status })} in ${option}=`;
   if (code !== 'exited') return `${code}/${signalName(status)}`;
   const name = statusNames.get(status);
   return name === undefined ? String(status) : `${status}/${name}`;

@@ -109,9 +109,18 @@ function loopMetrics(
   for (const job of ['start', 'stop', 'restart', 'none']) {
     for (const result of ['done', 'failed']) tasks.inc({ job, result }, 0);
   }
+  const probes = factory.counter(
+    'muster_agent_probes_total',
+    'Probes of checks, by their type and their result.',
+    ['type', 'result'],
+  );
   addUnitStates(factory, agent);
   return {
-    agent: { passed: passed('agent'), taskEnded: (job, result) => tasks.inc({ job, result }) },
+    agent: {
+      passed: passed('agent'),
+      taskEnded: (job, result) => tasks.inc({ job, result }),
+      probed: (type, result) => probes.inc({ type, result }),
+    },
     scheduler: { passed: passed('scheduler'), ...schedulerMetrics(factory) },
   };
 }

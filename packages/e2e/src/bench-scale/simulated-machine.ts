@@ -8,7 +8,7 @@ import {
   openRegistryOn,
 } from '@muster/registry';
 import type { MachineFacts, Registry, Store } from '@muster/registry';
-import { MemoryCheckpointStore } from '@muster/systemd';
+import { FakeProber, MemoryCheckpointStore } from '@muster/systemd';
 import { SimulatedSystemd } from './simulated-systemd.ts';
 import type { SimulatedSystemdOptions } from './simulated-systemd.ts';
 
@@ -115,6 +115,7 @@ export class SimulatedMachine {
     const agent = new Agent({
       ...common,
       systemd: this.systemd,
+      prober: new FakeProber(() => this.systemd, clock),
       checkpoints: new MemoryCheckpointStore(facts.bootId),
       bootId: facts.bootId,
       pollMs,

@@ -1,5 +1,5 @@
-import { checkStatuses, exitCodes, parseRecord, printable, runStages } from '@muster/core';
-import type { CheckState, Crash, Fields, Parsed, StateReport, UnitState } from '@muster/core';
+import { parseRecord, readCheckState, readCrash, readExit, runStages } from '@muster/core';
+import type { Fields, Parsed, StateReport, UnitState } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 
 export function encodeState(s: StateReport): string {
@@ -46,7 +46,7 @@ export function parseState(
     answers: f.count('answers'),
     modRevision: stored.modRevision,
     ...(f.isMarked('isSkipped') ? { isSkipped: true } : {}),
-    ...readExit(f.optionalObject('exit')),
+    ...f.optionalPart('exit', readExit),
     ...readFlapping(f.optionalCount('flapping')),
     ...f.optionalTexts('pulling'),
     ...f.optionalPart('mark', (m) => ({ run: m.count('run'), stage: m.oneOf('stage', runStages) })),
@@ -54,35 +54,6 @@ export function parseState(
     ...f.optionalPart('crash', readCrash),
     ...readProblemDetails(f),
   }));
-}
-
-/** A unit's file and its program have a say in these texts, which end up on terminals. */
-function readCheckState(f: Fields): CheckState {
-  return {
-    status: f.oneOf('status', checkStatuses),
-    hasPassed: f.flag('hasPassed'),
-    ...f.marks('isOutdated', 'isAdvisory'),
-    ...f.optionalPart('fault', (fault) => ({
-      code: fault.text('code'),
-      question: printable(fault.text('question')),
-      answer: printable(fault.text('answer')),
-    })),
-  };
-}
-
-function readCrash(f: Fields): Crash {
-  return {
-    invocationId: f.textOrNull('invocationId'),
-    result: f.text('result'),
-    ...readExit(f.optionalObject('exit')),
-    ranMs: f.count('ranMs'),
-    upMs: f.count('upMs'),
-  };
-}
-
-function readExit(f: Fields | undefined): Pick<UnitState, 'exit'> {
-  if (f === undefined) return {};
-  return { exit: { code: f.oneOf('code', exitCodes), status: f.count('status') } };
 }
 
 function readFlapping(flapping: number | undefined): Pick<UnitState, 'flapping'> {

@@ -1,7 +1,8 @@
 import { SystemdUnavailableError, earlier } from '@muster/core';
 import type { Clock, LeaseDeadlines } from '@muster/core';
 import { isLeaseBound } from '../files/lease-binding.ts';
-import type { FakeUnit, FakeUnits } from './fake-units.ts';
+import type { FakeUnit } from './fake-unit.ts';
+import type { FakeUnits } from './fake-units.ts';
 
 const checkIntervalMs = 1_000;
 

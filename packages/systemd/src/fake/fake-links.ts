@@ -1,6 +1,6 @@
 import { parseUnitFile, readInstallSection } from '@muster/core';
 import type { InstallLink } from '@muster/core';
-import type { LinkedUnits } from './fake-units.ts';
+import type { LinkedUnits } from './fake-unit.ts';
 
 const machine = { hostname: 'fake.example', machineId: 'fa6e0000000000000000000000000000' };
 

@@ -1,46 +1,11 @@
 import { conditionNotMet } from '@muster/core';
-import type { Clock, JobEnd, LoadedUnit, ProcessExit, UnitRun } from '@muster/core';
-import { resultInterface, unitType } from '../dbus/unit-names.ts';
+import type { Clock, JobEnd, LoadedUnit, ProcessExit } from '@muster/core';
+import { unitType } from '../dbus/unit-names.ts';
 import { FakeMarks } from './fake-marks.ts';
+import { newUnit } from './fake-unit.ts';
+import type { FakeJob, FakeUnit, LinkedUnits } from './fake-unit.ts';
 import { scriptOf } from './unit-script.ts';
 import type { RestartScript, UnitScript } from './unit-script.ts';
-
-export interface FakeUnit {
-  readonly name: string;
-  /** The text of the unit file that was loaded. A changed file takes effect after a reload. */
-  text: string;
-  /** The links to this unit when it was loaded, or at the last reload. */
-  linked: LinkedUnits;
-  activeState: string;
-  subState: string;
-  result: string;
-  /** How the main process failed. null: it did not fail. */
-  exit: ProcessExit | null;
-  /** The number of automatic restarts since the unit was last started by a job. */
-  restarts: number;
-  /** The unit has reached its start limit. It does not start again before `resetFailed`. */
-  isLimited: boolean;
-  invocationId: string | null;
-  mainPid: number;
-  job: FakeJob | null;
-  /** Aborts to cancel an automatic restart that is due. */
-  waiting: AbortController | null;
-}
-
-/** Units that have `WantedBy=` or `RequiredBy=` with the name of this unit. */
-export interface LinkedUnits {
-  readonly wants: readonly string[];
-  readonly requires: readonly string[];
-}
-
-interface FakeJob {
-  readonly type: JobEnd['type'];
-  readonly cancelled: AbortController;
-  /** The job is starting the unit. From now on it cannot serve another request to restart. */
-  isStarting: boolean;
-  /** false: the host queued the job, and its end is not reported. */
-  readonly isOurs: boolean;
-}
 
 export interface FakeUnitsOptions {
   readonly clock: Clock;
@@ -202,6 +167,8 @@ export class FakeUnits {
     unit.invocationId = this.#newInvocationId();
     unit.result = 'success';
     unit.exit = null;
+    unit.startedWith = unit.text;
+    unit.mainStartedAt = this.#options.clock.monotonic();
     if (script.startMs > 0) {
       this.#setState(unit, 'activating', 'start');
       await this.#options.clock.sleep(script.startMs, signal);
@@ -210,9 +177,21 @@ export class FakeUnits {
     if (script.isOneshot) return this.#finishOneshot(unit, script);
     this.activate(unit);
     // With Type=simple a service counts as started before its program runs.
-    if (script.exitCode === 0) this.settle(unit, 'inactive', 'success');
-    else if (script.exitCode !== null) this.fail(unit, { code: 'exited', status: script.exitCode });
+    if (script.exitCode !== null) void this.#exitAfter(unit, script.exitCode, script.upMs);
     return 'done';
+  }
+
+  async #exitAfter(unit: FakeUnit, status: number, ms: number): Promise<void> {
+    if (ms > 0) {
+      const { invocationId } = unit;
+      unit.waiting = new AbortController();
+      const { signal } = unit.waiting;
+      await this.#options.clock.sleep(ms, signal);
+      if (signal.aborted || unit.invocationId !== invocationId || unit.activeState !== 'active')
+        return;
+    }
+    if (status === 0) this.settle(unit, 'inactive', 'success');
+    else this.fail(unit, { code: 'exited', status });
   }
 
   /** Like `start`, and unloads a unit that has not come up. */
@@ -297,6 +276,8 @@ export class FakeUnits {
   #setState(unit: FakeUnit, activeState: string, subState: string): void {
     this.#units.set(unit.name, unit);
     if (activeState === 'inactive' || activeState === 'failed') unit.waiting?.abort();
+    if ((activeState === 'active') !== (unit.activeState === 'active'))
+      unit[activeState === 'active' ? 'activeAt' : 'activeUntil'] = this.#options.clock.monotonic();
     unit.activeState = activeState;
     unit.subState = subState;
     this.#options.onState(unit.name, activeState);
@@ -307,21 +288,7 @@ export class FakeUnits {
   }
 
   load(name: string, text: string): FakeUnit {
-    const unit: FakeUnit = {
-      name,
-      text,
-      linked: this.#options.linkedTo(name),
-      activeState: 'inactive',
-      subState: 'dead',
-      result: 'success',
-      exit: null,
-      restarts: 0,
-      isLimited: false,
-      invocationId: null,
-      mainPid: 0,
-      job: null,
-      waiting: null,
-    };
+    const unit = newUnit(name, text, this.#options.linkedTo(name));
     this.#units.set(name, unit);
     return unit;
   }
@@ -350,12 +317,3 @@ const subStates: Readonly<Record<string, string>> = {
   path: 'waiting',
   mount: 'mounted',
 };
-
-/** Returns the run of the unit as systemd reports it. */
-export function runOf(unit: FakeUnit): UnitRun {
-  return {
-    result: resultInterface(unit.name) === null ? null : unit.result,
-    exit: unit.result === 'success' ? null : unit.exit,
-    invocationId: unit.invocationId,
-  };
-}

@@ -7,6 +7,7 @@ import type {
   LoadedUnit,
   Revision,
   RunMark,
+  RunTimes,
   Systemd,
   UnitDetails,
   UnitRun,
@@ -18,16 +19,12 @@ import { FakeGuard } from './fake-guard.ts';
 import { FakeHostUnits } from './fake-host-units.ts';
 import { FakeLinks } from './fake-links.ts';
 import type { FakeObserver, RequestedJob } from './fake-observer.ts';
-import { FakeUnits, runOf } from './fake-units.ts';
-import type { FakeUnit } from './fake-units.ts';
+import { runOf, timesOf } from './fake-unit.ts';
+import type { FakeUnit } from './fake-unit.ts';
+import { FakeUnits } from './fake-units.ts';
 import { machineShutsDown, noSuchUnit } from './refusals.ts';
 import { templateOf } from '../dbus/unit-names.ts';
 import type { UnitScript } from './unit-script.ts';
-
-interface FakeFile {
-  readonly hash: string;
-  text: string;
-}
 
 /**
  * A systemd in memory for tests, whose delays use the given clock. Units behave as their scripts
@@ -35,7 +32,7 @@ interface FakeFile {
  */
 export class FakeSystemd implements Systemd {
   readonly #units: FakeUnits;
-  readonly #files = new Map<string, FakeFile>();
+  readonly #files = new Map<string, { readonly hash: string; text: string }>();
   readonly #hostUnits = new FakeHostUnits();
   readonly #links = new FakeLinks();
   readonly #guard: FakeGuard;
@@ -72,6 +69,11 @@ export class FakeSystemd implements Systemd {
   /** The number of reloads. */
   get reloads(): number {
     return this.#reloads;
+  }
+
+  /** Returns the unit as systemd has it in memory, also during an outage. */
+  peek(name: string): Readonly<FakeUnit> | undefined {
+    return this.#units.get(name);
   }
 
   /** Overrides the behaviour that the unit's file describes, from the unit's next start on. */
@@ -175,15 +177,18 @@ export class FakeSystemd implements Systemd {
 
   async runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitRun>> {
     this.#answer();
-    return this.#pick(
-      units.map(({ name }) => name),
-      runOf,
-    );
+    const names = units.map(({ name }) => name);
+    return this.#pick(names, runOf);
   }
 
   async restarts(names: readonly string[]): Promise<ReadonlyMap<string, number>> {
     this.#answer();
     return this.#pick(names, (unit) => unit.restarts);
+  }
+
+  async runTimes(names: readonly string[]): Promise<ReadonlyMap<string, RunTimes>> {
+    this.#answer();
+    return this.#pick(names, timesOf);
   }
 
   async details(names: readonly string[]): Promise<ReadonlyMap<string, UnitDetails>> {
@@ -232,9 +237,8 @@ export class FakeSystemd implements Systemd {
   }
 
   async leaseBoundUnits(): Promise<ReadonlySet<string>> {
-    return new Set(
-      [...this.#files].flatMap(([name, { text }]) => (isLeaseBound(name, text) ? [name] : [])),
-    );
+    const bound = [...this.#files].filter(([name, { text }]) => isLeaseBound(name, text));
+    return new Set(bound.map(([name]) => name));
   }
 
   async setEpoch(name: string, epoch: Revision): Promise<void> {

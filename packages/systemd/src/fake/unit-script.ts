@@ -7,6 +7,8 @@ export interface UnitScript {
   readonly isBusy?: boolean;
   /** The exit status of a main process that ends by itself. null: it keeps running. */
   readonly exitCode?: number | null;
+  /** How long a service is active before its main process ends with `exitCode`. */
+  readonly upMs?: number;
   readonly isOneshot?: boolean;
   readonly remainsAfterExit?: boolean;
   /** false: a condition such as ConditionPathExists= is not met. */
@@ -36,8 +38,9 @@ const execFailed = 203;
  * StartLimitBurst= (without an interval) and StartLimitIntervalSec=0.
  *
  * ExecCondition= can be true or false.
- * ExecStop= can be `sleep N`. ExecStart= can be true, false, `sleep N` or a path below
- * /nonexistent. Any other program runs forever, or succeeds in a oneshot.
+ * ExecStop= can be `sleep N`. ExecStart= can be true, false, `sleep N`,
+ * `sh -c "sleep N; exit N"` or a path below /nonexistent.
+ * Any other program runs forever, or succeeds in a oneshot.
  */
 export function scriptOf(text: string): Required<UnitScript> {
   const values = (key: string): readonly string[] =>
@@ -46,10 +49,12 @@ export function scriptOf(text: string): Required<UnitScript> {
   const type = last('Type');
   const isOneshot = type === 'oneshot';
   const exec = last('ExecStart');
-  const seconds = secondsOf(exec);
-  const exitCode = exitOf(exec);
+  const [, delay, status] = /sh -c ["']sleep ([0-9.]+); exit (\d+)["']$/.exec(exec) ?? [];
+  const seconds = delay === undefined ? secondsOf(exec) : Number(delay);
+  const exitCode = status === undefined ? exitOf(exec) : Number(status);
   return {
     startMs: isOneshot ? seconds * 1_000 : 0,
+    upMs: Number(delay ?? 0) * 1_000,
     stopMs: secondsOf(last('ExecStop')) * 1_000,
     isBusy: false,
     stopsWith: [],

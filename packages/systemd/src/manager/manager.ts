@@ -8,6 +8,7 @@ import type {
   Log,
   Revision,
   RunMark,
+  RunTimes,
   Systemd,
   UnitDetails,
   UnitRun,
@@ -165,6 +166,10 @@ class LocalSystemd implements Systemd {
 
   restarts(names: readonly string[]): Promise<ReadonlyMap<string, number>> {
     return this.#reader.restarts(names);
+  }
+
+  runTimes(names: readonly string[]): Promise<ReadonlyMap<string, RunTimes>> {
+    return this.#reader.runTimes(names, this.#clock);
   }
 
   details(names: readonly string[]): Promise<ReadonlyMap<string, UnitDetails>> {

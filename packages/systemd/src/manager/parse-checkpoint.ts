@@ -1,5 +1,5 @@
-import { parseRecord } from '@muster/core';
-import type { Parsed, UnitCheckpoint } from '@muster/core';
+import { parseRecord, readCheckState, readCrash } from '@muster/core';
+import type { Fields, Parsed, RunNote, UnitCheckpoint } from '@muster/core';
 
 export function parseCheckpoint(text: string): Parsed<UnitCheckpoint> {
   return parseRecord(text, (f) => ({
@@ -21,5 +21,24 @@ export function parseCheckpoint(text: string): Parsed<UnitCheckpoint> {
     })),
     wasStarted: f.flag('wasStarted'),
     jobResult: f.textOrNull('jobResult'),
+    ...f.optionalPart('note', readNote),
   }));
+}
+
+function readNote(f: Fields): RunNote {
+  return {
+    ...f.optionalPart('active', (active) => ({
+      invocationId: active.text('invocationId'),
+      since: active.amount('since'),
+    })),
+    ...f.optionalTexts('ended'),
+    ...f.optionalPart('crash', readCrash),
+    ...f.optionalPart('check', (check) => ({
+      invocationId: check.text('invocationId'),
+      key: check.text('key'),
+      state: readCheckState(check.object('state')),
+      since: check.amount('since'),
+      holdMs: check.amount('holdMs'),
+    })),
+  };
 }

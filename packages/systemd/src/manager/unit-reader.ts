@@ -1,4 +1,4 @@
-import type { LoadedUnit, Log, UnitDetails, UnitRun } from '@muster/core';
+import type { Clock, LoadedUnit, Log, RunTimes, UnitDetails, UnitRun } from '@muster/core';
 import { SystemdRefusedError } from '@muster/core';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import { asString } from '../dbus/dbus-values.ts';
@@ -44,6 +44,24 @@ export class UnitReader {
   restarts(names: readonly string[]): Promise<ReadonlyMap<string, number>> {
     return this.#forEach(names, async (name) => {
       return Number(await this.#calls.property(name, serviceInterface, 'NRestarts'));
+    });
+  }
+
+  runTimes(names: readonly string[], clock: Clock): Promise<ReadonlyMap<string, RunTimes>> {
+    // systemd counts in µs of CLOCK_MONOTONIC, as `hrtime` does in ns.
+    const offsetMs = clock.monotonic() - Number(process.hrtime.bigint() / 1_000n) / 1_000;
+    return this.#forEach(names, async (name) => {
+      const time = async (from: string, event: string): Promise<number | null> => {
+        const us = Number(await this.#calls.property(name, from, `${event}TimestampMonotonic`));
+        return us === 0 ? null : us / 1_000 + offsetMs;
+      };
+      const [restarts, mainStartedAt, activeAt, activeUntil] = await Promise.all([
+        this.#calls.property(name, serviceInterface, 'NRestarts'),
+        time(serviceInterface, 'ExecMainStart'),
+        time(unitInterface, 'ActiveEnter'),
+        time(unitInterface, 'ActiveExit'),
+      ]);
+      return { restarts: Number(restarts), mainStartedAt, activeAt, activeUntil };
     });
   }
 

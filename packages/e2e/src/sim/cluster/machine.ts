@@ -8,7 +8,7 @@ import {
   openRegistryOn,
 } from '@muster/registry';
 import type { MemoryStore, Registry } from '@muster/registry';
-import { FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
+import { FakeProber, FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
 import { runMusterd } from '../../memory-musterd.ts';
 import { connect } from './connect.ts';
 import type { SimEtcd } from './etcd.ts';
@@ -66,6 +66,7 @@ const checkEveryMs = 100;
 export class SimMachine {
   readonly id: string;
   readonly systemd: FakeSystemd;
+  readonly prober: FakeProber;
   readonly bus: FlakyBus;
   readonly #options: SimMachineOptions;
   readonly #knownStore = new MemoryKnownStore();
@@ -89,6 +90,7 @@ export class SimMachine {
       ran: (unit, text) => observer.ran(this, unit, text),
       asked: ({ unit, type }) => observer.jobRequested(this, unit, type),
     });
+    this.prober = new FakeProber(() => this.systemd, clock);
     this.bus = new FlakyBus(clock, random.fork('bus'));
     this.#checkpoints = new MemoryCheckpointStore(this.bootId);
   }
@@ -168,6 +170,7 @@ export class SimMachine {
           wrapCall: this.bus.wrapCall,
           synchronous: ['needsReload'],
         }),
+        prober: ofProcess(process, this.prober),
         checkpoints,
         leaseStore: ofProcess(process, this.#leaseStore),
         assignments: ofProcess(process, this.#assignments),

@@ -1,0 +1,103 @@
+import type { Check, CheckFault, CheckState, CheckTally } from '@muster/core';
+
+/** What the probes of one run have shown. Times are boot-clock ms. */
+export interface Count extends CheckTally {
+  /** How many probes in a row have contradicted `status`, or have failed an outdated check. */
+  readonly streak: number;
+  /** When the first pass of the streak ended. */
+  readonly streakSince: number;
+}
+
+const failuresToFail = 3;
+const passesToPass = 2;
+
+/** A copy that is unhealthy again within this time of its return has relapsed. */
+const relapseMs = 10 * 60_000;
+const firstHoldMs = 10_000;
+const longestHoldMs = 5 * 60_000;
+
+const noStreak = { streak: 0, streakSince: 0 };
+
+export function resumed(tally: CheckTally): Count {
+  return { ...tally, ...noStreak };
+}
+
+/** Returns the count of a run that has just become active. */
+export function begun(now: number): Count {
+  return resumed({ state: { status: 'pending', hasPassed: false }, since: now, holdMs: 0 });
+}
+
+/** Returns the count of a run that is taken to be up until probes show otherwise. */
+export function trusted(now: number): Count {
+  return resumed({ state: { status: 'passing', hasPassed: true }, since: now, holdMs: 0 });
+}
+
+/** Keeps the status until a changed check has a result. A run that is still pending just goes on. */
+export function outdated(count: Count): Count {
+  if (count.state.status === 'pending') return count;
+  return resumed({ state: { ...count.state, isOutdated: true }, since: count.since, holdMs: 0 });
+}
+
+export function afterPass(count: Count, now: number): Count {
+  const { status, isOutdated, hasPassed } = count.state;
+  if (status === 'pending' || isOutdated === true) return trusted(now);
+  if (status === 'passing') return { ...count, ...noStreak };
+  const streak = count.streak + 1;
+  const streakSince = streak === 1 ? now : count.streakSince;
+  if (streak < passesToPass || now - streakSince < count.holdMs)
+    return { ...count, streak, streakSince };
+  // A slow start is no illness from which the copy could relapse.
+  const next = Math.min(longestHoldMs, Math.max(firstHoldMs, count.holdMs * 2));
+  return { ...trusted(now), holdMs: hasPassed ? next : 0 };
+}
+
+export function afterFailure(count: Count, check: Check, fault: CheckFault, now: number): Count {
+  const { state, since } = count;
+  const failing = (holdMs: number): Count =>
+    resumed({
+      state: { status: 'failing', hasPassed: state.hasPassed, fault },
+      since: now,
+      holdMs,
+    });
+  if (state.status === 'pending') {
+    if (now - since >= check.startMs) return failing(0);
+    return state.fault?.code === fault.code ? count : { ...count, state: { ...state, fault } };
+  }
+  if (state.status === 'failing' && state.isOutdated !== true) return { ...count, ...noStreak };
+  const streak = count.streak + 1;
+  // podman has made its own retries before it calls a container unhealthy.
+  if (streak < failuresToFail && fault.code !== 'container') return { ...count, streak };
+  return failing(now - since < relapseMs ? count.holdMs : 0);
+}
+
+/** Boot-clock ms at which a probe began and ended. */
+interface Span {
+  readonly began: number;
+  readonly ended: number;
+}
+
+/** Returns when the probe after this one is due. */
+export function nextProbeAt(count: Count, check: Check, { began, ended }: Span): number {
+  const { type } = check.probe;
+  const isPending = count.state.status === 'pending';
+  if (type === 'container') {
+    // All containers are asked at the same moments, so that they share one `podman ps`.
+    const stepMs = isPending ? 1_000 : Math.max(5_000, check.intervalMs);
+    return (Math.floor(ended / stepMs) + 1) * stepMs;
+  }
+  if (isPending) return ended + (type === 'exec' ? 1_000 : 250);
+  const isInDoubt = count.state.status === 'passing' || count.state.isOutdated === true;
+  return isInDoubt && count.streak > 0 ? began + 500 : ended + check.intervalMs;
+}
+
+/** Returns the time limit of a probe. A long one must not carry a start far past `CheckStartSec=`. */
+export function timeoutOf({ state, since }: Count, check: Check, now: number): number {
+  if (state.status !== 'pending') return check.timeoutMs;
+  const leftMs = Math.ceil((since + check.startMs - now) / 1_000) * 1_000;
+  return Math.min(check.timeoutMs, Math.max(2_000, leftMs));
+}
+
+/** Returns what is published of podman's verdict on a container without `Check=`. */
+export function advisory(state: CheckState): CheckState | undefined {
+  return state.status === 'failing' ? { ...state, isAdvisory: true } : undefined;
+}

@@ -1,0 +1,88 @@
+import { activityOf, isActive } from '@muster/core';
+import type { Crash, LoadedUnit, RunNote, RunTimes, UnitRun } from '@muster/core';
+
+/** What a pass knows of a launched service that may have crashed. Times are boot-clock ms. */
+export interface Look {
+  readonly loaded: LoadedUnit | null;
+  /** null: systemd was not asked, because the unit has not changed. */
+  readonly run: UnitRun | null;
+  /** The result of a start job that has failed since the last look. Else null. */
+  readonly failedStart: string | null;
+  /** When muster last requested a start. null: it is not known. */
+  readonly requestedAt: number | null;
+  readonly now: number;
+}
+
+/** Returns whether the run that was seen active has ended or is ending. */
+export function isGone({ active }: RunNote, { loaded, run }: Look): boolean {
+  if (active === undefined) return false;
+  return !isActive(loaded) || (run?.invocationId ?? active.invocationId) !== active.invocationId;
+}
+
+/** Returns the run whose end systemd still shows, unless that end is known already. */
+export function shownEnd(note: RunNote, { loaded, run }: Look): UnitRun | null {
+  if (loaded === null || run === null || run.invocationId === (note.ended ?? null)) return null;
+  const activity = activityOf(loaded);
+  // A service whose main process has ended is stopped without a job.
+  const isEnding = activity === 'stopping' && loaded.job === null;
+  if (!isEnding && activity !== 'restarting' && activity !== 'failed') return null;
+  // Otherwise systemd may have begun the next run since the units were listed.
+  const isOver = run.result !== 'success' || run.invocationId === note.active?.invocationId;
+  return isOver ? run : null;
+}
+
+/**
+ * Returns the crashes since the last look, the earliest first. Pure.
+ * @param times - null: systemd has unloaded the service
+ * @param mayEndQuietly - whether the service can become inactive by itself, without a restart
+ */
+export function crashesIn(
+  note: RunNote,
+  look: Look,
+  { times, mayEndQuietly }: { times: RunTimes | null; mayEndQuietly: boolean },
+): Crash[] {
+  const { loaded, failedStart, requestedAt, now } = look;
+  const { active } = note;
+  const shown = shownEnd(note, look);
+  const crashes: Crash[] = [];
+  if (active !== undefined && isGone(note, look) && shown?.invocationId !== active.invocationId) {
+    // systemd has forgotten how that run ended. A restart on request sets its counter to 0.
+    const wasReplaced = (times?.restarts ?? 0) > 0;
+    const isDown = loaded === null || (activityOf(loaded) === 'stopped' && loaded.job === null);
+    const upMs = span(active.since, times?.activeUntil ?? now);
+    const result = wasReplaced ? 'unknown' : 'success';
+    if (wasReplaced || (isDown && mayEndQuietly))
+      crashes.push({ invocationId: active.invocationId, result, ranMs: upMs, upMs });
+  }
+  const isFirst = (times?.restarts ?? 0) === 0;
+  if (shown !== null && times !== null) {
+    crashes.push(crashOf(shown, times, { requestedAt: isFirst ? requestedAt : null, now }));
+  } else if (failedStart !== null && !isFirst) {
+    const result = failedStart === 'timeout' ? failedStart : 'unknown';
+    crashes.push({ invocationId: null, result, ranMs: span(requestedAt ?? now, now), upMs: 0 });
+  }
+  return crashes;
+}
+
+function crashOf(
+  { invocationId, result, exit }: UnitRun,
+  { mainStartedAt, activeAt, activeUntil }: RunTimes,
+  { requestedAt, now }: Pick<Look, 'requestedAt' | 'now'>,
+): Crash {
+  const how = { invocationId, result: result ?? 'unknown', ...(exit === null ? {} : { exit }) };
+  // systemd keeps the times of an earlier run if this one has never become active.
+  if (mainStartedAt === null || activeAt === null || activeAt < mainStartedAt)
+    return { ...how, ranMs: span(mainStartedAt ?? requestedAt ?? now, now), upMs: 0 };
+  const end = activeUntil ?? now;
+  return { ...how, ranMs: span(mainStartedAt, end), upMs: span(activeAt, end) };
+}
+
+/** It is at least 1, because an `upMs` of 0 says that the start has failed. */
+function span(from: number, to: number): number {
+  return Math.max(1, Math.round(to - from));
+}
+
+/** Returns whether a later crash tells the leader as much as an earlier one. */
+export function isAsTelling(later: Crash, earlier: Crash): boolean {
+  return (later.upMs || later.ranMs) >= (earlier.upMs || earlier.ranMs);
+}

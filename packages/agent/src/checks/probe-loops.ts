@@ -1,0 +1,137 @@
+import type { Clock, Log, ProbeResult, Prober } from '@muster/core';
+import type { AgentObserver } from '../act/observer.ts';
+import { afterFailure, afterPass, nextProbeAt, timeoutOf } from './counting.ts';
+import type { Count } from './counting.ts';
+import { advisoryKey } from './service-files.ts';
+import type { Checked } from './service-files.ts';
+import { Slots } from './slots.ts';
+
+export interface ProbeOptions {
+  readonly prober: Prober;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly observer?: Pick<AgentObserver, 'probed'>;
+}
+
+/** The check of one run. The loop that probes the run keeps `count` up to date. */
+export interface ProbedRun {
+  readonly unit: string;
+  checked: Checked;
+  count: Count;
+}
+
+const maxProbes = 64;
+const maxCommands = 4;
+
+/** During a probe, a timer is set this often. If it is late by `stallMs`, musterd has stalled. */
+const beatMs = 250;
+const stallMs = 500;
+
+const warnEveryMs = 10 * 60_000;
+
+/** Probes runs, each in a loop of its own, which needs neither etcd nor a pass of the agent. */
+export class ProbeLoops {
+  readonly #options: ProbeOptions;
+  readonly #onChange: () => void;
+  readonly #loops = new Map<string, { run: ProbedRun; stop: AbortController }>();
+  readonly #probes = new Slots(maxProbes);
+  readonly #commands = new Slots(maxCommands);
+  #warnedAt = -Infinity;
+  #isClosed = false;
+
+  /** @param onChange - called when the state of a check has changed */
+  constructor(options: ProbeOptions, onChange: () => void) {
+    this.#options = options;
+    this.#onChange = onChange;
+  }
+
+  /** Probes this run from now on, in place of any other run of its unit. */
+  start(run: ProbedRun): void {
+    if (this.#isClosed || this.#loops.get(run.unit)?.run === run) return;
+    this.stop(run.unit);
+    const stop = new AbortController();
+    this.#loops.set(run.unit, { run, stop });
+    void this.#loop(run, stop.signal);
+  }
+
+  stop(unit: string): void {
+    this.#loops.get(unit)?.stop.abort('stopped');
+    this.#loops.delete(unit);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const unit of this.#loops.keys()) this.stop(unit);
+  }
+
+  async #loop(run: ProbedRun, signal: AbortSignal): Promise<void> {
+    const { clock, observer } = this.#options;
+    const { type } = run.checked.check.probe;
+    while (!signal.aborted) {
+      let began = 0;
+      const result = await this.#inTurn(type, async () => {
+        began = clock.monotonic();
+        return signal.aborted ? null : this.#probe(run, signal);
+      });
+      if (result === null || signal.aborted) return;
+      const ended = clock.monotonic();
+      observer?.probed(type, result.type);
+      this.#count(run, result, ended);
+      const span = { began: result.type === 'void' ? ended : began, ended };
+      await clock.sleep(
+        Math.max(1, nextProbeAt(run.count, run.checked.check, span) - ended),
+        signal,
+      );
+    }
+  }
+
+  /** Containers need no slot, because they share one question to podman. */
+  #inTurn<T>(type: string, work: () => Promise<T>): Promise<T> {
+    if (type === 'container') return work();
+    if (type === 'exec') return this.#commands.run(() => this.#probes.run(work));
+    return this.#probes.run(work);
+  }
+
+  /** After a stall, the time limit may run out before an answer that has long arrived is read. */
+  async #probe({ unit, checked, count }: ProbedRun, signal: AbortSignal): Promise<ProbeResult> {
+    const { prober, clock } = this.#options;
+    const { check, text } = checked;
+    let beatAt = clock.monotonic();
+    let hasStalled = false;
+    const beat = (): void => {
+      const now = clock.monotonic();
+      hasStalled ||= now - beatAt > beatMs + stallMs;
+      beatAt = now;
+    };
+    const over = new AbortController();
+    void (async () => {
+      while (!over.signal.aborted) await clock.sleep(beatMs, over.signal).then(beat);
+    })();
+    const timeoutMs = timeoutOf(count, check, beatAt);
+    const result = await prober.probe({ unit, text, probe: check.probe, timeoutMs }, signal);
+    over.abort('over');
+    beat();
+    const isSpoilt = hasStalled && result.type === 'failed' && result.fault.code === 'timeout';
+    return isSpoilt ? { type: 'void', reason: 'musterd has stalled' } : result;
+  }
+
+  #count(run: ProbedRun, result: ProbeResult, now: number): void {
+    const { log } = this.#options;
+    const { unit, checked, count: before } = run;
+    if (result.type === 'void') {
+      if (now - this.#warnedAt < warnEveryMs) return;
+      this.#warnedAt = now;
+      return log.warn({ unit, reason: result.reason }, 'a probe of a unit does not count');
+    }
+    if (result.type === 'passed') run.count = afterPass(before, now);
+    else if (checked.key !== advisoryKey || result.fault.code === 'container')
+      run.count = afterFailure(before, checked.check, result.fault, now);
+    const { state } = run.count;
+    if (state === before.state) return;
+    if (result.type === 'failed' && state.status === 'failing') {
+      const { question, answer } = result.fault;
+      log.warn({ unit, question, answer, excerpt: result.excerpt }, 'a unit fails its check');
+    } else if (before.state.status === 'failing') log.info({ unit }, 'a unit passes its check now');
+    this.#onChange();
+  }
+}

@@ -1,0 +1,92 @@
+import { factsOf, lastOption, parseIfValid, quadletTypeIn } from '@muster/core';
+import type { AgentRegistry, Check, Log } from '@muster/core';
+import type { UnitInput } from '../decide/unit-task.ts';
+
+/** A check, with the text of the file that has it. */
+export interface Checked {
+  readonly check: Check;
+  readonly text: string;
+  /** Changes with everything that can change the result of a probe. */
+  readonly key: string;
+}
+
+/** The `key` of a container that has `HealthCmd=` and no `Check=`. */
+export const advisoryKey = 'advisory';
+
+const healthCommand: Check = {
+  probe: { type: 'container' },
+  intervalMs: 5_000,
+  timeoutMs: 2_000,
+  startMs: 0,
+  restartMs: null,
+};
+
+export interface ServiceFile {
+  readonly hash: string;
+  /** null: etcd no longer has it. */
+  readonly text: string | null;
+  readonly checked: Checked | null;
+}
+
+/** Keeps the unit files that the states of this machine's services are about. */
+export class ServiceFiles {
+  readonly #log: Pick<Log, 'debug'>;
+  readonly #files = new Map<string, ServiceFile>();
+
+  constructor(log: Pick<Log, 'debug'>) {
+    this.#log = log;
+  }
+
+  /** Returns null if the file has not been read, and for a unit that is no service. */
+  get(input: UnitInput): ServiceFile | null {
+    const file = this.#files.get(input.unit);
+    return file?.hash === hashOf(input) ? file : null;
+  }
+
+  forget(unit: string): void {
+    this.#files.delete(unit);
+  }
+
+  /** Reads the files that are missing. If that fails, the next call tries again. */
+  async read(
+    inputs: readonly UnitInput[],
+    source: Pick<AgentRegistry, 'unitFiles'>,
+  ): Promise<void> {
+    const missing = inputs.filter((input) => this.isMissing(input));
+    if (missing.length === 0) return;
+    try {
+      const texts = await source.unitFiles(missing.map(hashOf));
+      for (const input of missing) {
+        const hash = hashOf(input);
+        const text = texts.get(hash) ?? null;
+        this.#files.set(input.unit, { hash, text, checked: checkIn(input.unit, text ?? '') });
+      }
+    } catch (err) {
+      this.#log.debug({ err }, 'cannot read unit files now; the states of their units wait');
+    }
+  }
+
+  /** Returns whether it is not known yet if a service that systemd has loaded has a check. */
+  isMissing(input: UnitInput): boolean {
+    const isService = input.loaded !== null && input.unit.endsWith('.service');
+    return isService && hashOf(input) !== '' && this.get(input) === null;
+  }
+}
+
+function hashOf({ checkpoint, assignment }: UnitInput): string {
+  // After a crash of musterd, the pending job may have started the unit with its new file.
+  const begun = checkpoint?.pending === 'stop' ? undefined : checkpoint?.begins?.hash;
+  return begun ?? (checkpoint?.hash || (assignment?.hash ?? ''));
+}
+
+function checkIn(unit: string, text: string): Checked | null {
+  if (/^Check=/m.test(text)) {
+    const { check } = factsOf(unit, text).requirements;
+    return check && { check, text, key: JSON.stringify([check.probe, check.timeoutMs]) };
+  }
+  const file = text.includes('\nHealthCmd=') ? parseIfValid(text) : null;
+  if (file === null || quadletTypeIn(file) !== 'container') return null;
+  const command = lastOption(file, 'Container', 'HealthCmd') ?? '';
+  if (command === '' || command === 'none' || factsOf(unit, text).isOneshot) return null;
+  return { check: healthCommand, text, key: advisoryKey };
+}

@@ -1,0 +1,214 @@
+import { factsOf, isActive } from '@muster/core';
+import type {
+  AgentRegistry,
+  CheckTally,
+  Crash,
+  RunNote,
+  StateReport,
+  Systemd,
+  UnitRun,
+} from '@muster/core';
+import type { Checkpoints } from '../act/checkpoints.ts';
+import { readContent } from '../decide/unit-options.ts';
+import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
+import { advisory, begun, outdated, resumed, trusted } from './counting.ts';
+import type { Count } from './counting.ts';
+import { crashesIn, isAsTelling, isGone, shownEnd } from './crashes.ts';
+import type { Look } from './crashes.ts';
+import { ProbeLoops } from './probe-loops.ts';
+import type { ProbedRun, ProbeOptions } from './probe-loops.ts';
+import { advisoryKey, ServiceFiles } from './service-files.ts';
+import type { Checked, ServiceFile } from './service-files.ts';
+
+export interface HealthOptions extends ProbeOptions {
+  readonly systemd: Pick<Systemd, 'runTimes' | 'fenced' | 'isStopping'>;
+}
+
+/** The part of a state that comes from here. */
+export type Health = Pick<StateReport, 'check' | 'crash'>;
+
+/** What a pass knows besides the inputs. */
+export interface HealthEvents {
+  /** Units with a job that has ended. */
+  readonly ended: ReadonlySet<string>;
+  /** Units with a job that has not ended. */
+  readonly awaited: Pick<ReadonlySet<string>, 'has'>;
+  readonly checkpoints: Pick<Checkpoints, 'noteOf' | 'note'>;
+  /** null: unit files cannot be read now. */
+  readonly texts: Pick<AgentRegistry, 'unitFiles'> | null;
+}
+
+/** A published crash gives way to a shorter one after this time, in which any leader has seen it. */
+const crashStaysMs = 60_000;
+
+/**
+ * Watches the runs of this machine's services: it has those with a check probed, and notices
+ * crashes. What it knows is in the `RunNote` of each checkpoint, where the next musterd finds it.
+ */
+export class UnitHealth {
+  readonly #options: HealthOptions;
+  readonly #files: ServiceFiles;
+  readonly #loops: ProbeLoops;
+  readonly #probed = new Map<string, ProbedRun & { readonly invocationId: string }>();
+  readonly #requestedAt = new Map<string, number>();
+  readonly #publishedAt = new WeakMap<Crash, number>();
+
+  /** @param onChange - called when a probe has changed the state of a check */
+  constructor(options: HealthOptions, onChange: () => void) {
+    this.#options = options;
+    this.#files = new ServiceFiles(options.log);
+    this.#loops = new ProbeLoops(options, onChange);
+  }
+
+  /** Call this before `look`. */
+  async readFiles(inputs: readonly UnitInput[], { texts }: HealthEvents): Promise<void> {
+    if (texts !== null) await this.#files.read(inputs, texts);
+  }
+
+  /** Returns whether the state of a unit has to wait, because it may have a check. */
+  isUnknown(input: UnitInput): boolean {
+    return isActive(input.loaded) && this.#files.isMissing(input);
+  }
+
+  hasCheck(input: UnitInput): boolean {
+    return this.#files.get(input)?.checked != null;
+  }
+
+  /** Call this before tasks are carried out. A probe could start a unit again through its socket. */
+  beforeTasks(tasks: readonly UnitTask[]): void {
+    for (const { unit, job } of tasks) {
+      if (job === 'stop' || job === 'restart') this.#loops.stop(unit);
+      if (job !== null) this.#requestedAt.set(unit, this.#options.clock.monotonic());
+    }
+  }
+
+  /** Call this when etcd has a state. */
+  published({ crash }: Health): void {
+    if (crash !== undefined && !this.#publishedAt.has(crash))
+      this.#publishedAt.set(crash, this.#options.clock.monotonic());
+  }
+
+  /** Call this when a unit has left the machine. */
+  forget(unit: string): void {
+    this.#loops.stop(unit);
+    this.#probed.delete(unit);
+    this.#requestedAt.delete(unit);
+    this.#files.forget(unit);
+  }
+
+  /** Ends all probes. */
+  close(): void {
+    this.#loops.close();
+  }
+
+  /**
+   * Notes what has become of a service, and returns its check and its crash.
+   * @param run - null: systemd was not asked, because the unit has not changed
+   * @throws when systemd does not answer; nothing is noted then
+   */
+  async look(input: UnitInput, run: UnitRun | null, events: HealthEvents): Promise<Health> {
+    const { unit, checkpoint, loaded } = input;
+    const file = this.#files.get(input);
+    const before = events.checkpoints.noteOf(unit);
+    const jobResult = events.ended.has(unit) ? (checkpoint?.jobResult ?? '') : '';
+    const look = {
+      loaded,
+      run,
+      failedStart: ['failed', 'timeout'].includes(jobResult) ? jobResult : null,
+      requestedAt: this.#requestedAt.get(unit) ?? null,
+      now: this.#options.clock.monotonic(),
+    };
+    let note = this.#files.isMissing(input) ? before : await this.#noteEnds(input, before, look);
+    const invocationId = isActive(loaded) ? (run?.invocationId ?? null) : null;
+    const isEnding = loaded?.job === 'stop' || loaded?.job === 'restart';
+    const wasSeen = note.active?.invocationId === invocationId;
+    // Until its job has ended, the active run may still be the one that the job ends.
+    const isSettled = !isEnding && (!events.awaited.has(unit) || loaded?.job === null);
+    if (invocationId !== null && note.active === undefined && isSettled && file !== null)
+      note = { ...note, active: { invocationId, since: look.now } };
+    if (!isActive(loaded)) note = this.#withoutCheck(unit, note);
+    else if (file?.text != null) note = this.#noteCheck(unit, note, { file, run, wasSeen });
+    const probed = this.#probed.get(unit);
+    if (probed === undefined || isEnding) this.#loops.stop(unit);
+    else this.#loops.start(probed);
+    if (note !== before) await events.checkpoints.note(unit, note);
+    const { check: noted, crash } = note;
+    const check = noted?.key === advisoryKey ? advisory(noted.state) : noted?.state;
+    return {
+      ...(check === undefined ? {} : { check }),
+      ...(crash === undefined || checkpoint?.desiredState !== 'launched' ? {} : { crash }),
+    };
+  }
+
+  async #noteEnds(input: UnitInput, note: RunNote, look: Look): Promise<RunNote> {
+    const shown = shownEnd(note, look);
+    const hasGone = isGone(note, look);
+    if (shown === null && !hasGone && look.failedStart === null) return note;
+    let { crash } = note;
+    for (const later of await this.#findCrashes(input, note, look)) {
+      const publishedMs = look.now - (this.#publishedAt.get(crash ?? later) ?? look.now);
+      if (crash === undefined || isAsTelling(later, crash) || publishedMs >= crashStaysMs)
+        crash = later;
+    }
+    const ended = shown?.invocationId ?? (hasGone ? note.active?.invocationId : note.ended);
+    return { ...note, active: hasGone ? undefined : note.active, ended, crash };
+  }
+
+  async #findCrashes(input: UnitInput, note: RunNote, look: Look): Promise<Crash[]> {
+    const { systemd } = this.#options;
+    const { unit, checkpoint, loaded } = input;
+    const text = this.#files.get(input)?.text ?? null;
+    const isLaunched = checkpoint?.desiredState === 'launched' && checkpoint.pending === null;
+    if (!isLaunched || input.assignment?.isLeaving === true) return [];
+    if (text === null || factsOf(unit, text).isOneshot) return [];
+    const times = loaded === null ? null : ((await systemd.runTimes([unit])).get(unit) ?? null);
+    const mayEndQuietly = !readContent(text).restartsAlways;
+    const crashes = crashesIn(note, look, { times, mayEndQuietly });
+    if (crashes.length === 0) return [];
+    const wasStopped = (await systemd.fenced()).has(unit) || (await systemd.isStopping());
+    return wasStopped ? [] : crashes;
+  }
+
+  #withoutCheck(unit: string, note: RunNote): RunNote {
+    this.#probed.delete(unit);
+    return note.check === undefined ? note : { ...note, check: undefined };
+  }
+
+  /** @param wasSeen - this run was active in an earlier look */
+  #noteCheck(
+    unit: string,
+    note: RunNote,
+    { file, run, wasSeen }: { file: ServiceFile; run: UnitRun | null; wasSeen: boolean },
+  ): RunNote {
+    const { checked } = file;
+    if (checked === null) return this.#withoutCheck(unit, note);
+    const { key } = checked;
+    const invocationId = run?.invocationId ?? note.check?.invocationId ?? '';
+    let probed = this.#probed.get(unit);
+    if (probed?.invocationId !== invocationId || probed.checked.key !== key) {
+      const noted = note.check?.invocationId === invocationId ? note.check : null;
+      const count = firstCount(checked, { noted, wasSeen, now: this.#options.clock.monotonic() });
+      probed = { unit, invocationId, checked, count };
+      this.#probed.set(unit, probed);
+    }
+    probed.checked = checked;
+    const { state, since, holdMs } = probed.count;
+    if (note.check?.state === state && note.check.key === key) return note;
+    return { ...note, check: { invocationId, key, state, since, holdMs } };
+  }
+}
+
+/** @param noted - what an earlier check, or an earlier musterd, has found out about this run */
+function firstCount(
+  { key }: Checked,
+  {
+    noted,
+    wasSeen,
+    now,
+  }: { noted: (CheckTally & { key: string }) | null; wasSeen: boolean; now: number },
+): Count {
+  if (noted?.key === key) return resumed(noted);
+  if (key === advisoryKey) return trusted(now);
+  if (noted !== null && noted.key !== advisoryKey) return outdated(resumed(noted));
+  return wasSeen ? outdated(trusted(now)) : begun(now);
+}
