@@ -190,7 +190,7 @@ test.each([
   roll(restarting(''));
   world.finish();
   const remedy =
-    'MaxUnavailable=1 lets no more be down; with a higher one in the new file, or fewer instances, the others go on';
+    'MaxUnavailable=1 lets no more be down; with a higher one in the unit file, or fewer instances, the others go on';
   expect([unitsWith('new'), stuck()]).toEqual([[], [`${reason}, and ${remedy}`]]);
   cluster.unit('web@7.service', fleet, 'loaded');
   expect(complete()).toBe(1);

@@ -74,7 +74,7 @@ function judge(situation: Situation, obstacle: Obstacle): Answer {
     const stuck = judgeDown(situation, obstacle.units);
     if (stuck === null) return { reason, isStuck: false };
     if (obstacle.limit === undefined) return stuck;
-    const remedy = `${obstacle.limit} lets no more be down; with a higher one in the new file, or fewer instances, the others go on`;
+    const remedy = `${obstacle.limit} lets no more be down; with a higher one in the unit file, or fewer instances, the others go on`;
     return { ...stuck, reason: `${stuck.reason}, and ${remedy}` };
   }
   if (type === 'move') return judgeMove(situation, obstacle.unit, reason);

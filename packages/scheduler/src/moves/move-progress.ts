@@ -1,4 +1,11 @@
-import { changeOf, isActive, isHolder, movesUnderWay, readPeer } from '@muster/core';
+import {
+  changeOf,
+  failedChangePhrase,
+  isActive,
+  isHolder,
+  movesUnderWay,
+  readPeer,
+} from '@muster/core';
 import type { Assignment, PlannedMove, RequestedMove, StartedMove } from '@muster/core';
 import { DownBudget } from './down-budget.ts';
 import type { BudgetRefusal } from './down-budget.ts';
@@ -8,7 +15,13 @@ import type { PlanState, DesiredPlacements } from '../placement/plan-state.ts';
 import { startTermination, addUnit, removeUnit } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { failureVerb, hasArrived, hasFailedOn, presentState } from '../hosts/unit-status.ts';
+import {
+  checkStatusOn,
+  failureVerb,
+  hasArrived,
+  hasFailedOn,
+  presentState,
+} from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { renewalOf, specOn } from '../model/rolling-units.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
@@ -70,7 +83,7 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   }
   const [failed] = at('failed');
   if (failed !== undefined) {
-    const reason = `${failed} ${failureVerb(model, failed, move.to)} on ${move.to}`;
+    const reason = failurePhrase(model, failed, move.to);
     return {
       type: 'fails',
       reason,
@@ -95,6 +108,14 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   }
   for (const unit of active) plan.retainedCopies.add(unit);
   return { type: 'moves' };
+}
+
+/** The state of a failed copy is gone after the move, so this keeps what its check has found. */
+function failurePhrase(model: Model, unit: string, machine: string): string {
+  const state = presentState(model, unit, machine);
+  const isUnhealthy = state !== null && checkStatusOn(model, unit, machine) === 'failing';
+  const why = isUnhealthy ? `: ${failedChangePhrase(state)}` : '';
+  return `${unit} ${failureVerb(model, unit, machine)} on ${machine}${why}`;
 }
 
 /**

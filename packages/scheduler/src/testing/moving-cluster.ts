@@ -131,7 +131,11 @@ export class MovingCluster {
     const verdict = this.isUnhealthy(copy, text) ? 'failing' : 'passing';
     const status = wasRunning ? verdict : 'pending';
     const check = { status, hasPassed: status === 'passing' } as const;
-    return { check, invocationId: this.#runs.get(key) ?? 'run-0' };
+    const fault = { code: 'refused', question: 'connect to port 80', answer: 'refused' };
+    return {
+      check: status === 'failing' ? { ...check, fault } : check,
+      invocationId: this.#runs.get(key) ?? 'run-0',
+    };
   }
 
   /** Whether the unit has to be restarted, because its file or its counter has changed. */

@@ -33,7 +33,8 @@ describe.each<[string, (world: CheckedCluster) => unknown]>([
     change(world);
     expect(world.fewestServing()).toBe(1);
     expect([world.cluster.where(), world.started]).toEqual([{ [app]: ['m1'] }, [app]]);
-    expect([world.versions(), world.waiting(app)?.isStuck]).toEqual([['v1'], true]);
+    const reason = expect.stringMatching(/failed on m2: .*connect to port 80: refused/);
+    expect([world.versions(), world.waiting(app)]).toEqual([['v1'], { reason, isStuck: true }]);
   });
 
   test('is restarted in place if the other machine is lost before the move begins', () => {
