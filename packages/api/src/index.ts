@@ -17,6 +17,8 @@ export { writeDrain } from './machines/write-drain.ts';
 export { planUnits } from './units/explain-units.ts';
 export { destroyUnits, writeUnits } from './units/write-units.ts';
 export { applyProject, planProject } from './projects/apply-project.ts';
+export { retryChange } from './changes/retry-change.ts';
+export { waitForUnits } from './units/wait.ts';
 export { renderRollout } from './projects/render-projects.ts';
 export { renderUpdates } from './updates/render-updates.ts';
 export { writeUpdateGroup } from './updates/write-group.ts';

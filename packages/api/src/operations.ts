@@ -1,6 +1,7 @@
 import { aboutOperations } from './about/operations.ts';
 import { accessOperations } from './access/operations.ts';
 import { causeOperations } from './causes/operations.ts';
+import { changeOperations } from './changes/operations.ts';
 import { clusterOperations } from './cluster/operations.ts';
 import { credentialOperations } from './credentials/operations.ts';
 import { eventOperations } from './events/operations.ts';
@@ -21,6 +22,7 @@ export const operations = {
   ...unitOperations,
   ...inspectOperations,
   ...projectOperations,
+  ...changeOperations,
   ...updateOperations,
   ...nameOperations,
   ...credentialOperations,

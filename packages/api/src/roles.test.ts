@@ -35,6 +35,7 @@ const forReaders = [
   'GET /metrics',
   'GET /v1/brake',
   'GET /v1/causes',
+  'GET /v1/failed-changes',
   'GET /v1/cluster',
   'GET /v1/credentials',
   'GET /v1/credentials/{credential}/restarts',

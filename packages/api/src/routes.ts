@@ -1,6 +1,7 @@
 import { aboutHandlers } from './about/handlers.ts';
 import { accessHandlers } from './access/handlers.ts';
 import { causeHandlers } from './causes/handlers.ts';
+import { changeHandlers } from './changes/handlers.ts';
 import { clusterHandlers } from './cluster/handlers.ts';
 import { credentialHandlers } from './credentials/handlers.ts';
 import { eventHandlers } from './events/handlers.ts';
@@ -40,6 +41,7 @@ export function createRoutes(options: RoutesOptions): readonly Route[] {
     ...unitHandlers(options),
     ...inspectHandlers(options),
     ...projectHandlers(options),
+    ...changeHandlers(options),
     ...updateHandlers(options, options.access),
     ...nameHandlers(options),
     ...credentialHandlers(options),

@@ -1,8 +1,10 @@
 import type {
   AppliedBody,
+  FailedChangesBody,
   ProjectPlanBody,
   ProjectRequest,
   ProjectsBody,
+  RetryBody,
   RevisionsBody,
   RolloutBody,
 } from '@muster/protocol';
@@ -25,6 +27,12 @@ export function projectClient({ json, longPoll }: Calls) {
     /** Long poll, like `statesAfter`. */
     rolloutAfter: (project: string, revision: number, signal?: AbortSignal) =>
       longPoll<RolloutBody>(path(project), revision, signal),
+    failedChanges: () => json<FailedChangesBody>('GET', '/v1/failed-changes'),
+    /** Tries again what has failed in a rollout. Does not wait for it. */
+    retryProject: (project: string) => json<RetryBody>('POST', `${path(project)}/retry`),
+    /** Like `retryProject`, for the rolling change of a unit or template. */
+    retryUnit: (name: string) =>
+      json<RetryBody>('POST', `/v1/units/${encodeURIComponent(name)}/retry`),
     revisions: (project: string) => json<RevisionsBody>('GET', `${path(project)}/revisions`),
   };
 }

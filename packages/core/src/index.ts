@@ -81,7 +81,13 @@ export type { DesiredState, MachineCounts, Origin, Revision, Unit } from './mode
 export { checkStatuses, readCheckState, readCrash } from './model/check-state.ts';
 export type { CheckFault, CheckState, Crash } from './model/check-state.ts';
 export { changeFailureCodes } from './model/change.ts';
-export type { Change, ChangeFailure, RollingRequest } from './model/change.ts';
+export type {
+  Change,
+  ChangeContent,
+  ChangeFailure,
+  ChangeWrite,
+  RollingRequest,
+} from './model/change.ts';
 export {
   changeOf,
   failureAmong,
@@ -90,6 +96,7 @@ export {
   isInOpenChange,
   lastGoodFile,
 } from './status/failed-change.ts';
+export { failureOfNewFile, fileWithoutCopy, goodFileOf, heldFile } from './status/held-file.ts';
 export type { Probe } from './model/probe.ts';
 export { lacksCheck } from './options/health-check.ts';
 export type { Check } from './options/health-check.ts';
@@ -105,8 +112,6 @@ export type {
 export type {
   AddressChange,
   Campaign,
-  ChangeContent,
-  ChangeWrite,
   CommitResult,
   Leadership,
   PlacementChange,
@@ -299,6 +304,7 @@ export type { Condition, Outcome } from './status/condition.ts';
 export {
   checkNote,
   crashNote,
+  checkPhrase,
   failedChangePhrase,
   failureOf,
   failurePhrase,

@@ -15,7 +15,7 @@ const order: Readonly<Record<string, string>> = {
   scheduler:
     'collections hosts constraints model selection placement moves changes turns liveness rollouts reboots addresses planner explain leader',
   protocol: 'schemas',
-  api: 'http v1 lists access listen render names credentials units projects machines updates cluster causes inspect events about fleet',
+  api: 'http v1 lists access listen render names credentials changes units projects machines updates cluster causes inspect events about fleet',
   daemon:
     'runtime config state-files telemetry service-manager presence machine names credentials updates probes reload dev-etcd servers setup',
   cli: 'args directory output connection help progress units projects sync updates lists web completion commands/units commands/machines commands/projects commands/access commands',

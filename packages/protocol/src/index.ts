@@ -1,4 +1,5 @@
 import type * as access from './schemas/access-schemas.ts';
+import type * as changes from './schemas/change-answers.ts';
 import type * as cluster from './schemas/cluster-answers.ts';
 import type * as machines from './schemas/machine-answers.ts';
 import type * as moves from './schemas/move-answers.ts';
@@ -83,6 +84,9 @@ export type UnitsDestroyedBody = Body<typeof units.unitsDestroyedAnswer>;
 export type ExplanationBody = Body<typeof units.explanationAnswer>;
 export type UnitsPlannedBody = Body<typeof units.unitsPlannedAnswer>;
 
+export type FailedChangeBody = Body<typeof changes.failedChange>;
+export type FailedChangesBody = Body<typeof changes.failedChangesAnswer>;
+export type RetryBody = Body<typeof changes.retryAnswer>;
 export type WaitLine = Body<typeof wait.waitLine>;
 
 /** A machine that asks to join. */

@@ -1,4 +1,6 @@
 import type {
+  Change,
+  ChangeWrite,
   ClusterView,
   CredentialRegistry,
   History,
@@ -20,7 +22,7 @@ import type {
   UpdateGroup,
 } from '@muster/core';
 import { StoreUnavailableError, templateOf } from '@muster/core';
-import { parseChange } from './records/change-codec.ts';
+import { encodeChange, parseChange } from './records/change-codec.ts';
 import { recordWrite, writeChanges } from './records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from './records/conditional-writes.ts';
 import type { SharedView } from './view/cluster-view.ts';
@@ -106,6 +108,17 @@ export class StoreUnitRegistry implements UnitRegistry {
     );
   }
 
+  async changes(units: readonly string[]): Promise<ReadonlyMap<string, Change>> {
+    await this.#options.identity.ensure();
+    const { keys } = this.#options;
+    const names = [...new Set(units.map((unit) => templateOf(unit) ?? unit))];
+    const found = await this.#read(names.map((name) => keys.change(name)));
+    const changes = names.flatMap(
+      (name) => this.#parse(found.get(keys.change(name)), (each) => parseChange(name, each)) ?? [],
+    );
+    return new Map(changes.map((change) => [change.name, change]));
+  }
+
   seemsAbsent(name: string): boolean {
     return this.#options.view.lacksUnit(name);
   }
@@ -189,6 +202,10 @@ export class StoreUnitRegistry implements UnitRegistry {
   async writeMoves(moves: readonly RequestedMove[], expect: number): Promise<UnitWriteResult> {
     const record = moves.length === 0 ? null : moves;
     return this.#one(recordWrite(this.#options.keys.moves, expect, record, encodeMoves));
+  }
+
+  async writeChange({ name, expect, record }: ChangeWrite): Promise<UnitWriteResult> {
+    return this.#one(recordWrite(this.#options.keys.change(name), expect, record, encodeChange));
   }
 
   cluster(): Promise<ClusterView> {

@@ -301,3 +301,37 @@ function fleetText(options: readonly UnitOption[]): string {
     .map(([section, lines]) => `[${section}]\n${lines.map((each) => `${each}\n`).join('')}`)
     .join('\n');
 }
+
+test('in a failed change only another file is forced, although each request has a file', () => {
+  const name = 'web@2.service';
+  const copy = { unit: 'web@1.service', machine: 'm1', invocationId: null, rolledBack: [] };
+  const failure = { ...copy, id: 'r', hash: 'bad', code: 'failed', reason: '' } as const;
+  const revisions = { createRevision: 1, modRevision: 1 };
+  const record = { ...revisions, good: new Map(), requests: [], trials: [], forgiven: [] };
+  const changes = new Map([
+    ['web@.service', { ...record, name: 'web@.service', failures: [failure] }],
+  ]);
+  const by = { by: 'me' };
+  const unit = {
+    ...revisions,
+    name,
+    hash: 'bad',
+    desiredState: 'loaded',
+    restarts: 1,
+    origin: by,
+  } as const;
+  const rollingAfter = (hash: string, exists: boolean): unknown => {
+    const request = {
+      name,
+      content: { hash, text: '' },
+      contentProblem: null,
+      desiredState: 'launched',
+    };
+    const current = exists ? { unit, file: '' } : null;
+    const decision = decidePut(request, { current, changes, origin: by });
+    return decision.type === 'settled' ? decision.write?.set?.rolling : decision;
+  };
+  const held = { id: 'r', isFileOnly: true };
+  expect([rollingAfter('bad', true), rollingAfter('bad', false)]).toEqual([held, held]);
+  expect(rollingAfter('other', true)).toBeUndefined();
+});

@@ -7,8 +7,9 @@ import {
   reservedNameProblem,
   serializeUnitFile,
 } from '@muster/core';
-import type { Origin, Unit, UnitFile, UnitWrite } from '@muster/core';
+import type { Change, Origin, Unit, UnitFile, UnitWrite } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
+import { fileFailure } from '../changes/failed-file.ts';
 import { decideUnitWrite } from '../units/decide-unit-write.ts';
 import type { StoredUnit, UnitContent, CheckedRequest } from '../units/decide-unit-write.ts';
 import { nowhere } from '../units/unit-placements.ts';
@@ -73,12 +74,14 @@ export function decidePut(
     current,
     templateProject,
     placements = nowhere,
+    changes = new Map(),
     origin,
   }: {
     readonly current: StoredUnit | null;
     readonly templateProject?: Unit['project'];
     /** Where the unit runs now. Only needed when a launched unit is to be launched again. */
     readonly placements?: UnitPlacements;
+    readonly changes?: ReadonlyMap<string, Change>;
     readonly origin: Origin;
   },
 ): PutDecision {
@@ -94,14 +97,21 @@ export function decidePut(
   }
   const request = requestOf(put);
   if ('type' in request) return request;
-  const decision = decideUnitWrite(request, {
-    current,
-    template: null,
-    templateProject,
-    placements,
-    origin,
-    requestId: '',
-  });
+  // Clients send the file with every request, so in a failed change only another file is forced.
+  const wanted = current?.unit ?? { name: put.name, hash: content?.hash ?? '' };
+  const replace = (current !== null && isNewContent) || fileFailure({ changes }, wanted) === null;
+  const decision = decideUnitWrite(
+    { ...request, replace },
+    {
+      current,
+      template: null,
+      templateProject,
+      placements,
+      changes,
+      origin,
+      requestId: '',
+    },
+  );
   if (decision.type === 'refused') {
     const { status, code, reason } = decision.problem;
     // Uses the text of fleet, without muster's hint to an option that fleet does not have.
@@ -114,7 +124,7 @@ export function decidePut(
   return { type: 'settled', status, write: decision.type === 'write' ? decision.write : null };
 }
 
-function requestOf({ name, content, ...put }: Put): CheckedRequest | PutRefusal {
+function requestOf({ name, content, ...put }: Put): Omit<CheckedRequest, 'replace'> | PutRefusal {
   const wanted = put.desiredState === '' ? 'inactive' : put.desiredState;
   const desiredState = desiredStates.find((state) => state === wanted);
   if (desiredState === undefined) {
@@ -133,7 +143,6 @@ function requestOf({ name, content, ...put }: Put): CheckedRequest | PutRefusal 
     restart: false,
     startFailed: desiredState === 'launched',
     stop: false,
-    replace: true,
     rolling: false,
   };
 }

@@ -37,7 +37,7 @@ import {
 } from './rows.ts';
 import type { Row, UnitRow } from './rows.ts';
 import { isLowering } from './show-lowering.ts';
-import { assertStickyHeeded } from '../units/sticky-files.ts';
+import { assertOptionsHeeded } from '../http/assert-heeded.ts';
 
 export interface FleetApiOptions extends LiveStateOptions {
   readonly self: { readonly machineId: string; readonly hostname: string };
@@ -222,7 +222,8 @@ export class FleetApi {
     const origin = originOf(req, self.hostname, clock.now());
     for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
       const template = templateOf(name) ?? name;
-      const stored = await units.units([...new Set([name, template])]);
+      const names = [...new Set([name, template])];
+      const [stored, changes] = await Promise.all([units.units(names), units.changes(names)]);
       const current = stored.get(name) ?? null;
       if (current !== null) this.#recordRevision(current.unit.modRevision);
       const isStart = put.desiredState === 'launched' && current?.unit.desiredState === 'launched';
@@ -233,12 +234,13 @@ export class FleetApi {
         current,
         templateProject: stored.get(template)?.unit.project,
         placements: placements?.get(name) ?? nowhere,
+        changes,
         origin,
       });
       if (decision.type === 'refused') throw refusal(decision.status, decision.message);
       if (decision.write === null) return sendNothing(res, decision.status);
       if (decision.write.set?.hash !== current?.unit.hash)
-        await assertStickyHeeded(units, [decision.write]);
+        await assertOptionsHeeded(units, [decision.write]);
       const [outcome] = await units.write([decision.write]);
       if (outcome?.type === 'written') {
         if (isLowering(current?.unit ?? null, decision.write)) {

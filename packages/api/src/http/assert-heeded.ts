@@ -1,10 +1,54 @@
-import { olderMachines } from '@muster/core';
-import type { ClusterSnapshot, Feature } from '@muster/core';
+import { factsOf, olderMachines } from '@muster/core';
+import type { ClusterSnapshot, Feature, UnitRegistry, UnitWrite } from '@muster/core';
 import { HttpError } from './http-error.ts';
 
 /** @throws {HttpError} 409 when a musterd that may become the leader would ignore the request */
 export function assertHeeded(snapshot: ClusterSnapshot, feature: Feature = 'moves'): void {
   const problem = olderVersionProblem(snapshot, feature);
+  if (problem !== null) throw new HttpError(409, 'older-version', problem);
+}
+
+type NewFile = readonly [unit: string, text: string | undefined];
+
+/** An option that an older musterd would ignore without a word. */
+interface NewerOption {
+  readonly feature: Feature;
+  /** `web.service has Sticky=yes` */
+  readonly phrase: string;
+}
+
+/** Returns one option for each feature that the files need. */
+function newerOptions(files: readonly NewFile[]): NewerOption[] {
+  const phrases = new Map<Feature, string>();
+  for (const [name, text] of files) {
+    const facts = factsOf(name, text);
+    if (!phrases.has('sticky') && facts.isSticky) phrases.set('sticky', `${name} has Sticky=yes`);
+    const option = phrases.has('checks') ? undefined : facts.checksOption;
+    if (option !== undefined) phrases.set('checks', `${name} has ${option}=`);
+  }
+  return [...phrases].map(([feature, phrase]) => ({ feature, phrase }));
+}
+
+/** Names an option of these files, and a musterd that would ignore it. null: there is none. */
+export function ignoredOption(snapshot: ClusterSnapshot, files: readonly NewFile[]): string | null {
+  for (const { feature, phrase } of newerOptions(files)) {
+    const problem = olderVersionProblem(snapshot, feature);
+    if (problem !== null) return `${phrase}, but ${problem}`;
+  }
+  return null;
+}
+
+/**
+ * Reads the cluster only if a file has such an option.
+ * @param writes - those that bring a new file. Stopping a unit has to work in any cluster.
+ */
+export async function assertOptionsHeeded(
+  registry: UnitRegistry,
+  writes: readonly UnitWrite[],
+): Promise<void> {
+  const files = writes.map(({ name, set }): NewFile => [name, set?.file]);
+  if (newerOptions(files).length === 0) return;
+  const problem = ignoredOption((await registry.cluster()).snapshot(), files);
   if (problem !== null) throw new HttpError(409, 'older-version', problem);
 }
 

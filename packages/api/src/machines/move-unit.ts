@@ -1,6 +1,7 @@
 import { factsOf, maxMoves, movesUnderWay, NotFoundError, parseUnitName } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { MoveBegunBody, MoveRequest } from '@muster/protocol';
+import { goodAfterMove } from '../changes/failed-file.ts';
 import { HttpError } from '../http/http-error.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import type { PlanningWriter } from '../http/context.ts';
@@ -68,7 +69,12 @@ async function writeMove(
     stored?.modRevision ?? 0,
   );
   if (written.type === 'conflict') return null;
-  const begun = { revision: written.revision, result: 'begun' as const, units: move.units };
+  const begun = {
+    revision: written.revision,
+    result: 'begun' as const,
+    units: move.units,
+    ...goodAfterMove(snapshot, move.units),
+  };
   return runAgain.length === 0 ? begun : { ...begun, runAgain };
 }
 

@@ -1,6 +1,7 @@
 import { isHolder } from '@muster/core';
 import type { ClusterSnapshot, DrainTask } from '@muster/core';
 import type { DrainBegunBody, DrainRequest } from '@muster/protocol';
+import { goodAfterMove } from '../changes/failed-file.ts';
 import { HttpError } from '../http/http-error.ts';
 import { olderVersionProblem } from '../http/assert-heeded.ts';
 import { rebootHistory, writeMaintenance } from './write-maintenance.ts';
@@ -28,7 +29,7 @@ export async function writeDrain(
       ...(force || before?.isForced === true ? { isForced: true } : {}),
       state: 'draining',
       since: before?.state === 'draining' ? before.since : writer.clock.now(),
-      units: before?.units ?? unitsOn(now, machine),
+      units: before?.units ?? unitsOn(now, machine).length,
     };
     return {
       ...(stored?.cordon === undefined ? {} : { cordon: stored.cordon }),
@@ -37,7 +38,14 @@ export async function writeDrain(
     };
   });
   const isPresent = snapshot.machines.has(machine);
-  return { revision, machine, isPresent, result: hasJoined ? 'joined' : 'begun' };
+  const result = hasJoined ? 'joined' : 'begun';
+  return {
+    revision,
+    machine,
+    isPresent,
+    result,
+    ...goodAfterMove(snapshot, unitsOn(snapshot, machine)),
+  };
 }
 
 /** The error with which a request to drain the machine is refused. null: it is not. */
@@ -49,11 +57,9 @@ export function drainRefusal(snapshot: ClusterSnapshot, machine: string): HttpEr
   return new HttpError(409, 'not-now', message);
 }
 
-function unitsOn({ assignments }: ClusterSnapshot, machine: string): number {
-  let count = 0;
-  for (const byMachine of assignments.values()) {
+function unitsOn({ assignments }: ClusterSnapshot, machine: string): string[] {
+  return [...assignments.values()].flatMap((byMachine) => {
     const stored = byMachine.get(machine);
-    if (stored !== undefined && isHolder(stored)) count += 1;
-  }
-  return count;
+    return stored !== undefined && isHolder(stored) ? stored.unit : [];
+  });
 }

@@ -1,6 +1,5 @@
 import {
   excessPhrase,
-  factsOf,
   firstFewSentences,
   groupSizes,
   olderMachines,
@@ -10,12 +9,12 @@ import {
   templateOf,
 } from '@muster/core';
 import type { Preview } from '@muster/core';
-import { olderVersionProblem } from '../http/assert-heeded.ts';
+import { ignoredOption, olderVersionProblem } from '../http/assert-heeded.ts';
 import type { Draft } from './draft.ts';
 import { isClaimed } from './next-revision.ts';
 import type { Forecast } from './placements.ts';
 import { onceProblem } from '../units/once-files.ts';
-import { homeName, stickyProblem } from '../units/sticky-files.ts';
+import { homeName } from '../units/sticky-files.ts';
 
 /** So many units may always be pruned, even if they are most of a small project. */
 const fewUnits = 2;
@@ -25,7 +24,7 @@ export function refusalsOf(draft: Draft, forecast: Forecast): readonly string[] 
   const { preview, first } = forecast;
   const older = draft.next.isNeeded ? olderVersionProblem(draft.snapshot, 'projects') : null;
   const reasons = [
-    older ?? ignoredSticky(draft) ?? ignoredHeir(draft) ?? brokenOnce(draft),
+    older ?? ignoredFile(draft) ?? ignoredHeir(draft) ?? brokenOnce(draft),
     ...firstFewSentences(strandedHeirs(draft, preview), (each) => each),
     ...firstFewSentences(foreignUnits(draft), (each) => each),
     beyondBudget(draft, forecast),
@@ -34,12 +33,12 @@ export function refusalsOf(draft: Draft, forecast: Forecast): readonly string[] 
   return reasons.filter((reason) => reason !== null);
 }
 
-function ignoredSticky({ snapshot, due, wanted }: Draft): string | null {
-  const unit = due.find(
-    ({ name, current, hash }) =>
-      current?.hash !== hash && factsOf(name, wanted.files.get(hash)).isSticky,
+function ignoredFile({ snapshot, due, wanted }: Draft): string | null {
+  const fresh = due.filter(({ current, hash }) => current?.hash !== hash);
+  return ignoredOption(
+    snapshot,
+    fresh.map(({ name, hash }) => [name, wanted.files.get(hash)]),
   );
-  return unit === undefined ? null : stickyProblem(snapshot, unit.name);
 }
 
 function ignoredHeir({ snapshot, predecessors: [predecessor] }: Draft): string | null {

@@ -306,6 +306,7 @@ function renderOlder(
   const feature = newestFeature(snapshot);
   const older = feature === null ? [] : olderMachines(snapshot, feature);
   if (older.length === 0) return {};
+  if (feature === 'checks') return { olderMachines: older, ignoredByOlder: 'checks and rollbacks' };
   if (feature === 'once') return { olderMachines: older, ignoredByOlder: 'units with Once=yes' };
   return {
     olderMachines: older,
@@ -314,16 +315,13 @@ function renderOlder(
 }
 
 /** Of the features that the cluster uses, returns the one that came last. */
-function newestFeature({
-  updateGroups,
-  maintenance,
-  projects,
-  moves,
-  homes,
-  credentials,
-  runs,
-  units,
-}: ClusterSnapshot): Feature | null {
+function newestFeature(snapshot: ClusterSnapshot): Feature | null {
+  const { updateGroups, maintenance, projects, moves, homes, credentials, runs, units } = snapshot;
+  const hasChecks = ({ name, hash }: Unit): boolean =>
+    storedFacts(snapshot, name, hash).checksOption !== undefined;
+  // Looking at all units is only worth it if the answer can matter.
+  if (olderMachines(snapshot, 'checks').length > 0 && [...units.values()].some(hasChecks))
+    return 'checks';
   if ([...runs.keys()].some((name) => units.has(name))) return 'once';
   if (homes.size > 0 || credentials.size > 0) return 'sticky';
   const hasReboots = [...maintenance.values()].some(({ task }) => task?.type === 'reboot');

@@ -3,7 +3,8 @@ import type { UnitRegistry } from '@muster/core';
 import type { UnitResultBody } from '@muster/protocol';
 import { supplyWarnings } from '../credentials/credential-uses.ts';
 import type { StoredUnit, UnitDecision } from './decide-unit-write.ts';
-import { assertStickyHeeded, lostHomeWarnings } from './sticky-files.ts';
+import { assertOptionsHeeded } from '../http/assert-heeded.ts';
+import { lostHomeWarnings } from './sticky-files.ts';
 import { unmatchedPeers } from './unmatched-peers.ts';
 import { HttpError } from '../http/http-error.ts';
 import { mayConcernOnce, onceProblem, timerWarnings } from './once-files.ts';
@@ -16,7 +17,7 @@ export type Warnings = ReadonlyMap<string, readonly string[]>;
 /**
  * Checks what the files need of the cluster. It reads the cluster only if they need something.
  * @returns warnings. One about a credential comes once, for the first unit that names it
- * @throws {HttpError} 409 when a musterd would ignore `Sticky=`, or `Once=` would not work
+ * @throws {HttpError} 409 when a musterd would ignore an option, or `Once=` would not work
  */
 export async function checkInCluster(
   registry: UnitRegistry,
@@ -24,7 +25,7 @@ export async function checkInCluster(
   stored: ReadonlyMap<string, StoredUnit>,
 ): Promise<Warnings> {
   const writing = decisions.filter((decision) => decision.type === 'write');
-  await assertStickyHeeded(
+  await assertOptionsHeeded(
     registry,
     writing.filter(({ isNewContent }) => isNewContent).map(({ write }) => write),
   );

@@ -37,6 +37,7 @@ function decide(request: Partial<CheckedRequest>, context: Partial<UnitContext>)
     current: null,
     template: null,
     placements: nowhere,
+    changes: new Map(),
     origin,
     requestId: 'r',
     ...context,

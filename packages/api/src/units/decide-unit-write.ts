@@ -6,7 +6,16 @@ import {
   keptRerun,
   parseIfValid,
 } from '@muster/core';
-import type { DesiredState, Origin, Unit, UnitCounts, UnitWrite } from '@muster/core';
+import type {
+  Change,
+  ChangeFailure,
+  DesiredState,
+  Origin,
+  Unit,
+  UnitCounts,
+  UnitWrite,
+} from '@muster/core';
+import { fileFailure } from '../changes/failed-file.ts';
 import type { UnitProblem } from '../http/http-error.ts';
 import type { UnitPlacements } from './unit-placements.ts';
 
@@ -60,6 +69,8 @@ export interface UnitContext {
    * Where the unit runs now; `nowhere` if the request does not depend on it (`needsPlacements`).
    */
   readonly placements: UnitPlacements;
+  /** The records of rolling changes, by `Change.name`. */
+  readonly changes: ReadonlyMap<string, Change>;
   readonly origin: Origin;
   /** Identifies the request for a rolling change. */
   readonly requestId: string;
@@ -84,13 +95,13 @@ export type UnitDecision =
 /** Decides what to write for one request. `nothing`: the unit is already as requested. */
 export function decideUnitWrite(request: CheckedRequest, context: UnitContext): UnitDecision {
   const { current } = context;
-  const wanted =
-    current === null ? newTarget(request) : nextTarget(request, current, context.placements);
+  const content = chooseContent(request, context);
+  const failure = 'type' in content ? null : failureOf(request, context, content.hash);
+  const wanted = wantedTarget(request, context, failure);
   if ('type' in wanted) return wanted;
   if (request.isTemplate && wanted.desiredState === 'launched') {
     return refuse(request, 400, 'template', `cannot activate template "${request.name}"`);
   }
-  const content = chooseContent(request, context);
   if ('type' in content) return content;
   const isOnMachines = request.isTemplate && wanted.desiredState === 'loaded';
   if (isOnMachines && !factsOf(request.name, content.text).isGlobal) {
@@ -104,7 +115,7 @@ export function decideUnitWrite(request: CheckedRequest, context: UnitContext): 
     wanted.desiredState === current.unit.desiredState &&
     wanted.restarts === current.unit.restarts &&
     wanted.perMachine === current.unit.perMachine &&
-    !changesRolling(request, current.unit)
+    !changesRolling(request, current.unit, failure)
   ) {
     return { type: 'nothing', stored: current };
   }
@@ -123,12 +134,64 @@ export function decideUnitWrite(request: CheckedRequest, context: UnitContext): 
         file: content.text,
         ...wanted,
         ...rerunPart(request, current?.unit, { ...content, ...wanted }),
-        ...rollingPart(request, context, { hash: content.hash, ...wanted }),
+        ...rollingPart(request, context, { hash: content.hash, ...wanted }, failure),
         ...(project === undefined ? {} : { project }),
         origin: context.origin,
       },
     },
   };
+}
+
+/** Returns the stored failure of the file that the unit is to have. */
+function failureOf(
+  { name, isTemplate }: CheckedRequest,
+  { current, changes }: UnitContext,
+  hash: string,
+): ChangeFailure | null {
+  // A new unit that is no instance has no good file to get.
+  if (isTemplate || (current === null && changes.has(name))) return null;
+  return fileFailure({ changes }, current?.unit.hash === hash ? current.unit : { name, hash });
+}
+
+function wantedTarget(
+  request: CheckedRequest,
+  { current, placements }: UnitContext,
+  failure: ChangeFailure | null,
+): Target | Refused {
+  if (current === null) return newTarget(request);
+  const next = nextTarget(request, current, placements);
+  if (failure === null || 'type' in next) return next;
+  const { name, restart, rolling } = request;
+  const { unit } = current;
+  if (rolling && restart !== false) {
+    const back =
+      unit.project === undefined
+        ? 'start --replace --rolling with the old file'
+        : `rollout undo ${unit.project.name}`;
+    const message = `the change of unit "${name}" has failed, and a rolling restart would spread its file: correct the file, or run rollout retry ${name}, ${back}, or restart without --rolling`;
+    return refuse(request, 409, 'change-failed', message);
+  }
+  const isOnMachines = next.restarts === unit.restarts && next.perMachine !== unit.perMachine;
+  if (!isOnMachines || unit.rolling === undefined || unit.rolling.isFileOnly === true) return next;
+  return target(next.desiredState, withoutPendingRestart(next, placements));
+}
+
+/**
+ * With `isFileOnly` no counter waits, so a rolling restart that is still pending would reach all
+ * copies at once. It is withdrawn: they are restarted when the file gets its turn.
+ */
+function withoutPendingRestart(
+  counts: UnitCounts,
+  { holders, assigned }: UnitPlacements,
+): UnitCounts {
+  const restarts = Math.min(counts.restarts, ...(assigned?.values() ?? []));
+  if (restarts === counts.restarts) return counts;
+  const perMachine = [...holders].sort().map((id) => {
+    const own = counts.perMachine?.[id] ?? { restarts: 0, starts: 0 };
+    const common = Math.min(counts.restarts, assigned?.get(id) ?? counts.restarts);
+    return [id, { ...own, restarts: common - restarts + own.restarts }] as const;
+  });
+  return { restarts, perMachine: Object.fromEntries(perMachine) };
 }
 
 /** Of all requests, only a restart makes a job with `Once=yes` run again. */
@@ -144,17 +207,24 @@ function rerunPart(
 /**
  * A rolling change concerns a launched unit that stays launched. A later request that changes
  * neither the file nor restarts the unit everywhere lets it go on. Any other request is for all
- * machines at once.
+ * machines at once. After a failure, only `replace` without `rolling` gets the file past it.
  */
 function rollingPart(
   request: CheckedRequest,
   { current, requestId }: UnitContext,
   next: Target & { readonly hash: string },
+  failure: ChangeFailure | null,
 ): Pick<Unit, 'rolling'> {
   const before = current?.unit;
+  if (failure !== null) {
+    if (request.replace && !request.rolling) return {};
+    const id = (before?.hash === next.hash ? before.rolling?.id : undefined) ?? failure.id;
+    const isChange = request.rolling && next.desiredState === 'launched';
+    return { rolling: isChange ? { id } : { id, isFileOnly: true } };
+  }
   if (before?.desiredState !== 'launched' || next.desiredState !== 'launched') return {};
   const isSame = before.hash === next.hash && before.restarts === next.restarts;
-  if (isSame && !changesRolling(request, before)) {
+  if (isSame && !changesRolling(request, before, null)) {
     return before.rolling === undefined ? {} : { rolling: before.rolling };
   }
   return request.rolling ? { rolling: { id: requestId } } : {};
@@ -164,8 +234,12 @@ function rollingPart(
  * Whether a request for the same file concerns the rolling change that brought it: it has failed
  * units tried again, or gives the file to all copies now.
  */
-function changesRolling({ content, replace }: CheckedRequest, { rolling: before }: Unit): boolean {
-  return before !== undefined && content !== null && replace;
+function changesRolling(
+  { content, replace }: CheckedRequest,
+  { rolling: before }: Unit,
+  failure: ChangeFailure | null,
+): boolean {
+  return before !== undefined && replace && (content !== null || failure !== null);
 }
 
 function newTarget(request: CheckedRequest): Target | Refused {

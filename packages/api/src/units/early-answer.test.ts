@@ -40,6 +40,7 @@ async function wait(
       until: 'launched',
       machines: null,
       afterRevision: 0,
+      rolling: null,
       timeoutMs: null,
       ...more,
     },

@@ -14,7 +14,7 @@ const maxPauseMs = 200;
 
 /**
  * Polls the records of a few units while this process still reads the whole cluster, which takes
- * long in a large one. Failures, global units and removals are left to the ordinary wait.
+ * long in a large one. Failures, global units, rolling changes and removals are left to the ordinary wait.
  * @param opening - that read
  * @returns all lines of the wait if the units have reached the state before it ended, else null
  */
@@ -24,6 +24,7 @@ export async function earlyAnswer(
   opening: Promise<unknown>,
 ): Promise<readonly WaitLine[] | null> {
   const isPlaced = request.until === 'launched' || request.until === 'loaded';
+  if (request.rolling !== null) return null;
   if (!isPlaced || request.machines !== null || request.units.length > maxUnits) return null;
   const over = new AbortController();
   try {
@@ -60,12 +61,14 @@ async function doneLine(
 ): Promise<WaitLine | 'pending' | 'give-up'> {
   const detail = await units.detail(name);
   if (detail === null || detail.revision < request.afterRevision) return 'give-up';
-  if (factsOf(detail.unit.name, detail.file).isGlobal) return 'give-up';
+  const facts = factsOf(name, detail.file);
+  if (facts.isGlobal) return 'give-up';
   const subject = {
     unit: detail.unit,
     assignments: new Map(detail.assignments.map((each) => [each.machine, each])),
     states: new Map(detail.states.map((each) => [each.machine, each])),
     isGlobal: false,
+    hasCheck: () => facts.requirements.check !== null,
     hasMatchingMachine: true,
     machines: new Map<string, never>(),
   };

@@ -1,9 +1,26 @@
-import { templateOf, unitProgress } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import {
+  changeOf,
+  holdingFailure,
+  knowsFeature,
+  movesUnderWay,
+  storedFacts,
+  templateOf,
+  unitProgress,
+} from '@muster/core';
+import type { ChangeFailure, ClusterSnapshot, Unit } from '@muster/core';
 import { waitOutcome } from './wait-outcome.ts';
 import type { WaitOutcome, WaitSubject } from './wait-outcome.ts';
 
 const launched = { until: 'launched', machines: null, afterRevision: 0 } as const;
+
+/** What has become of the copies that a failure sends back to their last good file. */
+type WayBack = 'none' | 'under-way' | 'back' | 'failed';
+
+const wayBackPhrases = {
+  none: '',
+  back: '; it is back on its last good file',
+  failed: '; its last good file fails as well',
+} as const;
 
 /** Finds rolling changes that have stopped because a unit failed with the new content. */
 export class RollingFailures {
@@ -20,13 +37,108 @@ export class RollingFailures {
   /** Returns the outcome. A unit that waits for its turn in a change that has stopped has failed. */
   applied(name: string, outcome: WaitOutcome): WaitOutcome {
     if (outcome.type !== 'pending' || outcome.isInTurn !== true) return outcome;
+    const unit = this.#snapshot.units.get(name);
+    const failure = unit && this.#storedFailure(unit);
+    return failure == null ? this.#unstored(name, outcome) : this.#stored(name, outcome, failure);
+  }
+
+  /**
+   * Like `applied`, for a client that follows the change. Every unit fails with the change.
+   * @param isLast - no other unit of its group is pending, so this one waits for the change's end
+   */
+  followed(name: string, outcome: WaitOutcome, isLast: boolean): WaitOutcome {
+    const unit = this.#snapshot.units.get(name);
+    if (unit?.rolling === undefined || unit.desiredState !== 'launched') return outcome;
+    const failure = this.#storedFailure(unit);
+    if (failure !== null) return this.#stored(name, outcome, failure);
+    if (outcome.type === 'failed' && this.#awaitsRollback(unit))
+      return { type: 'pending', why: outcome.reason };
+    if (outcome.type !== 'done') return this.applied(name, outcome);
+    const change = this.#changeOf(name);
+    // The failure of another request keeps the record for as long as it is stored.
+    if (!isLast || change === null || change.failures.length > 0) return outcome;
+    const why = `the change of ${change.name} has to prove itself`;
+    return this.#unstored(name, { type: 'pending', why });
+  }
+
+  /** An older leader does not keep the record up to date. */
+  #changeOf(name: string): ReturnType<typeof changeOf> {
+    const { leader } = this.#snapshot;
+    return leader === null || knowsFeature(leader, 'checks')
+      ? changeOf(this.#snapshot, name)
+      : null;
+  }
+
+  #storedFailure(unit: Unit): ChangeFailure | null {
+    return this.#changeOf(unit.name) && holdingFailure(this.#snapshot, unit);
+  }
+
+  /** Whether the leader is about to store the failure of this unit, and may then roll it back. */
+  #awaitsRollback({ name, hash, rolling }: Unit): boolean {
+    const change = this.#changeOf(name);
+    if (change?.requests.some(({ id }) => id === rolling?.id) !== true) return false;
+    if ((change.good.get(name) ?? hash) === hash) return false;
+    return storedFacts(this.#snapshot, name, hash).requirements.replacement.goesBack === 'at-once';
+  }
+
+  #stored(name: string, outcome: WaitOutcome, failure: ChangeFailure): WaitOutcome {
+    const wayBack = this.#wayBack(failure);
+    if (wayBack === 'under-way')
+      return { type: 'pending', why: `${failure.unit} goes back to its last good file` };
+    const now = waitOutcome(this.#subjectOf(failure.unit), launched);
+    if (wayBack === 'none' && now.type !== 'failed' && this.#isTriedAgain(failure))
+      return { type: 'pending', why: `${failure.unit} has to be up first` };
+    // A failure reads the same before and after the leader has stored it.
+    const isPresent = wayBack === 'none' && now.type === 'failed' && failure.code === 'failed';
+    const reason = `${isPresent ? now.reason : failure.reason}${wayBackPhrases[wayBack]}`;
+    if (name === failure.unit) return { type: 'failed', machine: failure.machine, reason };
+    if (outcome.type === 'failed') return outcome;
+    const waits = outcome.type === 'pending' && outcome.isInTurn === true;
+    const effect = waits ? 'it stays as it was' : 'its change has stopped';
+    const cause = `${failure.unit} has failed (${reason})`;
+    return { type: 'failed', machine: null, reason: `${effect}: ${cause}` };
+  }
+
+  #wayBack({ unit, rolledBack }: ChangeFailure): WayBack {
+    const moves = movesUnderWay(this.#snapshot.moves);
+    if (moves.some((move) => move.asker.type === 'rolling' && move.units.includes(unit)))
+      return 'under-way';
+    const ways = rolledBack.map((copy): WayBack => {
+      const subject = this.#subjectOf(copy.unit);
+      const hash = subject.assignments.get(copy.machine)?.hash;
+      // Nobody waits for a machine without an agent.
+      if (hash === undefined || subject.machines.get(copy.machine)?.awaySince !== null)
+        return 'none';
+      if (subject.unit?.desiredState !== 'launched' || subject.unit.rolling === undefined)
+        return 'none';
+      if (hash === subject.unit.hash) return 'under-way';
+      const request = { ...launched, machines: [copy.machine] };
+      const { type } = waitOutcome({ ...subject, keepsFile: true }, request);
+      return type === 'pending' ? 'under-way' : type === 'done' ? 'back' : 'failed';
+    });
+    if (ways.includes('under-way')) return 'under-way';
+    return ways[rolledBack.findIndex((copy) => copy.unit === unit)] ?? 'none';
+  }
+
+  /** Whether a user has started the failed unit again. The leader lifts the failure if it stays up. */
+  #isTriedAgain({ unit: name, code, hash }: ChangeFailure): boolean {
+    const unit = this.#snapshot.units.get(name);
+    if (unit?.desiredState !== 'launched' || unit.hash !== hash || code !== 'failed') return false;
+    if (unit.modRevision < (this.#changeOf(name)?.modRevision ?? 0)) return false;
+    const { state } = unitProgress(this.#snapshot, unit);
+    return state === 'changing' || state === 'done';
+  }
+
+  /** Looks for a failure that is not stored, as with an older leader. */
+  #unstored(name: string, outcome: Extract<WaitOutcome, { type: 'pending' }>): WaitOutcome {
     const id = this.#snapshot.units.get(name)?.rolling?.id ?? '';
     const key = `${templateOf(name) ?? name} ${id}`;
     const known = this.#reasons.get(key);
     const reason = known === undefined ? this.#reasonFor(templateOf(name) ?? name, id) : known;
     this.#reasons.set(key, reason);
     if (reason === null) return outcome;
-    return { type: 'failed', machine: null, reason: `it stays as it was: ${reason}` };
+    const effect = outcome.isInTurn === true ? 'it stays as it was' : 'its change has stopped';
+    return { type: 'failed', machine: null, reason: `${effect}: ${reason}` };
   }
 
   #reasonFor(group: string, id: string): string | null {
@@ -44,6 +156,7 @@ export class RollingFailures {
       const { name, rolling, desiredState } = unit;
       if (rolling?.id !== id || desiredState !== 'launched' || !isInGroup(name)) continue;
       if (unitProgress(this.#snapshot, unit).state !== 'failed') continue;
+      if (this.#awaitsRollback(unit)) return null;
       const outcome = waitOutcome(this.#subjectOf(name), launched);
       if (outcome.type === 'failed') return `${name} has failed (${outcome.reason})`;
     }

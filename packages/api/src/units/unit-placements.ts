@@ -9,6 +9,8 @@ import type { Copy, LiveStateOptions } from './live-states.ts';
 export interface UnitPlacements {
   /** Machines that are to run the unit. */
   readonly holders: ReadonlySet<string>;
+  /** Holder → `Assignment.restarts`, for those that a rolling restart has not reached yet. */
+  readonly assigned?: ReadonlyMap<string, number>;
   /** Holders on which the unit has failed since its last change. */
   readonly failed: ReadonlySet<string>;
   /**
@@ -54,7 +56,14 @@ export function placementsOf(
     const how = howDown(report, live.get(machine));
     if (how !== null) down[how].add(machine);
   }
-  return { holders: new Set(holders(records).map(({ machine }) => machine)), ...down };
+  const all = holders(records);
+  const behind = all.filter(({ restarts }) => restarts < records.unit.restarts);
+  const assigned = new Map(behind.map(({ machine, restarts }) => [machine, restarts]));
+  return {
+    holders: new Set(all.map(({ machine }) => machine)),
+    ...(behind.length === 0 ? {} : { assigned }),
+    ...down,
+  };
 }
 
 function upToDateHolders(records: UnitRecords): Holder[] {

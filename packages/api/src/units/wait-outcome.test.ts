@@ -355,3 +355,19 @@ test.each<[string, Row, string]>([
 ])('currentState: %s', (_, row, expected) => {
   expect(deriveCurrentState({ ...records(row), unit })).toBe(expected);
 });
+
+const fault = { code: 'status', question: 'GET /up', answer: '500' };
+
+test.each<[Partial<UnitState>, RegExp]>([
+  [{ check: { status: 'passing', hasPassed: true } }, /^done/],
+  [
+    { check: { status: 'pending', hasPassed: false, fault } },
+    /not passed yet on m1: GET \/up: 500/,
+  ],
+  [{ check: { status: 'failing', hasPassed: false, fault } }, /^failed.*unhealthy: GET \/up: 500/],
+  [{ check: { status: 'pending', hasPassed: false }, flapping: 5 }, /^failed.*flapping/],
+  [{ check: { status: 'passing', hasPassed: true, isOutdated: true } }, /no result yet/],
+  [{ check: { status: 'failing', hasPassed: true, isAdvisory: true } }, /^done/],
+])('a start waits for the first pass of a check: %j', (more, expected) => {
+  expect(summarize('launched', { assignments: [{}], states: [more] })).toMatch(expected);
+});

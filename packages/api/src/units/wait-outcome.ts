@@ -1,7 +1,10 @@
 import {
   activityOf,
+  checkPhrase,
+  conditionOf,
   drainingSubState,
   failureOf,
+  flapsPhrase,
   hasCountersOf,
   isActive,
   isDown,
@@ -41,7 +44,13 @@ export interface WaitSubject extends Omit<UnitRecords, 'unit'> {
   readonly hasMatchingMachine: boolean;
   /** Present machines by id. */
   readonly machines: ReadonlyMap<string, Pick<Machine, 'awaySince'>>;
+  /** A copy answers the request with whatever file it has, because the unit's change has failed. */
+  readonly keepsFile?: boolean;
+  /** Whether the unit file with this hash has a check. Absent: none has. */
+  readonly hasCheck?: (hash: string) => boolean;
 }
+
+type Records = WaitSubject & UnitRecords;
 
 /**
  * Decides whether a unit has reached the state that the client waits for. `failed`: it will not
@@ -119,7 +128,7 @@ function whenPlaced(
 /** Combines the outcomes of several machines: the first failure, else the first that is pending. */
 function onMachines(
   assignments: readonly Assignment[],
-  records: UnitRecords,
+  records: Records,
   until: 'loaded' | 'launched',
 ): WaitOutcome {
   let waiting: WaitOutcome | null = null;
@@ -149,14 +158,17 @@ function skippedNote(skipped: readonly Assignment[]): string | null {
 /** Returns null when the unit has reached the state on this machine. */
 function onMachine(
   assignment: Assignment,
-  { unit, states }: UnitRecords,
+  { unit, states, keepsFile = false, hasCheck }: Records,
   until: 'loaded' | 'launched',
 ): WaitOutcome | null {
+  const waits = waitsForTurn(unit, assignment);
+  const hasCounters =
+    waits && unit.rolling?.isFileOnly !== true ? keepsFile : hasCountersOf(unit, assignment);
   const isUpToDate =
-    assignment.hash === unit.hash &&
+    (keepsFile || assignment.hash === unit.hash) &&
     assignment.desiredState === unit.desiredState &&
-    hasCountersOf(unit, assignment);
-  if (waitsForTurn(unit, assignment)) {
+    hasCounters;
+  if (waits && !keepsFile) {
     return { ...pending('it waits for its turn'), isInTurn: true };
   }
   if (!isUpToDate) return pending('the scheduler has not seen the change yet');
@@ -168,8 +180,27 @@ function onMachine(
   }
   const failure = until === 'launched' ? failureOf(state) : refusalOf(state);
   if (failure !== null) return failed(state.machine, failure);
+  const unproven = until === 'launched' ? checkOutcome(state, hasCheck) : null;
+  if (unproven !== null) return unproven;
   if (hasReached(state, until)) return null;
   return pending(`${state.activeState} (${state.subState}) on ${state.machine}`);
+}
+
+/** Returns null unless the start of the copy lacks a pass of its check. */
+function checkOutcome(state: UnitState, hasCheck: WaitSubject['hasCheck']): WaitOutcome | null {
+  const { check, machine, hash } = state;
+  if (conditionOf(state, 'launched') === 'ended' && hasCheck?.(hash ?? '') === true)
+    return failed(machine, 'it has ended, so it does not pass its check');
+  if (check === undefined || check.isAdvisory === true || !isActive(state)) return null;
+  if (check.isOutdated === true) return pending(`its new check has no result yet on ${machine}`);
+  if (check.status === 'passing') return null;
+  if (check.status === 'failing') return failed(machine, `unhealthy: ${checkPhrase(state)}`);
+  // Each new run begins to wait for a pass, so one that keeps crashing never becomes unhealthy.
+  const flaps = flapsPhrase(state);
+  if (flaps !== null) return failed(machine, `it has not passed its check; ${flaps}`);
+  const { fault } = check;
+  const answer = fault === undefined ? '' : `: ${fault.question}: ${fault.answer}`;
+  return pending(`its check has not passed yet on ${machine}${answer}`);
 }
 
 /**

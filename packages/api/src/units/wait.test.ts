@@ -171,7 +171,14 @@ test.each<[ChangedPart, WaitTarget, (before: Cluster) => void, (then: Cluster) =
     view: view.view(),
     explainer: createExplainer(),
     clock,
-    request: { units: ['a.service'], until, machines: only, afterRevision: 0, timeoutMs: 60_000 },
+    request: {
+      units: ['a.service'],
+      until,
+      machines: only,
+      afterRevision: 0,
+      rolling: null,
+      timeoutMs: 60_000,
+    },
     send: (some) => lines.push(...some),
     signal: new AbortController().signal,
   });
@@ -209,6 +216,7 @@ test.each([
       until: 'launched',
       machines: null,
       afterRevision: 0,
+      rolling: null,
       timeoutMs: 15_000,
     },
     send: (some) => lines.push(...some),

@@ -1,6 +1,7 @@
-import { messageOf, MusterError, ReconcileLoop, storedFacts } from '@muster/core';
+import { messageOf, MusterError, ReconcileLoop, storedFacts, templateOf } from '@muster/core';
 import type { ChangedRecords, Clock, ClusterSnapshot, ClusterView, Explainer } from '@muster/core';
 import type { WaitLine, WaitRequest } from '@muster/protocol';
+import { fileFailure } from '../changes/failed-file.ts';
 import { hasMatchingMachine } from './global-machines.ts';
 import { RollingFailures } from './rolling-failures.ts';
 import { waitOutcome } from './wait-outcome.ts';
@@ -75,6 +76,10 @@ class Wait {
   readonly #unplaced = new Set<string>();
   /** The pending units that wait for their turn. It may never come if another unit has failed. */
   readonly #inTurn = new Set<string>();
+  /** Pending units whose outcome also depends on other units. Each pass looks at them. */
+  readonly #watched = new Set<string>();
+  /** Template or unit → how many of its units are pending */
+  readonly #left = new Map<string, number>();
   #hasCaughtUp: boolean;
   #done = 0;
   #failed = 0;
@@ -84,6 +89,7 @@ class Wait {
   constructor(options: WaitOptions) {
     this.#options = options;
     this.#pending = new Map(options.request.units.map((name) => [name, 'not checked yet']));
+    for (const name of this.#pending.keys()) this.#count(name, 1);
     this.#hasCaughtUp = options.request.afterRevision === 0;
     this.#lastLine = options.clock.monotonic();
     this.#lastResult = this.#lastLine;
@@ -91,6 +97,14 @@ class Wait {
 
   isOver(): boolean {
     return this.#pending.size === 0;
+  }
+
+  /** Adds to the number of pending units in the unit's group, and returns it. */
+  #count(name: string, more = 0): number {
+    const group = templateOf(name) ?? name;
+    const count = (this.#left.get(group) ?? 0) + more;
+    this.#left.set(group, count);
+    return count;
   }
 
   async check(): Promise<void> {
@@ -172,8 +186,8 @@ class Wait {
 
   /** Returns the pending units that may have reached the state since the last pass. */
   #affected({ isAll, machines, files, ...changed }: ChangedRecords): Iterable<string> {
-    // The outcome of every unit can depend on machines and on the content of unit files.
-    const mayAffectAll = isAll || machines.size > 0 || files.size > 0;
+    // The outcome of every unit can depend on machines, on unit files and on stored failures.
+    const mayAffectAll = isAll || machines.size > 0 || files.size > 0 || changed.changes.size > 0;
     if (mayAffectAll) return [...this.#pending.keys()];
     const { units, assignments, states } = changed;
     const names = new Set([...units, ...assignments.keys(), ...states.keys()]);
@@ -184,18 +198,25 @@ class Wait {
     const { request } = this.#options;
     const lines: WaitLine[] = [];
     const changes = new RollingFailures(snapshot, (name) => this.#subject(name, snapshot));
-    for (const unit of new Set([...affected, ...this.#inTurn])) {
+    for (const unit of new Set([...affected, ...this.#inTurn, ...this.#watched])) {
       const subject = this.#subject(unit, snapshot);
-      const outcome = changes.applied(unit, waitOutcome(subject, request));
+      const own = waitOutcome(subject, request);
+      const outcome =
+        request.rolling === true
+          ? changes.followed(unit, own, this.#count(unit) === 1)
+          : changes.applied(unit, own);
+      this.#watched.delete(unit);
       this.#inTurn.delete(unit);
       this.#unplaced.delete(unit);
       if (outcome.type === 'pending') {
         if (outcome.isUnplaced === true) this.#unplaced.add(unit);
         if (outcome.isInTurn === true) this.#inTurn.add(unit);
+        if (outcome !== own) this.#watched.add(unit);
         this.#pending.set(unit, outcome.why);
         continue;
       }
       this.#pending.delete(unit);
+      this.#count(unit, -1);
       if (outcome.type === 'failed') {
         this.#failed += 1;
         lines.push({ unit, ...outcome });
@@ -214,7 +235,12 @@ class Wait {
   #subject(name: string, snapshot: ClusterSnapshot): WaitSubject {
     const unit = snapshot.units.get(name) ?? null;
     const facts = storedFacts(snapshot, name, unit?.hash ?? '');
+    const { rolling } = this.#options.request;
+    const isHeld = unit?.rolling !== undefined && fileFailure(snapshot, unit) !== null;
     return {
+      keepsFile:
+        rolling !== true && (unit?.rolling?.isFileOnly === true || (rolling === false && isHeld)),
+      hasCheck: (hash) => storedFacts(snapshot, name, hash).requirements.check !== null,
       unit,
       assignments: snapshot.assignments.get(name) ?? none,
       states: snapshot.states.get(name) ?? none,

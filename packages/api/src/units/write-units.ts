@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { factsOf, StoreFullError } from '@muster/core';
 import type { Origin, Unit, UnitRegistry, UnitWrite } from '@muster/core';
 import type { DestroyResultBody, UnitRequest, UnitResultBody } from '@muster/protocol';
+import { changeNotes } from '../changes/change-notes.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { needsPlacements, decideUnitWrite } from './decide-unit-write.ts';
 import type {
@@ -32,7 +33,7 @@ type Settled = Exclude<UnitDecision, { type: 'refused' }>;
  * Carries out requests for units: all of them, or none if one is refused.
  * @returns a result for each request, in order
  * @throws {UnitsRefusedError} when nothing was stored
- * @throws {HttpError} when a musterd would ignore `Sticky=`, or that a change is a rolling one
+ * @throws {HttpError} when a musterd would ignore an option, or that a change is a rolling one
  * @throws {StoreUnavailableError} when it is not known what was stored
  */
 export async function writeUnits(
@@ -52,11 +53,12 @@ export async function writeUnits(
   let remaining = checked;
   let warnings: Warnings = new Map();
   for (let attempt = 1; remaining.length > 0; attempt += 1) {
-    const stored = await registry.units(namesToRead(remaining));
+    const { stored, changes } = await readStored(registry, remaining);
     const live = remaining.some(({ startFailed }) => startFailed) ? options : null;
     const placements = await readPlacements(registry, unitsToLocate(remaining, stored), live);
     const decided = decideAll(remaining, templatesOf(checked, stored), {
       stored,
+      changes,
       placements,
       origin,
       requestId,
@@ -67,8 +69,10 @@ export async function writeUnits(
       refuseIfAny(problemsOf(decided, reader));
       warnings = await checkInCluster(registry, decided, stored);
     }
+    const notes = await notesOf(registry, remaining, decided, changes);
     const done = await carryOut(registry, decided, reader);
-    for (const [name, result] of done) results.set(name, withWarnings(result, warnings));
+    for (const [name, result] of done)
+      results.set(name, { ...withWarnings(result, warnings), ...notes.get(name) });
     remaining = remaining.filter(({ name }) => results.get(name)?.result === 'conflict');
     if (attempt === maxAttempts) break;
   }
@@ -91,6 +95,7 @@ async function createUnread(
   if (!registry.seemsAbsent(request.name)) return null;
   const decided = decideAll(requests, new Map(), {
     stored: new Map(),
+    changes: new Map(),
     placements: new Map(),
     ...context,
   });
@@ -128,10 +133,11 @@ export async function dryRunUnits(
   const reader = new UnitFileReader();
   const { checked, problems } = checkRequests(requests, reader);
   refuseIfAny(problems);
-  const stored = await registry.units(namesToRead(checked));
+  const { stored, changes } = await readStored(registry, checked);
   const placements = await readPlacements(registry, unitsToLocate(checked, stored), null);
   const decided = decideAll(checked, templatesOf(checked, stored), {
     stored,
+    changes,
     placements,
     origin,
     requestId: randomUUID(),
@@ -205,8 +211,34 @@ export async function destroyUnits(
   return names.flatMap((name) => results.get(name) ?? []);
 }
 
-function namesToRead(requests: readonly CheckedRequest[]): string[] {
-  return [...new Set(requests.flatMap(({ name, template }) => [name, template ?? name]))];
+async function readStored(
+  registry: UnitRegistry,
+  requests: readonly CheckedRequest[],
+): Promise<Pick<UnitContext, 'changes'> & { readonly stored: Stored }> {
+  const names = [...new Set(requests.flatMap(({ name, template }) => [name, template ?? name]))];
+  const [stored, changes] = await Promise.all([registry.units(names), registry.changes(names)]);
+  return { stored, changes };
+}
+
+/** Returns the fields of the results that concern rolling changes, by unit. */
+async function notesOf(
+  registry: UnitRegistry,
+  requests: readonly CheckedRequest[],
+  decisions: readonly UnitDecision[],
+  changes: UnitContext['changes'],
+): Promise<ReadonlyMap<string, Partial<UnitResultBody>>> {
+  const units = decisions.flatMap((each) => {
+    if (each.type === 'refused') return [];
+    return unitAfter(each, new Map()).unit;
+  });
+  const notes = new Map<string, Partial<UnitResultBody>>(
+    await changeNotes(registry, changes, units),
+  );
+  const asked = new Set(requests.filter(({ rolling }) => rolling).map(({ name }) => name));
+  for (const { name, rolling } of units)
+    if (rolling !== undefined && asked.has(name))
+      notes.set(name, { ...notes.get(name), isRolling: true });
+  return notes;
 }
 
 /** Returns the units for which the decision depends on where they run. */
@@ -233,9 +265,8 @@ function decideAll(
   {
     stored,
     placements,
-    origin,
-    requestId,
-  }: Pick<UnitContext, 'origin' | 'requestId'> & {
+    ...common
+  }: Pick<UnitContext, 'origin' | 'requestId' | 'changes'> & {
     readonly stored: Stored;
     readonly placements: ReadonlyMap<string, UnitPlacements>;
   },
@@ -246,8 +277,7 @@ function decideAll(
       template: (request.template === null ? undefined : templates.get(request.template)) ?? null,
       templateProject: stored.get(request.template ?? '')?.unit.project,
       placements: placements.get(request.name) ?? nowhere,
-      origin,
-      requestId,
+      ...common,
     }),
   );
 }

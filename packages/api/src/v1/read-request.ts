@@ -61,7 +61,10 @@ export function readDestroyRequest(body: unknown): readonly string[] {
 }
 
 export function readWaitRequest(body: unknown): Required<WaitRequest> {
-  const { units, until, machines, afterRevision, timeoutMs } = checkBody(waitRequest, body);
+  const { units, until, machines, afterRevision, rolling, timeoutMs } = checkBody(
+    waitRequest,
+    body,
+  );
   if (machines != null && until !== 'launched') {
     throw new InvalidInputError('machines belongs to until "launched" only');
   }
@@ -70,6 +73,7 @@ export function readWaitRequest(body: unknown): Required<WaitRequest> {
     until,
     machines: machines == null ? null : unique(machines),
     afterRevision: afterRevision ?? 0,
+    rolling: rolling ?? null,
     timeoutMs: timeoutMs ?? null,
   };
 }

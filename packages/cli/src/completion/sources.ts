@@ -105,6 +105,7 @@ export const operandSources: Readonly<Record<string, readonly (readonly Source[]
   apply: [['file']],
   'rollout show': [[projects]],
   'rollout history': [[projects]],
+  'rollout retry': [[projects, units(({ project }) => project === undefined)], []],
   'rollout undo': [[projects], [revisions]],
   cat: [[units(() => true)]],
   status: [[units(isPlaced)]],

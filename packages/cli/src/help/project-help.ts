@@ -57,4 +57,13 @@ export const projectHelp = {
       ['rollout undo --prune shop 11', 'goes back to revision 11, and destroys what came later'],
     ],
   },
+  'rollout retry': {
+    group,
+    details:
+      'Use it when the cause was not the file, such as a database that was down. It restarts the copies that have failed, also a job with Once=yes, and the others get their turns again. It waits as apply does.',
+    examples: [
+      ['rollout retry shop', 'tries the present revision of a project again'],
+      ['rollout retry web@', 'tries the rolling change of a template again'],
+    ],
+  },
 } as const;

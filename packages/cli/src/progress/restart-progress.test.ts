@@ -31,7 +31,7 @@ test('a copy counts once, when it has stayed up without a break', () => {
 test.each<[Copy['state'][], string | null]>([
   [
     ['failed', 'stuck'],
-    'w@0: why, so 1 of 2 is not restarted. If the value is wrong, set the old one again. Otherwise repair or stop w@0, and the restarts go on',
+    'w@0: why, so 1 of 2 is not restarted. If the value is wrong, set the old one again. Otherwise repair w@0, and the restarts go on',
   ],
   [
     ['stuck', 'stuck'],

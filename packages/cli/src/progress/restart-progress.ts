@@ -59,5 +59,5 @@ function failureOf(copies: readonly (Copy & { readonly label: string })[]): stri
   const cause = `${failed.label}: ${failed.reason}`;
   const undo = 'If the value is wrong, set the old one again';
   if (stuck.length === 0) return `${cause}. ${undo}`;
-  return `${cause}, so ${left}. ${undo}. Otherwise repair or stop ${failed.unit}, and the restarts go on`;
+  return `${cause}, so ${left}. ${undo}. Otherwise repair ${failed.unit}, and the restarts go on`;
 }

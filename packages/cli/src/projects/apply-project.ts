@@ -24,6 +24,13 @@ interface Apply extends Context, ProjectChange, Planned {
   readonly options: ApplyOptions;
 }
 
+/** What following a rollout needs. A retry has a plan without changes. */
+type Following = Pick<Apply, 'terminal' | 'programName' | 'client' | 'project' | 'machineOf'> & {
+  readonly request: Pick<Apply['request'], 'destroy'>;
+  readonly plan: Pick<LocatedPlan, 'changes'>;
+  readonly options: Pick<ApplyOptions, 'output' | 'timeout'>;
+};
+
 /** Shows the plan, asks, stores the revision and waits: for an apply, an undo or a destroy. */
 export async function applyProject(
   context: Context,
@@ -39,7 +46,7 @@ export async function applyProject(
   if (!plan.hasChanges) return followUnfinished(apply);
   await ask(apply);
   const applied = await store(apply);
-  if (options.block) return follow(apply, applied);
+  if (options.block) return followRollout(apply, applied);
   if (options.output !== 'text') return printResult(apply, 'begun');
   terminal.print(
     `Revision ${applied.number} is stored. \`${programName} rollout ${project}\` shows how far it is.`,
@@ -102,11 +109,12 @@ async function followUnfinished(apply: Apply): Promise<void> {
     if (rollout.completed.includes(plan.base)) return printResult(apply, 'unchanged', rollout);
   }
   apply.terminal.printError(`The rollout of revision ${plan.base} is not done yet.`);
-  await follow(apply, { number: plan.base, revision: plan.revision });
+  await followRollout(apply, { number: plan.base, revision: plan.revision });
 }
 
-async function follow(
-  apply: Apply,
+/** Shows the progress of a rollout. @throws {OperationError} unless it is done in the end */
+export async function followRollout(
+  apply: Following,
   { number, revision }: Pick<AppliedBody, 'number' | 'revision'>,
 ): Promise<void> {
   const { client, terminal, project, plan, machineOf, options } = apply;
@@ -127,7 +135,7 @@ async function follow(
   terminal.print(`Project ${project} is ${isDestroying ? 'destroyed' : `at revision ${number}`}.`);
 }
 
-function failureText(apply: Apply, number: number, { result, rollout }: RolloutEnd): string {
+function failureText(apply: Following, number: number, { result, rollout }: RolloutEnd): string {
   const { project, programName, options } = apply;
   const why = rollout?.why == null ? '' : `: ${rollout.why}`;
   if (result === 'timed-out') {
@@ -144,7 +152,7 @@ function failureText(apply: Apply, number: number, { result, rollout }: RolloutE
 
 /** Prints the one document of -o json or yaml. */
 async function printResult(
-  { terminal, options: { output }, plan }: Apply,
+  { terminal, options: { output }, plan }: Following,
   result: RolloutEnd['result'] | 'refused' | 'unchanged' | 'begun',
   rollout: RolloutBody | null = null,
 ): Promise<void> {

@@ -30,7 +30,7 @@ export class RolloutProgress {
 
   constructor(
     terminal: Terminal,
-    plan: LocatedPlan,
+    plan: Pick<LocatedPlan, 'changes'>,
     machineOf: (id: string) => string,
     runs: FailedRuns,
   ) {

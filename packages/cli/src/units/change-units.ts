@@ -8,6 +8,7 @@ import type { Context } from '../connection/context.ts';
 import { failureAfterReasons, NothingToDoError, OperationError } from '../args/errors.ts';
 import { programDefaults } from '../args/program-defaults.ts';
 import type { ProgramDefaults } from '../args/program-defaults.ts';
+import { printChangeNotice, rollingWait } from './change-notice.ts';
 import { knownUnits } from './known-units.ts';
 import { ownUnits } from './own-units.ts';
 import { openReporter } from '../progress/report-option.ts';
@@ -40,6 +41,8 @@ export interface ChangePlan {
   readonly options: BlockOptions;
   /** @param isMatched - true if only a pattern selected the unit; a refusal is then not reported */
   readonly choose: (unit: UnitBody, isMatched: boolean) => Choice;
+  /** Runs before anything is written, and may refuse by throwing. */
+  readonly approve?: (requests: readonly UnitRequest[]) => Promise<void>;
   readonly until: WaitTarget;
   /** Machine ids; null for all machines that have the units. */
   readonly machines?: readonly string[] | null;
@@ -52,6 +55,7 @@ export async function changeUnits(context: Context, plan: ChangePlan): Promise<v
   const client = context.connect();
   const reporter = await openReporter(context, options);
   const chosen = await choose(client, { context, reporter }, plan);
+  await plan.approve?.(chosen.requests);
   const written = await writeAccepted(client, reporter, chosen.requests);
   const { revision } = written;
   const results = written.results.map((each) => {
@@ -60,6 +64,7 @@ export async function changeUnits(context: Context, plan: ChangePlan): Promise<v
   });
   if (verb === 'restart') printWarnings(context, results);
   else printProjectNotice(context, results);
+  printChangeNotice(context, results);
   const mayWait = ({ name }: UnitResultBody): boolean =>
     options.block && !chosen.unplaced.has(name);
   const { waited, triggered } = sortUnits(results, programDefaults[programName], mayWait);
@@ -67,7 +72,14 @@ export async function changeUnits(context: Context, plan: ChangePlan): Promise<v
   await waitForUnits(
     client,
     { terminal, reporter },
-    { units: waited, until, machines, afterRevision: revision, limitMs: waitLimitMs(options) },
+    {
+      units: waited,
+      until,
+      machines,
+      ...rollingWait(results),
+      afterRevision: revision,
+      limitMs: waitLimitMs(options),
+    },
   );
   reportConflicts(results);
   const problems = chosen.problems + written.problems;

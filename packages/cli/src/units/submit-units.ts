@@ -4,6 +4,7 @@ import { parseUnitName, serializeUnitFile } from '@muster/core';
 import type { UnitRequest, UnitResultBody } from '@muster/protocol';
 import { waitLimitMs } from '../progress/block-options.ts';
 import type { BlockOptions } from '../progress/block-options.ts';
+import { printChangeNotice, rollingWait } from './change-notice.ts';
 import { reportConflicts, sortUnits } from './change-units.ts';
 import type { Context } from '../connection/context.ts';
 import { failureAfterReasons, OperationError, UsageError } from '../args/errors.ts';
@@ -59,6 +60,7 @@ export async function submitUnits(
       context,
       units.filter(({ isNewContent }) => isNewContent),
     );
+  printChangeNotice(context, units);
   return {
     revision,
     loadedOnly,
@@ -184,6 +186,7 @@ export async function launchUnits(
         units,
         until,
         unchanged: new Set(unchanged.map(({ name }) => name)),
+        ...rollingWait(results),
         afterRevision: revision,
         limitMs: limitMs === null ? null : Math.max(Math.min(1, limitMs), limitMs - spentMs),
       },

@@ -12,6 +12,8 @@ export interface WaitPlan {
   readonly machines?: readonly string[] | null;
   /** Units that already were as requested. If such a unit has run to its end, a note says so. */
   readonly unchanged?: ReadonlySet<string>;
+  /** As in `WaitRequest`. */
+  readonly rolling?: boolean;
   readonly afterRevision: number;
   /** null: no limit. */
   readonly limitMs: number | null;
@@ -43,7 +45,8 @@ export async function waitForUnits(
   if (units.length === 0) return 0;
   const state = { done: 0, failed: 0, pending: 0, lastMessage: '', lastMessageAt: Date.now() };
   const isInterrupted = await untilInterrupted(async (signal) => {
-    const request = { units, until, machines, afterRevision, timeoutMs: limitMs };
+    const known = plan.rolling === undefined ? {} : { rolling: plan.rolling };
+    const request = { units, until, machines, afterRevision, timeoutMs: limitMs, ...known };
     for await (const line of client.wait(request, signal)) {
       showLine(line, plan, { ...output, state });
     }

@@ -1,6 +1,6 @@
 import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { Assignment, Placement } from '../model/assignment.ts';
-import type { Change } from '../model/change.ts';
+import type { ChangeWrite } from '../model/change.ts';
 import type { Brake } from '../model/cluster.ts';
 import type { Address } from '../model/address.ts';
 import type { HomeContent } from '../model/home.ts';
@@ -65,17 +65,6 @@ export interface TaskChange {
   /** Each step changes `last-cordon`, so that none is decided without knowing the one before. */
   readonly lastCordon: Revision;
 }
-
-/** A write of `change/<name>`. It is made only while the record has the mod revision `expect`. */
-export interface ChangeWrite {
-  readonly name: string;
-  /** null removes the record. */
-  readonly record: ChangeContent | null;
-  /** 0: there is none. */
-  readonly expect: Revision;
-}
-
-export type ChangeContent = Omit<Change, 'name' | 'createRevision' | 'modRevision'>;
 
 /** A write of a rollout. It is made only while the project has the mod revision of `project`. */
 export type RolloutStep = { readonly project: Project } & (

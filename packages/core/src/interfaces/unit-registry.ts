@@ -1,9 +1,9 @@
-import type { Change } from '../model/change.ts';
 import type { CredentialRegistry } from './discovery.ts';
 import type { History } from './history.ts';
 import type { ProjectRegistry } from './projects.ts';
 import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { Assignment, PlacementFailures } from '../model/assignment.ts';
+import type { Change, ChangeWrite } from '../model/change.ts';
 import type { HomeContent } from '../model/home.ts';
 import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
@@ -78,6 +78,8 @@ export interface UnitRegistry {
   units(
     names: readonly string[],
   ): Promise<ReadonlyMap<string, { readonly unit: Unit; readonly file: string | null }>>;
+  /** Reads the records of the rolling changes that concern these units, by `Change.name`. */
+  changes(units: readonly string[]): Promise<ReadonlyMap<string, Change>>;
   /**
    * Returns whether this process has a copy of the cluster, and the unit is not in it. The copy may
    * be out of date.
@@ -119,6 +121,7 @@ export interface UnitRegistry {
     expect: Revision,
   ): Promise<UnitWriteResult>;
   writeMoves(moves: readonly RequestedMove[], expect: Revision): Promise<UnitWriteResult>;
+  writeChange(write: ChangeWrite): Promise<UnitWriteResult>;
   /**
    * Returns a view of all records. The first call reads them, which takes a moment. The records are
    * dropped from memory when nobody has used a view for a minute.

@@ -60,3 +60,14 @@ export interface ChangeFailure extends RollingRequest {
   /** The copies that go back to their last good file, or have done so. */
   readonly rolledBack: readonly { readonly unit: string; readonly machine: string }[];
 }
+
+/** A write of `change/<name>`. It is made only while the record has the mod revision `expect`. */
+export interface ChangeWrite {
+  readonly name: string;
+  /** null removes the record. */
+  readonly record: ChangeContent | null;
+  /** 0: there is none. */
+  readonly expect: Revision;
+}
+
+export type ChangeContent = Omit<Change, 'name' | 'createRevision' | 'modRevision'>;

@@ -14,6 +14,8 @@ export interface Replacement {
    * - `never`: the new version may have converted its data, or it is a job that would run again.
    */
   readonly goesBack: 'at-once' | 'elsewhere' | 'never';
+  /** The first of `Check` and these options in the file. Older versions ignore all of them. */
+  readonly newerOption?: string;
 }
 
 export const replacementOptions = ['DrainSec', 'Rollback', 'CanarySec'] as const;
@@ -46,10 +48,14 @@ export function readReplacement(
   if (isYes && !traits.isService)
     problems.push(`Rollback=${rollback} is only for a service that stays up: remove it`);
   const [drainMs, canaryMs] = [span('DrainSec'), span('CanarySec')];
+  const newerOption = traits.hasCheck
+    ? 'Check'
+    : replacementOptions.find((option) => valueOf(option) !== null);
   const replacement = {
     drainMs: drainMs ?? (traits.hasCheck ? 30_000 : null),
     canaryMs: Math.max(canaryMs ?? 0, traits.minReadyMs),
     goesBack: wayBack(isYes === isNo ? null : isYes, traits),
+    ...(newerOption === undefined ? {} : { newerOption }),
   };
   const warnings: string[] = [];
   if (drainMs !== null && drainMs > 0 && !traits.mayHaveName)

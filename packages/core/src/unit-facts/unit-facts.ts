@@ -112,6 +112,12 @@ export class UnitFacts {
     return this.isOneshot && !this.isGlobal && !this.#source.text.includes('\nOnce=');
   }
 
+  /** `Replacement.newerOption`. */
+  get checksOption(): string | undefined {
+    const mayHave = /^(?:Check|DrainSec|Rollback|CanarySec)=/m.test(this.#source.text);
+    return mayHave ? this.requirements.replacement.newerOption : undefined;
+  }
+
   get isOnce(): boolean {
     return this.#source.text.includes('\nOnce=') && this.requirements.isOnce;
   }

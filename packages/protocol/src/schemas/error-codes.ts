@@ -18,6 +18,7 @@ export const errorCodes = {
   'content-missing': [409, 'The unit file is missing in the store. Submit it again.'],
   conflict: [409, 'Others keep changing the same thing. Try again.'],
   'not-launched': [409, 'Only a launched unit can be restarted on single machines.'],
+  'change-failed': [409, 'A rolling restart would spread the file of a failed change.'],
   'not-on-machine': [409, 'The unit is not on one of the machines.'],
   'not-placed': [409, 'The unit is not on any machine.'],
   'several-machines': [409, 'The unit is on several machines. Choose one with `machine`.'],

@@ -10,6 +10,12 @@ const order = words(moveOrders, {
     '`successor-first`: the old copy runs until the new one is up. `stop-first`: it ends before.',
 });
 
+const getGoodFile = Type.Optional(
+  Type.Array(Type.String(), {
+    description: 'Units whose change has failed, and that get their last good file if they move.',
+  }),
+);
+
 const moveFields = {
   units: Type.Array(Type.String(), { description: 'Units that move together. Sorted.' }),
   from: machine,
@@ -51,6 +57,7 @@ export const moveBegunAnswer = Type.Object(
     runAgain: Type.Optional(
       Type.Array(Type.String(), { description: 'Finished jobs that the move runs again.' }),
     ),
+    getGoodFile,
   },
   { title: 'MoveBegun' },
 );
@@ -133,6 +140,7 @@ export const drainBegunAnswer = Type.Object(
     machine,
     isPresent: Type.Boolean({ description: 'false: the drain begins when the machine is there.' }),
     result: words(['begun', 'joined'], { description: '`joined`: it was being drained already.' }),
+    getGoodFile,
   },
   { title: 'DrainBegun' },
 );

@@ -131,6 +131,12 @@ export const waitRequest = request(
         }),
       ),
     ),
+    rolling: Type.Optional(
+      nullable(Type.Boolean(), {
+        description:
+          'true: the rolling changes of the units have to be complete. false: in a failed change, a copy with its last good file is enough.',
+      }),
+    ),
     timeoutMs: Type.Optional(nullable(count(), { description: 'Absent or null: no limit.' })),
   },
   { title: 'WaitRequest' },

@@ -8,6 +8,7 @@ import {
   roles,
   verdicts,
 } from '@muster/core';
+import { failedChange } from './change-answers.ts';
 import { changeFields, machine, origin, reason, revision, silentSince } from './common-answers.ts';
 import { count, nullable, words } from './schema.ts';
 
@@ -244,6 +245,13 @@ export const unitResult = Type.Object(
     isGlobal: Type.Boolean(),
     project,
     isNewContent: Type.Boolean({ description: 'The unit has got another unit file.' }),
+    isRolling: Type.Optional(
+      Type.Literal(true, { description: 'The unit is in the rolling change that was asked for.' }),
+    ),
+    failedChange: Type.Optional(failedChange),
+    getsGoodFile: Type.Optional(
+      Type.Boolean({ description: 'With `failedChange`: the unit runs with its last good file.' }),
+    ),
     warnings: Type.Array(Type.String(), { description: 'One sentence each.' }),
   },
   { title: 'UnitResult' },

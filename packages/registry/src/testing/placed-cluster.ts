@@ -62,6 +62,11 @@ export class PlacedCluster {
         this.calls.push(`units ${names.length}`);
         return units.units(names);
       },
+      changes: (names) => units.changes(names),
+      writeChange: async (write) => {
+        await this.beforeWrite();
+        return units.writeChange(write);
+      },
       seemsAbsent: (name) => units.seemsAbsent(name),
       detail: (name) => units.detail(name),
       write: (writes) => this.#write(writes),

@@ -1,7 +1,6 @@
-import { failureAmong, movesUnderWay } from '@muster/core';
+import { failureAmong, goodFileOf, movesUnderWay } from '@muster/core';
 import type { ChangeFailure } from '@muster/core';
 import { conditionOn, hasFailedOn } from '../hosts/unit-status.ts';
-import { goodFileOf } from '../model/held-file.ts';
 import type { Model } from '../model/model.ts';
 import { groupOf } from '../moves/departure.ts';
 import { requirementsOf } from './faults.ts';

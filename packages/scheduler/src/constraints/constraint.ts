@@ -31,7 +31,10 @@ export function blockedBy(unit: string, what: string): Refusal {
 }
 
 /** What a machine constraint may read: nothing that changes when units come and go. */
-type Machine = Pick<Host, 'id' | 'metadata' | 'isRetiring' | 'podman' | 'knowsOnce'>;
+type Machine = Pick<
+  Host,
+  'id' | 'metadata' | 'isRetiring' | 'podman' | 'knowsOnce' | 'knowsChecks'
+>;
 
 /**
  * A constraint that depends on the machine alone. It also evicts: a unit leaves a machine that no

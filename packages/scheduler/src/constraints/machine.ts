@@ -5,7 +5,7 @@ import { refusalFor } from './constraint.ts';
 import type { Constraint, MachineConstraint } from './constraint.ts';
 import { machineId } from './machine-id.ts';
 import { metadata } from './metadata.ts';
-import { once } from './once.ts';
+import { checks, once } from './older-musterd.ts';
 import { quadlet } from './quadlet.ts';
 import { retiring } from './retiring.ts';
 
@@ -16,7 +16,11 @@ const machineConstraints: readonly MachineConstraint[] = [
   metadata,
   once,
   quadlet,
+  checks,
 ];
+
+/** A running unit is not stopped for a missing or old generator, nor for an older musterd. */
+const tolerated: readonly MachineConstraint[] = [quadlet, checks];
 
 /** Why the machine does not suit the unit, whatever else runs there; null: it suits. */
 export function machineMismatch({ requirements }: UnitSpec, host: Host): string | null {
@@ -38,9 +42,11 @@ export function machineKeyOf(requirements: Requirements): string {
 
 export const machine: Constraint = {
   reject: (unit, host) => refusalFor(machineMismatch(unit, host)),
-  // A running unit is not stopped for a missing or old generator. The agent reports that problem.
   evict: (unit, host) => {
     const reason = machineMismatch(unit, host);
-    return reason === quadlet.mismatch(unit.requirements, host) ? null : reason;
+    const isTolerated = tolerated.some(
+      ({ mismatch }) => mismatch(unit.requirements, host) === reason,
+    );
+    return isTolerated ? null : reason;
   },
 };

@@ -31,6 +31,7 @@ export interface Host {
   /** See `Machine.diskProblem`. */
   readonly hasDiskProblem: boolean;
   readonly knowsOnce: boolean;
+  readonly knowsChecks: boolean;
   /** The machine takes no new units. null: it takes them. */
   readonly maintenance: Maintenance | null;
   /** Units that belong here, by name. Some may not have arrived yet: see `incoming`. */
@@ -144,6 +145,7 @@ export type OwnHost = Host & {
   podman: string | undefined;
   hasDiskProblem: boolean;
   knowsOnce: boolean;
+  knowsChecks: boolean;
   maintenance: Maintenance | null;
   hostResources: HostResources;
 };
@@ -162,6 +164,7 @@ export function emptyHost(
     podman: undefined,
     hasDiskProblem: false,
     knowsOnce: false,
+    knowsChecks: false,
     maintenance: null,
     placed: new Map(),
     withConflicts: new Map(),

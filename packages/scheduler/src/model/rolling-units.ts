@@ -1,7 +1,14 @@
-import { holdingFailure, isHolder, needsRestart, parseIfValid, waitsForTurn } from '@muster/core';
+import {
+  failureOfNewFile,
+  fileWithoutCopy,
+  holdingFailure,
+  isHolder,
+  needsRestart,
+  parseIfValid,
+  waitsForTurn,
+} from '@muster/core';
 import type { Assignment, ClusterSnapshot, Unit } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { failureOfNewFile, fileWithoutCopy } from './held-file.ts';
 import type { Model } from './model.ts';
 import { readUnitSpec } from './read-unit-spec.ts';
 

@@ -1,4 +1,12 @@
-import { countersFor, isTrigger, predecessorsOf, storedFacts, waitsForTurn } from '@muster/core';
+import {
+  countersFor,
+  failureOfNewFile,
+  heldFile,
+  isTrigger,
+  predecessorsOf,
+  storedFacts,
+  waitsForTurn,
+} from '@muster/core';
 import type {
   Assignment,
   Placement,
@@ -12,7 +20,6 @@ import type { PlanState, DesiredPlacements } from './plan-state.ts';
 import { hasToEndFirst, leavingAssignment } from './leaving.ts';
 import { isWanted } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { failureOfNewFile, heldFile } from '../model/held-file.ts';
 import { presentContent } from '../model/rolling-units.ts';
 import { credentialRevisionFor } from './credential-revision.ts';
 import { homeChange } from './home.ts';

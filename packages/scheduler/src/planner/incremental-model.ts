@@ -190,6 +190,7 @@ export class IncrementalModel {
       now.isRetiring = machine.isRetiring === true;
       now.podman = machine.podman;
       now.knowsOnce = knowsFeature(machine, 'once');
+      now.knowsChecks = knowsFeature(machine, 'checks');
       now.hasDiskProblem = machine.diskProblem !== undefined;
       const maintenance = snapshot.maintenance.get(id);
       now.maintenance = takesNoUnits(maintenance) ? maintenance : null;

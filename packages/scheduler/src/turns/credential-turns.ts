@@ -314,7 +314,7 @@ function unplacedFailureOf(
     return placement.machines.length > 0 || placement.modRevision > setAt;
   });
   if (unit === undefined) return null;
-  const reason = `${unit} has failed and has no machine; if the value is right, musterctl stop ${unit} lets the others go on`;
+  const reason = `${unit} has failed and has no machine; if the value is right, repair it, and the others go on`;
   return { type: 'failed', unit, reason };
 }
 

@@ -9,6 +9,7 @@ import { withMachineLabels } from '../../output/machine-label.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { drainPlanLines, obstacleLines } from '../../output/drain-lines.ts';
+import { printMoveNotice } from '../../units/change-notice.ts';
 import { waitForDrain } from '../../progress/wait-for-drain.ts';
 import type { WaitOptions } from '../../progress/follow.ts';
 
@@ -50,6 +51,7 @@ async function drain(
   }
   const begun = await client.drain(machine, force ? { force } : {}).catch(explainOldVersion);
   if (!begun.isPresent) terminal.printError(`warning: machine ${machine} is not present now`);
+  printMoveNotice(terminal, begun);
   if (!block) {
     if (output !== 'text') return printData(terminal, output, begun);
     return terminal.print(`${nameOf(machine)} is being drained.`);

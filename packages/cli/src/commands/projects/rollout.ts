@@ -12,6 +12,8 @@ import { FailedRuns } from '../../projects/failed-runs.ts';
 import { withoutFiles } from '../../projects/located-plan.ts';
 import { parseProject, requestFlags, withApplyOptions } from '../../projects/project-options.ts';
 import type { ApplyOptions } from '../../projects/project-options.ts';
+import { retryRollout } from '../../projects/retry-rollout.ts';
+import type { RetryOptions } from '../../projects/retry-rollout.ts';
 import { historyLines, projectLines, rolloutLines } from '../../projects/rollout-lines.ts';
 import type { RolloutStyle } from '../../projects/rollout-lines.ts';
 
@@ -21,7 +23,7 @@ interface ShowOptions extends DataOptions {
 
 export function addRollout(program: Command, context: Context): void {
   const { terminal } = context;
-  const rollout = program.command('rollout').description('show or undo what was applied');
+  const rollout = program.command('rollout').description('show, undo or retry what was applied');
   rollout
     .command('show', { isDefault: true })
     .description('show how far the projects are, or the units of one')
@@ -55,6 +57,13 @@ export function addRollout(program: Command, context: Context): void {
       const change = { project, request, locator: withoutFiles };
       return applyProject(context, context.connect(), change, options);
     });
+  rollout
+    .command('retry')
+    .description('try a change again that has failed')
+    .argument('<name>', 'name of a project, a unit or a template')
+    .option('--no-block', 'do not wait for the rollout')
+    .addOption(dataOption())
+    .action((name: string, options: RetryOptions) => retryRollout(context, name, options));
 }
 
 async function showProjects(

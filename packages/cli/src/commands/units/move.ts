@@ -15,6 +15,7 @@ import type { ConfirmOptions } from '../../output/confirm.ts';
 import { printable } from '../../output/plain-text.ts';
 import { waitLimitMs } from '../../progress/block-options.ts';
 import { openReporter } from '../../progress/report-option.ts';
+import { printMoveNotice } from '../../units/change-notice.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 import type { WaitOptions } from '../../progress/follow.ts';
 
@@ -59,6 +60,7 @@ async function move(
     terminal.printError(
       `warning: ${job} has finished, and will run again there; Once=yes prevents that`,
     );
+  printMoveNotice(terminal, begun);
   const print = async (text: string): Promise<void> => {
     if (request.output === 'text') terminal.print(text);
     else await printData(terminal, request.output, { ...begun, machine });

@@ -3,6 +3,7 @@ import { parseUnitName } from '@muster/core';
 import type { Command } from 'commander';
 import { parseCount } from '../../args/number-values.ts';
 import { waitLimitMs, withBlockOptions } from '../../progress/block-options.ts';
+import { rollingWait } from '../../units/change-notice.ts';
 import { reportConflicts, sortUnits } from '../../units/change-units.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
@@ -105,6 +106,7 @@ async function carryOut(
   await waitForUnits(client, output, {
     units: up.waited,
     until: 'launched',
+    ...rollingWait(named),
     afterRevision: started.revision,
     limitMs,
   });

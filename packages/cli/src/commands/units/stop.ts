@@ -1,7 +1,11 @@
-import type { UnitBody } from '@muster/protocol';
+import { nullFor } from '@muster/client';
+import type { UnitBody, UnitRequest } from '@muster/protocol';
 import type { Command } from 'commander';
 import { withBlockOptions } from '../../progress/block-options.ts';
 import type { BlockOptions } from '../../progress/block-options.ts';
+import { confirm, yesOption } from '../../output/confirm.ts';
+import type { ConfirmOptions } from '../../output/confirm.ts';
+import { stopConsequence } from '../../units/change-notice.ts';
 import { changeUnits } from '../../units/change-units.ts';
 import type { Choice } from '../../units/change-units.ts';
 import type { Context } from '../../connection/context.ts';
@@ -11,15 +15,35 @@ export function addStop(program: Command, context: Context): void {
   withBlockOptions(program.command('stop'))
     .description('stop units; they stay loaded on their machines')
     .argument('<unit...>', 'names or patterns of units')
-    .action(async (args: string[], options: BlockOptions) => {
+    .addOption(yesOption())
+    .action(async (args: string[], options: BlockOptions & ConfirmOptions) => {
       await changeUnits(context, {
         verb: 'stop',
         args,
         options,
         choose: (unit) => choose(unit, context.programName),
+        approve: (requests) => askFirst(context, requests, options),
         until: 'loaded',
       });
     });
+}
+
+/** Asks a person before a stop lets a failed change go on. Scripts are not asked. */
+async function askFirst(
+  { terminal, connect, programName }: Context,
+  requests: readonly UnitRequest[],
+  options: ConfirmOptions,
+): Promise<void> {
+  if (!terminal.canPrompt || options.yes === true || programName === 'fleetctl') return;
+  const names = new Set(requests.map(({ name }) => name));
+  if (![...names].some((name) => name.includes('@'))) return;
+  const failed = await connect().failedChanges().catch(nullFor('no-such-path'));
+  const freed = (failed?.changes ?? []).filter(
+    ({ unit, next }) => names.has(unit) && next !== null,
+  );
+  if (freed.length === 0) return;
+  for (const change of freed) terminal.printError(stopConsequence(change));
+  await confirm(terminal, options, 'Stop it?');
 }
 
 /** fleetctl treats a unit that is on no machine as inactive. */

@@ -1,5 +1,12 @@
-import { changeOf, holdingFailure, lastGoodFile, storedFacts } from '@muster/core';
-import type { Assignment, ChangeFailure, ClusterSnapshot, Unit } from '@muster/core';
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import type { Assignment } from '../model/assignment.ts';
+import type { ChangeFailure } from '../model/change.ts';
+import type { Unit as StoredUnit } from '../model/unit.ts';
+import { storedFacts } from '../unit-facts/unit-facts.ts';
+import { changeOf, holdingFailure, lastGoodFile } from './failed-change.ts';
+
+/** The API also asks about a unit that it has not written yet. */
+type Unit = Pick<StoredUnit, 'name' | 'hash' | 'rolling' | 'desiredState'>;
 
 /** Returns the stored failure that keeps the unit's new file from further copies; null: none does. */
 export function failureOfNewFile(snapshot: ClusterSnapshot, unit: Unit): ChangeFailure | null {

@@ -1,0 +1,32 @@
+import { projectName } from '@muster/protocol/schemas/project-schemas';
+import { writerOf } from '../http/context.ts';
+import type { ApiContext } from '../http/context.ts';
+import { sendJson } from '../http/exchange.ts';
+import type { Exchange } from '../http/exchange.ts';
+import type { HandlersOf } from '../http/router.ts';
+import { answersFrom } from '../lists/answer-list.ts';
+import { checkBody } from '../v1/check-body.ts';
+import { readUnitName } from '../v1/read-request.ts';
+import type { changeOperations } from './operations.ts';
+import type { RetryTarget } from './plan-retry.ts';
+import { renderFailedChanges } from './render-failures.ts';
+import { retryChange } from './retry-change.ts';
+
+export function changeHandlers(context: ApiContext): HandlersOf<typeof changeOperations> {
+  const retry = async (exchange: Exchange, target: RetryTarget): Promise<void> => {
+    const body = await retryChange(writerOf(exchange, context), target);
+    sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
+  };
+  return {
+    '/v1/failed-changes': { GET: answersFrom(context).list(renderFailedChanges) },
+    '/v1/units/{name}/retry': {
+      POST: (exchange) => retry(exchange, { unit: readUnitName(exchange.params['name'] ?? '') }),
+    },
+    '/v1/projects/{project}/retry': {
+      POST: (exchange) => {
+        const name = exchange.params['project'];
+        return retry(exchange, { project: checkBody(projectName, name, 'the name of a project') });
+      },
+    },
+  };
+}

@@ -1,0 +1,30 @@
+import * as changes from '@muster/protocol/schemas/change-answers';
+import { listQuery } from '@muster/protocol/schemas/queries';
+import type { Operations } from '../v1/openapi.ts';
+
+const retryErrors = ['conflict', 'content-missing', 'not-found'] as const;
+
+export const changeOperations = {
+  '/v1/failed-changes': {
+    GET: {
+      roles: ['reader'],
+      summary: 'The rolling changes that a stored failure holds back.',
+      query: listQuery,
+      answers: { 200: changes.failedChangesAnswer },
+    },
+  },
+  '/v1/units/{name}/retry': {
+    POST: {
+      summary: 'Tries the failed change of a unit or template again (202), if there is one.',
+      answers: { 200: changes.retryAnswer, 202: changes.retryAnswer },
+      errors: retryErrors,
+    },
+  },
+  '/v1/projects/{project}/retry': {
+    POST: {
+      summary: 'Tries again what has failed in the rollout of a project (202), if anything has.',
+      answers: { 200: changes.retryAnswer, 202: changes.retryAnswer },
+      errors: retryErrors,
+    },
+  },
+} as const satisfies Operations;

@@ -1,0 +1,147 @@
+import {
+  changeOf,
+  countOnMachines,
+  hasCountersOf,
+  holdingFailure,
+  isRolledOut,
+  isServing,
+  NotFoundError,
+  outcomeOf,
+  rolloutScope,
+  storedFacts,
+  templateOf,
+  unitProgress,
+  waitsForTurn,
+  wantedRevision,
+} from '@muster/core';
+import type {
+  Assignment,
+  ChangeWrite,
+  ClusterSnapshot,
+  Origin,
+  RequestedMove,
+  Unit,
+  UnitState,
+  UnitWrite,
+} from '@muster/core';
+import { HttpError } from '../http/http-error.ts';
+import { doesAnswer } from '../render/current-state.ts';
+import { holdersOf } from './failed-file.ts';
+
+/** An instance stands for its template. */
+export type RetryTarget = { readonly project: string } | { readonly unit: string };
+
+/** What is left to do for a retry, in this order. Each step that is done drops out of the next plan. */
+export interface RetryPlan {
+  /** The launched units of the change. Sorted. */
+  readonly units: readonly string[];
+  readonly restarts: readonly UnitWrite[];
+  /** The moves that stay; null: none has to go. */
+  readonly moves: readonly RequestedMove[] | null;
+  readonly changes: readonly ChangeWrite[];
+}
+
+/** @throws {NotFoundError} @throws {HttpError} 409 when the file of a failed unit is missing */
+export function planRetry(
+  snapshot: ClusterSnapshot,
+  target: RetryTarget,
+  origin: Origin,
+): RetryPlan {
+  const { members, unfinished } = scopeOf(snapshot, target);
+  const units = members.filter(
+    (unit) =>
+      unit.desiredState === 'launched' &&
+      (unfinished.has(unit) || holdingFailure(snapshot, unit) !== null),
+  );
+  const names = new Set(members.map(({ name }) => name));
+  const moves = snapshot.moves?.moves ?? [];
+  const kept = moves.filter(
+    (move) => move.isOver !== true || !move.units.some((name) => names.has(name)),
+  );
+  const changes = new Set(members.flatMap(({ name }) => changeOf(snapshot, name) ?? []));
+  return {
+    units: units.map(({ name }) => name).sort(),
+    restarts: units.flatMap((unit) => restartOf(snapshot, unit, origin) ?? []),
+    moves: kept.length === moves.length ? null : kept,
+    changes: [...changes]
+      .filter(({ failures }) => failures.length > 0)
+      .map(({ name, modRevision, ...change }) => {
+        const crashes = units
+          .filter((unit) => groupOf(unit.name) === name)
+          .flatMap((unit) => [...(snapshot.states.get(unit.name)?.values() ?? [])])
+          .flatMap(({ crash }) => crash?.invocationId ?? []);
+        const forgiven = [...new Set([...change.forgiven, ...crashes])];
+        const record = { ...change, failures: [], trials: [], forgiven };
+        return { name, expect: modRevision, record };
+      }),
+  };
+}
+
+/** @returns `unfinished`: the members whose change is not complete, also without a stored failure */
+function scopeOf(
+  snapshot: ClusterSnapshot,
+  target: RetryTarget,
+): { readonly members: readonly Unit[]; readonly unfinished: ReadonlySet<Unit> } {
+  const all = [...snapshot.units.values()];
+  if ('unit' in target) {
+    const members = all.filter(({ name }) => groupOf(name) === groupOf(target.unit));
+    const exists = members.some(({ name }) => [name, groupOf(name)].includes(target.unit));
+    if (!exists) throw new NotFoundError(`unit "${target.unit}" does not exist`);
+    const isOpen =
+      changeOf(snapshot, target.unit) !== null ||
+      members.some((unit) =>
+        holdersOf(snapshot, unit.name).some((copy) => waitsForTurn(unit, copy)),
+      );
+    const unfinished = members.filter(({ rolling }) => isOpen && rolling !== undefined);
+    return { members, unfinished: new Set(unfinished) };
+  }
+  const project = snapshot.projects.get(target.project);
+  if (project === undefined) throw new NotFoundError(`project "${target.project}" does not exist`);
+  const revision = isRolledOut(project) ? null : wantedRevision(snapshot, project);
+  return {
+    members: all.filter((unit) => unit.project?.name === project.name),
+    unfinished: new Set(revision === null ? [] : rolloutScope(snapshot, project, revision).changed),
+  };
+}
+
+/** Restarts on single machines do not wait for a turn, and leave `rolling` as it is. */
+function restartOf(snapshot: ClusterSnapshot, unit: Unit, origin: Origin): UnitWrite | null {
+  const { name, hash, modRevision } = unit;
+  const holders = holdersOf(snapshot, unit.name);
+  const machines = holders
+    .filter((copy) => hasToRestart(snapshot, unit, copy))
+    .map(({ machine }) => machine);
+  if (machines.length === 0) return null;
+  const file = snapshot.files.get(hash);
+  if (file === undefined) {
+    const message = `the content of unit "${name}" (${hash}) is missing in the store: submit it again`;
+    throw new HttpError(409, 'content-missing', message);
+  }
+  const kept = new Set(holders.map(({ machine }) => machine));
+  const counts = countOnMachines('restarts', unit, { machines, kept });
+  const rerun = storedFacts(snapshot, name, hash).isOnce ? { rerun: modRevision } : {};
+  return { name, expect: modRevision, set: { ...unit, file, ...counts, ...rerun, origin } };
+}
+
+function hasToRestart(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): boolean {
+  if (copy.hash !== unit.hash || !hasCountersOf(unit, copy)) return false;
+  const facts = storedFacts(snapshot, unit.name, unit.hash);
+  if (facts.isOnce) return unitProgress(snapshot, unit).state === 'failed';
+  const state = snapshot.states.get(unit.name)?.get(copy.machine);
+  if (!doesAnswer(state, copy)) return false;
+  const outcome = outcomeOf(state, copy, facts);
+  if (outcome === 'failed') return true;
+  // Other copies that serve again are only forgiven. Restarting them all could end the service.
+  return isServing(state)
+    ? isFailedCopy(snapshot, unit, state)
+    : outcome === 'open' && state.crash !== undefined;
+}
+
+function isFailedCopy(snapshot: ClusterSnapshot, unit: Unit, state: UnitState): boolean {
+  const failure = state.crash === undefined ? null : holdingFailure(snapshot, unit);
+  return failure?.unit === unit.name && failure.machine === state.machine;
+}
+
+function groupOf(name: string): string {
+  return templateOf(name) ?? name;
+}

@@ -1,0 +1,75 @@
+import type { ClusterSnapshot, Revision, UnitRegistry, UnitWriteResult } from '@muster/core';
+import type { RetryBody } from '@muster/protocol';
+import type { Writer } from '../http/context.ts';
+import { HttpError } from '../http/http-error.ts';
+import { planRetry } from './plan-retry.ts';
+import type { RetryPlan, RetryTarget } from './plan-retry.ts';
+
+/** How often to try again when somebody else has changed a record in the meantime. */
+const maxAttempts = 10;
+const catchUpMs = 5000;
+const pauseMs = 100;
+
+/**
+ * Restarts the failed copies of a change, and then removes its failures. If this process dies in
+ * between, the failures still hold the change back, and the request can be repeated.
+ * @throws {NotFoundError} @throws {HttpError} 409
+ */
+export async function retryChange(writer: Writer, target: RetryTarget): Promise<RetryBody> {
+  const { units: registry, origin, clock, signal } = writer;
+  const view = await registry.cluster();
+  const known = await latestRevision(registry, target);
+  const restarted = new Map<string, boolean>();
+  const lifted = new Set<string>();
+  const units = new Set<string>();
+  let written = 0;
+  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
+    const snapshot = await view.atLeast(Math.max(known, written), catchUpMs);
+    const plan = planRetry(snapshot, target, origin);
+    for (const name of plan.units) units.add(name);
+    // What fails again at once is not tried twice for one request.
+    const restarts = plan.restarts.filter(({ name }) => !restarted.has(name));
+    const changes = plan.changes.filter(({ name }) => !lifted.has(name));
+    const results = await carryOut(registry, { ...plan, restarts, changes }, snapshot);
+    if (results.length === 0) {
+      const project = 'project' in target ? snapshot.projects.get(target.project) : undefined;
+      return {
+        revision: snapshot.revision,
+        result: written === 0 ? 'nothing' : 'begun',
+        ...(project === undefined ? {} : { number: project.revision }),
+        units: [...units].sort(),
+        runAgain: [...restarted].flatMap(([name, isOnce]) => (isOnce ? name : [])).sort(),
+      };
+    }
+    written = Math.max(written, ...results.map(revisionOf));
+    for (const [i, { name, set }] of restarts.entries())
+      if (results[i]?.type === 'written') restarted.set(name, set?.rerun !== undefined);
+    if (restarts.length === 0 && plan.moves === null)
+      for (const [i, { name }] of changes.entries())
+        if (results[i]?.type === 'written') lifted.add(name);
+    if (results.some(({ type }) => type === 'conflict')) await clock.sleep(pauseMs, signal);
+  }
+  throw new HttpError(409, 'conflict', 'others keep changing these units, try again');
+}
+
+/** This read also fails in an outage, in which the view would answer from old data. */
+async function latestRevision(registry: UnitRegistry, target: RetryTarget): Promise<Revision> {
+  if ('project' in target) return registry.projects.modRevision(target.project);
+  const [change] = (await registry.changes([target.unit])).values();
+  return change?.modRevision ?? 0;
+}
+
+/** Makes the first step of the plan. @returns no result if there is none */
+async function carryOut(
+  registry: UnitRegistry,
+  { restarts, moves, changes }: RetryPlan,
+  snapshot: ClusterSnapshot,
+): Promise<readonly UnitWriteResult[]> {
+  if (restarts.length > 0) return registry.write(restarts);
+  if (moves !== null) return [await registry.writeMoves(moves, snapshot.moves?.modRevision ?? 0)];
+  return Promise.all(changes.map((change) => registry.writeChange(change)));
+}
+
+function revisionOf(result: UnitWriteResult): Revision {
+  return result.type === 'written' ? result.revision : 0;
+}

@@ -1,0 +1,59 @@
+import { templateOf } from '@muster/core';
+import type { FailedChangeBody, UnitResultBody } from '@muster/protocol';
+import type { Context } from '../connection/context.ts';
+import { groupsOf, nameList } from '../output/fold-names.ts';
+
+/** Says what a failed change means for the units of a request. */
+export function printChangeNotice(
+  { terminal }: Pick<Context, 'terminal'>,
+  results: readonly UnitResultBody[],
+): void {
+  const held = results.filter(
+    ({ failedChange, result }) => failedChange !== undefined && result !== 'conflict',
+  );
+  for (const { name, desiredState, failedChange: change } of held) {
+    if (change?.unit !== name || change.next === null || desiredState !== 'loaded') continue;
+    terminal.printError(`note: ${stopConsequence(change)}`);
+  }
+  const launched = held.filter(
+    ({ desiredState, isRolling }) => desiredState === 'launched' && isRolling !== true,
+  );
+  const keyOf = (each: UnitResultBody): string => `${each.failedChange?.name} ${each.getsGoodFile}`;
+  for (const group of groupsOf(launched, keyOf)) {
+    const [{ failedChange, getsGoodFile }] = group;
+    const names = nameList(group.map(({ name }) => name));
+    const s = group.length === 1 ? 's' : '';
+    const effect =
+      getsGoodFile === true
+        ? `so ${names} get${s} the last good file`
+        : `and ${names} run${s} with the failed file`;
+    terminal.printError(`note: the change of ${failedChange?.name} has failed, ${effect}.`);
+  }
+}
+
+/** For the answer to a move or a drain. */
+export function printMoveNotice(
+  terminal: Context['terminal'],
+  { getGoodFile = [] }: { readonly getGoodFile?: readonly string[] },
+): void {
+  for (const unit of getGoodFile) {
+    terminal.printError(
+      `note: the change of ${templateOf(unit) ?? unit} has failed, so ${unit} gets the last good file on another machine.`,
+    );
+  }
+}
+
+/** Says what follows if the failed instance is stopped, and how to go back. */
+export function stopConsequence({ name, unit, next, project }: FailedChangeBody): string {
+  const back =
+    project === undefined
+      ? 'To go back, run `musterctl start --replace --rolling` with the old file.'
+      : `To go back: musterctl rollout undo ${project}`;
+  return `${unit} has failed with the change of ${name}. Stopping it lets the change go on, and ${next} is next. ${back}`;
+}
+
+/** Returns `rolling` for the wait that follows. It is absent unless musterd knows that field. */
+export function rollingWait(results: readonly UnitResultBody[]): { readonly rolling?: boolean } {
+  if (results.some(({ isRolling }) => isRolling === true)) return { rolling: true };
+  return results.some(({ failedChange }) => failedChange !== undefined) ? { rolling: false } : {};
+}

@@ -1,0 +1,34 @@
+import * as Type from '@sinclair/typebox';
+import { reason, revision, silentSince } from './common-answers.ts';
+import { count, nullable, words } from './schema.ts';
+
+export const failedChange = Type.Object(
+  {
+    name: Type.String({ description: 'The template, or the unit if it is no instance.' }),
+    unit: Type.String({ description: 'The unit that has failed with the change.' }),
+    reason,
+    next: nullable(Type.String(), {
+      description: 'The instance that gets its turn if `unit` is stopped. null: none does.',
+    }),
+    project: Type.Optional(Type.String({ description: 'The project of `unit`, if it has one.' })),
+  },
+  { title: 'FailedChange' },
+);
+
+export const failedChangesAnswer = Type.Object(
+  { revision, changes: Type.Array(failedChange, { description: 'Sorted by name.' }), silentSince },
+  { title: 'FailedChanges' },
+);
+
+export const retryAnswer = Type.Object(
+  {
+    revision,
+    result: words(['begun', 'nothing'], { description: '`nothing`: nothing has failed.' }),
+    number: Type.Optional(count({ description: 'For a project: its present revision.' })),
+    units: Type.Array(Type.String(), { description: 'The launched units of the change. Sorted.' }),
+    runAgain: Type.Array(Type.String(), {
+      description: 'Failed jobs with `Once=yes` that run again. Sorted.',
+    }),
+  },
+  { title: 'Retry' },
+);
