@@ -1,3 +1,4 @@
+import { createApiClient } from '@muster/client';
 import type { ChangeFailure, CheckState } from '@muster/core';
 import { encodeChange } from '../../registry/src/records/change-codec.ts';
 import { idOf, MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
@@ -117,5 +118,25 @@ test('a stored failure is a cause while all copies are up, and has events until 
     'change-failed',
     'change-rolled-back',
     'change-cleared',
+  ]);
+});
+
+test('a copy counts as restarted for a credential only when it passes its check', async () => {
+  const unit = 'shop.service';
+  const file = '[Service]\nExecStart=/bin/shop\nLoadCredential=key\n[X-Fleet]\nCheck=tcp:80\n';
+  const client = createApiClient({ endpoint: made.endpoint });
+  await run(`credential set --no-restart key ${cli().unitFile('key', 'secret')}`);
+  await client.writeUnits([{ name: unit, file, desiredState: 'launched' }]);
+  const assignment = await made.api.cluster.assign(unit, idOf(0));
+  const progress: unknown[] = [];
+  for (const status of ['pending', 'failing', 'passing'] as const) {
+    made.api.cluster.report(assignment, { bootId: 'boot-aaaa', ...check(status) });
+    const { copies } = await client.credentialRestarts('key', made.api.cluster.store.revision);
+    progress.push(...copies.map(({ state, reason }) => [state, reason]));
+  }
+  expect(progress).toEqual([
+    ['restarting', null],
+    ['failed', unhealthy],
+    ['up', null],
   ]);
 });

@@ -1,7 +1,7 @@
 import { expandRanges } from '../args/expand-ranges.ts';
 import type { LocatedChange, LocatedOption } from './located-plan.ts';
 import { optionLines } from './option-lines.ts';
-import { planLines } from './plan-lines.ts';
+import { planLines, warningLines } from './plan-lines.ts';
 
 function changes(names: string, more: Partial<LocatedChange>): LocatedChange[] {
   return expandRanges(`${names}.service`).map((unit) => ({
@@ -157,5 +157,12 @@ test('a plan says how the only instance is restarted, and why', () => {
   expect(lines.filter((line) => line.includes('because'))).toEqual([
     '  app.service: the old copy runs until the new one is up elsewhere, because it is alone',
     '  db.service: in place, because it must not run twice',
+  ]);
+});
+
+test('the instances of a template share one advice of a check', () => {
+  const all = [...changes('web@{1..3}', { lacksCheck: true }), ...changes('db', {})];
+  expect(warningLines({ changes: all })).toEqual([
+    expect.stringMatching(/^note: web@\{1\.\.3\}\.service: with Check=\/up /),
   ]);
 });

@@ -49,7 +49,7 @@ export function planLines(plan: LocatedPlan, style: PlanStyle): string[] {
 }
 
 /** Returns each warning once, with the units that it is about, and then the advice of a check. */
-export function warningLines({ changes }: LocatedPlan): string[] {
+export function warningLines({ changes }: Pick<LocatedPlan, 'changes'>): string[] {
   const all = changes.flatMap(({ unit, warnings }) => warnings.map((text) => ({ unit, text })));
   const warnings = groupsOf(all, ({ text }) => text).map((group) =>
     printable(`warning: ${nameList(group.map(({ unit }) => unit))}: ${group[0].text}`),

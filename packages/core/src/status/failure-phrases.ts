@@ -65,8 +65,8 @@ export function checkNote({ check }: Pick<UnitState, 'check'>): string | null {
 }
 
 export function crashNote(unit: string, { result, exit, ranMs }: Crash): string {
-  const how = failureText(unit, result, exit ?? null);
-  return `an earlier run has crashed after ${formatTimeSpan(ranMs)} (${how})`;
+  const how = result === 'unknown' ? '' : ` (${failureText(unit, result, exit ?? null)})`;
+  return `an earlier run has crashed after ${formatTimeSpan(ranMs)}${how}`;
 }
 
 export function flapsPhrase({ flapping }: UnitState): string | null {
