@@ -1,5 +1,5 @@
 import { failedChangePhrase, unitProgress } from '@muster/core';
-import type { Condition, UnitState } from '@muster/core';
+import type { CheckState, Condition, UnitState } from '@muster/core';
 import { renderStates } from '../../api/src/render/render.ts';
 import { waitOutcome } from '../../api/src/units/wait-outcome.ts';
 import { PlannedCluster } from '../../scheduler/src/testing/planned-cluster.ts';
@@ -8,8 +8,18 @@ const stopped = { activeState: 'inactive', subState: 'dead' };
 const skipped = { ...stopped, result: 'success', isSkipped: true as const };
 const waiting = { activeState: 'activating', subState: 'auto-restart' };
 const exited = (status: number) => ({ exit: { code: 'exited' as const, status } });
+const fault = { code: 'status', question: 'GET http://10.0.0.1:80/up', answer: '500' };
+const checked = (status: CheckState['status'], more: Partial<CheckState> = {}) => ({
+  check: {
+    status,
+    hasPassed: status === 'passing',
+    ...(status === 'passing' ? {} : { fault }),
+    ...more,
+  },
+});
 const service = '[Service]\nExecStart=/bin/web\n';
 const oneshot = `${service}Type=oneshot\n`;
+const withCheck = `[X-Fleet]\nCheck=http://:80/up\nRollback=no\n${service}`;
 
 type Row = [
   what: string,
@@ -30,6 +40,12 @@ const rows: readonly Row[] = [
   ['has crashed once', { ...waiting, ...exited(1) }, 'restarting', 'pending', 'changing'],
   ['cannot be run, and is tried again', { ...waiting, ...exited(203) }, 'failed', 'pending', 'failed'],
   ['runs, but is flapping', { flapping: 5 }, 'flapping', 'done', 'failed'],
+  ['waits for its check', checked('pending'), 'starting', 'pending', 'changing', withCheck],
+  ['passes its check', checked('passing'), 'up', 'done', 'done', withCheck],
+  ['has passed only an earlier check', checked('passing', { isOutdated: true }), 'up', 'pending', 'changing', withCheck],
+  ['fails its check', checked('failing'), 'unhealthy', 'failed', 'failed', withCheck],
+  ['waits for HealthCmd= without Check=', checked('pending', { isAdvisory: true }), 'starting', 'done', 'done'],
+  ['fails HealthCmd= without Check=', checked('failing', { isAdvisory: true }), 'unhealthy', 'done', 'done'],
   ['has failed', { activeState: 'failed', result: 'exit-code' }, 'failed', 'failed', 'failed'],
   ['lacks a dependency', { ...stopped, result: 'dependency' }, 'failed', 'failed', 'failed'],
   ['runs with its old image', { problem: 'no such image' }, 'failed', 'failed', 'failed'],
