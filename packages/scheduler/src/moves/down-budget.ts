@@ -137,6 +137,11 @@ export class DownBudget {
     this.#groupOf(name).down.add(name);
   }
 
+  /** Does not count the unit as down. */
+  spare(name: string): void {
+    this.#groupOf(name).down.delete(name);
+  }
+
   /** Counts a copy of a global unit as down from now on. @returns false: it may not go down */
   spendCopy({ name, requirements }: UnitSpec, machine: string): boolean {
     const { size, down } = this.#copiesOf(name);

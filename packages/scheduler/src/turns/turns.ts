@@ -13,11 +13,11 @@ import {
   needsOtherMachine,
   restartsCopy,
 } from './content-change.ts';
-import { rejectionReason } from '../constraints/filter.ts';
 import { renewedGroupOf } from '../moves/departure.ts';
 import { DownBudget, isDownOn, isUpOn, limitOf } from '../moves/down-budget.ts';
 import { decideCopies } from './global-turns.ts';
 import { successorObstacle } from './only-instance.ts';
+import { isUnplaceable, spareInstances } from './unplaceable.ts';
 import { unwellTurn } from './unwell-turns.ts';
 import {
   awayObstacle,
@@ -137,6 +137,8 @@ class Turns {
     }
     const stopping = moves.flatMap(({ order, units }) => (order === 'stop-first' ? units : []));
     const budget = new DownBudget(this.#model, new Set([...stopping, ...this.#settling]));
+    for (const template of new Set([...this.#waiting.keys()].flatMap((n) => templateOf(n) ?? [])))
+      for (const name of spareInstances(this.#model, template)) budget.spare(name);
     for (const group of this.#groups.values()) this.#decideGroup(group, budget);
     return { settling: this.#settling, toMove: this.#toMove, obstacles: this.#obstacles };
   }
@@ -315,16 +317,6 @@ function rankOf(model: Model, { next, host }: Waiting): number {
   if (hasFailedOn(model, name, host.id)) return 2;
   if (!isUpOn(model, name, host.id)) return 3;
   return mayCauseEviction(next, host) && !needsOtherMachine(model, next, host) ? 5 : 4;
-}
-
-/** Whether the unit has no machine, and none would take it. A follower may yet get its peer. */
-function isUnplaceable(model: Model, name: string): boolean {
-  const unit = model.specs.get(name);
-  if (unit === undefined || unit.requirements.machineOf.length > 0) return false;
-  if (holdersOf(model, name).length > 0) return false;
-  return model.schedulable.every(
-    (host) => host.terminating.size === 0 && rejectionReason({ model }, unit, host) !== null,
-  );
 }
 
 function movingObstacle(name: string): Obstacle {

@@ -1,4 +1,5 @@
 import { dryRun } from '../explain/dry-run.ts';
+import { createExplainer } from '../explain/explainer.ts';
 import { checked, CheckedCluster, instancesOf } from '../testing/checked-cluster.ts';
 import { textOf } from '../testing/planned-cluster.ts';
 
@@ -150,6 +151,19 @@ test('Reschedule= does not move an unhealthy copy', () => {
   const world = new CheckedCluster().run(['app.service'], checked('bad', 'Reschedule=on-failure'));
   expect([world.cluster.where(), world.wakeAt]).toEqual([{ 'app.service': ['m1'] }, null]);
   expect(world.cluster.placements.get('app.service')?.failures).toBeUndefined();
+});
+
+test.each([
+  [{ status: 'failing', isAdvisory: true }, 1],
+  [{ status: 'failing' }, 0],
+  [{ status: 'pending' }, 0],
+] as const)('a rebalance moves only copies that serve: %j', (verdict, moves) => {
+  const names = instancesOf(2);
+  const { cluster } = new CheckedCluster(1).run(names, textOf(''));
+  const check = { ...verdict, hasPassed: false };
+  for (const name of names) cluster.state(name, 'm1', 'active', { check });
+  cluster.machine('m2');
+  expect(createExplainer().rebalance(cluster.snapshot()).moves).toHaveLength(moves);
 });
 
 test('the verdict of a container without Check= changes no turn and no drain', () => {

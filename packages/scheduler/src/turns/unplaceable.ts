@@ -1,0 +1,34 @@
+import { isDropped, wantedRevision } from '@muster/core';
+import { rejectionReason } from '../constraints/filter.ts';
+import type { Model } from '../model/model.ts';
+import { holdersOf } from './turn-context.ts';
+
+/** Whether no present machine has the unit, and none would take it. A follower may yet get its peer. */
+export function isUnplaceable(model: Model, name: string): boolean {
+  const unit = model.specs.get(name);
+  if (unit === undefined || unit.requirements.machineOf.length > 0) return false;
+  if (holdersOf(model, name).some(({ machine }) => model.hosts.has(machine))) return false;
+  return model.schedulable.every(
+    (host) => host.terminating.size === 0 && rejectionReason({ model }, unit, host) !== null,
+  );
+}
+
+/**
+ * Returns instances without a machine that do not count as down: one for each instance that a rollout
+ * destroys at its end. Otherwise a lower count would wait for the change that waits for it.
+ */
+export function spareInstances(model: Model, template: string): string[] {
+  const { snapshot, instances } = model;
+  const launched = [...(instances.get(template) ?? [])]
+    .sort()
+    .flatMap((name) => snapshot.units.get(name) ?? [])
+    .filter(({ desiredState }) => desiredState === 'launched');
+  const surplus = launched.filter((unit) => {
+    const project = snapshot.projects.get(unit.project?.name ?? '');
+    const revision = project === undefined ? null : wantedRevision(snapshot, project);
+    return revision?.dropped.get(unit.name) === 'last' && isDropped(revision, unit);
+  });
+  if (surplus.length === 0) return [];
+  const names = launched.map(({ name }) => name);
+  return names.filter((name) => isUnplaceable(model, name)).slice(0, surplus.length);
+}
