@@ -279,7 +279,12 @@ export {
 } from './projects/handovers.ts';
 export type { Handover, HandoverStep } from './model/project.ts';
 export { rolloutScope } from './projects/rollout-scope.ts';
-export { assignedProgress, removalProgress, unitProgress } from './projects/unit-progress.ts';
+export {
+  assignedProgress,
+  presentProgress,
+  removalProgress,
+  unitProgress,
+} from './projects/unit-progress.ts';
 export { stronglyConnectedComponents } from './runtime/strongly-connected.ts';
 export { heirsOf, inheritedHomes, predecessorsOf } from './projects/heirs.ts';
 export { heldUnits } from './projects/rollout-order.ts';
@@ -304,7 +309,6 @@ export type { Condition, Outcome } from './status/condition.ts';
 export {
   checkNote,
   crashNote,
-  checkPhrase,
   failedChangePhrase,
   failureOf,
   failurePhrase,

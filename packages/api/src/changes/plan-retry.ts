@@ -7,10 +7,10 @@ import {
   isServing,
   NotFoundError,
   outcomeOf,
+  presentProgress,
   rolloutScope,
   storedFacts,
   templateOf,
-  unitProgress,
   waitsForTurn,
   wantedRevision,
 } from '@muster/core';
@@ -126,7 +126,7 @@ function restartOf(snapshot: ClusterSnapshot, unit: Unit, origin: Origin): UnitW
 function hasToRestart(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): boolean {
   if (copy.hash !== unit.hash || !hasCountersOf(unit, copy)) return false;
   const facts = storedFacts(snapshot, unit.name, unit.hash);
-  if (facts.isOnce) return unitProgress(snapshot, unit).state === 'failed';
+  if (facts.isOnce) return presentProgress(snapshot, unit).state === 'failed';
   const state = snapshot.states.get(unit.name)?.get(copy.machine);
   if (!doesAnswer(state, copy)) return false;
   const outcome = outcomeOf(state, copy, facts);

@@ -1,11 +1,12 @@
 import {
   changeOf,
   holdingFailure,
+  isInOpenChange,
   knowsFeature,
   movesUnderWay,
+  presentProgress,
   storedFacts,
   templateOf,
-  unitProgress,
 } from '@muster/core';
 import type { ChangeFailure, ClusterSnapshot, Unit } from '@muster/core';
 import { waitOutcome } from './wait-outcome.ts';
@@ -55,8 +56,7 @@ export class RollingFailures {
       return { type: 'pending', why: outcome.reason };
     if (outcome.type !== 'done') return this.applied(name, outcome);
     const change = this.#changeOf(name);
-    // The failure of another request keeps the record for as long as it is stored.
-    if (!isLast || change === null || change.failures.length > 0) return outcome;
+    if (!isLast || change === null || !isInOpenChange(this.#snapshot, unit)) return outcome;
     const why = `the change of ${change.name} has to prove itself`;
     return this.#unstored(name, { type: 'pending', why });
   }
@@ -125,7 +125,7 @@ export class RollingFailures {
     const unit = this.#snapshot.units.get(name);
     if (unit?.desiredState !== 'launched' || unit.hash !== hash || code !== 'failed') return false;
     if (unit.modRevision < (this.#changeOf(name)?.modRevision ?? 0)) return false;
-    const { state } = unitProgress(this.#snapshot, unit);
+    const { state } = presentProgress(this.#snapshot, unit);
     return state === 'changing' || state === 'done';
   }
 
@@ -155,7 +155,7 @@ export class RollingFailures {
     for (const unit of units.values()) {
       const { name, rolling, desiredState } = unit;
       if (rolling?.id !== id || desiredState !== 'launched' || !isInGroup(name)) continue;
-      if (unitProgress(this.#snapshot, unit).state !== 'failed') continue;
+      if (presentProgress(this.#snapshot, unit).state !== 'failed') continue;
       if (this.#awaitsRollback(unit)) return null;
       const outcome = waitOutcome(this.#subjectOf(name), launched);
       if (outcome.type === 'failed') return `${name} has failed (${outcome.reason})`;

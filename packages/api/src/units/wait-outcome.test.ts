@@ -362,7 +362,7 @@ test.each<[Partial<UnitState>, RegExp]>([
   [{ check: { status: 'passing', hasPassed: true } }, /^done/],
   [
     { check: { status: 'pending', hasPassed: false, fault } },
-    /not passed yet on m1: GET \/up: 500/,
+    /it waits for its check: GET \/up: 500/,
   ],
   [{ check: { status: 'failing', hasPassed: false, fault } }, /^failed.*unhealthy: GET \/up: 500/],
   [{ check: { status: 'pending', hasPassed: false }, flapping: 5 }, /^failed.*flapping/],

@@ -1,6 +1,6 @@
 import {
   activityOf,
-  checkPhrase,
+  checkNote,
   conditionOf,
   drainingSubState,
   failureOf,
@@ -193,14 +193,13 @@ function checkOutcome(state: UnitState, hasCheck: WaitSubject['hasCheck']): Wait
     return failed(machine, 'it has ended, so it does not pass its check');
   if (check === undefined || check.isAdvisory === true || !isActive(state)) return null;
   if (check.isOutdated === true) return pending(`its new check has no result yet on ${machine}`);
-  if (check.status === 'passing') return null;
-  if (check.status === 'failing') return failed(machine, `unhealthy: ${checkPhrase(state)}`);
+  const note = checkNote(state);
+  if (note === null) return null;
+  if (check.status === 'failing') return failed(machine, note);
   // Each new run begins to wait for a pass, so one that keeps crashing never becomes unhealthy.
   const flaps = flapsPhrase(state);
   if (flaps !== null) return failed(machine, `it has not passed its check; ${flaps}`);
-  const { fault } = check;
-  const answer = fault === undefined ? '' : `: ${fault.question}: ${fault.answer}`;
-  return pending(`its check has not passed yet on ${machine}${answer}`);
+  return pending(`it ${note}`);
 }
 
 /**

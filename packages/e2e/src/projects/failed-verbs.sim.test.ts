@@ -1,4 +1,11 @@
-import { createForwarder, moveUnit, retryChange, waitForUnits, writeUnits } from '@muster/api';
+import {
+  createForwarder,
+  moveUnit,
+  retryChange,
+  waitForUnits,
+  writeDrain,
+  writeUnits,
+} from '@muster/api';
 import type { UnitRequest, UnitResultBody } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { fileOf, ProjectCluster, service, template } from './project-cluster.ts';
@@ -205,6 +212,62 @@ describe('outside of projects', () => {
       breakUnit(web(1), false);
       expect(await retry()).toMatchObject({ result: 'begun' });
       expect(Object.values(await wait(all, true))).toEqual(['done', 'done', 'done']);
+      expect(Object.values(await cluster.programs())).toEqual(['v2', 'v2', 'v2']);
+    },
+  );
+});
+
+describe('with a check', () => {
+  const checked = (program: string, health: string, fleet = ''): string =>
+    fileOf(`${program}\nEnvironment=HEALTH=${health}`, `Check=http://:80/up\n${fleet}`);
+
+  test('a start waits for the first pass, and fails with the answer', async () => {
+    const [slow, sick] = ['slow.service', 'sick.service'];
+    await write(
+      { name: slow, file: checked('v1', 'after-3'), ...start },
+      { name: sick, file: checked('v1', 'never'), ...start },
+    );
+    expect(await wait([slow], null)).toEqual({ [slow]: 'done' });
+    expect(await cluster.states(slow)).toMatchObject([{ check: { status: 'passing' } }]);
+    expect((await wait([sick], null))[sick]).toMatch(/^unhealthy: GET .*: 500$/);
+  });
+
+  test.each(['', 'Rollback=no'])(
+    'nothing starts the failed file anywhere new: %s',
+    async (fleet) => {
+      const units = (file: string) => template('web', 3).map((each) => ({ ...each, file }));
+      await cluster.apply({ units: units(checked('v1', 'after-3', fleet)) });
+      const bad = await cluster.apply({ units: units(checked('v2', 'never', fleet)) });
+      expect(bad).toMatchObject({ state: 'stuck' });
+      const steps = [
+        () => write({ name: web(3), restart: true }, { name: web(4), ...start }),
+        () => write({ name: web(1), ...stop }),
+        () => writeDrain(writer(), 'm2', {}),
+        async () => {
+          await cluster.machine(3).kill();
+          cluster.machine(3).reboot();
+          cluster.store.expireLease('m3');
+        },
+      ];
+      for (const step of steps) {
+        await step();
+        await cluster.clock.advance(60_000);
+        const { 'web@1': _, ...others } = await cluster.programs();
+        expect(others).toEqual({ 'web@2': 'v1', 'web@3': 'v1', 'web@4': 'v1' });
+      }
+    },
+  );
+
+  test.each(['', 'Rollback=no'])(
+    'a retry completes the rollout when the check passes: %s',
+    async (fleet) => {
+      const units = (file: string) => template('web', 3).map((each) => ({ ...each, file }));
+      await cluster.apply({ units: units(checked('v1', 'after-3', fleet)) });
+      await cluster.begin({ units: units(checked('v2', 'never', fleet)) });
+      await cluster.clock.advance(60_000);
+      for (const { prober } of cluster.machines) for (const name of all) prober.set(name, 'passes');
+      expect(await retryChange(writer(), { project: 'shop' })).toMatchObject({ result: 'begun' });
+      expect(await cluster.rollout()).toMatchObject({ state: 'done' });
       expect(Object.values(await cluster.programs())).toEqual(['v2', 'v2', 'v2']);
     },
   );
