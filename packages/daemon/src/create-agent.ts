@@ -99,9 +99,17 @@ export function createAgent(
     log: agentLog,
   });
   const containers = new Podman({ manager, env, directory: config.runtime });
+  const prober = new MachineProber({
+    manager,
+    env,
+    directory: config.runtime,
+    address: () => running.machine.address,
+    clock,
+    log: agentLog,
+  });
   const agent = new Agent({
     containers,
-    prober: new MachineProber({ address: () => running.machine.address, clock }),
+    prober,
     credentials: createCredentialKeeper({ config, env, clock, log: agentLog }, registry),
     addresses: new OwnAddresses(machine.id, registry.addresses, clock),
     registry: retirement.agentRegistry(),
@@ -157,6 +165,7 @@ export function createAgent(
     loops.abort();
     await work;
     containers.close();
+    await prober.close();
     unsubscribe();
     await leaveCluster(leaving, end);
     await systemd.close();

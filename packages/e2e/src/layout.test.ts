@@ -10,7 +10,7 @@ const packages = resolve(__dirname, '../..');
 const order: Readonly<Record<string, string>> = {
   core: 'runtime text model unit-file quadlet interfaces options lint unit-facts status names projects updates',
   registry: 'store etcd memory records view history presence leader members discovery',
-  systemd: 'dbus files lease-guard fake manager podman host analyze',
+  systemd: 'dbus files lease-guard commands fake manager podman host analyze',
   agent: 'decide credentials prepare act checks report outages',
   scheduler:
     'collections hosts constraints model selection placement moves changes turns liveness rollouts reboots addresses planner explain leader',

@@ -1,4 +1,6 @@
 export type { BusObserver } from './dbus/bus.ts';
+export { CheckCommands } from './commands/check-commands.ts';
+export type { CheckCommandOptions, CommandEnd } from './commands/check-commands.ts';
 export { FakeSystemd } from './fake/fake.ts';
 export { openInspector } from './manager/inspector.ts';
 export { defaultUnitDirectory } from './files/locations.ts';
@@ -8,6 +10,7 @@ export { FileCheckpointStore } from './manager/checkpoint-store.ts';
 export { BusHostSystem } from './host/host-system.ts';
 export type { HostSystem, Inhibitor } from './host/host-system.ts';
 export { podmanVersionReader } from './podman/generator.ts';
+export { ContainerHealth } from './podman/container-health.ts';
 export { Podman } from './podman/podman.ts';
 export { SecretLinks } from './podman/secret-links.ts';
 export { FakeContainers } from './fake/fake-containers.ts';

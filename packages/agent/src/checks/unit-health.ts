@@ -21,7 +21,7 @@ import { advisoryKey, ServiceFiles } from './service-files.ts';
 import type { Checked, ServiceFile } from './service-files.ts';
 
 export interface HealthOptions extends ProbeOptions {
-  readonly systemd: Pick<Systemd, 'runTimes' | 'fenced' | 'isStopping'>;
+  readonly systemd: Pick<Systemd, 'runTimes' | 'pastRun' | 'fenced' | 'isStopping'>;
 }
 
 /** The part of a state that comes from here. */
@@ -148,10 +148,17 @@ export class UnitHealth {
     for (const later of await this.#findCrashes(input, note, look)) {
       const publishedMs = look.now - (this.#publishedAt.get(crash ?? later) ?? look.now);
       if (crash === undefined || isAsTelling(later, crash) || publishedMs >= crashStaysMs)
-        crash = later;
+        crash = later.result === 'unknown' ? await this.#explained(input.unit, later) : later;
     }
     const ended = shown?.invocationId ?? (hasGone ? note.active?.invocationId : note.ended);
     return { ...note, active: hasGone ? undefined : note.active, ended, crash };
+  }
+
+  async #explained(unit: string, crash: Crash): Promise<Crash> {
+    const run = await this.#options.systemd.pastRun(unit, crash.invocationId);
+    if (run?.result == null) return crash;
+    const { invocationId, result, exit } = run;
+    return { ...crash, invocationId, result, ...(exit === null ? {} : { exit }) };
   }
 
   async #findCrashes(input: UnitInput, note: RunNote, look: Look): Promise<Crash[]> {

@@ -23,7 +23,8 @@ export type ProbeResult =
 export interface Prober {
   /**
    * Never rejects. A unit has one probe at a time, unless the earlier one was aborted.
-   * @param signal - ends the probe, whose result is then ignored
+   * @param signal - is the same for all probes of a run, and aborts when there will be no more.
+   *   The result of an open probe is then ignored.
    */
   probe(request: ProbeRequest, signal: AbortSignal): Promise<ProbeResult>;
 }

@@ -21,7 +21,7 @@ export interface UnitRun {
    * its start limit this is `start-limit-hit`, even where systemd keeps the result of the last run.
    */
   readonly result: string | null;
-  /** How the main process of a service failed. null if it did not fail, or if there was none. */
+  /** How the process that made a service fail has ended. null if it did not fail, or if there was none. */
   readonly exit: ProcessExit | null;
   /** 32 hex digits that identify the run. null if the unit has not run since it was loaded. */
   readonly invocationId: string | null;
@@ -95,6 +95,12 @@ export interface Systemd {
   restarts(names: readonly string[]): Promise<ReadonlyMap<string, number>>;
   /** Only for services that were just listed. */
   runTimes(names: readonly string[]): Promise<ReadonlyMap<string, RunTimes>>;
+  /**
+   * Looks up in the journal how a run ended that systemd has replaced since. This starts a program.
+   * @param invocationId - null: the last run that has ended
+   * @returns null if the journal does not tell
+   */
+  pastRun(name: string, invocationId: string | null): Promise<UnitRun | null>;
   /** Only for loaded units. A unit that is no longer loaded is missing from the result. */
   details(names: readonly string[]): Promise<ReadonlyMap<string, UnitDetails>>;
   /**

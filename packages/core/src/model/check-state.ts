@@ -42,7 +42,7 @@ export interface CheckFault {
 export interface Crash {
   /** null: it is not known. */
   readonly invocationId: string | null;
-  /** systemd's `Result` of that run. `unknown`: the next run had begun before it could be read. */
+  /** systemd's `Result` of that run. `unknown`: neither systemd nor its journal tells. */
   readonly result: string;
   readonly exit?: ProcessExit;
   /** The time from its start to its end, in ms. */

@@ -1,37 +1,73 @@
 import { BlockList, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { messageOf } from '@muster/core';
-import type { Clock, ProbeRequest, ProbeResult, Prober } from '@muster/core';
-import { probeNetwork, questionOf } from './network-probe.ts';
+import { exitText, expandSpecifiers, messageOf } from '@muster/core';
+import type { CheckFault, ProbeRequest, ProbeResult, Prober } from '@muster/core';
+import { CheckCommands, ContainerHealth } from '@muster/systemd';
+import type { CheckCommandOptions, CommandEnd } from '@muster/systemd';
+import { excerptOf, noAnswerIn, probeNetwork, questionOf } from './network-probe.ts';
 import type { NetworkProbe } from './network-probe.ts';
 
-export interface MachineProberOptions {
+export interface MachineProberOptions extends CheckCommandOptions {
   /** Returns the address on which clients reach this machine. null: it has none. */
   readonly address: () => string | null;
-  readonly clock: Pick<Clock, 'monotonic'>;
 }
 
 const addressesEveryMs = 5_000;
 
+const maxQuestionLength = 200;
+
+const containerFaults = {
+  unhealthy: { code: 'container', answer: 'podman says unhealthy' },
+  starting: { code: 'no-verdict', answer: 'it has not passed yet' },
+  unchecked: { code: 'no-verdict', answer: 'the container has none' },
+  absent: { code: 'no-verdict', answer: 'podman does not list the container' },
+};
+
 /** Probes the units of this machine. */
 export class MachineProber implements Prober {
   readonly #options: MachineProberOptions;
+  readonly #commands: CheckCommands;
+  readonly #containers: ContainerHealth;
   #own = new BlockList();
   #ownReadAt = -Infinity;
 
   constructor(options: MachineProberOptions) {
     this.#options = options;
+    this.#commands = new CheckCommands(options);
+    this.#containers = new ContainerHealth(options.env);
+    this.#commands.removeLeftovers();
   }
 
   async probe(request: ProbeRequest, signal: AbortSignal): Promise<ProbeResult> {
     const { probe, timeoutMs } = request;
     try {
-      if (probe.type === 'exec' || probe.type === 'container')
-        return { type: 'void', reason: `this musterd cannot make a probe of type ${probe.type}` };
+      if (probe.type === 'exec') return await this.#run(request, probe.command, signal);
+      if (probe.type === 'container') return await this.#askPodman(request);
       return await this.#connect(probe, timeoutMs, signal);
     } catch (error) {
       return { type: 'void', reason: messageOf(error) };
     }
+  }
+
+  async close(): Promise<void> {
+    this.#containers.close();
+    await this.#commands.close();
+  }
+
+  async #run(request: ProbeRequest, command: string, signal: AbortSignal): Promise<ProbeResult> {
+    const end = await this.#commands.run({ ...request, command }, signal);
+    if (end.type === 'exited' && end.exit.code === 'exited' && end.exit.status === 0)
+      return { type: 'passed' };
+    const question = expandSpecifiers(command, request.unit).slice(0, maxQuestionLength);
+    const fault = { question, ...answerOf(end, request.timeoutMs) };
+    const excerpt = excerptOf(end.output);
+    return { type: 'failed', fault, ...(excerpt === '' ? {} : { excerpt }) };
+  }
+
+  async #askPodman({ unit, text }: ProbeRequest): Promise<ProbeResult> {
+    const verdict = await this.#containers.verdictOn(unit, text);
+    if (verdict === 'healthy') return { type: 'passed' };
+    return { type: 'failed', fault: { question: 'HealthCmd=', ...containerFaults[verdict] } };
   }
 
   async #connect(
@@ -42,7 +78,7 @@ export class MachineProber implements Prober {
     const published = this.#options.address();
     // Behind NAT, the published address is that of a router.
     const usual = published !== null && this.#isOwn(published) ? published : '127.0.0.1';
-    const named = probe.address?.replace(/^\[|\]$/g, '');
+    const named = probe.address;
     const address = named === '::' ? '::1' : (named ?? usual);
     if (this.#isOwn(address)) return probeNetwork(probe, { address, timeoutMs }, signal);
     const answer = 'that is no address of this machine';
@@ -62,8 +98,15 @@ export class MachineProber implements Prober {
       this.#own = own;
       this.#ownReadAt = now;
     }
-    return this.#own.check(address, familyOf(address));
+    return this.#own.check(address.replace(/%.*/, ''), familyOf(address));
   }
+}
+
+function answerOf(end: CommandEnd, timeoutMs: number): Omit<CheckFault, 'question'> {
+  if (end.type === 'timeout') return { code: 'timeout', answer: noAnswerIn(timeoutMs) };
+  const answer =
+    end.type === 'exited' ? exitText(end.exit) : `systemd cannot run it (${end.reason})`;
+  return { code: 'exit', answer };
 }
 
 function familyOf(address: string): 'ipv4' | 'ipv6' {

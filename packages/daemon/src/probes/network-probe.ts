@@ -2,7 +2,7 @@ import { request as httpRequest } from 'node:http';
 import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { connect, isIP, isIPv6 } from 'node:net';
-import { formatTimeSpan } from '@muster/core';
+import { formatTimeSpan, printable } from '@muster/core';
 import type { Probe, ProbeResult } from '@muster/core';
 import { errorCode } from '../runtime/error-code.ts';
 
@@ -37,7 +37,7 @@ export async function probeNetwork(
   signal: AbortSignal,
 ): Promise<ProbeResult> {
   const { promise, end } = outcome();
-  const timeOut = (): void => end(failed('timeout', `no answer in ${formatTimeSpan(timeoutMs)}`));
+  const timeOut = (): void => end(failed('timeout', noAnswerIn(timeoutMs)));
   let timer = setTimeout(timeOut, timeoutMs);
   const connection =
     probe.type === 'tcp'
@@ -91,10 +91,7 @@ function readAnswer(response: IncomingMessage, end: (answer: Answer) => void): (
       : failed('status', String(status));
     end({
       ...answer,
-      excerpt: first
-        .toString()
-        .replace(/\p{C}+/gu, ' ')
-        .trim(),
+      excerpt: excerptOf(first),
     });
   };
   response.on('data', (chunk: Buffer) => {
@@ -104,6 +101,14 @@ function readAnswer(response: IncomingMessage, end: (answer: Answer) => void): (
   });
   response.on('end', finish).on('error', finish);
   return finish;
+}
+
+export function excerptOf(answer: Buffer): string {
+  return printable(answer.toString().replace(/\s+/g, ' ').trim());
+}
+
+export function noAnswerIn(timeoutMs: number): string {
+  return `no answer in ${formatTimeSpan(timeoutMs)}`;
 }
 
 /** Readers see the location, and its query or user may hold a secret. */

@@ -167,7 +167,13 @@ describe('a crash', () => {
     const { invocationId } = last() ?? {};
     expect(last()?.crash).toBeUndefined();
     await pass(10);
-    const crash = { invocationId, result: 'unknown', ranMs: 10_500, upMs: 10_500 };
+    const crash = {
+      invocationId,
+      result: 'exit-code',
+      exit: { code: 'exited', status: 1 },
+      ranMs: 10_500,
+      upMs: 10_500,
+    };
     expect(last()).toMatchObject({ activeState: 'active', crash });
     await machine.kill(1_000);
     written = [];

@@ -3,8 +3,10 @@ import { Semaphore } from './semaphore.ts';
 import { unitPath } from './unit-names.ts';
 
 export const service = 'org.freedesktop.systemd1';
-export const managerPath = '/org/freedesktop/systemd1';
-export const managerInterface = `${service}.Manager`;
+const managerPath = '/org/freedesktop/systemd1';
+const managerInterface = `${service}.Manager`;
+
+export const jobRemovedMatch = `type='signal',sender='${service}',path='${managerPath}',interface='${managerInterface}',member='JobRemoved'`;
 
 /**
  * The maximum number of parallel calls. With more, PID 1 may drop its bus connection (measured on

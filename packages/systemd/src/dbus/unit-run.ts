@@ -1,5 +1,5 @@
 import type { ProcessExit, UnitRun } from '@muster/core';
-import { asString } from './dbus-values.ts';
+import { asArray, asString } from './dbus-values.ts';
 import { resultInterface } from './unit-names.ts';
 
 export const unitInterface = 'org.freedesktop.systemd1.Unit';
@@ -24,12 +24,37 @@ export async function readRun(name: string, read: ReadProperty): Promise<UnitRun
   if (result === null || result === 'success' || withResult !== serviceInterface) {
     return { result, exit: null, invocationId };
   }
-  const end = await readServiceEnd(read);
+  const [end, before, after] = await Promise.all([
+    readServiceEnd(read),
+    failedCommand('ExecStartPre', read),
+    failedCommand('ExecStartPost', read),
+  ]);
+  const main = exitOf(end.ExecMainCode, end.ExecMainStatus);
+  const command = before ?? after;
+  // systemd ends the main process when a command of the start has failed, and the other way round.
+  const isCause =
+    command !== null &&
+    (main === null || main.status === 0 || command.at <= end.ExecMainExitTimestampMonotonic);
   return {
     result: wasStartLimitHit(end) ? 'start-limit-hit' : result,
-    exit: exitOf(end),
+    exit: isCause ? command.exit : main,
     invocationId,
   };
+}
+
+/** Returns the first command of an option that has failed, and when, in µs of the monotonic clock. */
+async function failedCommand(
+  option: string,
+  read: ReadProperty,
+): Promise<{ exit: ProcessExit; at: number } | null> {
+  for (const command of asArray(await read(serviceInterface, option))) {
+    // The fields are those of `ExecStart` in org.freedesktop.systemd1(5).
+    const [, , mayFail, , , , at, , code, status] = asArray(command);
+    const exit = exitOf(Number(code), Number(status));
+    if (mayFail !== true && exit !== null && exit.status !== 0)
+      return { exit: { ...exit, option }, at: Number(at) };
+  }
+  return null;
 }
 
 /** Properties of a service that did not end well. Times are µs of the monotonic clock. */
@@ -99,7 +124,8 @@ const codes: ReadonlyMap<number, ProcessExit['code']> = new Map([
   [3, 'dumped'],
 ]);
 
-function exitOf({ ExecMainCode, ExecMainStatus }: ServiceEnd): ProcessExit | null {
-  const code = codes.get(ExecMainCode);
-  return code === undefined ? null : { code, status: ExecMainStatus };
+/** @param siCode - 0: the process has not ended, or there was none */
+export function exitOf(siCode: number, status: number): ProcessExit | null {
+  const code = codes.get(siCode);
+  return code === undefined ? null : { code, status };
 }

@@ -23,6 +23,8 @@ export interface FakeUnit {
   waiting: AbortController | null;
   /** The text with which the last run was started. */
   startedWith: string;
+  /** The last run that has ended with an automatic restart. */
+  pastRun: UnitRun | null;
   /** These three are as in `RunTimes`. */
   mainStartedAt: number | null;
   activeAt: number | null;
@@ -60,6 +62,7 @@ export function newUnit(name: string, text: string, linked: LinkedUnits): FakeUn
     job: null,
     waiting: null,
     startedWith: text,
+    pastRun: null,
     mainStartedAt: null,
     activeAt: null,
     activeUntil: null,

@@ -2,7 +2,7 @@ import { conditionNotMet } from '@muster/core';
 import type { Clock, JobEnd, LoadedUnit, ProcessExit } from '@muster/core';
 import { unitType } from '../dbus/unit-names.ts';
 import { FakeMarks } from './fake-marks.ts';
-import { newUnit } from './fake-unit.ts';
+import { newUnit, runOf } from './fake-unit.ts';
 import type { FakeJob, FakeUnit, LinkedUnits } from './fake-unit.ts';
 import { scriptOf } from './unit-script.ts';
 import type { RestartScript, UnitScript } from './unit-script.ts';
@@ -244,6 +244,7 @@ export class FakeUnits {
     if (restart === null) return this.settle(unit, 'failed', result);
     unit.mainPid = 0;
     unit.result = result;
+    unit.pastRun = runOf(unit);
     this.#setState(unit, 'activating', 'auto-restart');
     unit.waiting = new AbortController();
     void this.#restart(unit, restart, unit.waiting.signal);

@@ -1,18 +1,6 @@
-import type {
-  Clock,
-  FileWrite,
-  InstallLink,
-  JobEnd,
-  LeaseDeadlines,
-  LoadedUnit,
-  Revision,
-  RunMark,
-  RunTimes,
-  Systemd,
-  UnitDetails,
-  UnitRun,
-  Unsubscribe,
-} from '@muster/core';
+import type { Clock, FileWrite, InstallLink, JobEnd, LeaseDeadlines, Revision } from '@muster/core';
+import type { LoadedUnit, RunMark, RunTimes, UnitDetails, UnitRun } from '@muster/core';
+import type { Systemd, Unsubscribe } from '@muster/core';
 import { SystemdUnavailableError } from '@muster/core';
 import { isLeaseBound } from '../files/lease-binding.ts';
 import { FakeGuard } from './fake-guard.ts';
@@ -189,6 +177,11 @@ export class FakeSystemd implements Systemd {
   async runTimes(names: readonly string[]): Promise<ReadonlyMap<string, RunTimes>> {
     this.#answer();
     return this.#pick(names, timesOf);
+  }
+
+  async pastRun(name: string, invocationId: string | null): Promise<UnitRun | null> {
+    const run = this.#units.get(name)?.pastRun ?? null;
+    return invocationId === null || run?.invocationId === invocationId ? run : null;
   }
 
   async details(names: readonly string[]): Promise<ReadonlyMap<string, UnitDetails>> {

@@ -2,6 +2,7 @@ import { SystemdRefusedError } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
 import { MessageBusLink } from '../dbus/bus.ts';
 import { asArray, asString } from '../dbus/dbus-values.ts';
+import { checkPrefix } from '../dbus/unit-names.ts';
 import { UnitRows } from '../dbus/unit-rows.ts';
 import { defaultBusAddress } from '../files/locations.ts';
 import type { Environment } from '../files/locations.ts';
@@ -82,7 +83,8 @@ export class BusHostSystem implements HostSystem {
 
   async failedUnits(): Promise<readonly string[]> {
     const units = await this.#call(systemd, 'ListUnitsFiltered', 'as', [['failed']]);
-    return new UnitRows().decode([units]).map(({ unit }) => unit.name);
+    const names = new UnitRows().decode([units]).map(({ unit }) => unit.name);
+    return names.filter((name) => !name.startsWith(checkPrefix));
   }
 
   async blockers(): Promise<readonly Inhibitor[]> {

@@ -21,6 +21,7 @@ import { LeaseBoundUnits } from '../lease-guard/lease-bound-units.ts';
 import { MessageBusLink } from '../dbus/bus.ts';
 import type { BusSignal } from '../dbus/connection.ts';
 import { Semaphore } from '../dbus/semaphore.ts';
+import { checkPrefix } from '../dbus/unit-names.ts';
 import { UnitRows } from '../dbus/unit-rows.ts';
 import { foreignDirectories, hostUnitConflict } from '../files/host-units.ts';
 import { readRunMark, writeRunMark } from '../files/run-marks.ts';
@@ -32,7 +33,7 @@ import {
   defaultRuntimeDirectory,
   defaultUnitDirectory,
 } from '../files/locations.ts';
-import { ManagerCalls, managerInterface, managerPath, service } from '../dbus/manager-calls.ts';
+import { jobRemovedMatch, ManagerCalls, service } from '../dbus/manager-calls.ts';
 import { outlastGuard, startGuard } from '../lease-guard/start-guard.ts';
 import { SkippedStarts } from './skipped-starts.ts';
 import type { SystemdOptions } from './systemd-options.ts';
@@ -40,7 +41,7 @@ import { UnitList } from './unit-list.ts';
 import { UnitReader } from './unit-reader.ts';
 
 const matches = [
-  `type='signal',sender='${service}',path='${managerPath}',interface='${managerInterface}',member='JobRemoved'`,
+  jobRemovedMatch,
   `type='signal',sender='org.freedesktop.DBus',member='NameOwnerChanged',arg0='${service}'`,
 ];
 
@@ -123,7 +124,7 @@ class LocalSystemd implements Systemd {
       observer: options.observer,
     });
     this.#calls = new ManagerCalls(this.#bus);
-    this.#reader = new UnitReader({ calls: this.#calls, exportDirectory, log });
+    this.#reader = new UnitReader({ ...options, calls: this.#calls, exportDirectory });
     this.#skips = new SkippedStarts({ calls: this.#calls, unitDirectory, log });
     this.#execWaits = new ExecWaits({
       skips: this.#skips,
@@ -169,7 +170,11 @@ class LocalSystemd implements Systemd {
   }
 
   runTimes(names: readonly string[]): Promise<ReadonlyMap<string, RunTimes>> {
-    return this.#reader.runTimes(names, this.#clock);
+    return this.#reader.runTimes(names);
+  }
+
+  pastRun(name: string, invocationId: string | null): Promise<UnitRun | null> {
+    return this.#reader.pastRun(name, invocationId);
   }
 
   details(names: readonly string[]): Promise<ReadonlyMap<string, UnitDetails>> {
@@ -377,6 +382,7 @@ class LocalSystemd implements Systemd {
     if (signal.member === 'NameOwnerChanged') this.#onNewPeer();
     if (signal.member !== 'JobRemoved') return;
     const [, path, unit, result] = signal.body;
+    if (asString(unit).startsWith(checkPrefix)) return;
     const ends = this.#jobs.removed(asString(path), asString(unit), asString(result));
     for (const end of ends) this.#execWaits.ended(end);
     // The end of an expected job can arrive before its answer is handled, and is reported then.

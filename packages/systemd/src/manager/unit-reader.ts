@@ -1,27 +1,30 @@
-import type { Clock, LoadedUnit, Log, RunTimes, UnitDetails, UnitRun } from '@muster/core';
+import type { LoadedUnit, RunTimes, UnitDetails, UnitRun } from '@muster/core';
 import { SystemdRefusedError } from '@muster/core';
+import { readLoggedEnd } from '../commands/logged-end.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import { asString } from '../dbus/dbus-values.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
 import { resultInterface } from '../dbus/unit-names.ts';
 import { readRun, serviceInterface, unitInterface } from '../dbus/unit-run.ts';
+import type { SystemdOptions } from './systemd-options.ts';
 import { exportedInvocation } from './unit-list.ts';
+
+interface ReaderOptions extends Pick<SystemdOptions, 'manager' | 'env' | 'clock' | 'log'> {
+  readonly calls: ManagerCalls;
+  /** Where systemd keeps a link for each active unit. */
+  readonly exportDirectory: string;
+}
 
 /** Reads properties of single units. Units that systemd does not know are missing in the result. */
 export class UnitReader {
   readonly #calls: ManagerCalls;
   readonly #exportDirectory: string;
-  readonly #log: Log;
+  readonly #options: ReaderOptions;
 
-  /** @param options.exportDirectory - where systemd keeps a link for each active unit */
-  constructor(options: {
-    readonly calls: ManagerCalls;
-    readonly exportDirectory: string;
-    readonly log: Log;
-  }) {
+  constructor(options: ReaderOptions) {
     this.#calls = options.calls;
     this.#exportDirectory = options.exportDirectory;
-    this.#log = options.log;
+    this.#options = options;
   }
 
   runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitRun>> {
@@ -47,9 +50,10 @@ export class UnitReader {
     });
   }
 
-  runTimes(names: readonly string[], clock: Clock): Promise<ReadonlyMap<string, RunTimes>> {
+  runTimes(names: readonly string[]): Promise<ReadonlyMap<string, RunTimes>> {
     // systemd counts in µs of CLOCK_MONOTONIC, as `hrtime` does in ns.
-    const offsetMs = clock.monotonic() - Number(process.hrtime.bigint() / 1_000n) / 1_000;
+    const offsetMs =
+      this.#options.clock.monotonic() - Number(process.hrtime.bigint() / 1_000n) / 1_000;
     return this.#forEach(names, async (name) => {
       const time = async (from: string, event: string): Promise<number | null> => {
         const us = Number(await this.#calls.property(name, from, `${event}TimestampMonotonic`));
@@ -63,6 +67,10 @@ export class UnitReader {
       ]);
       return { restarts: Number(restarts), mainStartedAt, activeAt, activeUntil };
     });
+  }
+
+  pastRun(name: string, invocationId: string | null): Promise<UnitRun | null> {
+    return readLoggedEnd(this.#options, name, invocationId);
   }
 
   /** Returns 0 if the service has no main process. */
@@ -111,7 +119,8 @@ export class UnitReader {
           found.set(name, await read(name));
         } catch (error) {
           if (!(error instanceof SystemdRefusedError)) throw error;
-          if (!isNoSuchUnit(error)) this.#log.debug({ unit: name, err: error }, 'unit not read');
+          if (!isNoSuchUnit(error))
+            this.#options.log.debug({ unit: name, err: error }, 'unit not read');
         }
       }),
     );

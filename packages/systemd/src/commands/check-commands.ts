@@ -1,0 +1,213 @@
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { parseUnitFile, SystemdRefusedError, SystemdUnavailableError } from '@muster/core';
+import type { Clock, Log, ProcessExit } from '@muster/core';
+import { MessageBusLink } from '../dbus/bus.ts';
+import { asString } from '../dbus/dbus-values.ts';
+import { jobRemovedMatch, ManagerCalls } from '../dbus/manager-calls.ts';
+import { checkPrefix } from '../dbus/unit-names.ts';
+import { exitOf, serviceInterface, unitInterface } from '../dbus/unit-run.ts';
+import { defaultBusAddress, defaultUnitDirectory } from '../files/locations.ts';
+import type { Environment, ManagerKind } from '../files/locations.ts';
+import { replaceFile } from '../files/replace-file.ts';
+import { checkService } from './check-service.ts';
+import { receiveOutput } from './command-output.ts';
+import { copyName } from './service-copy.ts';
+
+export interface CheckCommandOptions {
+  readonly manager: ManagerKind;
+  readonly env: Environment;
+  /** musterd's runtime directory. */
+  readonly directory: string;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+interface CommandRequest {
+  readonly unit: string;
+  readonly text: string;
+  readonly command: string;
+  readonly timeoutMs: number;
+}
+
+/** `refused`: systemd could not start the command, for the `reason` that it gives. */
+export type CommandEnd =
+  | { readonly type: 'exited'; readonly exit: ProcessExit }
+  | { readonly type: 'timeout' }
+  | { readonly type: 'refused'; readonly reason: string };
+
+interface Copy {
+  readonly name: string;
+  readonly socket: string;
+  /** The request that its file was written for. null: it has no file yet. */
+  written: CommandRequest | null;
+}
+
+/** How long a command that was killed may take to end. */
+const graceMs = 5_000;
+
+/**
+ * Runs the commands of checks, each in a generated oneshot. systemd loads its file for each probe
+ * and unloads it afterwards, so that no daemon-reload is needed.
+ */
+export class CheckCommands {
+  readonly #options: CheckCommandOptions;
+  readonly #unitDirectory: string;
+  readonly #socketDirectory: string;
+  readonly #copies = new WeakMap<AbortSignal, Copy>();
+  /** oneshot → takes the result of its job; null: the connection was lost */
+  readonly #waiting = new Map<string, (result: string | null) => void>();
+  /** null: no command has run yet. */
+  #link: { readonly bus: MessageBusLink; readonly calls: ManagerCalls } | null = null;
+
+  constructor(options: CheckCommandOptions) {
+    this.#options = options;
+    this.#unitDirectory = defaultUnitDirectory(options.manager, options.env);
+    this.#socketDirectory = join(options.directory, 'checks');
+  }
+
+  /** Removes the files that a killed musterd has left. Never throws. */
+  removeLeftovers(): void {
+    this.#remove(this.#socketDirectory);
+    try {
+      const names = readdirSync(this.#unitDirectory).filter((name) => name.startsWith(checkPrefix));
+      for (const name of names) this.#remove(join(this.#unitDirectory, name));
+    } catch (err) {
+      this.#options.log.debug({ err }, 'cannot look for old files of checks');
+    }
+  }
+
+  /**
+   * @param signal - kills the command, and removes the oneshot. Calls with one signal share it.
+   * @returns `output` is the beginning of what the command has written
+   * @throws when systemd does not answer, or a file cannot be written
+   */
+  async run(
+    request: CommandRequest,
+    signal: AbortSignal,
+  ): Promise<CommandEnd & { output: Buffer }> {
+    const calls = this.#connect();
+    const copy = this.#copyFor(request.unit, signal);
+    await this.#write(copy, request, signal);
+    mkdirSync(this.#socketDirectory, { recursive: true, mode: 0o700 });
+    const output = await receiveOutput(copy.socket);
+    const end = this.#start(copy.name, request.timeoutMs, signal);
+    await Promise.allSettled([end]);
+    // A reference that could not be removed ends with its connection.
+    await Promise.allSettled([calls.call('UnrefUnit', 's', [copy.name])]);
+    const written = await output.close();
+    return { ...(await end), output: written };
+  }
+
+  async close(): Promise<void> {
+    await this.#link?.bus.close();
+    for (const end of this.#waiting.values()) end(null);
+  }
+
+  async #start(name: string, timeoutMs: number, signal: AbortSignal): Promise<CommandEnd> {
+    const calls = this.#connect();
+    const ended = new Promise<string | null>((resolve) => this.#waiting.set(name, resolve));
+    try {
+      // The reference keeps the oneshot loaded until its exit status has been read.
+      await calls.call('RefUnit', 's', [name]);
+      signal.throwIfAborted();
+      await calls.job('StartUnit', name);
+      const result = await this.#within(ended, timeoutMs, signal);
+      if (result === null) throw new SystemdUnavailableError('the connection to systemd was lost');
+      if (result !== undefined) return await this.#readEnd(name);
+      const [everything, sigkill] = ['all', 9];
+      await Promise.allSettled([calls.call('KillUnit', 'ssi', [name, everything, sigkill])]);
+      await this.#within(ended, graceMs, new AbortController().signal);
+      return { type: 'timeout' };
+    } catch (error) {
+      if (!(error instanceof SystemdRefusedError)) throw error;
+      // Any other refusal, as during a shutdown, says nothing about the command.
+      const loadState = await calls.property(name, unitInterface, 'LoadState');
+      if (loadState !== 'bad-setting') throw error;
+      return { type: 'refused', reason: loadState };
+    } finally {
+      this.#waiting.delete(name);
+    }
+  }
+
+  async #readEnd(name: string): Promise<CommandEnd> {
+    const [code, status, result] = await Promise.all(
+      ['ExecMainCode', 'ExecMainStatus', 'Result'].map((property) =>
+        this.#connect().property(name, serviceInterface, property),
+      ),
+    );
+    const exit = exitOf(Number(code), Number(status));
+    if (exit !== null) return { type: 'exited', exit };
+    if (result !== 'success') return { type: 'refused', reason: asString(result) };
+    throw new SystemdUnavailableError('systemd has not run the command');
+  }
+
+  /** Returns undefined if the time is over first, or the signal aborts. */
+  async #within<T>(work: Promise<T>, ms: number, signal: AbortSignal): Promise<T | undefined> {
+    const over = new AbortController();
+    const stop = (): void => over.abort('over');
+    signal.addEventListener('abort', stop, { once: true });
+    if (signal.aborted) stop();
+    const timer = this.#options.clock.sleep(ms, over.signal).then(() => undefined);
+    const result = await Promise.race([work, timer]);
+    signal.removeEventListener('abort', stop);
+    stop();
+    return result;
+  }
+
+  #copyFor(unit: string, signal: AbortSignal): Copy {
+    const known = this.#copies.get(signal);
+    if (known !== undefined) return known;
+    const id = randomBytes(4).toString('hex');
+    const name = copyName(unit, checkPrefix + id);
+    const copy = { name, socket: join(this.#socketDirectory, id), written: null };
+    this.#copies.set(signal, copy);
+    signal.addEventListener('abort', () => this.#remove(join(this.#unitDirectory, name)));
+    return copy;
+  }
+
+  async #write(copy: Copy, request: CommandRequest, signal: AbortSignal): Promise<void> {
+    const { unit, text, command, timeoutMs } = request;
+    if (copy.written?.text === text && copy.written.timeoutMs >= timeoutMs) return;
+    const read = async (property: string): Promise<string> =>
+      asString(await this.#connect().property(unit, serviceInterface, property));
+    const [user, slice] = await Promise.all([read('User'), read('Slice')]);
+    signal.throwIfAborted();
+    const original = { unit, file: parseUnitFile(text), user, slice };
+    const limitMs = timeoutMs + graceMs;
+    const path = join(this.#unitDirectory, copy.name);
+    const service = checkService(original, { command, output: copy.socket, limitMs });
+    replaceFile(path, service, { temporary: `${path}.tmp`, mode: 0o644 });
+    copy.written = request;
+  }
+
+  #remove(path: string): void {
+    try {
+      rmSync(path, { recursive: true, force: true });
+    } catch (err) {
+      this.#options.log.warn({ err, path }, 'cannot remove a file of a check');
+    }
+  }
+
+  #connect(): ManagerCalls {
+    if (this.#link !== null) return this.#link.calls;
+    const { manager, env, clock, log } = this.#options;
+    const loseAll = (): void => {
+      for (const end of this.#waiting.values()) end(null);
+    };
+    const bus = new MessageBusLink({
+      address: defaultBusAddress(manager, env),
+      matches: [jobRemovedMatch],
+      clock,
+      log,
+      onSignal: ({ member, body: [, , unit, result] }) => {
+        if (member === 'JobRemoved') this.#waiting.get(asString(unit))?.(asString(result));
+      },
+      onConnected: () => undefined,
+      onLost: loseAll,
+    });
+    this.#link = { bus, calls: new ManagerCalls(bus) };
+    return this.#link.calls;
+  }
+}

@@ -1,0 +1,37 @@
+import { once } from 'node:events';
+import { rmSync } from 'node:fs';
+import { createServer } from 'node:net';
+import type { Socket } from 'node:net';
+
+const keptBytes = 200;
+/** A command that writes more is not read any further, and runs into its time limit. */
+const maxBytes = 1024 * 1024;
+
+export interface CommandOutput {
+  /** Closes the socket. @returns the beginning of what the command has written */
+  close(): Promise<Buffer>;
+}
+
+/** Listens for the output of a command. A file would let a talkative one fill /run. */
+export async function receiveOutput(path: string): Promise<CommandOutput> {
+  const sockets = new Set<Socket>();
+  let first = Buffer.alloc(0);
+  const server = createServer((socket) => {
+    sockets.add(socket);
+    socket.on('error', () => socket.destroy());
+    socket.on('data', (chunk: Buffer) => {
+      if (first.length < keptBytes) first = Buffer.concat([first, chunk]).subarray(0, keptBytes);
+      if (socket.bytesRead > maxBytes) socket.pause();
+    });
+  });
+  rmSync(path, { force: true });
+  await once(server.listen(path), 'listening');
+  server.on('error', () => undefined);
+  return {
+    close: async () => {
+      for (const socket of sockets) socket.destroy();
+      await new Promise((resolve) => server.close(resolve));
+      return first;
+    },
+  };
+}

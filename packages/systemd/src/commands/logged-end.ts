@@ -1,0 +1,60 @@
+import { execFile } from 'node:child_process';
+import { exitCodes, parseRecord } from '@muster/core';
+import type { ProcessExit, UnitRun } from '@muster/core';
+import type { Environment, ManagerKind } from '../files/locations.ts';
+
+/** systemd's messages that a process has ended, that a unit has failed, and that it has succeeded. */
+const messages = {
+  exit: '98e322203f7a4ed290d09fe03c09fe15',
+  failure: 'd9b373ed55a64feb8242e02dbe79a49c',
+  success: '7ad2d189f7e94e70a38c781354912448',
+};
+
+const limitMs = 2_000;
+
+/** Implements `Systemd.pastRun`. Never rejects. */
+export async function readLoggedEnd(
+  { manager, env }: { readonly manager: ManagerKind; readonly env: Environment },
+  unit: string,
+  invocationId: string | null,
+): Promise<UnitRun | null> {
+  const prefix = manager === 'user' ? 'USER_' : '';
+  const args = [
+    '--output=json',
+    '--lines=20',
+    '--boot',
+    `${prefix}UNIT=${unit}`,
+    ...(invocationId === null ? [] : [`${prefix}INVOCATION_ID=${invocationId}`]),
+    ...Object.values(messages).map((id) => `MESSAGE_ID=${id}`),
+  ];
+  const options = { env: { ...env, NOTIFY_SOCKET: undefined }, timeout: limitMs };
+  const output = await new Promise<string>((resolve) => {
+    execFile('journalctl', args, options, (_, stdout) => resolve(stdout));
+  });
+  return lastEndIn(output, `${prefix}INVOCATION_ID`);
+}
+
+function lastEndIn(output: string, idField: string): UnitRun | null {
+  const entries = output.split('\n').flatMap((line) => {
+    const parsed = parseRecord(line, (f) => ({
+      id: f.text(idField),
+      message: f.text('MESSAGE_ID'),
+      ...f.optionalTexts('UNIT_RESULT', 'COMMAND', 'EXIT_CODE', 'EXIT_STATUS'),
+    }));
+    return parsed.type === 'malformed' ? [] : [parsed.record];
+  });
+  const end = entries.findLast(({ message }) => message !== messages.exit);
+  if (end === undefined) return null;
+  const result = end.UNIT_RESULT ?? 'success';
+  const first = entries.find(
+    ({ id, COMMAND = '', EXIT_STATUS = '0' }) =>
+      id === end.id && COMMAND.startsWith('ExecStart') && EXIT_STATUS !== '0',
+  );
+  const code = exitCodes.find((known) => known === first?.EXIT_CODE);
+  const option = first?.COMMAND ?? 'ExecStart';
+  const exit: ProcessExit | null =
+    code === undefined || result === 'success'
+      ? null
+      : { code, status: Number(first?.EXIT_STATUS), ...(option === 'ExecStart' ? {} : { option }) };
+  return { result, exit, invocationId: end.id };
+}

@@ -1,0 +1,104 @@
+import { lastOption, parseUnitName } from '@muster/core';
+import type { UnitFile, UnitOption } from '@muster/core';
+
+/** A service of which a copy is made, and what systemd has chosen for it. */
+export interface Original {
+  readonly unit: string;
+  readonly file: UnitFile;
+  /** The property `User`. With `DynamicUser=yes`, systemd derives it from the unit's name. */
+  readonly user: string;
+  /** The property `Slice`. */
+  readonly slice: string;
+}
+
+/** The options that say what the original runs, how it is supervised, and where its output goes. */
+const ownOptions = new RegExp(
+  `^(?:${[
+    'Exec(?:Condition|Start|Stop|Reload).*|Type|ExitType|RemainAfterExit|SuccessExitStatus',
+    'Restart.*|StartLimit.*|FailureAction|RebootArgument|Timeout.*|Runtime(?:Max|Rand).*|Watchdog.*',
+    'PIDFile|GuessMainPID|BusName|NotifyAccess|ReloadSignal|Kill.*|SendSIG.*|FinalKillSignal',
+    'Sockets|OpenFile|FileDescriptorStore.*|USBFunction.*|Standard.*|TTY.*|Utmp.*',
+  ].join('|')})$`,
+);
+
+/**
+ * Returns the name of a copy. It has the instance of the original, so that `%i` stays the same.
+ * @param prefix - has to differ from that of every other unit
+ */
+export function copyName(unit: string, prefix: string): string {
+  const { instance } = parseUnitName(unit);
+  return `${prefix}${instance === null ? '' : `@${instance}`}.service`;
+}
+
+/**
+ * Derives a service that runs another command with the user, the environment, the credentials and
+ * the sandbox of the original. It has none of its dependencies. Pure.
+ * @param added - the options of the copy itself, such as `ExecStart=`. Their specifiers also stand
+ *   for the original.
+ */
+export function deriveCopy(original: Original, added: readonly UnitOption[]): UnitFile {
+  const { unit, file, user, slice } = original;
+  const service = (name: string, value: string): UnitOption => ({
+    section: 'Service',
+    name,
+    value,
+  });
+  const isDynamic = isYes(lastOption(file, 'Service', 'DynamicUser'));
+  const kept = file.options.filter(
+    ({ section, name }) => section === 'Service' && !ownOptions.test(name),
+  );
+  const preserve = lastOption(file, 'Service', 'RuntimeDirectoryPreserve') ?? 'no';
+  // systemd would move the preserved directory of a dynamic user away, to /run/private.
+  const bindsRuntime = isDynamic && !isYes(preserve) && preserve !== 'restart';
+  const directories = bindsRuntime ? runtimeDirectories(kept) : [];
+  const options = [
+    { section: 'Unit', name: 'JoinsNamespaceOf', value: unit },
+    ...directories.map((path) => service('BindPaths', `-${path}`)),
+    ...(directories.length > 0
+      ? [service('Environment', `RUNTIME_DIRECTORY=${directories.join(':')}`)]
+      : []),
+    ...kept.filter(({ name }) => !bindsRuntime || name !== 'RuntimeDirectory'),
+    // The end of the copy would otherwise remove the runtime directory of the original.
+    service('RuntimeDirectoryPreserve', 'yes'),
+    ...(isDynamic && user !== '' ? [service('User', user)] : []),
+    ...(slice === '' ? [] : [service('Slice', slice)]),
+    ...added,
+  ];
+  return { options: options.map((o) => ({ ...o, value: withNamesOf(unit, o.value) })) };
+}
+
+function isYes(value: string | null): boolean {
+  return /^(?:1|yes|y|true|t|on)$/i.test(value ?? '');
+}
+
+function runtimeDirectories(options: readonly UnitOption[]): string[] {
+  const values = options.filter(({ name }) => name === 'RuntimeDirectory').map((o) => o.value);
+  return values
+    .slice(values.lastIndexOf('') + 1)
+    .flatMap((value) => value.split(/\s+/))
+    .map((word) => `%t/${word.replaceAll('"', '').replace(/:.*/, '')}`);
+}
+
+/** Replaces the specifiers that would give the name of the copy. @see systemd.unit(5) */
+function withNamesOf(unit: string, value: string): string {
+  const { prefix, instance } = parseUnitName(unit);
+  const stem = instance === null ? prefix : `${prefix}@%i`;
+  const last = prefix.slice(prefix.lastIndexOf('-') + 1);
+  const names: Readonly<Record<string, string>> = {
+    '%n': `${stem}.service`,
+    '%N': stem,
+    '%p': prefix,
+    '%P': unescaped(prefix),
+    '%j': last,
+    '%J': unescaped(last),
+    '%f': instance === null ? `/${unescaped(prefix)}` : '%f',
+  };
+  return value.replace(/%./g, (specifier) => names[specifier] ?? specifier);
+}
+
+function unescaped(name: string): string {
+  return name
+    .replaceAll('-', '/')
+    .replace(/\\x([0-7][0-9a-f])/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)))
+    .replaceAll('%', '%%');
+}

@@ -1,0 +1,54 @@
+import { neededImages, parseUnitFile } from '@muster/core';
+import type { Environment } from '../files/locations.ts';
+import { PodmanError, runCommand } from './run-command.ts';
+
+/** `unchecked`: the container has no health check. `absent`: podman does not list it as running. */
+export type Verdict = 'healthy' | 'unhealthy' | 'starting' | 'unchecked' | 'absent';
+
+type Verdicts = ReadonlyMap<string, Verdict>;
+
+const format = '{{index .Labels "PODMAN_SYSTEMD_UNIT"}} {{.Status}}';
+const limitMs = 10_000;
+
+/**
+ * Reads what podman says about the health of containers. podman runs `HealthCmd=` by a timer of its
+ * own. Questions that arrive while a `podman ps` runs share its answer.
+ */
+export class ContainerHealth {
+  readonly #env: Environment;
+  readonly #closed = new AbortController();
+  /** By podman's global arguments, which may name another storage. */
+  readonly #open = new Map<string, Promise<Verdicts>>();
+
+  constructor(env: Environment) {
+    this.#env = env;
+  }
+
+  /** @throws {PodmanError} */
+  async verdictOn(unit: string, text: string): Promise<Verdict> {
+    const hasArguments = /^(?:GlobalArgs|ContainersConfModule)=/m.test(text);
+    const args = hasArguments ? (neededImages(parseUnitFile(text), unit)[0]?.globalArgs ?? []) : [];
+    const key = JSON.stringify(args);
+    const answer = this.#open.get(key) ?? this.#list(args).finally(() => this.#open.delete(key));
+    this.#open.set(key, answer);
+    return (await answer).get(unit) ?? 'absent';
+  }
+
+  close(): void {
+    this.#closed.abort();
+  }
+
+  async #list(args: readonly string[]): Promise<Verdicts> {
+    const options = { env: this.#env, limitMs, signal: this.#closed.signal };
+    const command = ['podman', ...args, 'ps', '--format', format];
+    const { status, stdout, stderr } = await runCommand(command, options);
+    if (status !== 0) throw new PodmanError(`podman ps failed: ${stderr.trim().slice(0, 200)}`);
+    return new Map(stdout.split('\n').map((line) => [line.split(' ')[0] ?? '', verdictIn(line)]));
+  }
+}
+
+/** @param line - ends like `Up 22 seconds (unhealthy)` */
+function verdictIn(line: string): Verdict {
+  const known = ['healthy', 'unhealthy', 'starting'] as const;
+  return known.find((verdict) => line.endsWith(`(${verdict})`)) ?? 'unchecked';
+}
