@@ -82,7 +82,7 @@ export function nextProbeAt(count: Count, check: Check, { began, ended }: Span):
   const isPending = count.state.status === 'pending';
   if (type === 'container') {
     // All containers are asked at the same moments, so that they share one `podman ps`.
-    const stepMs = isPending ? 1_000 : Math.max(5_000, check.intervalMs);
+    const stepMs = isPending ? 1_000 : 5_000;
     return (Math.floor(ended / stepMs) + 1) * stepMs;
   }
   if (isPending) return ended + (type === 'exec' ? 1_000 : 250);

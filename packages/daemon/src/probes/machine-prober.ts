@@ -4,7 +4,7 @@ import { exitText, expandSpecifiers, messageOf } from '@muster/core';
 import type { CheckFault, ProbeRequest, ProbeResult, Prober } from '@muster/core';
 import { CheckCommands, ContainerHealth } from '@muster/systemd';
 import type { CheckCommandOptions, CommandEnd } from '@muster/systemd';
-import { excerptOf, noAnswerIn, probeNetwork, questionOf } from './network-probe.ts';
+import { cutShort, excerptOf, noAnswerIn, probeNetwork, questionOf } from './network-probe.ts';
 import type { NetworkProbe } from './network-probe.ts';
 
 export interface MachineProberOptions extends CheckCommandOptions {
@@ -14,7 +14,7 @@ export interface MachineProberOptions extends CheckCommandOptions {
 
 const addressesEveryMs = 5_000;
 
-const maxQuestionLength = 200;
+const maxQuestionLength = 80;
 
 const containerFaults = {
   unhealthy: { code: 'container', answer: 'podman says unhealthy' },
@@ -58,7 +58,7 @@ export class MachineProber implements Prober {
     const end = await this.#commands.run({ ...request, command }, signal);
     if (end.type === 'exited' && end.exit.code === 'exited' && end.exit.status === 0)
       return { type: 'passed' };
-    const question = expandSpecifiers(command, request.unit).slice(0, maxQuestionLength);
+    const question = cutShort(expandSpecifiers(command, request.unit), maxQuestionLength);
     const fault = { question, ...answerOf(end, request.timeoutMs) };
     const excerpt = excerptOf(end.output);
     return { type: 'failed', fault, ...(excerpt === '' ? {} : { excerpt }) };

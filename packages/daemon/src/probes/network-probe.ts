@@ -117,7 +117,11 @@ function harmless(location: string): string {
     .replace(/[?#].*/s, '')
     .replace(/\/\/[^/]*@/, '//')
     .replace(/[^!-~]/g, '?');
-  return plain.length > maxLocationLength ? `${plain.slice(0, maxLocationLength)}...` : plain;
+  return cutShort(plain, maxLocationLength);
+}
+
+export function cutShort(text: string, length: number): string {
+  return text.length > length ? `${text.slice(0, length)}...` : text;
 }
 
 function answerTo(error: Error): Answer {

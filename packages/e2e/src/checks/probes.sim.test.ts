@@ -1,5 +1,6 @@
 import { countRestart, isActive } from '@muster/core';
 import type { StateReport } from '@muster/core';
+import { FakeContainers } from '@muster/systemd';
 import { MemoryCluster } from '../in-memory.ts';
 import type { MemoryMachine } from '../in-memory.ts';
 
@@ -35,6 +36,7 @@ function startMusterd(): void {
 beforeEach(async () => {
   cluster = new MemoryCluster(1);
   machine = cluster.machine(1);
+  machine.containers = new FakeContainers(cluster.clock);
   written = [];
   startMusterd();
   await pass(2);
@@ -159,6 +161,31 @@ describe('a check', () => {
     expect(statuses()).toEqual(expected);
     expect(machine.systemd.asked).toHaveLength(1);
   });
+});
+
+test('HealthCmd= without Check= is shown only while podman calls the container unhealthy', async () => {
+  machine.containers?.images.add('localhost/web:1');
+  await cluster.write(web, '[Container]\nImage=localhost/web:1\nHealthCmd=/bin/true\n');
+  expect(await machine.up()).toEqual([web]);
+  machine.prober.set(web, 'fails');
+  await pass(6);
+  expect(last()?.check).toMatchObject({ status: 'failing', isAdvisory: true });
+  machine.prober.set(web, null);
+  await pass(11);
+  expect(statuses()).toEqual(['none', 'failing', 'none']);
+});
+
+test('the state of a service waits until its file can be read', async () => {
+  const { agent } = machine.registry;
+  const read = agent.unitFiles.bind(agent);
+  agent.unitFiles = (hashes) =>
+    machine.systemd.asked.length > 0 ? Promise.reject(new Error('no answer')) : read(hashes);
+  await cluster.write(web, answering('after-10'));
+  await pass(3);
+  expect(statuses()).toEqual([]);
+  agent.unitFiles = read;
+  await pass(10);
+  expect(statuses()).toEqual(['pending', 'passing']);
 });
 
 describe('a crash', () => {

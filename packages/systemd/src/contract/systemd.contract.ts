@@ -164,6 +164,11 @@ export function describeSystemdContract(name: string, make: () => Promise<System
       await seen.becomes('again-up.service', 'active/running');
       const run = (await runsOf(systemd, ['again-up.service'])).get('again-up.service');
       expect(run).toMatchObject({ result: 'success', exit: null });
+      const times = (await systemd.runTimes(['again-up.service'])).get('again-up.service');
+      const order = [times?.activeUntil, times?.mainStartedAt, times?.activeAt].map(Number);
+      expect(times?.restarts).toBe(1);
+      expect(order[0]).toBeGreaterThan(0);
+      expect(order).toEqual(order.toSorted((a, b) => a - b));
       await systemd.restart('again-up.service');
       await seen.endOf('again-up.service', 'restart');
       expect(await count()).toBe(0);

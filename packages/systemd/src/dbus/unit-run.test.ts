@@ -27,6 +27,8 @@ test('an infinite restart delay does not count as the start limit', async () => 
   const said: Readonly<Record<string, unknown>> = {
     ...refused,
     Result: 'exit-code',
+    ExecStartPre: [],
+    ExecStartPost: [],
     InvocationID: Buffer.alloc(0),
     // The connection converts `infinity` to null.
     RestartUSec: null,
