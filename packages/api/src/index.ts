@@ -21,4 +21,5 @@ export { retryChange } from './changes/retry-change.ts';
 export { waitForUnits } from './units/wait.ts';
 export { renderRollout } from './projects/render-projects.ts';
 export { renderUpdates } from './updates/render-updates.ts';
+export { writeReboot } from './updates/write-reboot.ts';
 export { writeUpdateGroup } from './updates/write-group.ts';

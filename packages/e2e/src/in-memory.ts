@@ -3,6 +3,7 @@ import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
 import type { DesiredState, Unit, UnitCounts, UnitState } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import {
+  keyOf,
   MemoryAssignmentStore,
   MemoryKnownStore,
   MemoryLeaseStore,
@@ -158,17 +159,30 @@ export class MemoryCluster {
   readonly clock = new VirtualClock();
   /** Called after each transaction, with its keys and the id of the machine that made it. */
   onCommit: (keys: readonly string[], by: string | null) => void = () => undefined;
-  readonly store = new MemoryStore({
-    onCommit: (events, _, by) =>
-      this.onCommit(
-        events.map((event) => (event.type === 'put' ? event.stored.key : event.key)),
-        by,
-      ),
-  });
+  readonly store: MemoryStore;
   readonly machines: readonly MemoryMachine[];
+  #isStoreAway = false;
 
-  constructor(count: number) {
+  /** @param leasesExpire - false: a lease ends only by `store.expireLease` */
+  constructor(count: number, { leasesExpire = false } = {}) {
+    this.store = new MemoryStore({
+      ...(leasesExpire ? { clock: this.clock } : {}),
+      onCommit: (events, _, by) => this.onCommit(events.map(keyOf), by),
+    });
+    if (leasesExpire) this.#endLeases();
     this.machines = Array.from({ length: count }, (_, i) => new MemoryMachine(this, `m${i + 1}`));
+  }
+
+  /** Stops or starts etcd. When it starts, it gives every lease its full time. */
+  takeStoreAway(isAway: boolean): void {
+    this.#isStoreAway = isAway;
+    if (!isAway) this.store.renewAll();
+    this.store.outage(isAway);
+  }
+
+  #endLeases(): void {
+    if (!this.#isStoreAway) this.store.expireOverdue();
+    this.clock.after(500, () => this.#endLeases());
   }
 
   /** Starts musterd on all machines, and waits until there is a leader. */

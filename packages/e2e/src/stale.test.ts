@@ -48,6 +48,7 @@ class Stage {
       etcd: this.#etcd,
       random: new Random(1),
       say: () => undefined,
+      prober: { probe: () => Promise.resolve({ type: 'passed' }) },
       observer: {
         state: () => undefined,
         ran: () => undefined,
@@ -55,6 +56,7 @@ class Stage {
         checkpointSaved: () => undefined,
         writeRefused: () => undefined,
         planDiffered: (machine) => this.jobs.push(`${machine.id} misplanned`),
+        rebootRequested: null,
       },
     });
   });

@@ -16,6 +16,7 @@ const caseNames = [
   'failing',
   'failover',
   'names',
+  'checks',
 ] as const;
 
 type CaseName = (typeof caseNames)[number];

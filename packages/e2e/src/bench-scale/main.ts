@@ -4,6 +4,7 @@ import type { Row } from '../bench/row.ts';
 import { readCommandLine } from '../command-line.ts';
 import { readArguments, usage } from './arguments.ts';
 import type { Arguments } from './arguments.ts';
+import { checkRows } from './checks.ts';
 import type { GrowthPoint } from './growth.ts';
 import { pureRows } from './pure.ts';
 import { describeRun, writeResults } from './report.ts';
@@ -36,12 +37,14 @@ async function measure(options: Arguments): Promise<Results> {
   const rows: Row[] = [];
   const growth: GrowthPoint[] = [];
   if (only.has('pure')) rows.push(...(await pureRows({ isQuick, say })));
-  const needsMachines = [...only].some((name) => name !== 'pure');
+  const needsMachines = [...only].some((name) => name !== 'pure' && name !== 'checks');
   for (const size of needsMachines ? sizesOf(options) : []) {
     const measured = await measureSize(size, options, say);
     rows.push(...measured.rows);
     if (measured.growth !== null) growth.push(measured.growth);
   }
+  // The clusters of this case stay in memory, so it comes last.
+  if (only.has('checks')) rows.push(...(await checkRows(options.machines)));
   return { rows, growth };
 }
 

@@ -22,7 +22,7 @@ export interface Arguments {
 }
 
 export const usage = `npm run sim -- [--seeds N] [--first S] [--minutes M] [--faults KIND,… | --without KIND,…]
-            [--scenario all|sticky|lost-server] [--shrink] [--trace] [--jobs J]
+            [--scenario ${scenarios.join('|')}] [--shrink] [--trace] [--jobs J]
 
 Simulates a cluster with random faults for each seed, and checks invariants at every step. The same
 seed always gives the same run. Kinds of faults:
@@ -35,7 +35,7 @@ export function readArguments(args: readonly string[]): Arguments {
     options: {
       seeds: { type: 'string', default: '100' },
       first: { type: 'string', default: '1' },
-      minutes: { type: 'string', default: '20' },
+      minutes: { type: 'string' },
       scenario: { type: 'string', default: 'all' },
       faults: { type: 'string' },
       without: { type: 'string' },
@@ -56,7 +56,7 @@ export function readArguments(args: readonly string[]): Arguments {
     seeds,
     scenario,
     first: count('--first', values.first),
-    minutes: count('--minutes', values.minutes),
+    minutes: count('--minutes', values.minutes ?? (scenario === 'changes' ? '1' : '20')),
     without: new Set(without),
     trace: values.trace,
     shrink: values.shrink,

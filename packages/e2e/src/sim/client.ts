@@ -1,6 +1,8 @@
 import { countRestart } from '@muster/core';
 import { writeUnits } from '@muster/api';
 import type { Clock, Unit, UnitRegistry } from '@muster/core';
+import type { Directory } from './changes/directory.ts';
+import { isProjectRequest, requestForProject } from './changes/project-requests.ts';
 import type { LastRequests } from './checks/last-requests.ts';
 import type { SimMachine } from './cluster/machine.ts';
 import { isMachineRequest, requestForMachine } from './machine-requests.ts';
@@ -15,9 +17,11 @@ const stored = ['written', 'updated', 'created', 'unchanged'];
 interface ClientOptions {
   readonly machines: readonly SimMachine[];
   readonly repertoire: Repertoire;
+  readonly directory: Directory;
   readonly requests: LastRequests;
   readonly clock: Clock;
   readonly say: Say;
+  readonly count: (what: string) => void;
 }
 
 /**
@@ -26,12 +30,26 @@ interface ClientOptions {
  */
 export async function sendRequest(
   operation: Operation,
-  { machines, repertoire, requests, clock, say }: ClientOptions,
+  { machines, repertoire, directory, requests, clock, say, count }: ClientOptions,
 ): Promise<void> {
   const via = machines[operation.via];
   const registry = via?.registry;
   if (via === undefined || registry == null) return;
-  const { type, unit } = operation;
+  const { type } = operation;
+  const unit = directory.nameOf(operation.unit);
+  if (isProjectRequest(operation)) {
+    const text = `${type} ${unit} v${operation.version}`;
+    say('client', `request to ${via.id}: ${text}`);
+    const answer = await requestForProject(
+      operation,
+      { units: registry.units, clock },
+      directory,
+    ).then((result) => {
+      if (result !== null) count(`requests that changed the project: ${type}`);
+      return result ?? 'unchanged';
+    }, String);
+    return say('client', `answer of ${via.id}: ${text}: ${answer}`);
+  }
   if (isMachineRequest(type)) {
     const machine = machines[operation.machine]?.id ?? '';
     const about = { move: `${unit} to ${machine}`, rebalance: 'the cluster' };
@@ -53,7 +71,7 @@ export async function sendRequest(
     type === 'restart' ? 'start' : type === 'stop' || type === 'start' ? type : 'other',
   );
   try {
-    const answer = await write(operation, via, repertoire);
+    const answer = await write({ ...operation, unit }, via, repertoire);
     if (stored.includes(answer)) confirm();
     say('client', `answer of ${via.id}: ${text}: ${answer}`);
   } catch (error) {
@@ -71,6 +89,7 @@ async function write(
   const { units } = registry;
   const { type, unit, version } = operation;
   if (type === 'start' || type === 'stop') return useVerb(units, unit, type);
+  if (type === 'scale') return request(units, { name: unit, desiredState: 'launched' });
   if (type === 'metadata') {
     const metadata = { region: regions[version] ?? null };
     const snapshot = (await units.cluster()).snapshot();
@@ -93,7 +112,8 @@ async function write(
   if (spec === undefined) throw new Error(`there is no version ${version} of ${unit}`);
   if (type === 'restart') {
     if (found?.file == null) return 'there is none';
-    if (spec.isOnce) return request(units, { name: unit, restart: true });
+    const isPlain = !spec.isOnce && found.unit.project === undefined;
+    if (!isPlain) return request(units, { name: unit, restart: true });
     const { hash, desiredState } = found.unit;
     const set = { hash, desiredState, origin, file: found.file, ...countRestart(found.unit) };
     const [result] = await units.write([{ name: unit, expect, set }]);

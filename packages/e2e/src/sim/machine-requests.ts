@@ -1,6 +1,13 @@
 import { createExplainer } from '@muster/scheduler';
 import type { Clock, UnitRegistry } from '@muster/core';
-import { beginRebalance, forgetMachine, moveUnit, writeCordon, writeDrain } from '@muster/api';
+import {
+  beginRebalance,
+  forgetMachine,
+  moveUnit,
+  writeCordon,
+  writeDrain,
+  writeReboot,
+} from '@muster/api';
 import type { Operation } from './plan.ts';
 
 /** Requests about machines, and for moves of units. */
@@ -12,6 +19,7 @@ const kinds = [
   'move',
   'rebalance',
   'forget',
+  'reboot',
 ] as const;
 export type MachineRequest = (typeof kinds)[number];
 
@@ -42,6 +50,8 @@ export async function requestForMachine(
           leaveData: true,
         })
       ).result;
+    case 'reboot':
+      return (await writeReboot(writer, machine, {})).result;
     case 'forget':
       return (await forgetMachine(writer, machine, { dropsHomes: true })).result;
     case 'rebalance':

@@ -1,9 +1,11 @@
 import type { DesiredState } from '@muster/core';
+import { versions } from './changes/shop.ts';
+import type { Shop } from './changes/shop.ts';
 import type { Random } from './random.ts';
 import type { Repertoire, Scenario } from './specs.ts';
 
-/** The kinds of faults, with the relative frequency of each. */
-export const faultKinds = {
+/** The kinds of faults of all scenarios, with the relative frequency of each. */
+const commonFaults = {
   crash: 10, // musterd dies at a random call to systemd, etcd or the disk
   'crash-leader': 4, // `-leader`: the same on the machine that leads
   upgrade: 3, // musterd stops gracefully and starts again
@@ -35,6 +37,12 @@ export const faultKinds = {
   'held-write': 6, // a write of assignments reaches etcd late
   'held-state': 4, // a write of unit states reaches etcd late
 } as const;
+/** The faults that only a check notices. */
+const programFaults = {
+  'copy-hangs': 25, // one copy answers no probe until it is restarted
+  'database-away': 12, // all copies of a template answer 500
+} as const;
+export const faultKinds = { ...commonFaults, ...programFaults };
 export type FaultKind = keyof typeof faultKinds;
 
 export interface Fault {
@@ -82,12 +90,40 @@ const operationsOf = {
   sticky: stickyOperations,
   once: onceOperations,
   'lost-server': operationKinds,
+  projects: operationKinds,
 };
+/**
+ * The requests for units with good and bad files. `apply` changes a file of the project's directory,
+ * `rename` a name, `resize` a number of instances, and `prune` removes a file or brings it back.
+ * `scale` adds an instance by hand.
+ */
+const changeOperations = {
+  apply: 22,
+  rename: 3,
+  resize: 2,
+  prune: 1,
+  undo: 4,
+  retry: 5,
+  scale: 2,
+  reboot: 2,
+  'rolling-set': 3,
+  'rolling-restart': 1.5,
+  set: 0.5,
+  start: 2,
+  stop: 1.5,
+  restart: 2,
+  destroy: 0.5,
+  move: 1.5,
+  drain: 1,
+  uncordon: 1.5,
+  rebalance: 0.5,
+} as const;
 const stickyFaults: readonly FaultKind[] = ['power-cut', 'shutdown', 'cut', 'held-write'];
+const changeFaults = ['power-cut', 'crash-leader', 'crash', 'unit-ends'] as const;
 
 /** A client's request. */
 export interface Operation {
-  readonly type: keyof typeof operationKinds;
+  readonly type: keyof typeof operationKinds | keyof typeof changeOperations;
   readonly at: number;
   readonly unit: string;
   readonly desiredState: DesiredState;
@@ -97,7 +133,7 @@ export interface Operation {
    * Index of the machine that gets the request. `metadata` changes the metadata of that machine.
    */
   readonly via: number;
-  /** Index of the machine that is drained, cordoned or forgotten, or that a unit moves to. */
+  /** Index of the machine that is drained, cordoned, rebooted or forgotten, or that a unit moves to. */
   readonly machine: number;
 }
 
@@ -114,29 +150,81 @@ export interface PlanOptions {
   readonly machines: number;
   readonly minutes: number;
   readonly scenario: Scenario;
+  /** The units without those of `shop`. */
   readonly repertoire: Repertoire;
+  readonly shop: Shop;
   /** Kinds of faults that are left out. The other faults of the seed stay the same. */
   readonly without: ReadonlySet<FaultKind>;
 }
 
+type RoundOptions = PlanOptions & { readonly isFirst: boolean };
+type CommonScenario = keyof typeof operationsOf;
+
 /** Each round begins with this time without faults. The first round submits all units in it. */
 const quietStartMs = 15_000;
+/** The same for the scenario `changes`. */
+const shortStartMs = 6_000;
 
 /** Draws all faults and requests of a run. */
 export function drawRounds(random: Random, options: PlanOptions): Round[] {
   const rounds: Round[] = [];
   for (let left = options.minutes * 60_000; left > 0;) {
     const ms = Math.min(left, random.spread(60_000, 600_000));
-    rounds.push(drawRound(random, ms, { ...options, isFirst: rounds.length === 0 }));
+    const { scenario } = options;
+    const within = { ...options, isFirst: rounds.length === 0 };
+    const parts = [
+      ...(scenario === 'changes' ? [] : [drawRound(random, ms, { ...within, scenario })]),
+      ...(options.shop.families.length === 0 ? [] : [drawChanges(random, ms, within)]),
+    ];
+    const faults = parts.flatMap((part) => part.faults);
+    rounds.push({ ms, faults, operations: parts.flatMap((part) => part.operations) });
     left -= ms;
   }
   return rounds;
 }
 
+/** Draws the requests for the shop, and the faults of its programs. */
+function drawChanges(
+  random: Random,
+  ms: number,
+  { machines, shop, without, scenario, isFirst }: RoundOptions,
+): Round {
+  const isAlone = scenario === 'changes';
+  const weights: Partial<Record<FaultKind, number>> = {
+    ...(isAlone ? drawWeights(random) : {}),
+    ...programFaults,
+  };
+  if (isAlone) for (const kind of changeFaults) weights[kind] = (weights[kind] ?? 0) + 20;
+  const faultEveryMs = isAlone ? random.spread(6_000, 40_000) : 60_000;
+  const faults = drawTimes(random, faultEveryMs, ms, shortStartMs).map((at): Fault => ({
+    kind: random.weighted(weights as Record<FaultKind, number>),
+    at,
+    ms: random.between(2_000, 25_000),
+    machine: random.below(machines),
+    seed: random.below(0x1_0000_0000),
+  }));
+  const draw = (at: number): Operation => ({
+    type: random.weighted(changeOperations),
+    at,
+    unit: random.pick(random.pick(shop.families).units),
+    desiredState: 'launched',
+    version: random.below(versions),
+    via: random.below(machines),
+    machine: random.below(machines),
+  });
+  const everyMs = isAlone ? random.spread(2_500, 8_000) : random.spread(5_000, 60_000);
+  const first: Operation[] = isFirst ? [{ ...draw(1_000), type: 'apply', version: 0 }] : [];
+  return {
+    ms,
+    faults: faults.filter(({ kind }) => !without.has(kind)),
+    operations: [...first, ...drawTimes(random, everyMs, ms, shortStartMs).map(draw)],
+  };
+}
+
 function drawRound(
   random: Random,
   ms: number,
-  { machines, repertoire, without, scenario, isFirst }: PlanOptions & { isFirst: boolean },
+  { machines, repertoire, without, scenario, isFirst }: RoundOptions & { scenario: CommonScenario },
 ): Round {
   const weights = drawWeights(random);
   const isDense = scenario === 'sticky' || scenario === 'once';
@@ -175,7 +263,7 @@ function durationOf(kind: FaultKind, random: Random): number {
  * that need a combination of faults.
  */
 function drawWeights(random: Random): Record<FaultKind, number> {
-  const weights = { ...faultKinds } as Record<FaultKind, number>;
+  const weights = { ...commonFaults } as Record<FaultKind, number>;
   for (const kind of Object.keys(weights) as FaultKind[]) {
     weights[kind] *= random.chance(0.3) ? 5 : random.chance(0.4) ? 0 : 1;
   }
@@ -185,10 +273,15 @@ function drawWeights(random: Random): Record<FaultKind, number> {
 }
 
 /** Draws times with random gaps of `everyMs` on average. */
-function drawTimes(random: Random, everyMs: number, endMs: number): number[] {
+function drawTimes(
+  random: Random,
+  everyMs: number,
+  endMs: number,
+  fromMs = quietStartMs,
+): number[] {
   const found: number[] = [];
   const gap = (): number => -Math.log(1 - random.next()) * everyMs;
-  for (let at = quietStartMs + gap(); at < endMs; at += gap()) found.push(at);
+  for (let at = fromMs + gap(); at < endMs; at += gap()) found.push(at);
   return found;
 }
 
@@ -212,11 +305,15 @@ export function firstOperations(
 function drawOperation(
   random: Random,
   at: number,
-  { machines, repertoire, scenario }: Pick<PlanOptions, 'scenario' | 'machines' | 'repertoire'>,
+  {
+    machines,
+    repertoire,
+    scenario,
+  }: Pick<PlanOptions, 'machines' | 'repertoire'> & { scenario: CommonScenario },
 ): Operation {
   const units = [...repertoire.specs.keys()];
   return {
-    type: random.weighted<Operation['type']>(operationsOf[scenario]),
+    type: random.weighted<keyof typeof operationKinds>(operationsOf[scenario]),
     at,
     unit: random.pick(units),
     desiredState: random.weighted<DesiredState>({ launched: 8, loaded: 1, inactive: 1 }),

@@ -1,5 +1,6 @@
 import type { VirtualClock } from '@muster/core/testing';
 import type { MemoryStore } from '@muster/registry';
+import type { Programs } from './changes/programs.ts';
 import type { Checker } from './checks/checker.ts';
 import type { DownUnits } from './checks/down-units.ts';
 import type { LossChecker } from './checks/loss-checker.ts';
@@ -18,6 +19,7 @@ export interface Scene {
   readonly network: Network;
   readonly etcd: SimEtcd;
   readonly machines: readonly SimMachine[];
+  readonly programs: Programs;
   readonly world: World;
   readonly faults: FaultHistory;
   readonly checker: Checker;

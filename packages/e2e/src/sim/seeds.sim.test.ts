@@ -58,6 +58,47 @@ describe('jobs with Once=yes', () => {
   });
 });
 
+describe('projects, checks and reboots', () => {
+  const options = {
+    minutes: 1,
+    scenario: 'changes',
+    without: new Set<never>(),
+    print: null,
+  } as const;
+  const seeds = Array.from({ length: 20 }, (_, i) => i + 1);
+
+  test('violate nothing, although changes fail and copies are rolled back', async () => {
+    const seen = new Set<string>();
+    for (const seed of seeds) {
+      const { violation, trace, counts } = await simulate({ ...options, seed });
+      expect({ seed, violation, trace }).toEqual({ seed, violation: null, trace: [] });
+      for (const what of Object.keys(counts)) seen.add(what);
+    }
+    expect([...seen]).toEqual(
+      expect.arrayContaining([
+        'failures stored: unhealthy',
+        'rollbacks',
+        'restarts for checks',
+        'stops after leaving the name',
+        'reboots by muster',
+        'requests that changed the project: rename',
+        'requests that changed the project: retry',
+        'requests that changed the project: undo',
+      ]),
+    );
+  });
+
+  test('violate nothing beside all other units', async () => {
+    const { violation, trace } = await simulate({
+      ...options,
+      scenario: 'projects',
+      minutes: 3,
+      seed: 1,
+    });
+    expect({ violation, trace }).toEqual({ violation: null, trace: [] });
+  });
+});
+
 test('servers are lost with their members of etcd, and L1 is checked for them', async () => {
   const seen = new Set<string>();
   for (let seed = 1; seed <= 4; seed += 1) {

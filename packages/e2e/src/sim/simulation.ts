@@ -1,7 +1,12 @@
 import { VirtualClock } from '@muster/core/testing';
 import { keyOf, MemoryStore } from '@muster/registry';
+import { ChangeCheckers } from './changes/change-checkers.ts';
+import { Directory } from './changes/directory.ts';
+import { followFailure } from './changes/follow-ups.ts';
+import { Programs } from './changes/programs.ts';
+import { drawShop } from './changes/shop.ts';
+import type { Shop } from './changes/shop.ts';
 import { Checker } from './checks/checker.ts';
-import type { Difference } from './checks/can-take.ts';
 import { DownUnits } from './checks/down-units.ts';
 import { MoveChecker } from './checks/move-checker.ts';
 import type { Violation } from './checks/invariants.ts';
@@ -17,14 +22,15 @@ import { drawLosses } from './lost-server.ts';
 import { drawRounds } from './plan.ts';
 import type { FaultKind, Operation, Round } from './plan.ts';
 import { Random } from './random.ts';
-import { differences, SettledWrites } from './checks/settled.ts';
-import { undrained } from './checks/settled-moves.ts';
+import { SettledWrites } from './checks/settled.ts';
+import { Settling } from './settling.ts';
 import { drawShape } from './shape.ts';
 import { drawRepertoire } from './specs.ts';
 import type { Repertoire, Scenario } from './specs.ts';
 import { Trace } from './trace.ts';
 import { FaultHistory } from './faults/fault-history.ts';
 import { World } from './world.ts';
+import type { Assignment } from './world.ts';
 import { HomeChecker } from './checks/home-checker.ts';
 import { OnceChecker } from './checks/once-checker.ts';
 import type { Defect } from './faults/planted.ts';
@@ -58,21 +64,12 @@ export interface Outcome {
   readonly counts: Readonly<Record<string, number>>;
 }
 
+/** Settling takes longer than all the rest of a seed of `changes`, so only one of so many does it. */
+const thoroughEvery = 20;
 const prefix = '/muster/';
 const leaseCheckMs = 500;
 const stepMs = 250;
-/** The cluster has to settle within this time after the last fault. */
-const settleWithinMs = 120_000;
-/** The same if a watch lost events: the registry reads all records again every 5 minutes. */
-const settleAfterLossMs = 420_000;
-/**
- * Time before the first check: leases of dead processes end, and unanswered writes are repeated.
- */
-const firstCheckMs = 40_000;
-/** A request that a fault has delayed is carried out or refused within this time. */
-const lateRequestMs = 15_000;
-/** A settled cluster must not write anything for this time. */
-const quietMs = 45_000;
+const rebootMs = 2_000;
 
 /** Runs one seed. The same seed, minutes and faults give the same trace. */
 export async function simulate(options: SimulationOptions): Promise<Outcome> {
@@ -80,12 +77,25 @@ export async function simulate(options: SimulationOptions): Promise<Outcome> {
   return await simulation.run();
 }
 
+function describe(world: World, unit: string, assignment: Assignment): string {
+  const { role, desiredState, hash, restartOf } = assignment;
+  const version = world.specsOf(unit).findIndex((spec) => spec.hash === hash);
+  return `${role} ${desiredState} v${version}${restartOf === null ? '' : ', restarted for its check'}`;
+}
+
 class Simulation {
   readonly #options: SimulationOptions;
   readonly #random: Random;
   readonly #clock = new VirtualClock({ turns: 1 });
   readonly #trace: Trace;
+  /** The units outside of the shop. */
+  readonly #others: Repertoire;
+  readonly #shop: Shop;
   readonly #repertoire: Repertoire;
+  readonly #directory: Directory;
+  /** The cluster has to settle after each round, and each plan is compared with one from scratch. */
+  readonly #isThorough: boolean;
+  readonly #changes: ChangeCheckers;
   readonly #scene: Scene;
   readonly #counts = new Map<string, number>();
   readonly #reverts = new Set<() => void>();
@@ -106,7 +116,16 @@ class Simulation {
     const { ids, servers } = drawShape(random, options.scenario ?? 'all');
     const count = (what: string): void => this.#count(what);
     count(`seeds with ${servers.length} servers`);
-    this.#repertoire = drawRepertoire(random.fork('repertoire'), ids, options.scenario);
+    const others = drawRepertoire(random.fork('repertoire'), ids, options.scenario);
+    const shop = drawShop(random.fork('shop'), options.scenario ?? 'all');
+    this.#others = others;
+    this.#shop = shop;
+    this.#directory = new Directory(shop);
+    this.#repertoire = {
+      groups: [...others.groups, ...shop.groups],
+      specs: new Map([...others.specs, ...shop.specs]),
+    };
+    this.#isThorough = options.scenario !== 'changes' || options.seed % thoroughEvery === 0;
     const world = new World({ now, repertoire: this.#repertoire, prefix });
     this.#writes = new SettledWrites(world);
     this.#requests = new LastRequests(now, world);
@@ -116,6 +135,18 @@ class Simulation {
     const moveChecker = new MoveChecker({ now, world, faults }, checker, downUnits);
     this.#homes = new HomeChecker({ now, world }, checker);
     this.#once = new OnceChecker(this.#repertoire, checker);
+    this.#changes = new ChangeCheckers({ now, world, faults, shop, downUnits }, checker, count);
+    const followUps = { shop, random: random.fork('follow-ups'), without: options.without };
+    this.#changes.failures.onStored = ({ unit, code }) => {
+      count(`failures stored: ${code}`);
+      followFailure(this.#scene, unit, followUps);
+    };
+    const programs = new Programs({
+      clock,
+      random: random.fork('programs'),
+      repertoire: this.#repertoire,
+      runs: checker.runs,
+    });
     const store = new MemoryStore({
       clock,
       onCommit: (events, revision, by) => {
@@ -123,13 +154,15 @@ class Simulation {
         this.#writes.committed(keys);
         const changes = world.commit(events, by);
         for (const { machine, unit, after } of changes) {
-          const what = after === null ? 'withdrawn' : `${after.role} ${after.desiredState}`;
+          const what = after === null ? 'withdrawn' : describe(world, unit, after);
           say('store', `@${revision} ${by ?? '-'}: ${machine}/${unit} ${what}`);
         }
         for (const text of world.moves.describeNew()) say('store', `@${revision} ${text}`);
+        for (const text of world.changes.takeNews()) say('store', `@${revision} ${text}`);
         this.#homes.committed(changes);
         checker.committed(changes, by);
         moveChecker.committed(changes);
+        this.#changes.committed(changes);
         if (by === null) for (const key of keys) checker.recordEnded(key.slice(prefix.length));
       },
     });
@@ -154,9 +187,13 @@ class Simulation {
         etcd,
         random: random.fork(id),
         say,
+        prober: programs.proberOf(id),
         defect: options.defect,
         observer: {
-          ran: ({ id }, unit, text) => this.#once.ran(id, unit, text),
+          ran: (machine, unit, text) => {
+            this.#once.ran(machine.id, unit, text);
+            programs.ran(machine, unit, text);
+          },
           state: (machine, unit, activeState) => {
             say(machine.id, `${unit} is ${activeState}`);
             this.#homes.stateChanged(machine.id, unit, activeState);
@@ -164,6 +201,7 @@ class Simulation {
           },
           jobRequested: (machine, unit, job) => {
             say(machine.id, `the agent requests a ${job} of ${unit}`);
+            if (job !== 'start') this.#changes.names.stopping(machine.id, unit);
             checker.jobRequested(machine.id, unit, job);
           },
           checkpointSaved: (machine, note) => checker.checkpointSaved(machine.id, note),
@@ -172,15 +210,22 @@ class Simulation {
             const isLeaders = keys.some((key) => key.startsWith(`${prefix}assignment/`));
             if (isLeaders) this.#count('refused writes of former leaders');
           },
-          planDiffered: ({ id }) =>
-            checker.report('P1', [id], `${id} leads, and its plan from scratch is a different one`),
+          planDiffered: this.#isThorough
+            ? ({ id }) =>
+                checker.report(
+                  'P1',
+                  [id],
+                  `${id} leads, and its plan from scratch is a different one`,
+                )
+            : null,
+          rebootRequested: shop.families.length === 0 ? null : (machine) => this.#reboot(machine),
         },
       });
     });
     const view = { world, faults, checker, downUnits, machines, etcd, count };
     const losses = new LossChecker({ ...view, now });
     const request = (operation: Operation): void => this.#request(operation);
-    this.#scene = { ...view, clock, store, network, losses, say, request };
+    this.#scene = { ...view, clock, store, network, programs, losses, say, request };
   }
 
   async run(): Promise<Outcome> {
@@ -191,7 +236,8 @@ class Simulation {
     const rounds = draw(this.#random.fork('rounds'), {
       machines: machines.length,
       minutes: this.#options.minutes,
-      repertoire: this.#repertoire,
+      repertoire: this.#others,
+      shop: this.#shop,
       scenario: this.#options.scenario ?? 'all',
       without: this.#options.without,
     });
@@ -205,8 +251,9 @@ class Simulation {
   }
 
   async #round(round: Round): Promise<void> {
-    const { clock, say } = this.#scene;
+    const { clock, programs, say } = this.#scene;
     say('sim', `a round of ${Math.round(round.ms / 1000)} s`);
+    programs.areCalm = false;
     for (const fault of round.faults) {
       this.#drawn += 1;
       if (this.#options.skip?.has(this.#drawn - 1) === true) continue;
@@ -224,21 +271,48 @@ class Simulation {
       clock.after(operation.at, () => this.#request(operation));
     }
     await this.#advance(round.ms);
-    if (this.#violation() === null && this.#options.scenario !== 'sticky') await this.#settle();
+    const settles = this.#isThorough && this.#options.scenario !== 'sticky';
+    if (this.#violation() !== null || !settles) return;
+    say('sim', 'all faults are reverted');
+    programs.areCalm = true;
+    for (const end of this.#reverts) end();
+    this.#reverts.clear();
+    for (const machine of this.#scene.machines) machine.start();
+    const advance = (ms: number): Promise<void> => this.#advance(ms);
+    await new Settling(this.#scene, {
+      writes: this.#writes,
+      requests: this.#requests,
+      advance,
+    }).settle();
+  }
+
+  /** To the checkers, a reboot that muster makes is the same fault as one by hand. */
+  #reboot(machine: SimMachine): void {
+    const { checker, machines, clock } = this.#scene;
+    this.#count('reboots by muster');
+    for (const unit of checker.up.get(machine.id)?.keys() ?? [])
+      this.#changes.names.stopping(machine.id, unit);
+    const fault = { at: 0, ms: rebootMs, machine: machines.indexOf(machine), seed: 0 };
+    clock.after(rebootMs, injectFault({ kind: 'reboot', ...fault }, this.#scene));
   }
 
   #request(operation: Operation): void {
-    const { machines, clock, losses, say } = this.#scene;
+    const { machines, clock, losses, say, count } = this.#scene;
     losses.requested();
     this.#count(`operation ${operation.type}`);
     if (operation.type === 'restart' || operation.type === 'rolling-restart')
       this.#once.restartRequested(operation.unit);
+    if (operation.type === 'retry') this.#changes.failures.retryRequested();
+    if (operation.type === 'destroy')
+      this.#changes.revisions.destroyRequested(this.#directory.nameOf(operation.unit));
     void sendRequest(this.#aimed(operation), {
       machines,
       repertoire: this.#repertoire,
+      directory: this.#directory,
       requests: this.#requests,
       clock,
       say,
+      count,
     });
   }
 
@@ -251,75 +325,13 @@ class Simulation {
     return machine < 0 || via < 0 ? operation : { ...operation, machine, via };
   }
 
-  /** Reverts all faults, waits until the cluster has settled, and checks that it writes nothing. */
-  async #settle(): Promise<void> {
-    const { network, machines, world, checker, say } = this.#scene;
-    say('sim', 'all faults are reverted');
-    for (const end of this.#reverts) end();
-    this.#reverts.clear();
-    for (const machine of machines) machine.start();
-    const within = network.lostEvents > 0 ? settleAfterLossMs : settleWithinMs;
-    network.lostEvents = 0;
-    if (world.moves.isAnyDraining) {
-      const left = (): Promise<Difference[]> => Promise.resolve(undrained(this.#scene));
-      if (!(await this.#until(within, left))) return;
-    } else await this.#advance(lateRequestMs);
-    await this.#uncordonAll(within);
-    if (!(await this.#until(within, () => this.#differences()))) return;
-    this.#writes.begin();
-    await this.#advance(quietMs);
-    const written = this.#writes.difference(quietMs);
-    if (written === null || this.#violation() !== null) return;
-    checker.report(written.invariant, written.about, written.seen);
-  }
-
-  /** Waits until there are no differences. @returns false: some are left, and were reported */
-  async #until(within: number, differencesNow: () => Promise<Difference[]>): Promise<boolean> {
-    const { clock, checker } = this.#scene;
-    const until = clock.monotonic() + within;
-    await this.#advance(firstCheckMs);
-    let found = await differencesNow();
-    while (found.length > 0 && clock.monotonic() < until && this.#violation() === null) {
-      await this.#advance(2_000);
-      found = await differencesNow();
-      // A unit that fails on its new machine is then tried on others.
-      if (found.length === 0) {
-        await this.#advance(firstCheckMs);
-        found = await differencesNow();
-      }
-    }
-    const [first] = found;
-    if (first === undefined) return true;
-    const seen = `${first.seen}, ${within / 1000} s after the last fault (${found.length} differences)`;
-    checker.report(first.invariant, first.about, seen);
-    return false;
-  }
-
-  /** Lets all machines take new units again. A request can fail while a leader is missing. */
-  async #uncordonAll(within: number): Promise<void> {
-    const { world, machines, clock } = this.#scene;
-    const about = { unit: '', desiredState: 'inactive', version: 0, via: 0 } as const;
-    const until = clock.monotonic() + within;
-    while (world.moves.closed.size > 0 && clock.monotonic() < until) {
-      machines.forEach(({ id }, machine) => {
-        if (!world.moves.closed.has(id)) return;
-        this.#request({ type: 'uncordon', at: clock.monotonic(), machine, ...about });
-      });
-      await this.#advance(2_000);
-    }
-  }
-
-  async #differences(): Promise<Difference[]> {
-    const { checker } = this.#scene;
-    return [...(await differences(this.#scene)), ...this.#requests.differences(checker)];
-  }
-
   async #advance(ms: number): Promise<void> {
     const { clock, losses } = this.#scene;
     const until = clock.monotonic() + ms;
     while (clock.monotonic() < until && this.#violation() === null) {
       await clock.advance(Math.min(stepMs, until - clock.monotonic()));
       losses.check();
+      this.#changes.names.checkListings();
     }
   }
 

@@ -8,6 +8,12 @@ import type { Random } from './random.ts';
 type Kind = 'service' | 'always' | 'oneshot' | 'failing' | 'rescheduled';
 
 /**
+ * What the program of a service does while it runs. `never` answers each probe with 500, `flaps`
+ * does so every few seconds, and `crashes` ends some seconds after its start.
+ */
+export type Program = 'works' | 'never' | 'flaps' | 'crashes';
+
+/**
  * One content of a unit and its meaning. The checker uses these fields instead of muster's parser,
  * so that an error of the parser is noticed.
  */
@@ -20,8 +26,18 @@ export interface Spec {
   readonly isSticky: boolean;
   /** The unit has `Once=yes`. */
   readonly isOnce: boolean;
-  /** `Ports=`, which no other unit has; null: the unit has no name. */
+  /** `Ports=`; null: the unit has no name. */
   readonly port: number | null;
+  /** The file has `%i` for the last digit of its port, so that instances can share a machine. */
+  readonly isPortPerInstance: boolean;
+  readonly program: Program;
+  /** `Check=`; null: the file does not have it. Programs answer `/wrong` with 404. */
+  readonly check: '/up' | '/wrong' | null;
+  /** `CheckRestartSec=`, `DrainSec=`, `CanarySec=` and `Rollback=`; null: the file does not have it. */
+  readonly checkRestartSec: number | null;
+  readonly drainSec: number | null;
+  readonly canarySec: number | null;
+  readonly rollback: 'yes' | 'no' | null;
   /** `MachineID=`; null: the unit may run on any machine. */
   readonly machineId: string | null;
   /** `MachineMetadata=`, one `key=value`; null: none. */
@@ -50,13 +66,26 @@ export function mostDown({ maxUnavailable }: Spec, units: number): number {
   return Number(maxUnavailable ?? '1');
 }
 
+/** Returns the longest wait for clients before a stop, in ms; null: a stop does not wait. */
+export function drainMsOf({ drainSec, check }: Spec): number | null {
+  return drainSec === null ? (check === null ? null : 30_000) : drainSec * 1000;
+}
+
+/** Returns when an instance that has run with this file may get its last good file again. */
+export function wayBackOf(spec: Spec): 'at-once' | 'elsewhere' | 'never' {
+  if (spec.kind === 'oneshot' || spec.rollback === 'no') return 'never';
+  if (spec.rollback === 'yes') return 'at-once';
+  if (spec.isSticky || spec.isLeaseBound) return 'never';
+  return spec.check === null ? 'elsewhere' : 'at-once';
+}
+
 /** Units that can affect each other's placement. */
 interface Group {
   readonly name: string;
   readonly units: readonly string[];
 }
 
-type Traits = Partial<Omit<Spec, 'unit' | 'release' | 'text' | 'hash'>>;
+export type Traits = Partial<Omit<Spec, 'unit' | 'text' | 'hash'>>;
 
 const exec: Readonly<Record<Kind, string>> = {
   service: 'ExecStart=/bin/sleep infinity',
@@ -71,8 +100,11 @@ const longJob = 'Type=oneshot\nExecStart=/bin/sleep 15';
 
 const rescheduling = ['Reschedule=on-failure', 'RescheduleDelaySec=1s', 'RescheduleLimit=2'];
 
-/** @param version - from 1; those after the first differ in nothing that needs a restart */
-function makeSpec(unit: string, traits: Traits, version: number): Spec {
+/** It is short, so that a run of one minute has several failed changes. */
+const checkStart = 'CheckStartSec=5s';
+
+/** @param version - from 1; without a `release`, those after the first need no restart between them */
+export function makeSpec(unit: string, traits: Traits, version: number): Spec {
   const all = {
     kind: 'service' as const,
     isGlobal: false,
@@ -80,6 +112,13 @@ function makeSpec(unit: string, traits: Traits, version: number): Spec {
     isSticky: false,
     isOnce: false,
     port: null,
+    isPortPerInstance: false,
+    program: 'works' as const,
+    check: null,
+    checkRestartSec: null,
+    drainSec: null,
+    canarySec: null,
+    rollback: null,
     machineId: null,
     metadata: null,
     machineOf: null,
@@ -90,12 +129,18 @@ function makeSpec(unit: string, traits: Traits, version: number): Spec {
     release: Math.min(version, 2),
     ...traits,
   };
+  const port = all.isPortPerInstance ? `${String(all.port).slice(0, -1)}%i` : all.port;
   const fleet = [
     ...(all.isGlobal ? ['Global=true'] : []),
     ...(all.isLeaseBound ? ['OnPartition=stop'] : []),
     ...(all.isSticky ? ['Sticky=yes'] : []),
     ...(all.isOnce ? ['Once=yes'] : []),
-    ...(all.port === null ? [] : [`Ports=${all.port}`]),
+    ...(all.port === null ? [] : [`Ports=${port}`]),
+    ...(all.check === null ? [] : [`Check=${all.check}`, checkStart]),
+    ...(all.checkRestartSec === null ? [] : [`CheckRestartSec=${all.checkRestartSec}`]),
+    ...(all.drainSec === null ? [] : [`DrainSec=${all.drainSec}`]),
+    ...(all.canarySec === null ? [] : [`CanarySec=${all.canarySec}`]),
+    ...(all.rollback === null ? [] : [`Rollback=${all.rollback}`]),
     ...(all.machineId === null ? [] : [`MachineID=${all.machineId}`]),
     ...(all.metadata === null ? [] : [`MachineMetadata=${all.metadata}`]),
     ...(all.machineOf === null ? [] : [`MachineOf=${all.machineOf}`]),
@@ -121,6 +166,7 @@ function matches(pattern: string, unit: string): boolean {
 
 export function haveConflict(a: Spec, b: Spec): boolean {
   if (a.unit === b.unit) return false;
+  if (a.port !== null && a.port === b.port) return true;
   return a.conflicts.some((p) => matches(p, b.unit)) || b.conflicts.some((p) => matches(p, a.unit));
 }
 
@@ -153,8 +199,10 @@ function drawAvailability(random: Random): Pick<Spec, 'maxUnavailable' | 'minRea
  * minute. It does not wait for the cluster to settle, so that a seed takes little time.
  * `once` is the same for jobs with `Once=yes`, but settles.
  * `lost-server` always has servers, and loses one machine after the other with calm in between.
+ * `changes` is small and dense. It has a project with good and bad files, checks and reboots.
+ * `projects` adds the same to `all`.
  */
-export const scenarios = ['all', 'sticky', 'once', 'lost-server'] as const;
+export const scenarios = ['all', 'sticky', 'once', 'lost-server', 'changes', 'projects'] as const;
 export type Scenario = (typeof scenarios)[number];
 
 /** The units of a run. `specs` has the contents that each unit can get, by name. */
@@ -181,6 +229,7 @@ export function drawRepertoire(
       );
     }
   };
+  if (scenario === 'changes') return { groups, specs };
   if (scenario === 'sticky' || scenario === 'once') {
     add(scenario, scenario === 'once' ? drawOnce(random) : drawSticky(random));
     return { groups, specs };

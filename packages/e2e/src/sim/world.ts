@@ -1,5 +1,6 @@
 import { keyOf } from '@muster/registry';
 import type { KeyEvent } from '@muster/registry';
+import { ChangeRecords } from './changes/change-records.ts';
 import { MoveRecords } from './move-records.ts';
 import type { Repertoire, Spec } from './specs.ts';
 
@@ -9,6 +10,8 @@ export interface Assignment {
   readonly desiredState: string;
   readonly restarts: number;
   readonly starts: number;
+  /** The run that the leader has restarted for its check; null: there is none. */
+  readonly restartOf: string | null;
   readonly incarnation: number;
   readonly role: string;
   /** The unit has to end on this machine before the leader removes the assignment. */
@@ -37,6 +40,10 @@ export interface DesiredUnit {
   readonly createdAt: number;
   /** The last change reaches one copy after the other. */
   readonly isRolling: boolean;
+  /** Only the file waits for its turn. A start or restart is carried out at once. */
+  readonly isFileOnly: boolean;
+  /** Identifies that change; null: it is not rolling. */
+  readonly rollingId: string | null;
 }
 
 interface WorldOptions {
@@ -60,7 +67,7 @@ export class World {
   /** `machine/unit` → when the assignment was last removed. */
   readonly removedAt = new Map<string, number>();
   readonly states = new Map<string, Readonly<Record<string, unknown>>>();
-  /** `machine/unit` → when the state last got another ActiveState, or ended. */
+  /** `machine/unit` → when the state last got another ActiveState or result of its check, or ended. */
   readonly reportedAt = new Map<string, number>();
   readonly placements = new Set<string>();
   /** Unit → the machine in its `home/` record. */
@@ -70,6 +77,7 @@ export class World {
   /** Machine → when a user last had it forgotten. */
   readonly forgottenAt = new Map<string, number>();
   readonly moves: MoveRecords;
+  readonly changes: ChangeRecords;
   /** Machine → when its presence record ended; null: present. No entry: it never registered. */
   readonly absentSince = new Map<string, number | null>();
   /** Machine → when its presence record was last written. */
@@ -81,6 +89,7 @@ export class World {
   readonly parked = new Set<string>();
   /** The process that leads, for example `m1.2`; null: there is no leader. */
   leader: string | null = null;
+  leaderSince = 0;
   /** Group of units, or `settings` for the metadata of machines → when a client last changed it. */
   readonly #requestedAt = new Map<string, number>();
   readonly #listeners = new Set<(paths: readonly string[]) => void>();
@@ -88,6 +97,7 @@ export class World {
   constructor(options: WorldOptions) {
     this.#options = options;
     this.moves = new MoveRecords(options.now);
+    this.changes = new ChangeRecords(options.now);
     for (const { name, units } of options.repertoire.groups) {
       for (const unit of units) this.#groupOf.set(unit, name);
     }
@@ -104,6 +114,10 @@ export class World {
     return this.#specOf.get(`${unit} ${hash}`) ?? null;
   }
 
+  specsOf(unit: string): readonly Spec[] {
+    return this.#options.repertoire.specs.get(unit) ?? [];
+  }
+
   /** Whether a unit that runs with the file `before` has to be restarted for the file `after`. */
   needsRestart(unit: string, before: string, after: string): boolean {
     const [old, next] = [before, after].map((hash) => this.specOf(unit, hash)?.release ?? hash);
@@ -112,16 +126,16 @@ export class World {
 
   /** Whether the unit has `Global=true`. */
   isGlobal(unit: string): boolean {
-    return this.#options.repertoire.specs.get(unit)?.[0]?.isGlobal === true;
+    return this.specsOf(unit)[0]?.isGlobal === true;
   }
 
   /** Whether the unit has `OnPartition=stop`. */
   isLeaseBound(unit: string): boolean {
-    return this.#options.repertoire.specs.get(unit)?.[0]?.isLeaseBound === true;
+    return this.specsOf(unit)[0]?.isLeaseBound === true;
   }
 
   isSticky(unit: string): boolean {
-    return this.#options.repertoire.specs.get(unit)?.[0]?.isSticky === true;
+    return this.specsOf(unit)[0]?.isSticky === true;
   }
 
   /** Whether the content that the unit has on this machine is a oneshot. */
@@ -132,8 +146,7 @@ export class World {
 
   /** Whether the agent may start the unit again when it is down: with `Restart=always`. */
   mayBeHealed(unit: string): boolean {
-    const specs = this.#options.repertoire.specs.get(unit) ?? [];
-    return specs.some(({ kind }) => kind === 'always');
+    return this.specsOf(unit).some(({ kind }) => kind === 'always');
   }
 
   /** Returns the current content of a unit; null: the unit does not exist. */
@@ -147,7 +160,7 @@ export class World {
    * metadata of machines. -Infinity: never, or no change can move it.
    */
   lastRelatedRequestAt(unit: string): number {
-    const specs = this.#options.repertoire.specs.get(unit) ?? [];
+    const specs = this.specsOf(unit);
     const group = this.groupOf(unit);
     const isAlone = [...this.#groupOf.values()].filter((name) => name === group).length === 1;
     return Math.max(
@@ -238,13 +251,16 @@ export class World {
         if (value === null) this.units.delete(name);
         else {
           const before = this.units.get(name);
+          const rolling = value['rolling'] as { id?: string; isFileOnly?: true } | undefined;
           this.units.set(name, {
             hash: String(value['hash']),
             desiredState: desiredStateOf(value),
             revision,
             incarnation: before?.incarnation ?? revision,
             createdAt: before?.createdAt ?? now,
-            isRolling: value['rolling'] !== undefined,
+            isRolling: rolling !== undefined,
+            isFileOnly: rolling?.isFileOnly === true,
+            rollingId: rolling?.id ?? null,
           });
         }
         break;
@@ -259,9 +275,8 @@ export class World {
         this.settings.set(name, (value?.['metadata'] ?? {}) as Record<string, string | null>);
         break;
       case 'state':
-        if (this.states.get(name)?.['activeState'] !== value?.['activeState']) {
+        if (conditionIn(this.states.get(name)) !== conditionIn(value))
           this.reportedAt.set(name, now);
-        }
         if (value === null) this.states.delete(name);
         else this.states.set(name, value);
         break;
@@ -284,7 +299,10 @@ export class World {
         break;
       case 'leader':
         this.leader = value === null ? null : by;
+        this.leaderSince = now;
         break;
+      default:
+        this.changes.read(kind, name, value);
     }
   }
 
@@ -311,6 +329,7 @@ export class World {
       desiredState: desiredStateOf(value),
       restarts: Number(value['restarts'] ?? 0),
       starts: Number(value['starts'] ?? 0),
+      restartOf: (value['restartOf'] ?? null) as string | null,
       incarnation: Number(value['incarnation']),
       isLeaving: value['isLeaving'] === true,
     };
@@ -356,6 +375,12 @@ export interface AssignmentChange {
 }
 
 type Fields = Readonly<Record<string, unknown>>;
+
+/** Returns the ActiveState of a state record, or the status of its check unless that passes. */
+export function conditionIn(state: Fields | null | undefined): unknown {
+  const status = (state?.['check'] as Fields | undefined)?.['status'] ?? 'passing';
+  return status === 'passing' ? state?.['activeState'] : status;
+}
 
 function desiredStateOf(record: Fields): string {
   return String(record['desiredState']).replace(/-once$/, '');

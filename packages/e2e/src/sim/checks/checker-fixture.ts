@@ -12,6 +12,7 @@ import { drawRepertoire } from '../specs.ts';
 import type { Repertoire } from '../specs.ts';
 import { FaultHistory } from '../faults/fault-history.ts';
 import { World } from '../world.ts';
+import type { AssignmentChange } from '../world.ts';
 import { HomeChecker } from './home-checker.ts';
 
 const machines = ['m1', 'm2', 'm3'];
@@ -40,23 +41,20 @@ function wholeRepertoire(): Repertoire {
   }
 }
 
-const repertoire = wholeRepertoire();
+const usualRepertoire = wholeRepertoire();
 
 /** A fixture for tests of the checker: a made-up cluster, which the process `m3.1` leads. */
 export class CheckerFixture {
   now = 1_000_000;
-  readonly repertoire = repertoire;
-  readonly world = new World({
-    now: () => this.now,
-    repertoire: this.repertoire,
-    prefix: '/muster/',
-  });
+  readonly repertoire: Repertoire;
+  readonly world: World;
   readonly faults = new FaultHistory(() => this.now);
-  readonly #options = { now: () => this.now, world: this.world, faults: this.faults };
-  readonly checker = new Checker(this.#options);
-  readonly downUnits = new DownUnits(this.#options, this.checker);
-  readonly #moveChecker = new MoveChecker(this.#options, this.checker, this.downUnits);
-  readonly #homeChecker = new HomeChecker(this.#options, this.checker);
+  readonly checker: Checker;
+  readonly downUnits: DownUnits;
+  readonly #moveChecker: MoveChecker;
+  readonly #homeChecker: HomeChecker;
+  /** Lets a further checker see each transaction. */
+  protected onCommit: (changes: readonly AssignmentChange[]) => void = () => undefined;
   readonly clock = new VirtualClock({ turns: 1 });
   /** Their systemds are not connected to the checker. */
   readonly machines = machines.map((id) => ({
@@ -68,11 +66,21 @@ export class CheckerFixture {
       return Promise.resolve(this.checkpointed);
     },
   }));
-  readonly writes = new SettledWrites(this.world);
-  readonly requests = new LastRequests(() => this.now, this.world);
+  readonly writes: SettledWrites;
+  readonly requests: LastRequests;
   #revision = 1;
 
-  constructor() {
+  constructor(repertoire = usualRepertoire) {
+    const now = (): number => this.now;
+    this.repertoire = repertoire;
+    this.world = new World({ now, repertoire, prefix: '/muster/' });
+    const options = { now, world: this.world, faults: this.faults };
+    this.checker = new Checker(options);
+    this.downUnits = new DownUnits(options, this.checker);
+    this.#moveChecker = new MoveChecker(options, this.checker, this.downUnits);
+    this.#homeChecker = new HomeChecker(options, this.checker);
+    this.writes = new SettledWrites(this.world);
+    this.requests = new LastRequests(now, this.world);
     this.put('leader', { machine: 'm3' }, 'm3.1');
   }
 
@@ -94,6 +102,7 @@ export class CheckerFixture {
     this.checker.committed(changes, by);
     this.#moveChecker.committed(changes);
     this.#homeChecker.committed(changes);
+    this.onCommit(changes);
   }
 
   put(path: string, value: object | null, by: string | null = 'm3.1'): void {

@@ -1,4 +1,5 @@
 import type { UnitCheckpoint } from '@muster/core';
+import { Runs } from '../changes/runs.ts';
 import { mayRepeat } from './last-job.ts';
 import type { LastJob } from './last-job.ts';
 import type { Invariant, Violation } from './invariants.ts';
@@ -16,6 +17,7 @@ const flightMs = 250;
 export class Checker {
   readonly #options: CheckerOptions;
   readonly #reasons: Reasons;
+  readonly runs: Runs;
   readonly violations: Violation[] = [];
   checks = 0;
   starts = 0;
@@ -41,6 +43,7 @@ export class Checker {
   constructor(options: CheckerOptions) {
     this.#options = options;
     this.#reasons = new Reasons(options);
+    this.runs = new Runs(options);
   }
 
   /** Returns when the unit came up on the machine; null: it is down. */
@@ -62,11 +65,12 @@ export class Checker {
     return this.#states.get(`${machine}/${unit}`) === 'active';
   }
 
-  /** Whether the unit is up, or is a oneshot that has finished without an error. */
+  /** Whether the unit is up and has passed its check, or is a oneshot that has finished well. */
   isReady(machine: string, unit: string): boolean {
     const { world } = this.#options;
     const state = this.#states.get(`${machine}/${unit}`);
-    return state === 'active' || (state === 'inactive' && world.isOneshot(machine, unit));
+    if (state === 'active') return !this.runs.isUnproven(machine, unit);
+    return state === 'inactive' && world.isOneshot(machine, unit);
   }
 
   stateChanged(machine: string, unit: string, activeState: string): void {
@@ -75,6 +79,7 @@ export class Checker {
     this.up.set(machine, units);
     const key = `${machine}/${unit}`;
     this.#states.set(key, activeState);
+    this.runs.stateChanged(machine, unit, activeState);
     const isUp = activeState !== 'inactive' && activeState !== 'failed';
     if (isUp === units.has(unit)) return;
     if (!isUp) {
@@ -180,10 +185,16 @@ export class Checker {
     for (const other of this.machinesOf(unit)) {
       if (other === machine) continue;
       const theirs = world.assignments.get(`${other}/${unit}`);
+      // A released copy may get the unit back, and is restarted while the other one is stopped.
+      const isRestart =
+        theirs === undefined &&
+        this.lastUp.get(`${machine}/${unit}`) === now() &&
+        (this.upSince(other, unit) ?? Infinity) < now();
       // A machine that was absent may follow its old assignment for a moment.
       const isExplained =
         !world.isLeaseBound(unit) &&
-        (this.#reasons.isSuccessor(unit, machine, other) ||
+        (isRestart ||
+          this.#reasons.isSuccessor(unit, machine, other) ||
           this.#mayBeOutdated(machine, unit) ||
           this.#assignedFromOutdated.has(`${machine}/${unit}`) ||
           (assignment !== undefined && this.#reasons.wasAbsent(other, assignment.roleSince)) ||
@@ -213,14 +224,14 @@ export class Checker {
     // After a crash, the agent repeats a job that is not in its checkpoint.
     const isRepeated =
       lastJob !== undefined && mayRepeat(lastJob) && (lastJob.job === job || lastJob.wasOutdated);
-    if (this.#mayHaveLostLease(machine, unit) || this.shuttingDown.has(machine)) return;
+    if (this.mayHaveLostLease(machine, unit) || this.shuttingDown.has(machine)) return;
     this.check('I2', wasRemoved || isChanged || isLate || isRepeated, [unit], () => {
       return `the agent on ${machine} requested a ${job} of ${unit}, which is up, although its assignment has not changed`;
     });
   }
 
   /** Whether the lease may have stopped or started the unit then: with `OnPartition=stop`. */
-  #mayHaveLostLease(machine: string, unit: string, at = this.#options.now()): boolean {
+  mayHaveLostLease(machine: string, unit: string, at = this.#options.now()): boolean {
     const { world, faults } = this.#options;
     const lastFaultAt = Math.max(faults.lastFaultAt(machine), faults.lastFaultAt('store'));
     return world.isLeaseBound(unit) && lastFaultAt >= at - reactionMs;
@@ -271,7 +282,7 @@ export class Checker {
     const isHealed = isToStayUp && before.isDownByItself;
     // The lease guard refuses a start until it knows the lease. Such a start does not count.
     const wasRefused = world.isLeaseBound(unit) && before.job === 'start' && !before.hasRun;
-    const wasFenced = this.#mayHaveLostLease(machine, unit, this.lastUp.get(key));
+    const wasFenced = this.mayHaveLostLease(machine, unit, this.lastUp.get(key));
     const isRepeated = mayRepeat(before) || wasRefused || wasFenced;
     this.check('E1', isRequestedAgain || isHealed || isRepeated, [unit], () => {
       return `the agent on ${machine} started ${unit} again in this boot; nothing has changed since the last ${before.job}`;

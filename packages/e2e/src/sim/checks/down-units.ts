@@ -2,6 +2,7 @@ import type { Checker } from './checker.ts';
 import type { CheckerOptions } from './reasons.ts';
 import { mostDown } from '../specs.ts';
 import type { Spec } from '../specs.ts';
+import { conditionIn } from '../world.ts';
 import type { Assignment } from '../world.ts';
 
 /**
@@ -45,7 +46,7 @@ export class DownUnits {
       });
       const isDown = ({ machine, assignment }: (typeof copies)[number]): boolean =>
         this.isAboutToStop(machine, unit, assignment) ||
-        (!this.#checker.isReady(machine, unit) && this.#isKnown(unit, machine));
+        (!this.isWell(machine, unit) && this.#isKnown(unit, machine));
       return { size: copies.length, down: copies.filter(isDown).map(({ machine }) => machine) };
     }
     const names = this.instancesOf(unit);
@@ -95,9 +96,25 @@ export class DownUnits {
 
   /** Whether the leader may not know yet that this copy has come up. */
   mayLookDown(machine: string, unit: string): boolean {
-    const { faults, now } = this.#options;
-    const since = this.#checker.upSince(machine, unit) ?? Infinity;
+    const { world, faults, now } = this.#options;
+    if (this.#checker.runs.isUnproven(machine, unit) || this.isUnhealthy(machine, unit))
+      return true;
+    const run = this.#checker.runs.last(machine, unit);
+    const hasCheck = run?.spec.check != null;
+    const reportedAt = hasCheck ? world.reportedAt.get(`${machine}/${unit}`) : undefined;
+    const since = reportedAt ?? run?.activeAt ?? this.#checker.upSince(machine, unit) ?? Infinity;
     return since >= now() - (faults.hadFault(machine, silenceMs) ? silenceMs : reportMs);
+  }
+
+  /** Whether the store says that the copy is active, but does not pass its check. */
+  isUnhealthy(machine: string, unit: string): boolean {
+    const condition = conditionIn(this.#options.world.states.get(`${machine}/${unit}`));
+    return condition === 'failing' || condition === 'pending';
+  }
+
+  /** Whether the copy is ready, and has not become unhealthy since. */
+  isWell(machine: string, unit: string): boolean {
+    return this.#checker.isReady(machine, unit) && !this.isUnhealthy(machine, unit);
   }
 
   #isLeaderBehind(): boolean {
@@ -125,7 +142,7 @@ export class DownUnits {
     if (this.#mayLookDestroyed(unit)) return false;
     const { world, now } = this.#options;
     const places = world.assignmentsOf(unit);
-    const up = places.filter(({ machine }) => this.#checker.isReady(machine, unit));
+    const up = places.filter(({ machine }) => this.isWell(machine, unit));
     if (up.length === 0) {
       if (places.length > 0) return this.#isKnown(unit, null);
       // The leader may not know yet that the unit was destroyed and created again.
@@ -152,7 +169,7 @@ export class DownUnits {
     if (this.#isLeaderBehind()) return false;
     const machines = where === null ? [...this.#checker.up.keys()] : [where];
     const reportedUp = machines.filter((machine) => {
-      return world.states.get(`${machine}/${unit}`)?.['activeState'] === 'active';
+      return conditionIn(world.states.get(`${machine}/${unit}`)) === 'active';
     });
     if (reportedUp.length === 0) {
       return machines.every((machine) => {

@@ -36,6 +36,16 @@ export const invariants = {
   I9: 'an agent followed an outdated assignment',
   /** A destroyed unit leaves no process, file, checkpoint or record behind. */
   I10: 'something is left of a destroyed unit',
+  /** No copy is listed as up, or ends an older one, before its check has passed. */
+  C1: 'a copy has counted as up before its check passed',
+  /** With `Check=` or `DrainSec=`, a copy leaves its name 6 s before a stop, unless its wait runs out. */
+  C2: 'a copy was stopped while clients were still sent to it',
+  /** While a failure is stored, no further copy gets the new file, if it can have a good one. */
+  C3: 'a failed file was given to a further copy',
+  /** An instance is rolled back at most once for each attempt, and only if its file allows it. */
+  C4: 'an instance got an older file against the rules',
+  /** At most `MaxUnavailable=` copies have been restarted for their checks and are not up again. */
+  C5: 'too many copies were restarted for their checks',
   /** When a machine shuts down gracefully, other machines take over its units within seconds. */
   D1: 'a machine that was shut down still has a unit that could run elsewhere',
   /**
@@ -69,6 +79,8 @@ export const invariants = {
   R1: 'something was written although nothing happened',
   /** After a user's last start or stop, the unit has really been started or has ended. */
   U1: 'the last request of a user was not carried out',
+  /** A revision of a project is completed only if each of its new files was up. */
+  V1: 'a revision was completed whose file was never up',
   /** In a settled cluster, the states in etcd are those on the machines. */
   S1: 'a state in the store differs from the machine',
 } as const;

@@ -48,6 +48,9 @@ export class MoveChecker {
     if (before.desiredState !== 'launched') return 'asked';
     if (after !== null && !after.isLeaving) {
       if (!this.#isNewRestart(change)) return null;
+      // A rollback, or a user's restart in a failed change.
+      if (after.hash !== desired.hash || (desired.isFileOnly && after.hash === before.hash))
+        return 'asked';
       // The copy of a destroyed unit ends at once, even if a rolling change was requested since.
       const isReplaced =
         before.incarnation !== desired.incarnation && after.incarnation === desired.incarnation;
@@ -86,7 +89,8 @@ export class MoveChecker {
       const isReady = this.#checker.isReady(other, unit);
       return isReady || this.#downUnits.mayLookUp(other, unit, assignment);
     });
-    this.#checker.check('M1', isElsewhere, [unit], () => {
+    const isUnproven = others.some((other) => this.#checker.runs.isUnproven(other.machine, unit));
+    this.#checker.check(isUnproven ? 'C1' : 'M1', isElsewhere, [unit], () => {
       return `${unit} has to end on ${machine}, and its new copy is not up`;
     });
   }

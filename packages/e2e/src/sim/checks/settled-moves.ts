@@ -31,7 +31,8 @@ export function undrained(view: ClusterView): Difference[] {
       const isHere = here?.role === 'holder' && here.desiredState === 'launched';
       if (spec === null || !isHere || spec.isGlobal || drain.failed.includes(unit)) return [];
       const isAlone = world.assignmentsOf(unit).length === 1;
-      if (!checker.isActive(machine, unit) || !isAlone || !isAbleToLeave(view, machine, spec)) {
+      const isUp = checker.isActive(machine, unit) && downUnits.isWell(machine, unit);
+      if (!isUp || !isAlone || !isAbleToLeave(view, machine, spec)) {
         return [];
       }
       if (spec.isLeaseBound && !drain.isForced && downUnits.isSpent(unit, spec)) return [];
@@ -55,16 +56,17 @@ function isAbleToLeave(view: ClusterView, machine: string, spec: Spec): boolean 
 }
 
 /**
- * Whether a rolling change may end although this unit has not got its new content: another unit
- * failed with it, or too many units are down.
+ * Whether a rolling change may end although this unit has not got its new content: a failure
+ * is stored, another unit failed with it, or too many units are down.
  */
 export function isRollingHeld(view: ClusterView, spec: Spec): boolean {
-  const { world, checker, downUnits } = view;
+  const { world, downUnits } = view;
   const { unit } = spec;
   if (world.units.get(unit)?.isRolling !== true) return false;
+  if (world.changes.failuresOf(unit).length > 0) return true;
   const group = downUnits.instancesOf(unit);
   const isDown = (name: string): boolean[] =>
-    world.assignmentsOf(name).map(({ machine }) => !checker.isReady(machine, name));
+    world.assignmentsOf(name).map(({ machine }) => !downUnits.isWell(machine, name));
   const hasFailed = spec.isGlobal
     ? isDown(unit).includes(true)
     : group.some((name) => name !== unit && !isDown(name).includes(false));

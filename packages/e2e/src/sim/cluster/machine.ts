@@ -1,5 +1,5 @@
-import type { ShutdownEnd } from '@muster/agent';
-import type { Log, Metadata, UnitCheckpoint } from '@muster/core';
+import type { Agent, ShutdownEnd } from '@muster/agent';
+import type { Log, Metadata, Prober, UnitCheckpoint } from '@muster/core';
 import type { VirtualClock } from '@muster/core/testing';
 import {
   MemoryAssignmentStore,
@@ -8,13 +8,15 @@ import {
   openRegistryOn,
 } from '@muster/registry';
 import type { MemoryStore, Registry } from '@muster/registry';
-import { FakeProber, FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
+import { FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
+import type { BootNotes } from '@muster/daemon';
 import { runMusterd } from '../../memory-musterd.ts';
 import { connect } from './connect.ts';
 import type { SimEtcd } from './etcd.ts';
 import { FlakyBus } from './flaky-bus.ts';
 import type { Network } from './network.ts';
 import { clockOf, ofProcess, SimProcess } from './process.ts';
+import { runSystemPart } from './system-part.ts';
 import type { Random } from '../random.ts';
 import type { Say } from '../trace.ts';
 import { withDefect } from '../faults/planted.ts';
@@ -28,8 +30,10 @@ interface MachineObserver {
   readonly checkpointSaved: (machine: SimMachine, note: UnitCheckpoint) => void;
   /** The comparison of a process's transaction failed. */
   readonly writeRefused: (process: string, keys: readonly string[]) => void;
-  /** The leader's incremental plan differed from a plan from scratch. */
-  readonly planDiffered: (machine: SimMachine) => void;
+  /** The leader's incremental plan differed from a plan from scratch. null: they are not compared. */
+  readonly planDiffered: ((machine: SimMachine) => void) | null;
+  /** musterd asks for a reboot. null: it does not manage the machine's system. */
+  readonly rebootRequested: ((machine: SimMachine) => void) | null;
 }
 
 export interface SimMachineOptions {
@@ -41,6 +45,7 @@ export interface SimMachineOptions {
   readonly etcd: SimEtcd;
   readonly random: Random;
   readonly say: Say;
+  readonly prober: Prober;
   readonly observer: MachineObserver;
   readonly defect?: Defect | undefined;
 }
@@ -66,12 +71,12 @@ const checkEveryMs = 100;
 export class SimMachine {
   readonly id: string;
   readonly systemd: FakeSystemd;
-  readonly prober: FakeProber;
   readonly bus: FlakyBus;
   readonly #options: SimMachineOptions;
   readonly #knownStore = new MemoryKnownStore();
   readonly #leaseStore = new MemoryLeaseStore();
   readonly #assignments = new MemoryAssignmentStore();
+  readonly #bootNotes: { saved: BootNotes | null } = { saved: null };
   #duplicateMachine: { bootId: string | null } = { bootId: null };
   #checkpoints: MemoryCheckpointStore;
   #boot = 1;
@@ -90,7 +95,6 @@ export class SimMachine {
       ran: (unit, text) => observer.ran(this, unit, text),
       asked: ({ unit, type }) => observer.jobRequested(this, unit, type),
     });
-    this.prober = new FakeProber(() => this.systemd, clock);
     this.bus = new FlakyBus(clock, random.fork('bus'));
     this.#checkpoints = new MemoryCheckpointStore(this.bootId);
   }
@@ -163,14 +167,25 @@ export class SimMachine {
       },
     });
     const stop = new AbortController();
+    const systemd = ofProcess(process, this.systemd, {
+      wrapCall: this.bus.wrapCall,
+      synchronous: ['needsReload'],
+    });
+    const { planDiffered, rebootRequested } = observer;
+    const onAgent = ({ leaving: clients }: Agent): void => {
+      if (rebootRequested === null) return;
+      const machine = { id, bootId: this.bootId, isServer: etcd.isServer(id) };
+      const reboot = () => process.call(() => Promise.resolve(rebootRequested(this)));
+      const notes = this.#bootNotes;
+      const parts = { machine, registry, systemd, clients, notes, reboot, clock: ownClock, log };
+      void runSystemPart(parts, stop.signal);
+    };
     const done = runMusterd(
       {
         registry,
-        systemd: ofProcess(process, this.systemd, {
-          wrapCall: this.bus.wrapCall,
-          synchronous: ['needsReload'],
-        }),
-        prober: ofProcess(process, this.prober),
+        systemd,
+        prober: ofProcess(process, this.#options.prober),
+        onAgent,
         checkpoints,
         leaseStore: ofProcess(process, this.#leaseStore),
         assignments: ofProcess(process, this.#assignments),
@@ -179,9 +194,7 @@ export class SimMachine {
         log,
         alterCampaign: (campaign) =>
           defect === undefined ? campaign : withDefect(campaign, defect),
-        planChecked: (isRight) => {
-          if (!isRight) observer.planDiffered(this);
-        },
+        ...(planDiffered && { planChecked: (isRight) => void (isRight || planDiffered(this)) }),
         machine: {
           id,
           bootId: this.bootId,

@@ -24,7 +24,7 @@ export class FaultHistory {
   }
 
   /**
-   * @param where - a machine, `store`, or `way` for writes that arrive late
+   * @param where - a machine, `store`, `programs`, or `way` for writes that arrive late
    * @returns ends the fault
    */
   begin(where: string, kind: string): () => void {

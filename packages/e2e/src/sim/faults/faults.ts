@@ -52,6 +52,8 @@ const places: Partial<Record<FaultKind, string>> = {
   // more exceptions for that machine.
   'held-write': 'way',
   'held-state': 'way',
+  'copy-hangs': 'programs',
+  'database-away': 'programs',
 };
 
 function placeOf(fault: Fault, scene: Scene): { machine: SimMachine; at: string } {
@@ -176,6 +178,9 @@ function carryOut(fault: Fault, machine: SimMachine, scene: Scene): Revert {
       return stopByHand(random, machine, scene);
     case 'hand-start':
       return startByHand(random, machine, scene);
+    case 'copy-hangs':
+    case 'database-away':
+      return onPrograms(fault.kind, { random, machine, scene });
     case 'slow-units':
     case 'unit-ends':
       return onUnits(fault.kind, { random, machine, checker });
@@ -217,6 +222,20 @@ function drawNoise(random: Random): typeof calm {
     breakWatch: sometimes(0.3),
     loseEvent: 0,
   };
+}
+
+function onPrograms(
+  kind: 'copy-hangs' | 'database-away',
+  { random, machine, scene }: { random: Random; machine: SimMachine; scene: Scene },
+): Revert {
+  const { checker, programs } = scene;
+  const checked = [...(checker.up.get(machine.id)?.keys() ?? [])]
+    .sort()
+    .flatMap((unit) => checker.runs.active(machine.id, unit) ?? [])
+    .filter(({ spec }) => spec.check !== null);
+  if (checked.length === 0) return nothing;
+  const run = random.pick(checked);
+  return kind === 'copy-hangs' ? programs.hang(run) : programs.takeDatabaseAway(run.spec.unit);
 }
 
 function onUnits(

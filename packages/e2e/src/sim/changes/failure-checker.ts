@@ -1,0 +1,128 @@
+import type { Checker } from '../checks/checker.ts';
+import type { CheckerOptions } from '../checks/reasons.ts';
+import { wayBackOf } from '../specs.ts';
+import type { Assignment, AssignmentChange, DesiredUnit } from '../world.ts';
+import { changeNameOf } from './change-records.ts';
+import type { Failure } from './change-records.ts';
+
+/** A request that a fault has delayed is carried out or refused within this time. */
+const lateRequestMs = 15_000;
+
+/** Checks C3 and C4: which files copies get while a failure is stored. */
+export class FailureChecker {
+  /** Called when a failure comes into the store. */
+  onStored: (failure: Failure) => void = () => undefined;
+  readonly #options: CheckerOptions;
+  readonly #checker: Checker;
+  readonly #count: (what: string) => void;
+  /** The failures that were stored after the last transaction, as `unit id`. */
+  #stored = new Set<string>();
+  /** Unit → the file of its last holder. */
+  readonly #lastFiles = new Map<string, string>();
+  /** A copy and the id of its change → when it has gone back. */
+  readonly #rollbacks = new Map<string, readonly number[]>();
+  /** When users have asked to try again. */
+  readonly #retries: number[] = [];
+
+  constructor(options: CheckerOptions, checker: Checker, count: (what: string) => void) {
+    this.#options = options;
+    this.#checker = checker;
+    this.#count = count;
+  }
+
+  /** Called before a request to try again is sent. */
+  retryRequested(): void {
+    this.#retries.push(this.#options.now());
+  }
+
+  /** Called for each transaction. */
+  committed(changes: readonly AssignmentChange[]): void {
+    this.#noteFailures();
+    for (const change of changes) {
+      const { machine, unit, before, after } = change;
+      const desired = this.#options.world.units.get(unit);
+      if (desired === undefined || after === null || !runs(after)) continue;
+      const copy = this.#copyOf(machine, unit);
+      const had = before?.role === 'holder' ? before.hash : this.#lastFiles.get(copy);
+      this.#lastFiles.set(copy, after.hash);
+      // A released copy that holds the unit again has run all the time.
+      const ranOn = before !== null && (runs(before) || before.role === 'released');
+      if (ranOn && before.hash === after.hash) continue;
+      if (before !== null && before.incarnation !== after.incarnation) continue;
+      const isHeld = this.#options.world.changes.failureOfFile(unit, desired.hash) !== null;
+      if (isHeld && (before === null || !runs(before)))
+        this.#count('new copies while a failure is stored');
+      if (after.hash === desired.hash) this.#checkNewFile(change, desired, had);
+      else if (had === desired.hash) this.#checkWayBack(change, desired, after);
+    }
+  }
+
+  /** C3 */
+  #checkNewFile({ machine, unit, before }: AssignmentChange, desired: DesiredUnit, had?: string) {
+    const { world } = this.#options;
+    const { hash, isRolling } = desired;
+    const failure = world.changes.failureOfFile(unit, hash);
+    const spec = world.specOf(unit, hash);
+    // A request that is not rolling forces its file.
+    if (failure === null || spec === null || !isRolling) return;
+    const keepsIt = had === hash && (before?.role === 'holder' || wayBackOf(spec) === 'never');
+    this.#checker.check('C3', keepsIt || !this.#hasGoodFile(unit, hash), [unit], () => {
+      return `${unit} gets release ${spec.release} on ${machine}, with which ${failure.unit} has failed`;
+    });
+  }
+
+  #hasGoodFile(unit: string, hash: string): boolean {
+    const { world } = this.#options;
+    const good = world.changes.records.get(changeNameOf(unit))?.good ?? [];
+    const isAlike = (other: string): boolean => world.units.get(other)?.hash === hash;
+    return good.some((file) => file.hash !== hash && file.units.some(isAlike));
+  }
+
+  /** C4, for a copy that had the wanted file and gets another one. */
+  #checkWayBack(change: AssignmentChange, desired: DesiredUnit, after: Assignment): void {
+    const { machine, unit, before } = change;
+    const { world, now } = this.#options;
+    const { runs: history } = this.#checker;
+    const [bad, good] = [desired, after].map(({ hash }) => world.specOf(unit, hash));
+    if (bad == null || good == null) return;
+    const expect = (holds: boolean, what: string): void =>
+      this.#checker.check('C4', holds, [unit], () => {
+        return `${unit} goes back from release ${bad.release} to ${good.release} on ${machine}, ${what}`;
+      });
+    const isRollback = before?.role === 'holder' && runs(before);
+    const way = wayBackOf(bad);
+    expect(isRollback ? way === 'at-once' : way !== 'never', 'which its file does not allow');
+    expect(world.changes.failuresOf(unit).length > 0, 'although no failure is stored');
+    const served = history.served(changeNameOf(unit).replace(/@.*/, '@'));
+    const wasUp = served.some(({ spec }) => spec.release === good.release);
+    expect(wasUp, 'with which no instance was ever up');
+    if (!isRollback) return;
+    this.#count('rollbacks');
+    const attempt = `${this.#copyOf(machine, unit)} ${desired.incarnation} ${desired.rollingId}`;
+    const times = [...(this.#rollbacks.get(attempt) ?? []), now()];
+    this.#rollbacks.set(attempt, times);
+    const retries = this.#retries.filter((at) => at > Math.min(...times) - lateRequestMs).length;
+    expect(
+      times.length <= 1 + retries,
+      `which makes ${times.length} times with ${retries} retries`,
+    );
+  }
+
+  /** Each copy of a global unit is an instance of its own. */
+  #copyOf(machine: string, unit: string): string {
+    const { world } = this.#options;
+    const incarnation = world.units.get(unit)?.incarnation;
+    return `${world.isGlobal(unit) ? machine : ''}/${unit} ${incarnation}`;
+  }
+
+  #noteFailures(): void {
+    const keyOf = ({ unit, id }: Failure): string => `${unit} ${id}`;
+    const all = [...this.#options.world.changes.records.values()].flatMap((one) => one.failures);
+    for (const failure of all) if (!this.#stored.has(keyOf(failure))) this.onStored(failure);
+    this.#stored = new Set(all.map(keyOf));
+  }
+}
+
+function runs({ role, desiredState, isLeaving }: Assignment): boolean {
+  return role === 'holder' && desiredState === 'launched' && !isLeaving;
+}

@@ -1,0 +1,60 @@
+import type { Agent } from '@muster/agent';
+import type { Clock, Log, Systemd } from '@muster/core';
+import { SystemLoop, SystemState } from '@muster/daemon';
+import type { BootNotes } from '@muster/daemon';
+import type { Registry } from '@muster/registry';
+
+interface SystemPartOptions {
+  readonly machine: { readonly id: string; readonly bootId: string; readonly isServer: boolean };
+  readonly registry: Registry;
+  readonly systemd: Systemd;
+  readonly clients: Agent['leaving'];
+  /** The file in /run. */
+  readonly notes: { saved: BootNotes | null };
+  readonly reboot: () => Promise<void>;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** Runs the real part of musterd that reboots its machine, on a host that needs no update. */
+export async function runSystemPart(
+  options: SystemPartOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const { machine, registry, systemd, clients, notes, reboot, clock, log } = options;
+  const state = new SystemState({
+    bootId: machine.bootId,
+    kernel: 'simulated',
+    file: {
+      load: () => Promise.resolve(notes.saved),
+      save: (saved) => Promise.resolve(void (notes.saved = saved)),
+    },
+    readVersion: () => Promise.resolve('1'),
+    reporter: registry.presence.system,
+    log,
+  });
+  await state.restore();
+  const none = (): Promise<never[]> => Promise.resolve([]);
+  await new SystemLoop({
+    state,
+    host: {
+      bootedAt: () => Promise.resolve(clock.now()),
+      stagedVersion: () => Promise.resolve(null),
+      failedUnits: none,
+      blockers: none,
+      isGoingDown: () => systemd.isStopping(),
+      reboot,
+      close: () => Promise.resolve(),
+    },
+    systemd,
+    clients,
+    agent: registry.agent,
+    maintenance: () => registry.maintenance(),
+    localMembers: () => Promise.resolve(machine.isServer ? [machine.id] : []),
+    hasFile: () => false,
+    askCommand: () => null,
+    rebootCommand: () => null,
+    clock,
+    log,
+  }).run(signal);
+}
