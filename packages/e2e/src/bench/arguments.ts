@@ -6,7 +6,15 @@ import type { Shape } from './shape.ts';
 /** The cases that run on the cluster of `--shape`. */
 const sharedCases = ['apply', 'drain', 'start'] as const;
 /** The cases that boot the machines that they need. */
-const ownCases = ['containers', 'join', 'lost-server', 'names', 'outage', 'sync'] as const;
+const ownCases = [
+  'containers',
+  'deploy',
+  'join',
+  'lost-server',
+  'names',
+  'outage',
+  'sync',
+] as const;
 const cases = [...sharedCases, ...ownCases].toSorted();
 
 export type SharedCase = (typeof sharedCases)[number];
@@ -34,7 +42,7 @@ root. Without options, it measures starts, a cluster at rest and failover in at 
   --shape SHAPE  installed: three servers and two workers with the .deb (default);
                  own-etcd: four machines, and an etcd beside them
   --only CASE    one of ${cases.join(', ')};
-                 lost-server and outage are long, and run only in this way
+                 deploy, lost-server and outage are long, and run only in this way
   --against DIR  compares with the build in DIR, which scripts/build-release --deb makes
 
 The table replaces bench/results/latest.md, or all.md with --all. With --shape own-etcd, these names

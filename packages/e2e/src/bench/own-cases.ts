@@ -1,3 +1,4 @@
+import { deployRows } from '../deploy/bench-rows.ts';
 import { Lab } from '../lab/lab.ts';
 import type { OwnCase } from './arguments.ts';
 import { containerRows } from './containers.ts';
@@ -14,6 +15,7 @@ export const casesOfAll: readonly OwnCase[] = ['containers', 'join', 'names', 's
 
 const measures: Record<OwnCase, (lab: Lab, add: AddRows, isQuick: boolean) => Promise<void>> = {
   containers: containerRows,
+  deploy: deployRows,
   join: setupRows,
   'lost-server': (lab, add, isQuick) => lostServerRows(lab, { rounds: isQuick ? 2 : 10, add }),
   names: nameRows,
