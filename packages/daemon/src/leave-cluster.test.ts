@@ -1,7 +1,11 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import type { CheckpointStore } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { FakeSystemd } from '@muster/systemd';
-import { leaveCluster, untilMayEnd } from './leave-cluster.ts';
+import { leaveCluster, untilClientsLeft, untilMayEnd } from './leave-cluster.ts';
+import { writeMembership } from './state-files/membership-file.ts';
 
 type Leaving = Parameters<typeof leaveCluster>[0];
 
@@ -127,4 +131,25 @@ test('with --dev it does not wait, because its etcd ends with it', async () => {
   systemd.shutdown();
   await end();
   expect(calls).toEqual(['is away for 600', 'ends']);
+});
+
+test.each([
+  ['waits for the clients if the machine leaves its cluster', { leaving: 'begun' }, 3],
+  ['leaves the names as they are otherwise', {}, 0],
+] as const)('a musterd that is stopped %s', async (_, progress, expected) => {
+  const state = await mkdtemp(join(tmpdir(), 'leave-cluster-'));
+  const member = {
+    role: 'worker',
+    machine: 'a'.repeat(32),
+    address: '10.0.0.1',
+    by: 'join',
+  } as const;
+  const etcd = { prefix: '/muster/', servers: ['10.0.0.2'], etcd: null };
+  await writeMembership(state, { ...member, ...etcd, ...progress });
+  let questions = 0;
+  const clock = { now: () => 0, monotonic: () => 0, sleep: () => Promise.resolve() };
+  const clients = { mayGoDown: () => (questions += 1) === 3 };
+  await untilClientsLeft({ clock, stopDeadline: { extend: () => {} } }, clients, { state });
+  await rm(state, { recursive: true });
+  expect(questions).toBe(expected);
 });

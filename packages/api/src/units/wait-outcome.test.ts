@@ -57,6 +57,7 @@ function summarize(until: WaitTarget, row: Row, afterRevision = 20): string {
 }
 
 const loaded = { desiredState: 'loaded' } as const;
+const draining = { activeState: 'deactivating', subState: 'draining' };
 const idle = { activeState: 'inactive', subState: 'dead', result: null };
 
 test.each<[string, WaitTarget, Row, string]>([
@@ -86,6 +87,18 @@ test.each<[string, WaitTarget, Row, string]>([
     'launched',
     { assignments: [{}], states: [{ answers: 20 }] },
     'pending: m1 has not carried it out yet',
+  ],
+  [
+    'waits for its clients before a restart',
+    'launched',
+    { assignments: [{}], states: [{ ...draining, answers: 20 }] },
+    'pending: its clients are leaving m1 (DrainSec=)',
+  ],
+  [
+    'waits for its clients after a destroy',
+    'absent',
+    { unit: null, states: [draining] },
+    'pending: its clients are leaving m1 (DrainSec=)',
   ],
   [
     'still starting',

@@ -226,7 +226,7 @@ describe('the permission', () => {
   });
 
   test.each([
-    ['it ends', () => void machine.store.put('/muster/maintenance/a', '{}')],
+    ['it ends', () => machine.store.put('/muster/maintenance/a', '{}')],
     ['a program blocks the shutdown', () => void (machine.blockers = [backup])],
   ])('gives the copies their clients back if %s while they leave', async (_, change) => {
     machine.hasClients = true;
