@@ -1,4 +1,4 @@
-import { countRestart } from '@muster/core';
+import { countRestart, nameTable } from '@muster/core';
 import { MemoryCluster } from '../in-memory.ts';
 import type { MemoryMachine } from '../in-memory.ts';
 
@@ -202,6 +202,79 @@ test('a lost lease ends a unit with OnPartition=stop in the middle of its wait',
   expect(await machine.up()).toEqual([unit]);
   await pass(10);
   expect(await machine.up()).toEqual([]);
+});
+
+describe('with a check', () => {
+  const checked = (health: string): string =>
+    `${named.replace('[X-', `Environment=HEALTH=${health}\n[X-`)}Check=/up\n`;
+
+  /** Returns the copies to which `web.muster` leads. */
+  function inName(): string[] {
+    const { records } = cluster.machine(other).registry.addresses.snapshot();
+    return nameTable(records.values())
+      .filter(({ name }) => name === 'web.muster')
+      .map(({ address }) => `${address.unit} ${address.machine}`);
+  }
+
+  test('a restarted copy waits for its clients, and returns only when it passes', async () => {
+    await launch(checked('after-5'));
+    await begin();
+    const both = inName();
+    await restart();
+    await pass(4);
+    expect([inName(), jobs()]).toEqual([both.slice(1), []]);
+    await pass(4);
+    expect([inName(), jobs()]).toEqual([both.slice(1), [`restart ${unit}`]]);
+    await pass(4);
+    expect(inName()).toEqual(both);
+  });
+
+  test.each([
+    ['pending', 'after-25', 'passes'],
+    ['unhealthy', 'after-0', 'fails'],
+  ] as const)(
+    'a copy that is %s is out of the name, and does not wait',
+    async (_, health, answer) => {
+      await launch(checked('after-0'));
+      const both = inName();
+      if (answer === 'fails') machine.prober.set(unit, answer);
+      else await cluster.write(unit, checked(health));
+      await pass(answer === 'fails' ? 4 : 6);
+      expect(inName()).toEqual(both.slice(1));
+      await begin();
+      await restart();
+      expect(jobs()).toEqual([`restart ${unit}`]);
+    },
+  );
+
+  test('all copies stay in the name if none is up', async () => {
+    await launch(checked('after-0'));
+    const both = inName();
+    for (const { prober } of cluster.machines)
+      for (const name of [unit, 'web@2.service']) prober.set(name, 'fails');
+    await pass(10);
+    expect([isListed(), inName()]).toEqual([false, both]);
+  });
+
+  test('the old copy of a move keeps its clients until the new one passes', async () => {
+    await launch(checked('after-8'), 1);
+    const old = inName();
+    await drain();
+    await pass(7);
+    expect([inName(), (await cluster.where(unit)).length]).toEqual([old, 2]);
+    await pass(4);
+    expect(inName()).toHaveLength(1);
+    expect(inName()).not.toEqual(old);
+    expect(await machine.up()).toEqual([unit]);
+  });
+
+  test('a run that the leader names is restarted once', async () => {
+    await launch(`${checked('after-0')}CheckRestartSec=5s\n`);
+    await begin();
+    machine.prober.setForRun(unit, 'hangs');
+    await pass(120);
+    expect([isListed(), jobs()]).toEqual([true, [`restart ${unit}`]]);
+  });
 });
 
 describe('before a reboot', () => {
