@@ -19,6 +19,7 @@ export async function deployRows(lab: Lab, add: AddRows): Promise<void> {
     step(what);
     add(rowOf(what, await event()));
   };
+  await shop.scale(3);
   await measure('no event', () =>
     shop.observe(() => pause(quietMs, { status: 0, stdout: '', stderr: '' })),
   );

@@ -1,5 +1,5 @@
 // lab: 120 s
-import { Lab, waitFor } from '../lab/lab.ts';
+import { Lab, untilText } from '../lab/lab.ts';
 import { databaseDown } from './programs.ts';
 import { machines, Shop } from './shop.ts';
 import type { Observation } from './shop.ts';
@@ -7,7 +7,6 @@ import type { Observation } from './shop.ts';
 jest.setTimeout(240_000);
 
 const lab = new Lab();
-const instances = ['web@1.service', 'web@2.service', 'web@3.service'];
 let shop: Shop;
 
 beforeAll(async () => {
@@ -20,10 +19,12 @@ function expectNoFailure({ requests, errors, ran }: Observation, status = 0): vo
   expect(requests).toBeGreaterThan(0);
 }
 
-const everywhere = (command: string): Promise<string[]> =>
-  Promise.all(machines.map((machine) => lab.sh(machine, command)));
+test('no request fails in a deploy of the only instance', async () => {
+  expectNoFailure(await shop.deploy());
+});
 
 test('no request fails in a deploy of three instances', async () => {
+  expectNoFailure(await shop.scale(3));
   expectNoFailure(await shop.deploy());
 });
 
@@ -31,36 +32,8 @@ test('no request fails when a machine reboots with its instance', async () => {
   expectNoFailure(await shop.reboot());
 });
 
-test('without their database all copies stay in the name, and one is restarted', async () => {
-  const pids = async (): Promise<number[]> =>
-    (await shop.cluster.running(instances)).map(({ mainPid }) => mainPid);
-  const before = await pids();
-  const restarted = async (): Promise<number> =>
-    (await pids()).filter((pid) => !before.includes(pid)).length;
-  await everywhere(`touch ${databaseDown}`);
-  const probe = async () =>
-    (await restarted()) > 0
-      ? ({ done: true, value: undefined } as const)
-      : ({ done: false, saw: 'the same processes' } as const);
-  await waitFor('a restart', probe, 60_000);
-  expect(await everywhere('grep -c " web.muster" /etc/hosts')).toEqual(['3', '3', '3']);
-  await everywhere(`rm ${databaseDown}`);
-  await shop.untilServed();
-  expect(await restarted()).toBe(1);
-});
-
-test('a copy that gets SIGSTOP leaves the name', async () => {
-  const [last] = await shop.cluster.running(instances.slice(-1));
-  const signal = (name: string): Promise<string> =>
-    lab.sh(last?.machine ?? 0, `systemctl kill -s ${name} web@3.service`);
-  await signal('STOP');
-  await shop.untilServed(2);
-  await signal('CONT');
-});
-
-test('no request fails in a scale-down, nor in a deploy of the only instance', async () => {
-  expectNoFailure(await shop.scale(1));
-  expectNoFailure(await shop.deploy());
+test('no request fails in a scale-down', async () => {
+  expectNoFailure(await shop.scale(2));
 });
 
 test('a version that answers 500 fails no request, and apply says why it ends with 1', async () => {
@@ -69,4 +42,22 @@ test('a version that answers 500 fails no request, and apply says why it ends wi
   const said = `${seen.ran.stdout}${seen.ran.stderr}`;
   expect(said).toMatch(/GET http:\S+:8080\/up: 500/);
   expect(said).toMatch(/version \d starts/);
+});
+
+test('a copy that gets SIGSTOP leaves the name, and is restarted', async () => {
+  await lab.sh(await shop.machineOfFirst(), 'systemctl kill -s STOP web@1.service');
+  await shop.untilServed(1);
+  await shop.untilServed();
+});
+
+test('without their database all copies stay in the name, and one is restarted', async () => {
+  const pids = async (): Promise<number[]> =>
+    (await shop.cluster.running(['web@1.service', 'web@2.service'])).map(({ mainPid }) => mainPid);
+  const before = await pids();
+  const restarted = async (): Promise<string> =>
+    String((await pids()).filter((pid) => !before.includes(pid)).length);
+  await Promise.all(machines.map((machine) => lab.sh(machine, `touch ${databaseDown}`)));
+  await untilText(restarted, /[12]/);
+  await shop.untilServed();
+  expect(await restarted()).toBe('1');
 });

@@ -1,5 +1,5 @@
-/** The directory that a machine shares with this system. It outlives a reboot. */
-export const shared = '/run/muster-api';
+/** The directory that a machine shares with this system. A reboot empties it. */
+const shared = '/run/muster-api';
 
 /** While this file exists, the program answers its check with 503, as if its database were down. */
 export const databaseDown = `${shared}/database-down`;

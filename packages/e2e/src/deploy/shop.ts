@@ -5,7 +5,7 @@ import { Cluster } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';
 import type { Lab, Probed, Ran } from '../lab/lab.ts';
 import { writing } from '../os-updates/fake-os.ts';
-import { client, server, shared } from './programs.ts';
+import { client, server } from './programs.ts';
 import type { Fault, Request } from './programs.ts';
 
 /** What the clients have noticed of one event. */
@@ -21,7 +21,7 @@ export interface Observation {
 export const machines = [1, 2, 3] as const;
 
 const clientUnit = `[Service]
-ExecStart=node ${shared}/client.cjs
+ExecStart=node /opt/client.cjs
 [Install]
 WantedBy=multi-user.target`;
 
@@ -34,7 +34,8 @@ export class Shop {
   readonly cluster: Cluster;
   /** Lines of `[X-Fleet]` for the next deploy, besides the port. */
   options: string;
-  #instances = 3;
+  #instances = 1;
+  #file = '';
   /** The last version that was tried, and the last good one. */
   #version = 0;
   #goodVersion = 0;
@@ -45,16 +46,16 @@ export class Shop {
     this.options = options;
   }
 
-  /** Returns when three instances serve the clients. */
+  /** Returns when one instance serves the clients. */
   static async up(lab: Lab, options: string): Promise<Shop> {
     const shop = new Shop(await Cluster.up(machines.length, {}, lab), options);
-    const unit = writing({ '/etc/systemd/system/client.service': clientUnit });
-    const installs = machines.map(async (machine) => {
-      await writeFile(shop.#path(machine, 'server.cjs'), server);
-      await writeFile(shop.#path(machine, 'client.cjs'), client);
-      await lab.sh(machine, `${unit}\nsystemctl enable --now client`);
+    const files = writing({
+      '/opt/server.cjs': server,
+      '/opt/client.cjs': client,
+      '/etc/systemd/system/client.service': clientUnit,
     });
-    await Promise.all(installs);
+    const install = `${files}\nsystemctl enable --now client`;
+    await Promise.all(machines.map((machine) => lab.sh(machine, install)));
     await shop.#must(['updates', 'set', 'settle=1s']);
     await shop.#must(await shop.#nextKey());
     const { ran } = await shop.deploy();
@@ -66,8 +67,8 @@ export class Shop {
   async deploy(fault?: Fault): Promise<Observation> {
     this.#version += 1;
     if (fault === undefined) this.#goodVersion = this.#version;
-    const file = `[Service]
-ExecStart=node ${shared}/server.cjs
+    this.#file = `[Service]
+ExecStart=node /opt/server.cjs
 Environment=VERSION=${this.#version} "FAULT=${fault ?? ''}"
 LoadCredential=key
 Restart=always
@@ -75,14 +76,14 @@ Restart=always
 Ports=8080
 ${this.options}
 `;
-    await mkdir(this.#path(1, 'units'), { recursive: true });
-    await writeFile(this.#path(1, 'units/web@.service'), file);
     return this.scale(this.#instances);
   }
 
   async scale(instances: number): Promise<Observation> {
     this.#instances = instances;
     const project = `project: shop\nunits:\n  web@: ${instances}\n`;
+    await mkdir(this.#path(1, 'units'), { recursive: true });
+    await writeFile(this.#path(1, 'units/web@.service'), this.#file);
     await writeFile(this.#path(1, 'units/muster.yaml'), project);
     const apply = ['apply', '--yes', '--prune', '--timeout', '180', this.#path(1, 'units')];
     return this.observe(() => this.cluster.lab.musterctl(apply));
@@ -96,7 +97,9 @@ ${this.options}
   /** Drains the machine of the first instance, and uncordons it afterwards. */
   async drain(): Promise<Observation> {
     const { id } = this.cluster.at(await this.machineOfFirst());
-    const seen = await this.observe(() => this.cluster.lab.musterctl(['drain', id]));
+    const seen = await this.observe(() =>
+      this.cluster.lab.musterctl(['drain', '--timeout', '120', id]),
+    );
     await this.#must(['uncordon', id]);
     return seen;
   }
@@ -105,7 +108,7 @@ ${this.options}
   async reboot(): Promise<Observation> {
     const machine = await this.machineOfFirst();
     const others = machines.filter((each) => each !== machine);
-    const args = ['reboot', this.cluster.at(machine).id];
+    const args = ['reboot', '--timeout', '120', this.cluster.at(machine).id];
     const seen = await this.observe(() => this.cluster.lab.musterctl(args, others[0]), others);
     await this.cluster.settled();
     await this.untilServed();
@@ -173,7 +176,7 @@ ${this.options}
     if (status !== 0) throw new Error(`musterctl ${args.join(' ')}: ${stdout}${stderr}`);
   }
 
-  /** Returns where this system has a file of the machine's `shared`. */
+  /** Returns where this system has a file of the directory that it shares with a machine. */
   #path(machine: number, name: string): string {
     return join(dirname(this.cluster.at(machine).socket), name);
   }
