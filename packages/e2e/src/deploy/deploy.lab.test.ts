@@ -10,7 +10,7 @@ const lab = new Lab();
 let shop: Shop;
 
 beforeAll(async () => {
-  shop = await Shop.up(lab, 'Check=/up\nCheckStartSec=10s\nCheckRestartSec=8s\nMinReadySec=1s');
+  shop = await Shop.up(lab, 'Check=/up\nCheckStartSec=10s\nCheckRestartSec=4s\nMinReadySec=1s');
 });
 afterAll(() => lab.down());
 
