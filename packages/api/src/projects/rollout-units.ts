@@ -5,6 +5,7 @@ import {
   heldUnits,
   isInOpenChange,
   isRolledOut,
+  knowsFeature,
   movesUnderWay,
   owedRuns,
   removalProgress,
@@ -23,11 +24,15 @@ export type RolloutUnit = RolloutBody['units'][number] & {
 
 /** Says how far each unit of a rollout is. The leader decides from the same `unitProgress`. */
 export function rolloutUnits(
-  snapshot: ClusterSnapshot,
+  stored: ClusterSnapshot,
   explainer: Explainer,
   project: Project,
   revision: ProjectRevision,
 ): RolloutUnit[] {
+  // An older leader neither heeds the records of changes nor keeps them up to date.
+  const isHeeded = stored.leader === null || knowsFeature(stored.leader, 'checks');
+  const snapshot =
+    isHeeded || stored.changes.size === 0 ? stored : { ...stored, changes: new Map() };
   const scope = rolloutScope(snapshot, project, revision);
   const { changed, toDestroy, destroyed } = scope;
   const rows = new Map(
