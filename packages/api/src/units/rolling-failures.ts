@@ -61,6 +61,14 @@ export class RollingFailures {
     return this.#unstored(name, { type: 'pending', why });
   }
 
+  /** Returns the invocation id of the run with which a unit has failed its change on a machine. */
+  failedRun(name: string, machine: string): string | null {
+    const unit = this.#snapshot.units.get(name);
+    const failure = unit && this.#storedFailure(unit);
+    if (failure?.unit === name) return failure.invocationId;
+    return this.#snapshot.states.get(name)?.get(machine)?.invocationId ?? null;
+  }
+
   /** An older leader does not keep the record up to date. */
   #changeOf(name: string): ReturnType<typeof changeOf> {
     const { leader } = this.#snapshot;

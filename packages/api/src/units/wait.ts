@@ -219,7 +219,9 @@ class Wait {
       this.#count(unit, -1);
       if (outcome.type === 'failed') {
         this.#failed += 1;
-        lines.push({ unit, ...outcome });
+        const { machine } = outcome;
+        const run = request.rolling === true && machine ? changes.failedRun(unit, machine) : null;
+        lines.push({ unit, ...outcome, ...(run === null ? {} : { invocationId: run }) });
       } else {
         this.#done += 1;
         const machines = outcome.machines.map((id) => {

@@ -2,6 +2,7 @@ import type { ApiClient } from '@muster/client';
 import type { WaitLine, WaitTarget } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
 import type { Terminal } from '../output/terminal.ts';
+import { fetchRunLines, indented } from '../progress/run-lines.ts';
 import type { UnitReporter } from '../progress/unit-reporter.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 
@@ -47,8 +48,16 @@ export async function waitForUnits(
   const isInterrupted = await untilInterrupted(async (signal) => {
     const known = plan.rolling === undefined ? {} : { rolling: plan.rolling };
     const request = { units, until, machines, afterRevision, timeoutMs: limitMs, ...known };
+    let hasShownRun = false;
     for await (const line of client.wait(request, signal)) {
       showLine(line, plan, { ...output, state });
+      // The instances of one change fail for the same reason, so one journal is enough.
+      if (line.type !== 'failed' || hasShownRun) continue;
+      const { unit, machine, invocationId } = line;
+      if (machine === null || invocationId === undefined) continue;
+      hasShownRun = true;
+      const lines = await fetchRunLines(client, { unit, machine, invocationId });
+      for (const each of indented(lines)) output.terminal.printError(each);
     }
   });
   output.terminal.progress(null);

@@ -96,3 +96,47 @@ test('a new unit that crashes late is no successor until it is restarted', async
   await cluster.byHand({ name: 'new.service', restart: true });
   expect(await cluster.rollout()).toMatchObject({ state: 'done' });
 });
+
+describe('with a check', () => {
+  const checked = (count: number, health = 'fine'): Units =>
+    template('web', count, 'v1', `Ports=80%i\nCheck=/up\n[Service]\nEnvironment=HEALTH=${health}`);
+
+  async function makeUnhealthy(...numbers: readonly number[]): Promise<void> {
+    for (const { prober } of cluster.machines)
+      for (const number of numbers) prober.set(`web@${number}.service`, 'fails');
+    await cluster.clock.advance(10_000);
+  }
+
+  test('a version that answers 500 is rolled back within CheckStartSec= and 15 s', async () => {
+    await cluster.apply({ units: checked(3) });
+    const began = cluster.clock.monotonic();
+    const rollout = await cluster.apply({ units: checked(3, 'never') });
+    expect(cluster.clock.monotonic() - began).toBeLessThan(45_000);
+    expect(rollout.why).toMatch(/\/up: 500, for 30s \(CheckStartSec=\)$/);
+    expect(rowOf(rollout)).toMatchObject({
+      failure: { code: 'unhealthy', rollback: { state: 'done' } },
+      hasLastGoodFile: true,
+    });
+  });
+
+  test('a first deploy that is unhealthy is stuck', async () => {
+    const { why } = await cluster.apply({ units: checked(1, 'never') });
+    expect(why).toMatch(/^web@1.service: GET .*\/up: 500/);
+  });
+
+  test('dropped instances are not destroyed early while all are unhealthy', async () => {
+    await cluster.apply({ units: checked(3) });
+    await makeUnhealthy(1, 2, 3);
+    await cluster.apply({ units: [...checked(1), service('new', 'missing')], prune: true });
+    await cluster.clock.advance(30_000);
+    expect(await cluster.programs()).toEqual(allGood);
+  });
+
+  test('dropped instances that are unhealthy do not keep the others from their turn', async () => {
+    await cluster.apply({ units: checked(4) });
+    await makeUnhealthy(3, 4);
+    expect(await cluster.apply({ units: checked(2, 'better'), prune: true })).toMatchObject({
+      state: 'done',
+    });
+  });
+});

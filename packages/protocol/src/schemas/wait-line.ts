@@ -23,7 +23,18 @@ export const waitLine = Type.Union(
       note: nullable(Type.String(), { description: 'A remark for people, if there is one.' }),
     }),
     Type.Object(
-      { type: Type.Literal('failed'), unit, machine: nullable(Type.String()), reason },
+      {
+        type: Type.Literal('failed'),
+        unit,
+        machine: nullable(Type.String()),
+        reason,
+        invocationId: Type.Optional(
+          Type.String({
+            description:
+              'If a rolling change is followed: the failed run, for `invocation` of the journal.',
+          }),
+        ),
+      },
       { description: 'The unit will not get there.' },
     ),
     Type.Object(
