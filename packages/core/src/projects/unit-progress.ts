@@ -86,9 +86,11 @@ export function assignedProgress(snapshot: ClusterSnapshot, copy: Assignment): U
   const isAtWork = state?.pulling !== undefined || state?.subState === drainingSubState;
   if (isAtWork || !isAnswer(snapshot, state, copy))
     return progress('changing', here, workPhrase(state));
-  const outcome = outcomeOf(state, copy, storedFacts(snapshot, copy.unit, copy.hash));
+  const facts = storedFacts(snapshot, copy.unit, copy.hash);
+  const outcome = outcomeOf(state, copy, facts);
   if (outcome === 'done') return progress('done', here);
-  if (outcome === 'failed') return progress('failed', here, failedChangePhrase(state));
+  if (outcome === 'failed')
+    return progress('failed', here, failedChangePhrase(state, facts.requirements.check?.startMs));
   const isLaunched = copy.desiredState === 'launched';
   const activity = state.check?.status === 'pending' ? 'it has not passed its check yet' : null;
   return progress(

@@ -73,11 +73,18 @@ export function flapsPhrase({ flapping }: UnitState): string | null {
   return flapping === undefined ? null : `flapping, ${flapping} restarts in 10 min`;
 }
 
-/** Says why `outcomeOf` calls the change of a copy failed. */
-export function failedChangePhrase(state: UnitState): string {
+/**
+ * Says why `outcomeOf` calls the change of a copy failed.
+ * @param startMs - its `CheckStartSec=`
+ */
+export function failedChangePhrase(state: UnitState, startMs?: number): string {
   const { unit, machine, subState, result, exit = null, flapping } = state;
   const condition = conditionOf(state, 'launched');
-  if (condition === 'unhealthy') return checkPhrase(state) ?? condition;
+  if (condition === 'unhealthy') {
+    const phrase = checkPhrase(state) ?? condition;
+    if (state.check?.hasPassed !== false || startMs === undefined) return phrase;
+    return `${phrase}, for ${formatTimeSpan(startMs)} (CheckStartSec=)`;
+  }
   if (condition === 'ended') return 'it has ended, which only Type=oneshot should';
   if (condition === 'unknown')
     return `it ended while musterd was not running, so its result is not known; musterctl start ${unit} runs it again`;

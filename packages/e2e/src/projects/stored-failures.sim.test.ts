@@ -121,7 +121,7 @@ describe('with a check', () => {
 
   test('a first deploy that is unhealthy is stuck', async () => {
     const { why } = await cluster.apply({ units: checked(1, 'never') });
-    expect(why).toMatch(/^web@1.service: GET .*\/up: 500/);
+    expect(why).toMatch(/^web@1.service: GET .*\/up: 500, for 30s \(CheckStartSec=\)$/);
   });
 
   test('dropped instances are not destroyed early while all are unhealthy', async () => {

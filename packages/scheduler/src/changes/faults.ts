@@ -5,7 +5,7 @@ import {
   formatTimeSpan,
   storedFacts,
 } from '@muster/core';
-import type { Assignment, ChangeFailure, Crash, Requirements, UnitState } from '@muster/core';
+import type { Assignment, ChangeFailure, Crash, Requirements } from '@muster/core';
 import { answeringState, conditionOn, hasFailedOn } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 
@@ -24,15 +24,9 @@ export function faultOf(model: Model, copy: Assignment): Fault | null {
   const crash = crashFaultOf(model, copy);
   if (!hasFailedOn(model, unit, machine)) return crash;
   const { invocationId } = state;
-  if (conditionOn(model, unit, machine) === 'unhealthy')
-    return { code: 'unhealthy', reason: unhealthyPhrase(model, copy, state), invocationId };
-  return { code: crash?.code ?? 'failed', reason: failedChangePhrase(state), invocationId };
-}
-
-function unhealthyPhrase(model: Model, copy: Assignment, state: UnitState): string {
-  const startMs = requirementsOf(model, copy).check?.startMs;
-  if (state.check?.hasPassed !== false || startMs === undefined) return failedChangePhrase(state);
-  return `${failedChangePhrase(state)}, for ${formatTimeSpan(startMs)} (CheckStartSec=)`;
+  const reason = failedChangePhrase(state, requirementsOf(model, copy).check?.startMs);
+  const isUnhealthy = conditionOn(model, unit, machine) === 'unhealthy';
+  return { code: isUnhealthy ? 'unhealthy' : (crash?.code ?? 'failed'), reason, invocationId };
 }
 
 /**

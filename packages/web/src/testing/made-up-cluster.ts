@@ -121,9 +121,10 @@ export class MadeUpCluster {
 
   /** Applies a project with one new unit, and writes and places that as the leader does. */
   async rollOut(project: string, name: string): Promise<void> {
-    const units = [{ name, file: '[Service]\nExecStart=/usr/bin/%p\n', desiredState: 'launched' }];
+    const file = '[Unit]\nDescription=New\n\n[Service]\nExecStart=/usr/bin/%p\nMemoryMax=1G\n';
+    const units = [{ name, file, desiredState: 'launched' }];
     await this.api.request('POST', `/v1/projects/${project}/revisions`, { body: { units } });
-    this.addUnit(name, 0);
+    this.addUnit(name, 0, { description: 'New' });
     this.#amend(keys.unit(name), { project: { name: project, revision: 1 } });
     this.#amend(keys.project(project), { written: 1 });
     this.#assignments.set(name, await this.api.cluster.assign(name, idOf(0)));
