@@ -55,9 +55,13 @@ export function crashesIn(
       crashes.push({ invocationId: active.invocationId, result, ranMs: upMs, upMs });
   }
   const isFirst = (times?.restarts ?? 0) === 0;
-  if (shown !== null && times !== null) {
+  // A run that began before the last order may have had another file.
+  const isOlder =
+    shown?.invocationId !== active?.invocationId &&
+    (times?.mainStartedAt ?? Infinity) < (requestedAt ?? 0);
+  if (shown !== null && times !== null && !isOlder) {
     crashes.push(crashOf(shown, times, { requestedAt: isFirst ? requestedAt : null, now }));
-  } else if (failedStart !== null && !isFirst) {
+  } else if (failedStart !== null && !isFirst && note.crash === undefined) {
     const result = failedStart === 'timeout' ? failedStart : 'unknown';
     crashes.push({ invocationId: null, result, ranMs: span(requestedAt ?? now, now), upMs: 0 });
   }

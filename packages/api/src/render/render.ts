@@ -192,8 +192,7 @@ function renderState(
     activeState,
     subState,
     result,
-    exit:
-      exit === undefined ? null : { code: exit.code, status: exit.status, text: exitText(exit) },
+    exit: exit === undefined ? null : { ...exit, text: exitText(exit) },
     flapping,
     ...(state.check === undefined ? {} : { check: state.check }),
     ...(state.crash === undefined ? {} : { crash: state.crash }),

@@ -1,6 +1,6 @@
 import type { Fields } from '../text/json-fields.ts';
 
-/** How the main process of a service last ended: systemd's ExecMainCode and ExecMainStatus. */
+/** How a process of a service has ended, as in systemd's ExecMainCode and ExecMainStatus. */
 export interface ProcessExit {
   readonly code: (typeof exitCodes)[number];
   /** The exit status if `code` is `exited`, else the number of the signal. */

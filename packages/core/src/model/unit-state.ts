@@ -28,7 +28,7 @@ export interface UnitState {
    * Older agents never set it.
    */
   readonly isSkipped?: true;
-  /** How the main process of a service failed. Absent if it did not fail or that is not known. */
+  /** How the process that made a service fail has ended. Absent if none did, or it is not known. */
   readonly exit?: ProcessExit;
   /**
    * How often the unit was restarted within 10 minutes without a request. Present only for a

@@ -1,4 +1,4 @@
-// lab: 35 s
+// lab: 30 s
 import { untilPrinted } from '../containers/podman-cluster.ts';
 import type { Cluster } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';
@@ -100,9 +100,8 @@ test('a crash says what has failed, although systemd has begun the next run', as
   const crashes = await waitFor(
     'the crashes',
     async () => {
-      const states = [...(await cluster.keys())].filter(([key]) => key.includes('/state/'));
-      const value = states.map(([, text]): unknown => JSON.parse(text));
-      const isDone = states.filter(([, text]) => /"crash":.*"exit"/.test(text)).length === 3;
+      const value = (await cluster.states()).toSorted((a, b) => a.unit.localeCompare(b.unit));
+      const isDone = value.filter(({ crash }) => crash?.exit !== undefined).length === 3;
       return isDone ? { done: true, value } : { done: false, saw: JSON.stringify(value) };
     },
     60_000,

@@ -77,6 +77,11 @@ export const unitsAnswer = Type.Object(
 const exitFields = {
   code: words(exitCodes, { description: '`dumped`: killed, with a core dump.' }),
   status: count({ description: 'The exit status, or the number of the signal.' }),
+  option: Type.Optional(
+    Type.String({
+      description: '`ExecStartPre` or `ExecStartPost`, if the process is not the main one.',
+    }),
+  ),
 };
 
 const check = Type.Object(
@@ -144,7 +149,7 @@ export const stateAnswer = Type.Object(
         ...exitFields,
         text: Type.String({ description: 'As systemctl(1) shows it: `203/EXEC`.' }),
       }),
-      { description: 'How the main process of a service failed. null: it did not.' },
+      { description: 'How the process that made a service fail has ended. null: none did.' },
     ),
     flapping: nullable(count(), {
       description:
