@@ -114,6 +114,9 @@ function loopMetrics(
     'Probes of checks, by their type and their result.',
     ['type', 'result'],
   );
+  for (const type of ['http', 'tcp', 'exec', 'container']) {
+    for (const result of ['passed', 'failed', 'void']) probes.inc({ type, result }, 0);
+  }
   addUnitStates(factory, agent);
   return {
     agent: {

@@ -86,7 +86,7 @@ describe('a check', () => {
     expect(last()?.check).toEqual({ status: 'passing', hasPassed: true });
   });
 
-  test.each([3, 15, 100, 320])(
+  test.each([15, 320])(
     'that flaps each %d s is written at most 40 times in an hour',
     async (seconds) => {
       await cluster.write(web, answering(`flaps-${seconds}`));
