@@ -168,7 +168,7 @@ function wantedTarget(
       unit.project === undefined
         ? 'start --replace --rolling with the old file'
         : `rollout undo ${unit.project.name}`;
-    const message = `the change of unit "${name}" has failed, and a rolling restart would spread its file: correct the file, or run rollout retry ${name}, ${back}, or restart without --rolling`;
+    const message = `the change of unit "${name}" has failed, and a rolling restart would spread its file: leave out --rolling, correct the file, try it again (rollout retry ${name}), or go back (${back})`;
     return refuse(request, 409, 'change-failed', message);
   }
   const isOnMachines = next.restarts === unit.restarts && next.perMachine !== unit.perMachine;

@@ -50,7 +50,7 @@ export function failurePhrase(state: UnitState, failures: Attempts | null): stri
 }
 
 /** Returns the question and the answer of a failing check; null: the copy is not unhealthy. */
-export function checkPhrase({ check }: Pick<UnitState, 'check'>): string | null {
+function checkPhrase({ check }: Pick<UnitState, 'check'>): string | null {
   if (check?.status !== 'failing') return null;
   const { fault } = check;
   return fault === undefined ? 'its check fails' : `${fault.question}: ${fault.answer}`;
