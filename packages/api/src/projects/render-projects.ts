@@ -79,7 +79,7 @@ export function renderRollout(
     revision: snapshot.revision,
     ...summaryOf(snapshot, project, revision, units),
     completed: project.done,
-    units: units.map(({ isUnderWay: _, ...unit }) => unit),
+    units: units.map(({ isUnderWay: _isUnderWay, ...unit }) => unit),
   };
 }
 
