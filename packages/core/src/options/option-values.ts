@@ -87,3 +87,13 @@ export function isMisspelt(section: string): boolean {
   if (section === fleetSection || section === 'Service') return false;
   return /^x-?muster$/i.test(section) || closestWithin(section, [fleetSection], 2) !== null;
 }
+
+/** A line that is appended to a file easily ends up in another section. */
+export function misplacedChecks({ options }: UnitFile): string[] {
+  const misplaced = options.filter(
+    ({ section, name }) => name === 'Check' && /^(?:Unit|Service|Install|Container)$/.test(section),
+  );
+  return unique(misplaced.map(({ section }) => section)).map(
+    (section) => `Check in [${section}] has no effect: write it below a line [${fleetSection}]`,
+  );
+}

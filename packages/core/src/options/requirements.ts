@@ -15,6 +15,7 @@ import {
   fleetSection,
   fleetValues,
   lastFleetValue,
+  misplacedChecks,
   misspeltFleetSections,
   readNames,
   singleFleetValue,
@@ -313,16 +314,6 @@ export function unknownFleetOptions(file: UnitFile): string[] {
         `${option} in [${fleetSection}] is not known and has no effect; the nearest known option is ${closestWord(option, fleetOptions)}`,
     ),
   ];
-}
-
-/** A line that is appended to a file easily ends up in another section. */
-function misplacedChecks({ options }: UnitFile): string[] {
-  const misplaced = options.filter(
-    ({ section, name }) => name === 'Check' && /^(?:Unit|Service|Install|Container)$/.test(section),
-  );
-  return unique(misplaced.map(({ section }) => section)).map(
-    (section) => `Check in [${section}] has no effect: write it below a line [${fleetSection}]`,
-  );
 }
 
 function machineIdWarnings(ids: readonly string[], name: string): string[] {
