@@ -17,6 +17,8 @@ const progressEveryMs = 5_000;
  * minutes.
  */
 const minutesPerWorker = 1000;
+/** Most objects of a seed die young, so a large young generation saves collections. */
+const largeNursery = '--min-semi-space-size=64';
 
 function out(text: string): void {
   process.stdout.write(`${text}\n`);
@@ -69,7 +71,7 @@ async function runInWorkers(
   };
   const work = (): Promise<void> =>
     new Promise((resolve, reject) => {
-      const worker = fork(__filename, ['--worker', ...args]);
+      const worker = fork(__filename, ['--worker', ...args], { execArgv: [largeNursery] });
       let served = 0;
       worker.on('message', (outcome: Outcome) => {
         take(outcome);

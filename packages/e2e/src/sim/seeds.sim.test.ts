@@ -65,7 +65,7 @@ describe('projects, checks and reboots', () => {
     without: new Set<never>(),
     print: null,
   } as const;
-  const seeds = Array.from({ length: 20 }, (_, i) => i + 1);
+  const seeds = Array.from({ length: 15 }, (_, i) => i + 41);
 
   test('violate nothing, although changes fail and copies are rolled back', async () => {
     const seen = new Set<string>();

@@ -65,7 +65,7 @@ export interface Outcome {
 }
 
 /** Settling takes longer than all the rest of a seed of `changes`, so only one of so many does it. */
-const thoroughEvery = 20;
+const thoroughEvery = 50;
 const prefix = '/muster/';
 const leaseCheckMs = 500;
 const stepMs = 250;

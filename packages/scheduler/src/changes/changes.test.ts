@@ -69,6 +69,15 @@ describe('the record of a change', () => {
     expect(failures()).toMatchObject([{ rolledBack: [] }]);
   });
 
+  test('takes no copy without a state for a proof against those that have failed', () => {
+    begin(checked, []);
+    names = web;
+    for (const name of web) cluster.file(name, versionOf('broken', checked));
+    cluster.run(1_000).lose(machineOf(last));
+    const { changeWrites } = roll('v2').plan(false);
+    expect(changeWrites.map(({ record }) => record?.good.size)).toEqual([0]);
+  });
+
   test('does not judge an instance for an earlier change', () => {
     begin('');
     roll('v2').run(10_000);

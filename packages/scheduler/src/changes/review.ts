@@ -1,4 +1,4 @@
-import { failureAmong, movesUnderWay, storedFacts, waitsForTurn } from '@muster/core';
+import { failureAmong, groupBy, movesUnderWay, storedFacts, waitsForTurn } from '@muster/core';
 import type {
   Assignment,
   Change,
@@ -74,12 +74,17 @@ function requestsOf(model: Model, { units }: Members, stored: Change | null): Ro
   return [...known, ...requests];
 }
 
-/** The old file of each instance that waits is good if some instance has been up with it. */
+/**
+ * The old file of each instance that waits is good if some instance has been up with it. If no copy
+ * with that file has a state, they are taken to have been up, as for `Assignment.wasUp`.
+ */
 function goodFiles(model: Model, { units, waiting, updated }: Members): Map<string, string> {
+  const copies = [...waiting, ...updated].map(({ copy }) => copy);
   const working = new Set(
-    [...waiting, ...updated]
-      .filter(({ copy }) => hasBeenUp(model, copy))
-      .map(({ copy }) => copy.hash),
+    [...groupBy(copies, ({ hash }) => hash)].flatMap(([hash, same]) => {
+      const known = same.filter(({ unit, machine }) => answeringState(model, unit, machine) !== null);
+      return known.length === 0 || known.some((copy) => hasBeenUp(model, copy)) ? [hash] : [];
+    }),
   );
   return new Map(
     units.flatMap(({ name }) => {
@@ -89,10 +94,8 @@ function goodFiles(model: Model, { units, waiting, updated }: Members): Map<stri
   );
 }
 
-/** A copy without a state is taken to have been up, as for `Assignment.wasUp`. */
 function hasBeenUp(model: Model, { unit, machine }: Assignment): boolean {
-  const state = answeringState(model, unit, machine);
-  if (state === null || state.check?.hasPassed === true) return true;
+  if (answeringState(model, unit, machine)?.check?.hasPassed === true) return true;
   return isRunning(model, unit, machine) || isAtRest(model, unit, machine);
 }
 

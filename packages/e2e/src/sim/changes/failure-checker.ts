@@ -8,6 +8,9 @@ import type { Failure } from './change-records.ts';
 /** A request that a fault has delayed is carried out or refused within this time. */
 const lateRequestMs = 15_000;
 
+/** A record that is in the store for this long has reached the leader. */
+const flightMs = 250;
+
 /** Checks C3 and C4: which files copies get while a failure is stored. */
 export class FailureChecker {
   /** Called when a failure comes into the store. */
@@ -21,6 +24,8 @@ export class FailureChecker {
   readonly #lastFiles = new Map<string, string>();
   /** A copy and the id of its change → when it has gone back. */
   readonly #rollbacks = new Map<string, readonly number[]>();
+  /** A good file → whether no copy with it had a state when it was stored, so that none could tell. */
+  readonly #presumed = new Map<string, boolean>();
   /** When users have asked to try again. */
   readonly #retries: number[] = [];
 
@@ -38,6 +43,7 @@ export class FailureChecker {
   /** Called for each transaction. */
   committed(changes: readonly AssignmentChange[]): void {
     this.#noteFailures();
+    this.#noteGoodFiles();
     for (const change of changes) {
       const { machine, unit, before, after } = change;
       const desired = this.#options.world.units.get(unit);
@@ -95,7 +101,7 @@ export class FailureChecker {
     expect(world.changes.failuresOf(unit).length > 0, 'although no failure is stored');
     const served = history.served(changeNameOf(unit).replace(/@.*/, '@'));
     const wasUp = served.some(({ spec }) => spec.release === good.release);
-    expect(wasUp, 'with which no instance was ever up');
+    expect(wasUp || this.#presumed.get(after.hash) === true, 'with which no instance was ever up');
     if (!isRollback) return;
     this.#count('rollbacks');
     const attempt = `${this.#copyOf(machine, unit)} ${desired.incarnation} ${desired.rollingId}`;
@@ -113,6 +119,19 @@ export class FailureChecker {
     const { world } = this.#options;
     const incarnation = world.units.get(unit)?.incarnation;
     return `${world.isGlobal(unit) ? machine : ''}/${unit} ${incarnation}`;
+  }
+
+  #noteGoodFiles(): void {
+    const { world, now } = this.#options;
+    const good = [...world.changes.records.values()].flatMap((one) => one.good.map(({ hash }) => hash));
+    for (const hash of this.#presumed.keys()) if (!good.includes(hash)) this.#presumed.delete(hash);
+    for (const hash of good.filter((each) => !this.#presumed.has(each))) {
+      const isKnown = [...world.assignments].some(([key, copy]) => {
+        const answers = Number(world.states.get(key)?.['answers'] ?? 0) >= copy.revision;
+        return copy.hash === hash && runs(copy) && answers && (world.reportedAt.get(key) ?? 0) < now() - flightMs;
+      });
+      this.#presumed.set(hash, !isKnown);
+    }
   }
 
   #noteFailures(): void {
