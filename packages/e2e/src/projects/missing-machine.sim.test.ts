@@ -36,6 +36,12 @@ describe.each(['web@1', 'web@2', 'web@3'])('when the machine of %s is lost', (lo
     expect(await programs()).toEqual(['v2', 'v2']);
   });
 
+  test('a rename is no lower count, so the old instances still wait', async () => {
+    await cluster.apply({ units: template('www', 3, 'missing', 'Ports=9090'), prune: true });
+    await cluster.clock.advance(30_000);
+    expect(await programs()).toEqual(['v1', 'v1']);
+  });
+
   test('fewer instances bring a fix to the others', async () => {
     await cluster.begin({ ...web(2, 'v2'), prune: true });
     for (let ms = 0; ms < 30_000; ms += 100) {

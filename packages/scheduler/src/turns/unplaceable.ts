@@ -29,6 +29,9 @@ export function spareInstances(model: Model, template: string): string[] {
     return revision?.dropped.get(unit.name) === 'last' && isDropped(revision, unit);
   });
   if (surplus.length === 0) return [];
-  const names = launched.map(({ name }) => name);
-  return names.filter((name) => isUnplaceable(model, name)).slice(0, surplus.length);
+  const unplaceable = launched.filter(({ name }) => isUnplaceable(model, name));
+  // If no instance stays that could get the change, as in a rename, nothing waits for it.
+  const cannotGetIt = new Set([...surplus, ...unplaceable]);
+  if (launched.every((unit) => cannotGetIt.has(unit))) return [];
+  return unplaceable.slice(0, surplus.length).map(({ name }) => name);
 }

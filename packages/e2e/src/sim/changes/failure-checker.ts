@@ -123,12 +123,19 @@ export class FailureChecker {
 
   #noteGoodFiles(): void {
     const { world, now } = this.#options;
-    const good = [...world.changes.records.values()].flatMap((one) => one.good.map(({ hash }) => hash));
+    const good = [...world.changes.records.values()].flatMap((one) =>
+      one.good.map(({ hash }) => hash),
+    );
     for (const hash of this.#presumed.keys()) if (!good.includes(hash)) this.#presumed.delete(hash);
     for (const hash of good.filter((each) => !this.#presumed.has(each))) {
       const isKnown = [...world.assignments].some(([key, copy]) => {
         const answers = Number(world.states.get(key)?.['answers'] ?? 0) >= copy.revision;
-        return copy.hash === hash && runs(copy) && answers && (world.reportedAt.get(key) ?? 0) < now() - flightMs;
+        return (
+          copy.hash === hash &&
+          runs(copy) &&
+          answers &&
+          (world.reportedAt.get(key) ?? 0) < now() - flightMs
+        );
       });
       this.#presumed.set(hash, !isKnown);
     }

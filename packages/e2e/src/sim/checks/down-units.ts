@@ -75,6 +75,25 @@ export class DownUnits {
     return Math.max(0, ...specs.flatMap((spec) => (spec === null ? [] : [mostDown(spec, size)])));
   }
 
+  /**
+   * Returns how many instances without a machine do not count as down: one for each that the project
+   * is to destroy, if it keeps another one that has a machine.
+   */
+  spare(unit: string): number {
+    const { world } = this.#options;
+    const { project, revisions } = world.changes;
+    const wanted = revisions.get(project?.revision ?? 0)?.units;
+    const hasMachine = (name: string): boolean =>
+      world.assignmentsOf(name).some(({ machine }) => world.absentSince.get(machine) === null);
+    const instances = this.instancesOf(unit);
+    const kept = instances.filter((name) => wanted?.has(name) === true);
+    if (!kept.some(hasMachine)) return 0;
+    return Math.min(
+      instances.length - kept.length,
+      instances.filter((name) => !hasMachine(name)).length,
+    );
+  }
+
   /** Whether muster may not stop one more unit of the group. */
   isSpent(unit: string, spec: Spec): boolean {
     const { size, down } = this.groupOf(unit);
@@ -100,7 +119,7 @@ export class DownUnits {
     if (this.#checker.runs.isUnproven(machine, unit) || this.isUnhealthy(machine, unit))
       return true;
     const run = this.#checker.runs.last(machine, unit);
-    const hasCheck = run?.spec.check != null;
+    const hasCheck = world.specsOf(unit).some(({ check }) => check !== null);
     const reportedAt = hasCheck ? world.reportedAt.get(`${machine}/${unit}`) : undefined;
     const since = reportedAt ?? run?.activeAt ?? this.#checker.upSince(machine, unit) ?? Infinity;
     return since >= now() - (faults.hadFault(machine, silenceMs) ? silenceMs : reportMs);

@@ -107,7 +107,7 @@ export class MoveChecker {
   #checkBudget({ machine, unit }: AssignmentChange, reason: string): void {
     if (this.#downUnits.mayLookDown(machine, unit)) return;
     const { size, down } = this.#downUnits.groupOf(unit);
-    const most = this.#downUnits.mostDown(unit, size);
+    const most = this.#downUnits.mostDown(unit, size) + this.#downUnits.spare(unit);
     this.#checker.check('M2', down.length <= most, [unit, ...down], () => {
       return `${unit} has to end on ${machine} (${reason}), so that ${down.length} of ${size} are down: ${down.join(', ')}`;
     });
