@@ -49,6 +49,15 @@ describe.each([
     ]);
   });
 
+  test('no other is restarted if they recover a moment after the restarted one', () => {
+    const world = new CheckedCluster().run(names, checked('v1', fleet));
+    const backAt = world.cluster.now + 70_000;
+    world.isUnhealthy = ({ machine }) =>
+      world.cluster.now < backAt + (machine === 'm1' ? 0 : 4_000);
+    const starts = [70_000, 4_000, 60_000].flatMap((ms) => startsWithin(world, ms));
+    expect([starts, world.serving(), marked(world)]).toEqual([[60], 3, []]);
+  });
+
   test('the next is restarted when the one before is up again', () => {
     const world = new CheckedCluster().run(names, checked('v1', fleet));
     const hung = new Set(['m1', 'm2', 'm3']);

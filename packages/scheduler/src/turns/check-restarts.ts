@@ -49,7 +49,7 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
     const { unit, machine, restartOf } = copy;
     if (moving.includes(unit) || !canAct(model, copy)) continue;
     const restartMs = restartMsOf(model, copy);
-    if (restartOf !== undefined && (restartMs === null || isRunning(model, unit, machine))) {
+    if (restartOf !== undefined && (restartMs === null || isUpAgain(plan, copy))) {
       plan.checkRestarts.set(copyKey(unit, machine), null);
       continue;
     }
@@ -63,6 +63,19 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
     taken.add(copy);
     plan.checkRestarts.set(copyKey(unit, machine), run);
   }
+}
+
+/**
+ * A restarted copy is up after one pass, and the others need two. If a common cause is over, they
+ * get the time to show that before the next one is restarted.
+ */
+function isUpAgain({ model, upTimer, options, deadlines }: PlanState, copy: Assignment): boolean {
+  const { unit, machine } = copy;
+  if (!isRunning(model, unit, machine)) return false;
+  const { intervalMs = 0, timeoutMs = 0 } = specOn(model, unit, machine)?.requirements.check ?? {};
+  const due = upTimer.since(`${copyKey(unit, machine)} up again`) + 2 * intervalMs + timeoutMs;
+  if (options.now < due) deadlines.push(due);
+  return options.now >= due;
 }
 
 /**
