@@ -18,14 +18,16 @@ export class FailureChecker {
   readonly #options: CheckerOptions;
   readonly #checker: Checker;
   readonly #count: (what: string) => void;
-  /** The failures that were stored after the last transaction, as `unit id`. */
-  #stored = new Set<string>();
+  /** The failures that were stored after the last transaction, by `unit id`. */
+  #stored = new Map<string, Failure>();
   /** Unit → the file of its last holder. */
   readonly #lastFiles = new Map<string, string>();
   /** A copy and the id of its change → when it has gone back. */
   readonly #rollbacks = new Map<string, readonly number[]>();
   /** A good file → whether no copy with it had a state when it was stored, so that none could tell. */
   readonly #presumed = new Map<string, boolean>();
+  /** Template or unit → when a failure of it was last removed. */
+  readonly #heldUntil = new Map<string, number>();
   /** When users have asked to try again. */
   readonly #retries: number[] = [];
 
@@ -87,7 +89,7 @@ export class FailureChecker {
   /** C4, for a copy that had the wanted file and gets another one. */
   #checkWayBack(change: AssignmentChange, desired: DesiredUnit, after: Assignment): void {
     const { machine, unit, before } = change;
-    const { world, now } = this.#options;
+    const { world, faults, now } = this.#options;
     const { runs: history } = this.#checker;
     const [bad, good] = [desired, after].map(({ hash }) => world.specOf(unit, hash));
     if (bad == null || good == null) return;
@@ -98,7 +100,15 @@ export class FailureChecker {
     const isRollback = before?.role === 'holder' && runs(before);
     const way = wayBackOf(bad);
     expect(isRollback ? way === 'at-once' : way !== 'never', 'which its file does not allow');
-    expect(world.changes.failuresOf(unit).length > 0, 'although no failure is stored');
+    // A retry can remove the failure while the leader's write is on its way.
+    const heldUntil = this.#heldUntil.get(changeNameOf(unit)) ?? -Infinity;
+    const isOnItsWay =
+      heldUntil > now() - flightMs ||
+      (heldUntil > -Infinity && faults.lastFaultAnywhere() >= heldUntil);
+    expect(
+      world.changes.failuresOf(unit).length > 0 || isOnItsWay,
+      'although no failure is stored',
+    );
     const served = history.served(changeNameOf(unit).replace(/@.*/, '@'));
     const wasUp = served.some(({ spec }) => spec.release === good.release);
     expect(wasUp || this.#presumed.get(after.hash) === true, 'with which no instance was ever up');
@@ -145,7 +155,10 @@ export class FailureChecker {
     const keyOf = ({ unit, id }: Failure): string => `${unit} ${id}`;
     const all = [...this.#options.world.changes.records.values()].flatMap((one) => one.failures);
     for (const failure of all) if (!this.#stored.has(keyOf(failure))) this.onStored(failure);
-    this.#stored = new Set(all.map(keyOf));
+    const stored = new Map(all.map((failure) => [keyOf(failure), failure]));
+    for (const [key, { unit }] of this.#stored)
+      if (!stored.has(key)) this.#heldUntil.set(changeNameOf(unit), this.#options.now());
+    this.#stored = stored;
   }
 }
 
