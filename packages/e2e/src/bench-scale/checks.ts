@@ -6,8 +6,9 @@ const hourMs = 3_600_000;
 const mostFlapWrites = 40;
 const plain = { floor: null, ratio: null };
 
+/** The units have no names, because one process could not hold all addresses for each machine. */
 function fileOf(health: string): string {
-  return `[Service]\nExecStart=/bin/web\n${health}\n[X-Fleet]\nPorts=800%i\nCheck=/up\nGlobal=true\n`;
+  return `[Service]\nExecStart=/bin/web\n${health}\n[X-Fleet]\nCheck=tcp:800%i\nGlobal=true\n`;
 }
 
 interface Counted {

@@ -56,7 +56,7 @@ export function readArguments(args: readonly string[]): Arguments {
     seeds,
     scenario,
     first: count('--first', values.first),
-    minutes: count('--minutes', values.minutes ?? (scenario === 'changes' ? '1' : '20')),
+    minutes: minutes(values.minutes ?? (scenario === 'changes' ? '0.75' : '20')),
     without: new Set(without),
     trace: values.trace,
     shrink: values.shrink,
@@ -68,6 +68,12 @@ function count(option: string, text: string): number {
   const value = Number(text);
   if (Number.isSafeInteger(value) && value > 0) return value;
   throw new Error(`${option} ${text}: it must be a whole number above 0`);
+}
+
+function minutes(text: string): number {
+  const value = Number(text);
+  if (Number.isFinite(value) && value > 0) return value;
+  throw new Error(`--minutes ${text}: it must be a number above 0, such as 0.5 or 20`);
 }
 
 function kinds(option: string, text: string): Set<FaultKind> {
