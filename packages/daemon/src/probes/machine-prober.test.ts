@@ -1,7 +1,9 @@
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { RequestListener } from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
 import { createServer as createTcpServer } from 'node:net';
 import type { Server } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -61,6 +63,20 @@ test('HOST is only a header, and each probe has a connection of its own', async 
   expect([await ask(probe), await ask(probe)]).toEqual([{ type: 'passed' }, { type: 'passed' }]);
   expect(seen).toEqual(['shop.example /up?a=b', 'shop.example /up?a=b']);
   expect(ports.size).toBe(2);
+});
+
+test('https passes with a certificate that is self-signed and for another name', async () => {
+  const curve = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'];
+  const files = ['-keyout', 'key', '-out', 'cert', '-subj', '/CN=other.example'];
+  execFileSync('openssl', ['req', '-x509', ...curve, ...files], { cwd: directory, stdio: 'pipe' });
+  const [key, cert] = ['key', 'cert'].map((name) => readFileSync(join(directory, name)));
+  const names: unknown[] = [];
+  const made = createTlsServer({ key, cert }, (_, response) => response.end());
+  made.on('secureConnection', ({ servername }) => names.push(servername));
+  const probe = { ...http, isTls: true, port: await listen(made) };
+  expect(await ask(probe)).toEqual({ type: 'passed' });
+  expect(await ask({ ...probe, host: 'shop.example' })).toEqual({ type: 'passed' });
+  expect(names).toEqual([false, 'shop.example']);
 });
 
 test('of a failed answer only the beginning is kept, as plain text', async () => {

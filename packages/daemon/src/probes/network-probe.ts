@@ -2,6 +2,7 @@ import { request as httpRequest } from 'node:http';
 import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { connect, isIP, isIPv6 } from 'node:net';
+import type { Socket } from 'node:net';
 import { formatTimeSpan, printable } from '@muster/core';
 import type { Probe, ProbeResult } from '@muster/core';
 import { errorCode } from '../runtime/error-code.ts';
@@ -41,7 +42,7 @@ export async function probeNetwork(
   let timer = setTimeout(timeOut, timeoutMs);
   const connection =
     probe.type === 'tcp'
-      ? connect({ host: address, port: probe.port }, () => end({ type: 'passed' }))
+      ? open(address, probe.port, end)
       : get(probe, address, (response) => {
           const finish = readAnswer(response, end);
           clearTimeout(timer);
@@ -63,6 +64,17 @@ function outcome(): { promise: Promise<Answer>; end: (answer: Answer) => void } 
   const ends: ((answer: Answer) => void)[] = [];
   const promise = new Promise<Answer>((resolve) => ends.push(resolve));
   return { promise, end: (answer) => ends[0]?.(answer) };
+}
+
+function open(host: string, port: number, end: (answer: Answer) => void): Socket {
+  const socket = connect({ host, port }, () => {
+    // If Linux picks the unused port itself as the source, the socket connects to itself.
+    const isSelf = socket.localPort === port && socket.localAddress === socket.remoteAddress;
+    end(isSelf ? failed('refused', 'connection refused') : { type: 'passed' });
+    // A normal close would leave the port in TIME_WAIT, and the unit might fail to bind it.
+    if (isSelf) socket.resetAndDestroy();
+  });
+  return socket;
 }
 
 function get(
