@@ -8,13 +8,18 @@ function linesOfCopy(unit: string, ...lines: string[]): string[] {
 }
 
 test('a copy has the user and the sandbox, but nothing that runs or supervises the original', () => {
-  const kept = ['User=shop', 'RestrictRealtime=yes', 'ExecPaths=/usr', 'RuntimeDirectory=web'];
+  const kept = ['User=web', 'RestrictRealtime=yes', 'ExecPaths=/usr', 'RuntimeDirectory=web'];
   const dropped = ['ExecStart=/bin/a', 'ExecStopPost=/bin/b', 'Restart=always', 'PIDFile=/run/a'];
   expect(linesOfCopy('web.service', ...kept, ...dropped, 'FailureAction=reboot')).toEqual([
     'JoinsNamespaceOf=web.service',
     ...kept,
     'RuntimeDirectoryPreserve=yes',
+    'User=web',
   ]);
+});
+
+test('a copy is not run by root if a drop-in names the user of the original', () => {
+  expect(linesOfCopy('web.service', 'ExecStart=/bin/a')).toContain('User=web');
 });
 
 test('the runtime directory of a dynamic user is only bound', () => {

@@ -5,7 +5,7 @@ import type { UnitFile, UnitOption } from '@muster/core';
 export interface Original {
   readonly unit: string;
   readonly file: UnitFile;
-  /** The property `User`. With `DynamicUser=yes`, systemd derives it from the unit's name. */
+  /** The property `User`. It may come from a drop-in, or with `DynamicUser=yes` from the unit's name. */
   readonly user: string;
   /** The property `Slice`. */
   readonly slice: string;
@@ -60,7 +60,7 @@ export function deriveCopy(original: Original, added: readonly UnitOption[]): Un
     ...kept.filter(({ name }) => !bindsRuntime || name !== 'RuntimeDirectory'),
     // The end of the copy would otherwise remove the runtime directory of the original.
     service('RuntimeDirectoryPreserve', 'yes'),
-    ...(isDynamic && user !== '' ? [service('User', user)] : []),
+    ...(user === '' ? [] : [service('User', user)]),
     ...(slice === '' ? [] : [service('Slice', slice)]),
     ...added,
   ];
