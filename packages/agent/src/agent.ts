@@ -110,7 +110,7 @@ export class Agent {
   #hasNews = false;
   /** The last pass served a request and left at most one job open, so few passes will follow. */
   #isForRequest = false;
-  /** What the last pass read, if it left nothing to do or to publish. Else null. */
+  /** The inputs of the last pass, if it left nothing to do or to publish. Else null. */
   #settled: PassInputs | null = null;
 
   constructor(options: AgentOptions) {

@@ -13,7 +13,7 @@ interface Reading {
   readonly bonds: readonly Bond[];
 }
 
-/** What the running and the next file of each unit say about its stop. */
+/** Reads from the running and the next file of each unit how it is to be stopped. */
 export class LeaveFiles {
   readonly #log: Pick<Log, 'debug'>;
   /** hash → text. null: etcd no longer has it. */

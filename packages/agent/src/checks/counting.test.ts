@@ -1,4 +1,5 @@
 import type { Check } from '@muster/core';
+import fc from 'fast-check';
 import { afterFailure, afterPass, begun, nextProbeAt, timeoutOf, trusted } from './counting.ts';
 import type { Count } from './counting.ts';
 
@@ -37,10 +38,62 @@ test.each([
   expect(after(results).state.status).toBe(status);
 });
 
-test('the wait of a copy that relapses ends at 5 minutes, and is forgotten after 10 good ones', () => {
+test('the wait of a copy that relapses ends at 5 minutes, and halves with each 10 good ones', () => {
   const relapses = `---${passes(302)}`.repeat(9);
   expect(after(`${relapses}---`).holdMs).toBe(300_000);
-  expect(after(`${relapses}${passes(600)}---++`).state.status).toBe('passing');
+  expect(after(`${relapses}${passes(600)}---`).holdMs).toBe(150_000);
+  expect(after(`${relapses}${passes(3_000)}---++`).state.status).toBe('passing');
+  expect(after(`---++${passes(600)}---++`).state.status).toBe('passing');
+});
+
+/** The copy fails `times` as soon as it is up again, and then passes for `calmMs`. */
+type Burst = readonly [times: number, calmMs: number];
+
+/** Returns the times at which the state of a run changes in two hours, with the fastest probes. */
+function changes(codesOfStart: readonly string[], bursts: readonly Burst[]): number[] {
+  let count = begun(0);
+  let now = 0;
+  const times = [now];
+  const note = (next: Count): void => {
+    if (next.state !== count.state) times.push(now);
+    count = next;
+    now += 500;
+  };
+  const fail = (code: string): void => note(afterFailure(count, check, { ...fault, code }, now));
+  codesOfStart.forEach(fail);
+  while (now < 7_200_000) {
+    for (const [failures, calmMs] of bursts) {
+      for (let i = 0; i < failures; i++) {
+        while (count.state.status !== 'passing') note(afterPass(count, now));
+        for (let probe = 0; probe < 3; probe++) fail('status');
+        expect(count.state.status).toBe('failing');
+      }
+      while (count.state.status !== 'passing') note(afterPass(count, now));
+      now += calmMs;
+    }
+  }
+  return times;
+}
+
+test('no pattern of results changes the state more than 40 times in an hour', () => {
+  const codes = fc.array(fc.constantFrom('refused', 'status'), { maxLength: 70, size: 'max' });
+  const calm = fc.oneof(fc.nat(3_600_000), fc.constantFrom(0, 600_000, 1_200_000));
+  const burst = fc.tuple(fc.integer({ min: 1, max: 20 }), calm);
+  const changing = Array.from({ length: 70 }, (_, i) => (i % 2 === 0 ? 'refused' : 'status'));
+  fc.assert(
+    fc.property(codes, fc.array(burst, { minLength: 1, maxLength: 6 }), (start, bursts) => {
+      const times = changes(start, bursts);
+      const inHour = (from: number) => times.filter((at) => at >= from && at <= from + 3_600_000);
+      expect(Math.max(...times.map((from) => inHour(from).length))).toBeLessThanOrEqual(40);
+    }),
+    {
+      seed: 1,
+      examples: [
+        [[], [[6, 600_000]]],
+        [changing, [[20, 0]]],
+      ],
+    },
+  );
 });
 
 test('a start fails only with a probe after CheckStartSec=, and may still succeed', () => {

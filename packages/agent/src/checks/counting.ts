@@ -1,8 +1,11 @@
 import type { Check, CheckFault, CheckState, CheckTally } from '@muster/core';
 
-/** What the probes of one run have shown. Times are boot-clock ms. */
+/** The results of the probes of one run. Times are boot-clock ms. */
 export interface Count extends CheckTally {
-  /** How many probes in a row have contradicted `status`, or have failed an outdated check. */
+  /**
+   * How many probes in a row have contradicted `status`, or have failed an outdated check. While the
+   * run is pending: how many faults its state has shown.
+   */
   readonly streak: number;
   /** When the first pass of the streak ended. */
   readonly streakSince: number;
@@ -11,8 +14,14 @@ export interface Count extends CheckTally {
 const failuresToFail = 3;
 const passesToPass = 2;
 
-/** A copy that is unhealthy again within this time of its return has relapsed. */
-const relapseMs = 10 * 60_000;
+/** Each fault that a pending state shows costs a write to etcd. */
+const maxPendingFaults = 3;
+
+/**
+ * The hold of a copy halves each time it has been up this long. That takes longer than it saves,
+ * so no pattern of flapping changes the state more than 40 times in an hour.
+ */
+const calmMs = 10 * 60_000;
 const firstHoldMs = 10_000;
 const longestHoldMs = 5 * 60_000;
 
@@ -61,13 +70,32 @@ export function afterFailure(count: Count, check: Check, fault: CheckFault, now:
     });
   if (state.status === 'pending') {
     if (now - since >= check.startMs) return failing(0);
-    return state.fault?.code === fault.code ? count : { ...count, state: { ...state, fault } };
+    if (state.fault?.code === fault.code || count.streak >= maxPendingFaults) return count;
+    return { ...count, state: { ...state, fault }, streak: count.streak + 1 };
   }
   if (state.status === 'failing' && state.isOutdated !== true) return { ...count, ...noStreak };
   const streak = count.streak + 1;
   // podman has made its own retries before it calls a container unhealthy.
   if (streak < failuresToFail && fault.code !== 'container') return { ...count, streak };
-  return failing(now - since < relapseMs ? count.holdMs : 0);
+  const holdMs = count.holdMs / 2 ** Math.floor((now - since) / calmMs);
+  return failing(holdMs < firstHoldMs ? 0 : holdMs);
+}
+
+const unmade: CheckFault = {
+  code: 'no-verdict',
+  question: 'Check=',
+  answer: "musterd cannot make the probe; musterd's journal on that machine says why",
+};
+
+/**
+ * A probe that the machine could not make changes nothing. But a start or a change waits for the
+ * first result of a check, so that check fails when `CheckStartSec=` has passed without any.
+ * @param voidMs - the time since the first of the probes in a row that could not be made
+ */
+export function afterVoid(count: Count, check: Check, voidMs: number, now: number): Count {
+  const { status, isOutdated, hasPassed } = count.state;
+  if ((status !== 'pending' && isOutdated !== true) || voidMs < check.startMs) return count;
+  return resumed({ state: { status: 'failing', hasPassed, fault: unmade }, since: now, holdMs: 0 });
 }
 
 /** Boot-clock ms at which a probe began and ended. */

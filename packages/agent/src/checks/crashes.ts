@@ -1,7 +1,7 @@
 import { activityOf, isActive } from '@muster/core';
 import type { Crash, LoadedUnit, RunNote, RunTimes, UnitRun } from '@muster/core';
 
-/** What a pass knows of a launched service that may have crashed. Times are boot-clock ms. */
+/** The facts that a pass has about a launched service that may have crashed. Times are boot-clock ms. */
 export interface Look {
   readonly loaded: LoadedUnit | null;
   /** null: systemd was not asked, because the unit has not changed. */

@@ -1,6 +1,6 @@
 import type { Clock, Log, ProbeResult, Prober } from '@muster/core';
 import type { AgentObserver } from '../act/observer.ts';
-import { afterFailure, afterPass, nextProbeAt, timeoutOf } from './counting.ts';
+import { afterFailure, afterPass, afterVoid, nextProbeAt, timeoutOf } from './counting.ts';
 import type { Count } from './counting.ts';
 import { advisoryKey } from './service-files.ts';
 import type { Checked } from './service-files.ts';
@@ -67,6 +67,7 @@ export class ProbeLoops {
   async #loop(run: ProbedRun, signal: AbortSignal): Promise<void> {
     const { clock, observer } = this.#options;
     const { type } = run.checked.check.probe;
+    let voidSince: number | null = null;
     while (!signal.aborted) {
       let began = 0;
       const result = await this.#inTurn(type, async () => {
@@ -76,7 +77,13 @@ export class ProbeLoops {
       if (result === null || signal.aborted) return;
       const ended = clock.monotonic();
       observer?.probed(type, result.type);
-      this.#count(run, result, ended);
+      if (result.type === 'void') {
+        voidSince ??= ended;
+        this.#countVoid(run, result.reason, ended - voidSince, ended);
+      } else {
+        voidSince = null;
+        this.#count(run, result, ended);
+      }
       const span = { began: result.type === 'void' ? ended : began, ended };
       await clock.sleep(
         Math.max(1, nextProbeAt(run.count, run.checked.check, span) - ended),
@@ -115,14 +122,22 @@ export class ProbeLoops {
     return isSpoilt ? { type: 'void', reason: 'musterd has stalled' } : result;
   }
 
-  #count(run: ProbedRun, result: ProbeResult, now: number): void {
+  #countVoid(run: ProbedRun, reason: string, voidMs: number, now: number): void {
     const { log } = this.#options;
     const { unit, checked, count: before } = run;
-    if (result.type === 'void') {
-      if (now - this.#warnedAt < warnEveryMs) return;
+    run.count = afterVoid(before, checked.check, voidMs, now);
+    if (run.count !== before) {
+      log.warn({ unit, reason }, 'a unit fails its check, because no probe can be made');
+      this.#onChange();
+    } else if (now - this.#warnedAt >= warnEveryMs) {
       this.#warnedAt = now;
-      return log.warn({ unit, reason: result.reason }, 'a probe of a unit does not count');
+      log.warn({ unit, reason }, 'a probe of a unit does not count');
     }
+  }
+
+  #count(run: ProbedRun, result: Exclude<ProbeResult, { type: 'void' }>, now: number): void {
+    const { log } = this.#options;
+    const { unit, checked, count: before } = run;
     if (result.type === 'passed') run.count = afterPass(before, now);
     else if (checked.key !== advisoryKey || result.fault.code === 'container')
       run.count = afterFailure(before, checked.check, result.fault, now);

@@ -27,7 +27,7 @@ export interface HealthOptions extends ProbeOptions {
 /** The part of a state that comes from here. */
 export type Health = Pick<StateReport, 'check' | 'crash'>;
 
-/** What a pass knows besides the inputs. */
+/** The facts that a pass has besides the inputs. */
 export interface HealthEvents {
   /** Units with a job that has ended. */
   readonly ended: ReadonlySet<string>;

@@ -199,7 +199,7 @@ function requestForLoaded({ checkpoint, loaded }: UnitInput, assignment: Assignm
     assignment.run === undefined && needsNewCredentials(assignment, checkpoint, loaded);
   if (wasLaunched && !(isRestartPending && hasOldCredentials))
     return request('stop', 'desired state is loaded');
-  // What runs belongs to the destroyed unit, even if a timer or a person started it.
+  // Any run belongs to the destroyed unit, even if a timer or a person started it.
   if (!isSame) return request('stop', 'destroyed and submitted again');
   if (isStopRequested) return request('stop', 'stop requested');
   return hasOldCredentials ? newCredentials : noJob;

@@ -8,7 +8,7 @@ import type { UnitInput } from '../decide/unit-task.ts';
 import { deriveState, sameHealth, sameReport } from '../decide/states.ts';
 import type { Problem } from '../decide/states.ts';
 
-/** What has happened since the last pass and is not in the inputs. */
+/** The events since the last pass that are not in the inputs. */
 export interface PassEvents extends HealthEvents {
   /** Units that the agent started again without a request. */
   readonly healed: ReadonlySet<string>;

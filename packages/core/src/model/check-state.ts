@@ -29,7 +29,8 @@ export interface CheckState {
 export interface CheckFault {
   /**
    * The kind of answer: `status`, `redirect`, `timeout`, `refused`, `connection`, `exit`,
-   * `container`, or `no-verdict` if podman has none yet. A later version may write others.
+   * `container`, or `no-verdict` if podman has none yet or no probe can be made. A later version
+   * may write others.
    */
   readonly code: string;
   /** For people: `GET http://10.0.0.1:8080/up`. */

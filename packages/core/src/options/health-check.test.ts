@@ -75,6 +75,7 @@ test.each([
   [`${published}Check=http://:80/up`, 'does not publish; an example is Check=http://:8080/up'],
   [`${inPod}Check=/up`, 'that its pod publishes'],
   [`${container('Image=web:1')}Check=/up`, 'add PublishPort='],
+  [`[Service]\nUser=web\n${published}Check=container`, 'containers of User=web'],
   [`${container('Rootfs=/')}Check=container`, 'needs a command'],
   [`${container('Image=web:1\nHealthCmd=none')}Check=container`, 'needs a command'],
   ['[Pod]\nPublishPort=80:80\n[X-Fleet]\nCheck=/up', 'move it there'],

@@ -160,6 +160,9 @@ function containerOption(file: UnitFile, option: string): string {
 function containerProblem(file: UnitFile): string | null {
   if (quadletTypeIn(file) === null)
     return 'is only for a .container file; a service takes, for example, Check=/up';
+  const user = lastOption(file, 'Service', 'User') ?? '';
+  if (!/^(?:root|0|)$/.test(user))
+    return `cannot see the containers of User=${user} in [Service]: ask a published port, as in Check=/up`;
   const command = containerOption(file, 'HealthCmd');
   const hasOther =
     containerOption(file, 'Image') !== '' ||

@@ -103,6 +103,22 @@ describe('a check', () => {
     expect(last()?.check?.status).toBe('passing');
   });
 
+  test.each([
+    ['a start', null],
+    ['a new check', ''],
+  ])('fails %s if no probe can be made for CheckStartSec=', async (_, before) => {
+    if (before !== null) await cluster.write(web, file(forever, before));
+    machine.prober.set(web, 'void');
+    await cluster.write(web, file(forever));
+    await pass(25);
+    expect(statuses()).not.toContain('failing');
+    await pass(10);
+    expect(last()?.check).toMatchObject({ status: 'failing', fault: { code: 'no-verdict' } });
+    machine.prober.set(web, null);
+    await pass(7);
+    expect(last()?.check?.status).toBe('passing');
+  });
+
   test('begins anew with a run that systemd has restarted between two looks', async () => {
     await cluster.write(web, file(`${forever}\n${always}\nEnvironment=HEALTH=after-3`));
     await pass(5);
