@@ -19,7 +19,8 @@ function retriedCopy({ snapshot }: Model, failure: ChangeFailure): Assignment | 
   const copies = [...(snapshot.assignments.get(unit)?.values() ?? [])];
   const copy = copies.find((each) => isHolder(each) && isThis(each) && each.hash === hash) ?? null;
   // After a restart by a move has failed, the old copy has the same file, but has not been restarted.
-  return failure.isRestart === true && copy !== null && waitsForTurn(record, copy) ? null : copy;
+  const isOwnTurn = failure.isRestart === true || failure.id === record.rolling?.id;
+  return isOwnTurn && copy !== null && waitsForTurn(record, copy) ? null : copy;
 }
 
 function hasCrashedLate(model: Model, failure: ChangeFailure, copy: Assignment): boolean {

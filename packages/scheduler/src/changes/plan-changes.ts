@@ -128,10 +128,10 @@ export function changeWrites(
   return { changeWrites: writes, findsFailure };
 }
 
-/** The good files never change. */
+/** The map of good files is replaced only when it changes. */
 function isSame(stored: Change | null, next: ChangeContent | null): boolean {
   if (stored === null || next === null) return stored === next;
   const textOf = ({ requests, failures, trials, forgiven }: ChangeContent): string =>
     JSON.stringify([requests, failures, trials, forgiven]);
-  return textOf(stored) === textOf(next);
+  return stored.good === next.good && textOf(stored) === textOf(next);
 }

@@ -1,4 +1,11 @@
-import { failureAmong, groupBy, movesUnderWay, storedFacts, waitsForTurn } from '@muster/core';
+import {
+  failureAmong,
+  failureOfFile,
+  groupBy,
+  movesUnderWay,
+  storedFacts,
+  waitsForTurn,
+} from '@muster/core';
 import type {
   Assignment,
   Change,
@@ -55,7 +62,40 @@ export function reviewChange(plan: PlanState, name: string, stored: Change | nul
     : withFaults(plan, members, { record: before, since: stored?.createRevision ?? Infinity });
   const { isProven, awaitsCanary } = proofOf(plan, members, before);
   const isComplete = failures.length === 0 && !isLifting && isProven && !awaitsCanary;
-  return { record: { ...before, failures }, isComplete, awaitsCanary, rollbacks };
+  const judged = { ...before, failures };
+  const record =
+    failures.length === 0 || isLifting ? judged : withoutCompleted(plan, members, judged);
+  return { record, isComplete, awaitsCanary, rollbacks };
+}
+
+/**
+ * A failure can keep the record for months, while other instances go on to other files. Their
+ * requests are removed when they are complete, and their files become the good ones. So does a file
+ * that was forced on an instance, and works.
+ */
+function withoutCompleted(plan: PlanState, members: Members, record: ChangeContent): ChangeContent {
+  const { model } = plan;
+  const isHeld = (unit: Unit): boolean => failureAmong(record.failures, unit) !== null;
+  const requests = record.requests.filter(({ id }) => {
+    const isOwn = ({ rolling }: Unit): boolean => rolling?.id === id;
+    const units = members.units.filter(isOwn);
+    if (units.some(isHeld)) return true;
+    const waiting = members.waiting.filter(({ unit }) => isOwn(unit));
+    const updated = members.updated.filter(({ unit }) => isOwn(unit));
+    const { isProven, awaitsCanary } = proofOf(plan, { units, waiting, updated }, record);
+    return !isProven || awaitsCanary;
+  });
+  const newer = [...record.good].flatMap(([name, good]) => {
+    const unit = model.snapshot.units.get(name);
+    if (unit === undefined || unit.hash === good || model.pending.has(name)) return [];
+    const isOpen = requests.some(({ id }) => id === unit.rolling?.id);
+    if (isOpen || failureOfFile(record, unit.hash) !== null) return [];
+    const copies = [...(model.snapshot.assignments.get(name)?.values() ?? [])];
+    const works = copies.some((copy) => copy.hash === unit.hash && hasBeenUp(model, copy));
+    return works ? [[name, unit.hash] as const] : [];
+  });
+  const good = newer.length === 0 ? record.good : new Map([...record.good, ...newer]);
+  return { ...record, requests, good };
 }
 
 /** A unit keeps the id of its last rolling change for ever, so the record says which ids count. */
@@ -66,7 +106,10 @@ function requestsOf(model: Model, { units }: Members, stored: Change | null): Ro
   for (const { name, hash, rolling } of units) {
     if (rolling === undefined || !model.pending.has(name)) continue;
     if (known.some(({ id }) => id === rolling.id)) continue;
-    added.set(rolling.id, added.get(rolling.id) !== false && model.specs.get(name)?.hash === hash);
+    // A restart with a file that is still on trial continues that trial.
+    const isSame =
+      model.specs.get(name)?.hash === hash && (stored?.good.get(name) ?? hash) === hash;
+    added.set(rolling.id, added.get(rolling.id) !== false && isSame);
   }
   const requests = [...added].map(([id, isRestart]): RollingRequest => {
     return isRestart ? { id, isRestart } : { id };
@@ -82,7 +125,9 @@ function goodFiles(model: Model, { units, waiting, updated }: Members): Map<stri
   const copies = [...waiting, ...updated].map(({ copy }) => copy);
   const working = new Set(
     [...groupBy(copies, ({ hash }) => hash)].flatMap(([hash, same]) => {
-      const known = same.filter(({ unit, machine }) => answeringState(model, unit, machine) !== null);
+      const known = same.filter(
+        ({ unit, machine }) => answeringState(model, unit, machine) !== null,
+      );
       return known.length === 0 || known.some((copy) => hasBeenUp(model, copy)) ? [hash] : [];
     }),
   );
@@ -194,7 +239,7 @@ function judge(model: Model, { unit, copy }: Member): Fault | null {
 function proofOf(
   { model, upTimer }: PlanState,
   { units, waiting, updated }: Members,
-  { good, trials }: ChangeContent,
+  { good, trials, failures }: ChangeContent,
 ): { readonly isProven: boolean; readonly awaitsCanary: boolean } {
   const { snapshot } = model;
   const hasLasted = (member: Member, ms: number): boolean => {
@@ -208,7 +253,9 @@ function proofOf(
     (hasLasted(member, minReadyMs) ? proven : unproven).push(member);
   }
   const launched = units.filter(({ desiredState }) => desiredState === 'launched');
-  const needsCanary = launched.some(({ name, hash }) => {
+  const needsCanary = launched.some((unit) => {
+    const { name, hash } = unit;
+    if (failureAmong(failures, unit) !== null) return false;
     const { availability, replacement } = storedFacts(snapshot, name, hash).requirements;
     return replacement.canaryMs > availability.minReadyMs && good.get(name) !== hash;
   });

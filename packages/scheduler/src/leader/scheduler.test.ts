@@ -15,16 +15,16 @@ async function lead(
     view,
     log = silent,
     ...leader
-  }: Pick<Leadership, 'fence' | 'commit'> & {
-    view: Pick<ClusterView, 'snapshot' | 'atLeast' | 'refresh'>;
-    log?: Log;
-  },
+  }: Pick<Leadership, 'fence' | 'commit'> &
+    Partial<Pick<Leadership, 'writeChanges'>> & {
+      view: Pick<ClusterView, 'snapshot' | 'atLeast' | 'refresh'>;
+      log?: Log;
+    },
 ): Promise<void> {
   const clock = new VirtualClock();
   const finder = new ChangeFinder(() => view.snapshot());
   const stop = new AbortController();
   const leadership: Leadership = {
-    ...leader,
     signal: stop.signal,
     writeBrake: () => Promise.resolve('committed'),
     writeRebalance: () => Promise.resolve('committed'),
@@ -39,6 +39,7 @@ async function lead(
     compact: () => Promise.resolve('compacted' as const),
     noteCompaction: () => Promise.resolve(),
     resign: () => Promise.resolve(),
+    ...leader,
   };
   const scheduler = new Scheduler({
     campaign: { lead: () => Promise.resolve(stop.signal.aborted ? null : leadership) },
@@ -138,6 +139,27 @@ test('a repeated failure is logged once for each reason', async () => {
     expect.stringContaining('etcd is full'),
     expect.stringContaining('it is still full'),
   ]);
+});
+
+test('a destroyed unit is withdrawn while etcd is too full for the record of a change', async () => {
+  const cluster = new PlannedCluster().machine('m1').unit('a.service').unit('b.service');
+  cluster.applyPlan();
+  cluster.roll('a.service').units.delete('b.service');
+  const written = new Set<string>();
+  await lead(5_000, {
+    fence: 1,
+    view: {
+      snapshot: () => cluster.snapshot(),
+      atLeast: () => Promise.resolve(cluster.snapshot()),
+      refresh: () => Promise.resolve(),
+    },
+    writeChanges: () => Promise.reject(new StoreFullError('etcd is full')),
+    commit: (changes) => {
+      for (const { unit } of changes) written.add(unit);
+      return Promise.resolve(changes.map(() => 'committed'));
+    },
+  });
+  expect([...written]).toEqual(['b.service']);
 });
 
 test('a new leader plans nothing while the view is older than its leadership', async () => {

@@ -287,8 +287,7 @@ export class Scheduler {
     // The plan depends on the records of rolling changes and moves. If they cannot be written, its
     // changes are not written either.
     const access = { view, leadership, signal };
-    if (!(await writeChanges(this.#options, access, plan.changeWrites)) || plan.findsFailure)
-      return planAgain();
+    if (!(await writeChanges(this.#options, access, plan)) || plan.findsFailure) return planAgain();
     if (!(await writeRebalanceRecord(this.#options, access, rest))) return planAgain();
     if (!(await writeMoves(this.#options, access, rest.moves))) return planAgain();
     if (signal.aborted) return;

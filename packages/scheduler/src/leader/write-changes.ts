@@ -1,4 +1,6 @@
+import { StoreFullError } from '@muster/core';
 import type { ChangeWrite, Clock, ClusterView, Leadership, Log } from '@muster/core';
+import type { Plan } from '../placement/plan.ts';
 import { untilSeen } from './until-seen.ts';
 
 /**
@@ -13,14 +15,19 @@ export async function writeChanges(
     signal,
   }: {
     readonly view: Pick<ClusterView, 'snapshot'>;
-    readonly leadership: Pick<Leadership, 'writeChanges'>;
+    readonly leadership: Pick<Leadership, 'writeChanges' | 'commit'>;
     readonly signal: AbortSignal;
   },
-  writes: readonly ChangeWrite[],
+  { changeWrites: writes, changes }: Pick<Plan, 'changeWrites' | 'changes'>,
 ): Promise<boolean> {
   if (writes.length === 0) return true;
   const known = new Set(writes.flatMap(({ name }) => view.snapshot().changes.get(name)?.failures));
-  const result = await leadership.writeChanges(writes);
+  const result = await leadership.writeChanges(writes).catch(async (error: unknown) => {
+    // A full etcd still removes keys, and destroyed units have to end whatever the records say.
+    if (error instanceof StoreFullError)
+      await leadership.commit(changes.filter(({ unitRevision }) => unitRevision === 0));
+    throw error;
+  });
   const isSeen = ({ name, expect }: ChangeWrite): boolean =>
     (view.snapshot().changes.get(name)?.modRevision ?? 0) !== expect;
   await untilSeen(clock, signal, () => writes.every(isSeen));
