@@ -3,8 +3,9 @@ import type { Revision } from './unit.ts';
 /**
  * The rolling change of a template's instances, or of one unit, stored under `change/<name>`. The
  * leader writes it before the first turn, and removes it when the change is complete. Until then it
- * outlasts newer changes, so that the good files stay through a series of bad ones. The API only
- * removes failures, for `rollout retry`.
+ * outlasts newer changes, so that the good files stay through a series of bad ones. If a failure
+ * keeps it while other instances complete a change, their good files follow. The API only removes
+ * failures, for `rollout retry`.
  */
 export interface Change {
   /** The template, or the unit if it is no instance. */

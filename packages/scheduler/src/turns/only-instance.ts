@@ -52,6 +52,9 @@ export function restartWay(
 
 /** Why the unit is not restarted on its machine although it may be down; null: it is. */
 export function successorObstacle(model: Model, next: UnitSpec, host: Host): Obstacle | null {
+  // Thousands of such copies may get their turn in one plan, and `restartWay` looks at all siblings.
+  const { isDefault } = next.requirements.availability.maxUnavailable;
+  if (isDefault !== true || !isServing(presentState(model, next.name, host.id))) return null;
   const way = restartWay(model, next, host);
   if (way?.order !== 'successor-first') return null;
   if (way.waitsFor !== undefined)
