@@ -245,6 +245,7 @@ export class World {
     { value, revision, by }: { value: Fields | null; revision: number; by: string | null },
   ): void {
     const now = this.#options.now();
+    this.changes.read(kind, name, value);
     switch (kind) {
       case 'unit':
         this.#requestedAt.set(this.groupOf(name), now);
@@ -301,8 +302,6 @@ export class World {
         this.leader = value === null ? null : by;
         this.leaderSince = now;
         break;
-      default:
-        this.changes.read(kind, name, value);
     }
   }
 

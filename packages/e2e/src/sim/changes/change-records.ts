@@ -1,5 +1,7 @@
 type Fields = Readonly<Record<string, unknown>>;
 
+type PerMachine = Readonly<Record<string, { readonly restarts: number }>>;
+
 /** A failure in a `change/` record. */
 export interface Failure {
   readonly id: string;
@@ -45,6 +47,8 @@ export class ChangeRecords {
   /** Those of the only project, by number. */
   readonly revisions = new Map<number, ProjectRevision>();
   project: { readonly revision: number; readonly done: readonly number[] } | null = null;
+  /** Unit → its counters of restarts on single machines, before and after its last write. */
+  readonly #restarts = new Map<string, readonly [before: PerMachine, after: PerMachine]>();
   readonly #news: string[] = [];
 
   constructor(now: () => number) {
@@ -60,6 +64,12 @@ export class ChangeRecords {
     return this.failuresOf(unit).find((one) => one.hash === hash && one.isRestart !== true) ?? null;
   }
 
+  /** Whether the last write of the unit has asked for a restart on this machine alone. */
+  isLastRestartOf(unit: string, machine: string): boolean {
+    const [before, after] = this.#restarts.get(unit) ?? [];
+    return (after?.[machine]?.restarts ?? 0) > (before?.[machine]?.restarts ?? 0);
+  }
+
   /** Describes the writes since the last call, for the trace. */
   takeNews(): readonly string[] {
     return this.#news.splice(0);
@@ -69,6 +79,10 @@ export class ChangeRecords {
   read(kind: string, name: string, value: Fields | null): void {
     if (kind === 'change' || kind === 'project')
       this.#news.push(`${kind}/${name} ${JSON.stringify(value, brief)}`);
+    if (kind === 'unit') {
+      const counters = (value?.['perMachine'] ?? {}) as PerMachine;
+      this.#restarts.set(name, [this.#restarts.get(name)?.[1] ?? {}, counters]);
+    }
     if (kind === 'address') this.#readAddress(name, value?.['isUp'] === true);
     if (kind === 'revision' && value !== null) this.#readRevision(name, value);
     if (kind === 'project')

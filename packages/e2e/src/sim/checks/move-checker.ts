@@ -51,6 +51,9 @@ export class MoveChecker {
       // A rollback, or a user's restart in a failed change.
       if (after.hash !== desired.hash || (desired.isFileOnly && after.hash === before.hash))
         return 'asked';
+      // `rollout retry` restarts a failed copy on its machine, without a turn.
+      if (after.hash === before.hash && world.changes.isLastRestartOf(unit, machine))
+        return 'asked';
       // The copy of a destroyed unit ends at once, even if a rolling change was requested since.
       const isReplaced =
         before.incarnation !== desired.incarnation && after.incarnation === desired.incarnation;
