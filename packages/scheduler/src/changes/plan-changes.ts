@@ -7,6 +7,7 @@ import type { Plan } from '../placement/plan.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import { hasAgent, membersOf } from './members.ts';
 import type { Member } from './members.ts';
+import { withinLimits } from './record-size.ts';
 import { reviewChange } from './review.ts';
 import type { Review } from './review.ts';
 import { companionsOf, withRollback } from './rollbacks.ts';
@@ -118,7 +119,7 @@ export function changeWrites(
   for (const [name, review] of reviews) {
     const stored = changeOf(snapshot, name);
     const tried = [...new Set([...review.record.trials, ...(trials.get(name) ?? [])])].sort();
-    const record = review.isComplete ? null : { ...review.record, trials: tried };
+    const record = review.isComplete ? null : withinLimits({ ...review.record, trials: tried });
     if (isSame(stored, record)) continue;
     writes.push({ name, record, expect: stored?.modRevision ?? 0 });
     findsFailure ||= (record?.failures ?? []).some(
