@@ -196,7 +196,10 @@ export class DownUnits {
       });
     }
     return reportedUp.every((machine) => {
-      const since = this.#checker.lastUp.get(`${machine}/${unit}`) ?? -Infinity;
+      // When systemd restarts a unit that has crashed, only its run ends.
+      const { lastUp, runs } = this.#checker;
+      const servedUntil = runs.servedUntil(machine, unit);
+      const since = Math.max(lastUp.get(`${machine}/${unit}`) ?? -Infinity, servedUntil);
       return since < now() - reportMs && !faults.hadFault(machine, silenceMs);
     });
   }
