@@ -44,6 +44,20 @@ test('scale and start say that an instance gets the last good file', async () =>
   });
 });
 
+test('an older leader is asked for nothing that it would not carry out', async () => {
+  await failChange();
+  const { cluster } = cli();
+  const leader = { machine: m2, apiUrl: null, recordVersion: 6 };
+  cluster.store.put('/muster/leader', JSON.stringify(leader));
+  for (const line of ['restart web@2', 'stop web@1', 'start web@3'])
+    expect(await run(`${line} --no-block`)).toMatchObject({
+      status: 0,
+      err: expect.not.stringContaining('note:'),
+    });
+  for (const n of [1, 2, 3])
+    expect(await cluster.unit(`web@${n}.service`)).not.toHaveProperty('rolling');
+});
+
 test('a stop of the failed instance says who is next, and asks on a terminal', async () => {
   await failChange();
   expect(await cli().onTerminal('musterctl', ['stop', 'web@1'], {}, 'n\n')).toMatch(

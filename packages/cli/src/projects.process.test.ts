@@ -38,6 +38,13 @@ test('--plan applies only what was reviewed', async () => {
   expect((await run('__complete zsh -- rollout sh')).out).toMatch(/^show\t.*\nshop\t/m);
 });
 
+test('`rollout retry` alone shows a project of that name', async () => {
+  await run('apply --yes --no-block --project retry units');
+  const shown = { status: 0, out: expect.stringContaining('web.service') };
+  expect(await run('rollout retry')).toMatchObject(shown);
+  expect(await run('rollout retry --full')).toMatchObject(shown);
+});
+
 test('an apply without changes waits for the rollout of the one before', async () => {
   await run('apply --yes --no-block units');
   const again = await run('apply --timeout 2 units');
@@ -74,6 +81,7 @@ test.each([
   ['plan --most 3 units', 2, 'with --prune only'],
   ['plan --project Shop units', 2, 'a-z, 0-9 and -'],
   ['rollout undo shop 0', 2, 'number of a revision'],
+  ['rollout retry', 2, 'missing required argument'],
   ['rollout und', 1, 'project und'],
   ['destroy', 2, 'missing required argument'],
   ['destroy --project shop web', 2, 'not both'],

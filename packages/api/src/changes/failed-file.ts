@@ -9,6 +9,7 @@ import {
   storedFacts,
 } from '@muster/core';
 import type { Assignment, ChangeFailure, ClusterSnapshot, Unit } from '@muster/core';
+import { areChangesHeeded } from './heeded-changes.ts';
 
 type Wanted = Pick<Unit, 'name' | 'hash' | 'rolling'>;
 
@@ -56,7 +57,8 @@ export function goodAfterMove(
     const { isGlobal } = storedFacts(snapshot, name, unit.hash);
     return !isGlobal && heldFile(snapshot, { unit, failure }, copy) !== unit.hash;
   };
-  const getGoodFile = snapshot.changes.size === 0 ? [] : [...names].filter(changes).sort();
+  if (snapshot.changes.size === 0 || !areChangesHeeded(snapshot)) return {};
+  const getGoodFile = [...names].filter(changes).sort();
   return getGoodFile.length === 0 ? {} : { getGoodFile };
 }
 

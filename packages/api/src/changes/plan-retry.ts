@@ -31,7 +31,7 @@ import { holdersOf } from './failed-file.ts';
 /** An instance stands for its template. */
 export type RetryTarget = { readonly project: string } | { readonly unit: string };
 
-/** What is left to do for a retry, in this order. Each step that is done drops out of the next plan. */
+/** The remaining steps of a retry, in their order. A step that is done drops out of the next plan. */
 export interface RetryPlan {
   /** The launched units of the change. Sorted. */
   readonly units: readonly string[];

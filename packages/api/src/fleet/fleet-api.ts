@@ -37,6 +37,7 @@ import {
 } from './rows.ts';
 import type { Row, UnitRow } from './rows.ts';
 import { isLowering } from './show-lowering.ts';
+import { heededChanges } from '../changes/heeded-changes.ts';
 import { assertOptionsHeeded } from '../http/assert-heeded.ts';
 
 export interface FleetApiOptions extends LiveStateOptions {
@@ -223,7 +224,10 @@ export class FleetApi {
     for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
       const template = templateOf(name) ?? name;
       const names = [...new Set([name, template])];
-      const [stored, changes] = await Promise.all([units.units(names), units.changes(names)]);
+      const [stored, changes] = await Promise.all([
+        units.units(names),
+        heededChanges(units, names),
+      ]);
       const current = stored.get(name) ?? null;
       if (current !== null) this.#recordRevision(current.unit.modRevision);
       const isStart = put.desiredState === 'launched' && current?.unit.desiredState === 'launched';

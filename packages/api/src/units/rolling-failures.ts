@@ -2,19 +2,19 @@ import {
   changeOf,
   holdingFailure,
   isInOpenChange,
-  knowsFeature,
   movesUnderWay,
   presentProgress,
   storedFacts,
   templateOf,
 } from '@muster/core';
 import type { ChangeFailure, ClusterSnapshot, Unit } from '@muster/core';
+import { areChangesHeeded } from '../changes/heeded-changes.ts';
 import { waitOutcome } from './wait-outcome.ts';
 import type { WaitOutcome, WaitSubject } from './wait-outcome.ts';
 
 const launched = { until: 'launched', machines: null, afterRevision: 0 } as const;
 
-/** What has become of the copies that a failure sends back to their last good file. */
+/** The progress of the copies that a failure sends back to their last good file. */
 type WayBack = 'none' | 'under-way' | 'back' | 'failed';
 
 const wayBackPhrases = {
@@ -69,12 +69,8 @@ export class RollingFailures {
     return this.#snapshot.states.get(name)?.get(machine)?.invocationId ?? null;
   }
 
-  /** An older leader does not keep the record up to date. */
   #changeOf(name: string): ReturnType<typeof changeOf> {
-    const { leader } = this.#snapshot;
-    return leader === null || knowsFeature(leader, 'checks')
-      ? changeOf(this.#snapshot, name)
-      : null;
+    return areChangesHeeded(this.#snapshot) ? changeOf(this.#snapshot, name) : null;
   }
 
   #storedFailure(unit: Unit): ChangeFailure | null {
@@ -114,7 +110,7 @@ export class RollingFailures {
     const ways = rolledBack.map((copy): WayBack => {
       const subject = this.#subjectOf(copy.unit);
       const hash = subject.assignments.get(copy.machine)?.hash;
-      // Nobody waits for a machine without an agent.
+      // A machine without an agent is not waited for.
       if (hash === undefined || subject.machines.get(copy.machine)?.awaySince !== null)
         return 'none';
       if (subject.unit?.desiredState !== 'launched' || subject.unit.rolling === undefined)

@@ -3,6 +3,7 @@ import { factsOf, StoreFullError } from '@muster/core';
 import type { Origin, Unit, UnitRegistry, UnitWrite } from '@muster/core';
 import type { DestroyResultBody, UnitRequest, UnitResultBody } from '@muster/protocol';
 import { changeNotes } from '../changes/change-notes.ts';
+import { heededChanges } from '../changes/heeded-changes.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { needsPlacements, decideUnitWrite } from './decide-unit-write.ts';
 import type {
@@ -216,7 +217,10 @@ async function readStored(
   requests: readonly CheckedRequest[],
 ): Promise<Pick<UnitContext, 'changes'> & { readonly stored: Stored }> {
   const names = [...new Set(requests.flatMap(({ name, template }) => [name, template ?? name]))];
-  const [stored, changes] = await Promise.all([registry.units(names), registry.changes(names)]);
+  const [stored, changes] = await Promise.all([
+    registry.units(names),
+    heededChanges(registry, names),
+  ]);
   return { stored, changes };
 }
 

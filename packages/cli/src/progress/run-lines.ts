@@ -9,7 +9,7 @@ export interface Run {
 }
 
 const shownLines = 10;
-/** What systemd says about the start and the stop is left out afterwards. */
+/** systemd's lines about the start and the stop are left out afterwards. */
 const fetchedLines = 30;
 const patienceMs = 2000;
 const maxWidth = 500;

@@ -10,7 +10,7 @@ import type { UnitRequest, UnitResultBody } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { fileOf, ProjectCluster, service, template } from './project-cluster.ts';
 
-// What the requests of users do while a change has failed, and what their waits report.
+// The effects of users' requests while a change has failed, and the reports of their waits.
 
 let cluster: ProjectCluster;
 beforeEach(async () => {

@@ -1,6 +1,7 @@
 import type { ApiClient } from '@muster/client';
-import { InvalidArgumentError } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
+import { UsageError } from '../../args/errors.ts';
 import { assertCurrent, explainOldVersion } from '../../connection/assert-current.ts';
 import type { Context } from '../../connection/context.ts';
 import { machineLabels } from '../../output/machine-label.ts';
@@ -60,10 +61,24 @@ export function addRollout(program: Command, context: Context): void {
   rollout
     .command('retry')
     .description('try a change again that has failed')
-    .argument('<name>', 'name of a project, a unit or a template')
+    .argument('[name]', 'name of a project, a unit or a template')
+    .usage('[options] <name>')
+    .addOption(new Option('-l, --full').hideHelp())
     .option('--no-block', 'do not wait for the rollout')
     .addOption(dataOption())
-    .action((name: string, options: RetryOptions) => retryRollout(context, name, options));
+    .action((name: string | undefined, options: RetryOptions & ShowOptions) =>
+      name === undefined ? showRetry(context, options) : retryRollout(context, name, options),
+    );
+}
+
+/** `rollout PROJECT` is short for `rollout show PROJECT`, and a project may be named `retry`. */
+async function showRetry(context: Context, options: ShowOptions): Promise<void> {
+  const client = context.connect();
+  const { projects } = await client.projects().catch(explainOldVersion);
+  if (!projects.some(({ project }) => project === 'retry'))
+    throw new UsageError("missing required argument 'name'");
+  await showRollout(context.terminal, client, 'retry', options);
+  assertCurrent(context, client);
 }
 
 async function showProjects(
