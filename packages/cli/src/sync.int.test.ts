@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { until } from '../../registry/src/testing/fixture.ts';
-import { CliCluster } from './testing/cli-cluster.ts';
+import { CliCluster, m1 } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';
 
 let cli: CliCluster;
@@ -106,6 +106,20 @@ test('an apply by hand is named, and --reset undoes it once', async () => {
   expect((await sync('--reset', 'repo')).out).toContain('Revision 3 of shop is being rolled out');
   expect((await sync('--reset', 'repo')).out).toMatch(/^Nothing new for shop in \w+\.\n$/);
   expect(revision()).toBe(3);
+});
+
+test('each run without news says why the rollout is stuck', async () => {
+  await sync('repo');
+  const leader = { machine: m1, apiUrl: null, recordVersion: 1 };
+  cli.cluster.store.put('/muster/leader', JSON.stringify(leader));
+  expect(await sync('repo')).toMatchObject({
+    status: 0,
+    err: expect.stringMatching(/^warning: shop is stuck at revision 1: .* is too old.*\n$/),
+  });
+  expect(JSON.parse((await sync('-o', 'json', 'repo')).out)).toMatchObject({
+    result: 'unchanged',
+    rollout: { state: 'stuck', stuckAt: { code: 'leader-too-old' } },
+  });
 });
 
 test('--reset leaves an undo alone', async () => {

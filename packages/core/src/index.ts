@@ -279,6 +279,7 @@ export {
 } from './projects/handovers.ts';
 export type { Handover, HandoverStep } from './model/project.ts';
 export { rolloutScope } from './projects/rollout-scope.ts';
+export type { RolloutScope } from './projects/rollout-scope.ts';
 export {
   assignedProgress,
   presentProgress,

@@ -68,7 +68,11 @@ export function nextRevision(
       (current === undefined && recounted.has(templateOf(name) ?? ''));
     const isKept = before !== undefined && isSame(before, unit) && !isAskedAgain;
     const { hash, desiredState, isCounted } = unit;
-    const isOwed = before?.hasInstances === true && before.since > (project.done.at(-1) ?? 0);
+    // A reset does not spare a file the proof that it still owes.
+    const isOwed =
+      before?.hasInstances === true &&
+      before.hash === hash &&
+      before.since > (project.done.at(-1) ?? 0);
     const hasInstances = isKept ? before.hasInstances === true : isOwed || running.has(name);
     units.set(name, {
       hash,

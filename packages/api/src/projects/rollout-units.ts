@@ -59,7 +59,7 @@ export function rolloutUnits(
     );
     const notUp = new Set(open.map(({ unit }) => unit));
     const early = earlyEnds(snapshot, revision, scope, notUp);
-    for (const name of early.going) set(name, 'changing', 'it is being destroyed', null);
+    for (const name of early.going) set(name, 'changing', 'it is the next to be destroyed', null);
     for (const [name, why] of early.waiting) {
       const { state, to = 'launched' } = rows.get(name) ?? {};
       const isShown = state === 'failed' || (state === 'changing' && snapshot.states.has(name));

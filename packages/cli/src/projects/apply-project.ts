@@ -24,7 +24,7 @@ interface Apply extends Context, ProjectChange, Planned {
   readonly options: ApplyOptions;
 }
 
-/** What following a rollout needs. A retry has a plan without changes. */
+/** The input for following a rollout. A retry has a plan without changes. */
 type Following = Pick<Apply, 'terminal' | 'programName' | 'client' | 'project' | 'machineOf'> & {
   readonly request: Pick<Apply['request'], 'destroy'>;
   readonly plan: Pick<LocatedPlan, 'changes'>;

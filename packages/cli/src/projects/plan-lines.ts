@@ -71,7 +71,7 @@ function summaryLine(plan: LocatedPlan, sections: readonly PlanSection[]): strin
 }
 
 function sectionLines({ kind, heading, colour, changes }: PlanSection, style: Style): string[] {
-  // Nobody should agree to the end of a unit that the plan has not named.
+  // The plan has to name each unit whose end the user agrees to.
   const namesAll = style.isFull || kind === 'destroyed' || kind === 'stopped';
   const entries = entriesOf(changes, style);
   const shown = namesAll || style.isWhole ? entries : entries.slice(0, mostEntries);

@@ -13,7 +13,7 @@ import { heirsOf } from './heirs.ts';
 import type { RolloutScope } from './rollout-scope.ts';
 import { heirPreparation, presentProgress, unitProgress } from './unit-progress.ts';
 
-/** What becomes of the units that a rollout destroys before the others are up. */
+/** The decision about the units that a rollout destroys before the others are up. */
 export interface EarlyEnds {
   /** The units to destroy now. */
   readonly going: ReadonlySet<string>;
@@ -118,7 +118,13 @@ class Decision implements EarlyEnds {
       groups.has(groupNameOf(name)) && !this.#unwritten.has(name);
     const later = open.flatMap(({ starts }) => starts).filter(isMember);
     const places = groupBy(later, groupNameOf);
-    const cleared = steps.filter((step) => !open.includes(step));
+    const [isOpen, isLater] = [new Set(open), new Set(later)];
+    const cleared = groupBy(
+      steps.flatMap((step) =>
+        isOpen.has(step) ? [] : step.starts.map((name) => ({ name, step })),
+      ),
+      ({ name }) => name,
+    );
     const listed = [...wanted].filter(([, { desiredState }]) => desiredState !== 'inactive');
     const names = [...listed.map(([name]) => name), ...this.#scope.changed.map(({ name }) => name)];
     const found = { homeless: [] as string[], down: [] as string[] };
@@ -126,14 +132,14 @@ class Decision implements EarlyEnds {
     for (const name of [...new Set(names.filter(isMember))].sort().reverse()) {
       const unit = snapshot.units.get(name);
       const state = unit && unitProgress(snapshot, unit).state;
-      const freed = cleared.filter(({ starts }) => starts.includes(name));
+      const freed = (cleared.get(name) ?? []).map(({ step }) => step);
       if (state === 'failed') failed = name;
       if (unit !== undefined && storedFacts(snapshot, name, unit.hash).isGlobal) {
-        if (later.includes(name)) found.homeless.push(name);
+        if (isLater.has(name)) found.homeless.push(name);
         if (this.#isArriving(unit, freed)) found.down.unshift(name);
       } else if (state === 'waiting') {
         // It runs on with its old file, until its turn comes.
-        if (later.includes(name)) found.homeless.push(name);
+        if (isLater.has(name)) found.homeless.push(name);
         else if (freed.length > 0) found.down.unshift(name);
       } else if (state === 'unplaced' && places.get(groupNameOf(name))?.pop() !== undefined) {
         found.homeless.push(name);

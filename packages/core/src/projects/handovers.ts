@@ -53,13 +53,13 @@ export interface StepBudget {
 
 /** @param wanted - the units of the revision, and their files */
 export function stepBudget(
-  { states }: Pick<ClusterSnapshot, 'states'>,
+  snapshot: Pick<ClusterSnapshot, 'states' | 'units' | 'files'>,
   wanted: Pick<ProjectRevision, 'units'> & Pick<ClusterSnapshot, 'files'>,
   { ends, starts }: HandoverStep,
   sizeOf: (unit: string) => number,
 ): StepBudget {
   const serving = (name: string): unknown[] =>
-    [...(states.get(name)?.values() ?? [])].filter(isServing);
+    [...(snapshot.states.get(name)?.values() ?? [])].filter(isServing);
   const groups = [...groupBy(ends, groupNameOf).values()];
   const cost = Math.max(0, ...groups.map((names) => names.flatMap(serving).length));
   const limits = starts.flatMap((name) => {
@@ -69,7 +69,14 @@ export function stepBudget(
     const { maxUnavailable } = facts.requirements.availability;
     return unitsThatMayBeDown(maxUnavailable, Math.max(cost, sizeOf(name)));
   });
-  return { cost, allowed: Math.min(...limits) };
+  const allowed = Math.min(...limits);
+  const mayEndAtOnce = (name: string): boolean => {
+    const facts = storedFacts(snapshot, name, snapshot.units.get(name)?.hash ?? '');
+    return unitsThatMayBeDown(facts.requirements.availability.maxUnavailable, cost) >= cost;
+  };
+  // An undo cannot change the files that it brings back, so the old ones may allow the step too.
+  const isAllowed = allowed > 0 && allowed < cost && ends.every(mayEndAtOnce);
+  return { cost, allowed: isAllowed ? cost : allowed };
 }
 
 /** Returns a function that counts the instances of a unit's template, or the copies of a global unit. */
@@ -93,5 +100,5 @@ export function excessPhrase(
   if (cost <= allowed) return null;
   const what = cost === 1 ? ends[0] : `${cost} copies of ${groupNameOf(ends[0] ?? '')} at once`;
   const file = groupNameOf(starts[0] ?? '');
-  return `${starts[0]} can start only after the end of ${what}, which its MaxUnavailable= does not allow: write MaxUnavailable=${cost} into ${file}, or let the two run side by side`;
+  return `${starts[0]} can start only after the end of ${what}, which its MaxUnavailable= does not allow: write MaxUnavailable=${cost} into ${file}, stop ${ends[0]} first, or let the two run side by side`;
 }

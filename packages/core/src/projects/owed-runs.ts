@@ -69,7 +69,12 @@ function unprovenFiles({ snapshot, project, scope, known, written }: Basis): Owe
       .filter(([, unit]) => unit.desiredState === 'launched' || unit.hasInstances === true)
       .map(([name, { hash }]) => keyOf(name, hash)),
   );
-  const open = written.filter(([name, { hash }]) => !proven.has(keyOf(name, hash)));
+  // A template without a number may have got its instances after the last completed revision.
+  const isBack = (name: string, { hash, hasInstances }: ProjectUnit): boolean =>
+    hasInstances === true && known.get(name)?.hash === hash;
+  const open = written.filter(
+    ([name, unit]) => !proven.has(keyOf(name, unit.hash)) && !isBack(name, unit),
+  );
   const changed = groupBy(
     scope.changed.filter(({ name }) => !parseUnitName(name).isTemplate),
     ({ name, hash }) => keyOf(name, hash),
@@ -117,13 +122,14 @@ function neededUnits({ snapshot, revision, scope, known, written }: Basis): Owed
  * count, because many programs end until their database is up. A later one counts if the unit has
  * a check, or if others are to be destroyed.
  */
-function lateCrashes({ snapshot, scope, known }: Basis): Owed[] {
+function lateCrashes({ snapshot, revision, scope, known }: Basis): Owed[] {
   return scope.changed.flatMap(({ name, hash, desiredState }) => {
     const crashed = [...(snapshot.states.get(name)?.values() ?? [])].find(
       (state) => state.crash !== undefined && state.hash === hash,
     );
     if (crashed?.crash === undefined || desiredState !== 'launched') return [];
-    if (known.has(groupNameOf(name)) || changeOf(snapshot, name) !== null) return [];
+    const isNew = !known.has(groupNameOf(name)) && !revision.adopted.has(name);
+    if (!isNew || changeOf(snapshot, name) !== null) return [];
     const { availability, check } = storedFacts(snapshot, name, hash).requirements;
     const { upMs, result, exit = null, invocationId } = crashed.crash;
     if (upMs === 0 || upMs < availability.minReadyMs) return [];

@@ -75,6 +75,13 @@ describe('the instances of a renamed template with a port', () => {
     expect(await copies()).toEqual(['web@2', 'web@3', 'www@1']);
   });
 
+  test('wait for CanarySec= of the first one only', async () => {
+    await fewestDuring(pruning(www('v2', 'CanarySec=40')));
+    expect(await copies()).toEqual(['web@2', 'web@3', 'www@1']);
+    expect(await fewestIn(30_000)).toBe(2);
+    expect(await copies()).toEqual(['www@1', 'www@2', 'www@3']);
+  });
+
   test.each([
     ['stopped', () => cluster.byHand({ name: 'www@1.service', desiredState: 'loaded' })],
     ['destroyed', () => cluster.destroy('www@1.service')],
@@ -157,6 +164,31 @@ test.each([
     state: 'done',
   });
   expect(await copies()).toHaveLength(3);
+});
+
+test('the rename of a global unit can be undone', async () => {
+  await cluster.apply({ units: [service('web', 'v1', `Global=true\n${port}`)] });
+  await cluster.apply(pruning([service('www', 'v2', `Global=true\nMaxUnavailable=3\n${port}`)]));
+  expect(await cluster.apply({ undo: 0, prune: true })).toMatchObject({ state: 'done' });
+  expect(await copies()).toEqual(['web', 'web', 'web']);
+});
+
+test('the stop that a refused undo names makes way for it', async () => {
+  const undo = { undo: 0, prune: true };
+  await cluster.apply({ units: template('web', 3, 'v1', port) });
+  await cluster.apply(pruning([service('all', 'v2', `Global=true\n${port}`)]));
+  await expect(cluster.begin(undo)).rejects.toThrow('stop all.service first');
+  await cluster.byHand({ name: 'all.service', desiredState: 'loaded' });
+  await cluster.clock.advance(5_000);
+  expect(await cluster.apply(undo)).toMatchObject({ state: 'done' });
+  expect(await copies()).toEqual(['web@1', 'web@2', 'web@3']);
+});
+
+test('units without a port are pruned only after CanarySec= of their successor', async () => {
+  await cluster.apply({ units: [service('web')] });
+  await fewestDuring(pruning([service('www', 'v2', 'CanarySec=40')]));
+  expect(await copies()).toEqual(['web', 'www']);
+  expect(await cluster.rollout()).toMatchObject({ state: 'done' });
 });
 
 test('instances that replace the old ones with Replaces= come one after the other', async () => {

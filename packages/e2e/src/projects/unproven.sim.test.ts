@@ -90,3 +90,47 @@ test('a rollout waits for the failover of a unit that has not proven its file', 
   await loseMachine();
   expect(await cluster.rollout()).toMatchObject({ state: 'done' });
 });
+
+describe('a template without a number, whose only instance has failed', () => {
+  const instance = 'web@7.service';
+  const web = (program: string): Units => template('web', null, program, 'MachineID=m3');
+  const stop = (): Promise<void> => cluster.byHand({ name: instance, desiredState: 'loaded' });
+  beforeEach(async () => {
+    await cluster.apply({ units: web('v1') });
+    await cluster.byHand({ name: instance, desiredState: 'launched' });
+    await cluster.apply({ units: web('missing') });
+  });
+
+  test.each([
+    ['is stopped', stop],
+    ['is destroyed', () => cluster.destroy(instance)],
+    ['loses its machine', loseMachine],
+  ])('and %s, is undone', async (_, happen) => {
+    await happen();
+    expect(await cluster.apply({ undo: 0 })).toMatchObject({ state: 'done', restores: 1 });
+  });
+
+  test('and is stopped, is completed by another file, but not by a reset', async () => {
+    await stop();
+    expect(await cluster.apply({ units: web('missing'), reset: true })).toMatchObject({
+      state: 'stuck',
+    });
+    expect(await cluster.apply({ units: web('v2') })).toMatchObject({ state: 'done' });
+  });
+});
+
+test('a crash from before its adoption does not hold a unit against the rollout', async () => {
+  const mine = service('mine', 'v1', 'MachineID=m1\n[Service]\nRestart=always');
+  await cluster.apply({ units: [service('old')] });
+  await cluster.byHand(mine);
+  await cluster.clock.advance(60_000);
+  cluster.machine(1).systemd.crash(mine.name);
+  await cluster.clock.advance(60_000);
+  expect((await cluster.snapshot()).states.get(mine.name)?.get('m1')).toMatchObject({
+    activeState: 'active',
+    crash: {},
+  });
+  expect(await cluster.apply({ units: [mine], adopt: true, prune: true })).toMatchObject({
+    state: 'done',
+  });
+});

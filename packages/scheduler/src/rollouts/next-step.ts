@@ -1,6 +1,8 @@
 import {
   dueUnits,
   earlyEnds,
+  groupBy,
+  groupNameOf,
   heldUnits,
   inheritedHomes,
   isDropped,
@@ -18,6 +20,7 @@ import type {
   HomeWrite,
   Project,
   ProjectRevision,
+  RolloutScope,
   RolloutStep,
   Unit,
 } from '@muster/core';
@@ -55,10 +58,11 @@ export function nextStep(
   options: StepOptions,
 ): Readiness & { readonly step: RolloutStep | null } {
   const revision = wantedRevision(snapshot, project);
-  if (revision === null) return { ...readinessOf(snapshot, [], options), step: null };
+  if (revision === null) return { ...readinessOf(snapshot, [], [], options), step: null };
   const scope = rolloutScope(snapshot, project, revision);
   const { changed, toDestroy, destroyed } = scope;
-  const readiness = readinessOf(snapshot, changed, options);
+  const canaries = canariesOf(snapshot, project, revision, scope);
+  const readiness = readinessOf(snapshot, changed, canaries, options);
   const notUp = new Set([
     ...readiness.unproven,
     ...owedRuns(snapshot, project, revision, scope).keys(),
@@ -134,9 +138,27 @@ function homeWrites(
   });
 }
 
+/** Returns the units whose new file has to last for `CanarySec=` before others are destroyed. */
+function canariesOf(
+  snapshot: ClusterSnapshot,
+  { name: project, done }: Project,
+  { restores }: ProjectRevision,
+  { changed, toDestroy }: RolloutScope,
+): Unit[] {
+  if (toDestroy.length === 0 || restores !== undefined) return [];
+  const known = snapshot.projectRevisions.get(project)?.get(done.at(-1) ?? 0)?.units;
+  return changed.filter(({ name, hash, desiredState }) => {
+    if (desiredState !== 'launched' || known?.get(groupNameOf(name))?.hash === hash) return false;
+    const { isOneshot, requirements } = storedFacts(snapshot, name, hash);
+    return !isOneshot && requirements.replacement.canaryMs > requirements.availability.minReadyMs;
+  });
+}
+
+/** @param canaries - those of the units that are unproven until one of their group has lasted */
 function readinessOf(
   snapshot: ClusterSnapshot,
   units: readonly Unit[],
+  canaries: readonly Unit[],
   options: StepOptions,
 ): Readiness {
   const timer = new UpTimer(options);
@@ -153,6 +175,16 @@ function readinessOf(
       .every(Boolean);
   };
   const unproven = new Set(units.filter((unit) => !isProven(unit)).map(({ name }) => name));
+  const hasLasted = (unit: Unit): boolean => {
+    const { state, machines } = unitProgress(snapshot, unit);
+    const { canaryMs } = storedFacts(snapshot, unit.name, unit.hash).requirements.replacement;
+    return (state === 'done' ? machines : []).some((machine) =>
+      timer.hasLasted(snapshot, { unit: unit.name, machine }, canaryMs),
+    );
+  };
+  for (const group of groupBy(canaries, ({ name }) => groupNameOf(name)).values()) {
+    if (!group.some(hasLasted)) for (const { name } of group) unproven.add(name);
+  }
   const wakeAt = timer.deadlines.reduce((first, at) => Math.min(first, at), Infinity);
   return { arrivals: timer.arrivals, unproven, wakeAt };
 }
