@@ -7,7 +7,7 @@ const cli = useCliCluster();
 const run = (line: string): Promise<Ended> => cli().musterctl(...line.split(' '));
 
 /** Leaves web@1 failed with a new file, for which web@2 waits. */
-async function failChange(): Promise<void> {
+async function failChange(invocationId: string | null = null): Promise<void> {
   const { cluster } = cli();
   // A state counts only if it is of its machine's present boot.
   cluster.addMachine(m1, '10.0.0.1', { bootId: 'boot' });
@@ -19,7 +19,7 @@ async function failChange(): Promise<void> {
   await run('start --replace --rolling --no-block web@{1,2}');
   const { hash = '', rolling } = (await cluster.unit('web@1.service')) ?? {};
   const request = { id: rolling?.id ?? '' };
-  const copy = { unit: 'web@1.service', machine: m1, invocationId: null };
+  const copy = { unit: 'web@1.service', machine: m1, invocationId };
   const record = {
     good: new Map([1, 2].map((n) => [`web@${n}.service`, old])),
     requests: [request],
@@ -56,6 +56,24 @@ test('an older leader is asked for nothing that it would not carry out', async (
     });
   for (const n of [1, 2, 3])
     expect(await cluster.unit(`web@${n}.service`)).not.toHaveProperty('rolling');
+});
+
+test('a rolling change that has failed shows the journal of that run', async () => {
+  await failChange('a'.repeat(32));
+  await cli().server.close();
+  cli().server = cli().createServer(m1, {
+    status: async () => '',
+    use: async () => [],
+    async *journal(_unit, { invocation }) {
+      const entry = { MESSAGE: 'no price', _COMM: 'web', _SYSTEMD_INVOCATION_ID: invocation };
+      yield Buffer.from(`${JSON.stringify(entry)}\n`);
+    },
+  });
+  await cli().server.listen([cli().socket]);
+  expect(await run('start --replace --rolling web@1')).toMatchObject({
+    status: 1,
+    err: expect.stringMatching(/web@1\.service.*\n {2}web: no price\n/),
+  });
 });
 
 test('a stop of the failed instance says who is next, and asks on a terminal', async () => {
