@@ -132,10 +132,9 @@ describe('status', () => {
 
   test('shows the state of the contacted musterd if the cluster is unknown', async () => {
     cli().cluster.store.wipe();
-    const said = await until('the store to be distrusted', async () => {
-      const ended = await musterctl('status');
-      return ended.status !== 0 && ended;
-    });
+    await until('the store to be distrusted', async () => (await musterctl('status')).status !== 0);
+    // The run that has noticed it may have had the answers to its first requests.
+    const said = await musterctl('status');
     expect(said).toMatchObject({ status: 3, out: '' });
     expect(said.err).toMatch(/^Machine 1234abcd: as it stands\nerror: the store is not trusted: /);
   });

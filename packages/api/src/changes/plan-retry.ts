@@ -130,7 +130,11 @@ function hasToRestart(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
   const state = snapshot.states.get(unit.name)?.get(copy.machine);
   if (!doesAnswer(state, copy)) return false;
   const outcome = outcomeOf(state, copy, facts);
-  if (outcome === 'failed') return true;
+  // Unhealthy copies may still answer, as after a wrong check. Only the first one is restarted.
+  const failure = state.check?.status === 'failing' ? holdingFailure(snapshot, unit) : null;
+  const isFirst =
+    failure?.unit === unit.name && (!facts.isGlobal || failure.machine === copy.machine);
+  if (outcome === 'failed') return failure === null || isFirst;
   // Other copies that serve again are only forgiven. Restarting them all could end the service.
   return isServing(state)
     ? isFailedCopy(snapshot, unit, state)

@@ -37,6 +37,11 @@ export interface PlacementChange {
    * the unit anew, because that machine may have been cordoned meanwhile.
    */
   readonly lastCordon?: Revision;
+  /**
+   * The record of the unit's rolling change must still have this mod revision. A write that arrives
+   * late could otherwise give one more copy a file that has failed meanwhile.
+   */
+  readonly whileChange?: { readonly name: string; readonly modRevision: Revision };
   /** Mod revision of `home/<unit>` that this was decided from. 0: there is none. */
   readonly homeRevision?: Revision;
   /** The new home. null removes it. Either compares `homeRevision`, which then defaults to 0. */

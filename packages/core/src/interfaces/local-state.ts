@@ -138,7 +138,7 @@ export interface UnitCheckpoint {
   readonly note?: RunNote;
 }
 
-/** What the agent has seen of the runs of a service. Times are boot-clock ms. */
+/** The agent's observations of the runs of a service. Times are boot-clock ms. */
 export interface RunNote {
   /** The run that was active at the last look, unless muster has asked for its end since. */
   readonly active?: { readonly invocationId: string; readonly since: number } | undefined;

@@ -8,7 +8,7 @@ import { writing } from '../os-updates/fake-os.ts';
 import { client, server } from './programs.ts';
 import type { Fault, Request } from './programs.ts';
 
-/** What the clients have noticed of one event. */
+/** One event, as the clients have seen it. */
 export interface Observation {
   readonly requests: number;
   /** The error of each failed request. */

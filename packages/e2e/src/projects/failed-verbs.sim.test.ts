@@ -291,3 +291,15 @@ test('a retry helps a first deploy, and runs a failed job with Once=yes again', 
   expect(await cluster.rollout()).toMatchObject({ state: 'done' });
   expect(cluster.jobs).toBe(jobs + 2);
 });
+
+test('a retry does not restart all instances that fail a wrong check', async () => {
+  const units = (check: string) =>
+    template('web', 3, 'v1', `Ports=80\nRollback=no\nCheck=${check}`);
+  await cluster.apply({ units: units('/up') });
+  await cluster.begin({ units: units('/wrong') });
+  await cluster.clock.advance(60_000);
+  const { jobs } = cluster;
+  await retryChange(writer(), { project: 'shop' });
+  await cluster.clock.advance(60_000);
+  expect([cluster.jobs - jobs, (await cluster.rollout()).state]).toEqual([1, 'stuck']);
+});

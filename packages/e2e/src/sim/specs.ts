@@ -8,7 +8,7 @@ import type { Random } from './random.ts';
 type Kind = 'service' | 'always' | 'oneshot' | 'failing' | 'rescheduled';
 
 /**
- * What the program of a service does while it runs. `never` answers each probe with 500, `flaps`
+ * The behaviour of a service's program while it runs. `never` answers each probe with 500, `flaps`
  * does so every few seconds, and `crashes` ends some seconds after its start.
  */
 export type Program = 'works' | 'never' | 'flaps' | 'crashes';

@@ -49,5 +49,22 @@ export function describeMaintenanceContract(name: string, make: () => Promise<St
       const other = placing('z.service', 'a', at);
       expect(await leadership?.commit([late, other])).toEqual(['conflict', 'committed']);
     });
+
+    test('an assignment that was decided before the record of its change is refused', async () => {
+      const leadership = await a
+        .campaign({ machine: 'a', apiUrl: null })
+        .lead(new AbortController().signal);
+      const view = await b.units.cluster();
+      const name = 'x.service';
+      const good = new Map([[name, 'a'.repeat(40)]]);
+      const record = { good, requests: [{ id: '1' }], failures: [], trials: ['a'], forgiven: [] };
+      expect(await leadership?.writeChanges([{ name, record, expect: 0 }])).toBe('committed');
+      const seen = await until('the record', () => view.snapshot().changes.get(name) ?? null);
+      expect(seen).toMatchObject(record);
+      const change = placing(name, 'a', { unitRevision: 0, placementRevision: 0 });
+      const late = { ...change, whileChange: { name, modRevision: seen.modRevision - 1 } };
+      expect(await leadership?.commit([late])).toEqual(['conflict']);
+      expect(await leadership?.commit([{ ...change, whileChange: seen }])).toEqual(['committed']);
+    });
   });
 }

@@ -14,7 +14,7 @@ export function placementWrite(
   change: PlacementChange,
   at: number,
 ): ConditionalWrite {
-  const { unit, placement, home, homeRevision, runs } = change;
+  const { unit, placement, home, homeRevision, runs, whileChange } = change;
   // The nonce begins with the leader's fence, so that the history shows which leader wrote the
   // record.
   const nonce = `${fence}.${newNonce()}`;
@@ -44,6 +44,7 @@ export function placementWrite(
     expect.set(keys.home(unit), homeRevision ?? 0);
   }
   if (runs !== undefined) expect.set(keys.runs(unit), runs.modRevision);
+  if (whileChange !== undefined) expect.set(keys.change(whileChange.name), whileChange.modRevision);
   const whole = { expect, ops, nonce };
   if (change.withdraw.length === 0) return whole;
   const audit = change.withdraw.map((withdrawal): AuditEntry => {
@@ -66,8 +67,8 @@ export function splitChange(
   { expect, ops, nonce, audit = [] }: ConditionalWrite,
 ): ConditionalWrite[] {
   // Besides its machines, each part compares the leader, the unit, the placement, the home, the
-  // runs and the last cordon.
-  const size = etcdLimits.maxOps - 6;
+  // runs, the rolling change and the last cordon.
+  const size = etcdLimits.maxOps - 7;
   return inParts(ops, size).map((some) => {
     const removed = new Set(some.flatMap(({ type, key }) => (type === 'delete' ? [key] : [])));
     const ownAudit = audit.filter((entry) => {

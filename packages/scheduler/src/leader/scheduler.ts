@@ -28,7 +28,7 @@ import { PlanReport } from './plan-report.ts';
 import { Planner } from '../planner/planner.ts';
 import { Reboots } from './reboots.ts';
 import { Rollouts } from './rollouts.ts';
-import { writeChanges } from './write-changes.ts';
+import { whileChangesStand, writeChanges } from './write-changes.ts';
 import { writeMoves } from './write-moves.ts';
 import { writeOrder } from './write-order.ts';
 import { writeRebalanceRecord } from './write-rebalance.ts';
@@ -301,7 +301,7 @@ export class Scheduler {
     }
     const writtenAt = clock.monotonic();
     readYourWrites.begin();
-    const changes = writeOrder(plan.changes);
+    const changes = whileChangesStand(view.snapshot(), writeOrder(plan.changes));
     const results = await leadership.commit(changes);
     observer?.committed(results);
     const committed = changes.filter((_, i) => results[i] === 'committed');

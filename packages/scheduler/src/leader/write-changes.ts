@@ -1,5 +1,13 @@
-import { StoreFullError } from '@muster/core';
-import type { ChangeWrite, Clock, ClusterView, Leadership, Log } from '@muster/core';
+import { changeOf, StoreFullError } from '@muster/core';
+import type {
+  ChangeWrite,
+  Clock,
+  ClusterSnapshot,
+  ClusterView,
+  Leadership,
+  Log,
+  PlacementChange,
+} from '@muster/core';
 import type { Plan } from '../placement/plan.ts';
 import { untilSeen } from './until-seen.ts';
 
@@ -37,4 +45,17 @@ export async function writeChanges(
     if (!known.has(failure)) log.warn({ unit, machine, reason, rolledBack }, 'a change has failed');
   }
   return true;
+}
+
+/** Sets `PlacementChange.whileChange`. @param snapshot - from after `writeChanges` */
+export function whileChangesStand(
+  snapshot: ClusterSnapshot,
+  changes: readonly PlacementChange[],
+): readonly PlacementChange[] {
+  if (snapshot.changes.size === 0) return changes;
+  return changes.map((change) => {
+    const record = change.assign.length === 0 ? null : changeOf(snapshot, change.unit);
+    if (record === null) return change;
+    return { ...change, whileChange: { name: record.name, modRevision: record.modRevision } };
+  });
 }

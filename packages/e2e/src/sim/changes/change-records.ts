@@ -44,7 +44,7 @@ export class ChangeRecords {
   readonly records = new Map<string, Change>();
   /** By `machine/unit`. */
   readonly listings = new Map<string, Listing>();
-  /** Those of the only project, by number. */
+  /** The revisions of the only project, by number. */
   readonly revisions = new Map<number, ProjectRevision>();
   project: { readonly revision: number; readonly done: readonly number[] } | null = null;
   /** Unit → its counters of restarts on single machines, before and after its last write. */

@@ -14,7 +14,7 @@ export interface Run {
   lastFailureAt: number | null;
 }
 
-/** What the programs have really done and answered, whatever musterd reports. */
+/** The real runs and answers of the programs, whatever musterd reports. */
 export class Runs {
   readonly #options: CheckerOptions;
   /** By `machine/unit`, oldest first. */
