@@ -131,10 +131,15 @@ function hasToRestart(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
   if (!doesAnswer(state, copy)) return false;
   const outcome = outcomeOf(state, copy, facts);
   // Unhealthy copies may still answer, as after a wrong check. Only the first one is restarted.
-  const failure = state.check?.status === 'failing' ? holdingFailure(snapshot, unit) : null;
-  const isFirst =
-    failure?.unit === unit.name && (!facts.isGlobal || failure.machine === copy.machine);
-  if (outcome === 'failed') return failure === null || isFirst;
+  if (
+    outcome === 'failed' &&
+    state.check?.status === 'failing' &&
+    changeOf(snapshot, unit.name) !== null
+  ) {
+    const failure = holdingFailure(snapshot, unit);
+    return failure?.unit === unit.name && (!facts.isGlobal || failure.machine === copy.machine);
+  }
+  if (outcome === 'failed') return true;
   // Other copies that serve again are only forgiven. Restarting them all could end the service.
   return isServing(state)
     ? isFailedCopy(snapshot, unit, state)

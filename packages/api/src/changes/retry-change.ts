@@ -27,8 +27,8 @@ export async function retryChange(writer: Writer, target: RetryTarget): Promise<
     const snapshot = await view.atLeast(Math.max(known, written), catchUpMs);
     const plan = planRetry(snapshot, target, origin);
     for (const name of plan.units) units.add(name);
-    // A unit that fails again at once is not tried twice for one request.
-    const restarts = plan.restarts.filter(({ name }) => !restarted.has(name));
+    // A unit or a change that fails again at once is not tried twice for one request.
+    const restarts = plan.restarts.filter(({ name }) => lifted.size === 0 && !restarted.has(name));
     const changes = plan.changes.filter(({ name }) => !lifted.has(name));
     const results = await carryOut(registry, { ...plan, restarts, changes }, snapshot);
     if (results.length === 0) {
