@@ -88,7 +88,7 @@ export interface Placement {
   readonly failures?: PlacementFailures;
   /**
    * The unit file that the unit had on its last machine. Stored while it has no machine, and its
-   * turn in a rolling change has not come.
+   * turn in a rolling change has not come, or that change is not complete.
    */
   readonly hash?: string;
   readonly modRevision: Revision;

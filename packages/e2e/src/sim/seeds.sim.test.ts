@@ -67,6 +67,13 @@ describe('projects, checks and reboots', () => {
   } as const;
   const seeds = Array.from({ length: 15 }, (_, i) => i + 41);
 
+  test.each([
+    ['an undone rename keeps to MaxUnavailable=', 505],
+    ['an added instance with Rollback=no keeps its file in a drain', 993],
+  ])('%s', async (_, seed) => {
+    expect((await simulate({ ...options, minutes: 0.75, seed })).violation).toBeNull();
+  });
+
   test('violate nothing, although changes fail and copies are rolled back', async () => {
     const seen = new Set<string>();
     for (const seed of seeds) {

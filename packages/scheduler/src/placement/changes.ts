@@ -1,4 +1,5 @@
 import {
+  changeOf,
   countersFor,
   failureOfNewFile,
   heldFile,
@@ -163,8 +164,15 @@ interface PlacementContent {
 function keptContent({ model, turns }: PlanState, unit: Unit | undefined): string | undefined {
   if (unit === undefined || turns.has(copyKey(unit.name, null))) return undefined;
   if (!isWanted(unit) && failureOfNewFile(model.snapshot, unit) === null) return undefined;
-  const { hash } = presentContent(unit, model.snapshot);
-  return hash === unit.hash ? undefined : hash;
+  const { snapshot } = model;
+  const { hash } = presentContent(unit, snapshot);
+  if (hash !== unit.hash) return hash;
+  // If the change fails, it matters whether the unit has run with the new file.
+  const hasRun =
+    snapshot.assignments.has(unit.name) || snapshot.placements.get(unit.name)?.hash === hash;
+  return hasRun && unit.rolling !== undefined && changeOf(snapshot, unit.name) !== null
+    ? hash
+    : undefined;
 }
 
 function withdrawalReason(

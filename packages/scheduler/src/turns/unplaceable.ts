@@ -1,4 +1,5 @@
 import { isDropped, wantedRevision } from '@muster/core';
+import type { Unit } from '@muster/core';
 import { rejectionReason } from '../constraints/filter.ts';
 import type { Model } from '../model/model.ts';
 import { holdersOf } from './turn-context.ts';
@@ -23,15 +24,17 @@ export function spareInstances(model: Model, template: string): string[] {
     .sort()
     .flatMap((name) => snapshot.units.get(name) ?? [])
     .filter(({ desiredState }) => desiredState === 'launched');
-  const surplus = launched.filter((unit) => {
+  const removalOf = (unit: Unit): string => {
     const project = snapshot.projects.get(unit.project?.name ?? '');
     const revision = project === undefined ? null : wantedRevision(snapshot, project);
-    return revision?.dropped.get(unit.name) === 'last' && isDropped(revision, unit);
-  });
+    const removal = revision && isDropped(revision, unit) ? revision.dropped.get(unit.name) : null;
+    return removal ?? 'never';
+  };
+  const surplus = launched.filter((unit) => removalOf(unit) === 'last');
   if (surplus.length === 0) return [];
   const unplaceable = launched.filter(({ name }) => isUnplaceable(model, name));
   // If no instance stays that could get the change, as in a rename, nothing waits for it.
-  const cannotGetIt = new Set([...surplus, ...unplaceable]);
-  if (launched.every((unit) => cannotGetIt.has(unit))) return [];
+  const stranded = new Set(unplaceable);
+  if (launched.every((unit) => stranded.has(unit) || removalOf(unit) !== 'never')) return [];
   return unplaceable.slice(0, surplus.length).map(({ name }) => name);
 }

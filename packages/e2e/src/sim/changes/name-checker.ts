@@ -24,6 +24,8 @@ export class NameChecker {
   readonly #count: (what: string) => void;
   /** When the leader first gave an order that ends a run. */
   readonly #orderedAt = new WeakMap<Run, number>();
+  /** The same by copy, until the stop. The order still stands if systemd replaces a crashed run. */
+  readonly #openOrders = new Map<string, number>();
 
   constructor(options: CheckerOptions, checker: Checker, count: (what: string) => void) {
     this.#options = options;
@@ -37,7 +39,9 @@ export class NameChecker {
     for (const { machine, unit, after } of changes) {
       const run = this.#checker.runs.active(machine, unit);
       const isOrder = after === null || after.interruptedAt === now;
-      if (run !== null && isOrder && !this.#orderedAt.has(run)) this.#orderedAt.set(run, now);
+      if (run === null || !isOrder || this.#orderedAt.has(run)) continue;
+      this.#orderedAt.set(run, now);
+      this.#openOrders.set(`${machine}/${unit}`, now);
     }
   }
 
@@ -62,11 +66,13 @@ export class NameChecker {
     const { world, faults, now } = this.#options;
     const run = this.#checker.runs.active(machine, unit);
     const listing = world.changes.listings.get(`${machine}/${unit}`);
+    const openOrder = this.#openOrders.get(`${machine}/${unit}`);
+    this.#openOrders.delete(`${machine}/${unit}`);
     const drainMs = run && this.#drainMsOf(run);
     if (run === null || listing === undefined || drainMs === null) return;
     if (this.#checker.shuttingDown.has(machine) || this.#checker.mayHaveLostLease(machine, unit))
       return;
-    const orderedAt = this.#orderedAt.get(run) ?? run.since;
+    const orderedAt = this.#orderedAt.get(run) ?? openOrder ?? run.since;
     // The agent may not know of a listing that has come a moment ago, or during a fault.
     const unawareMs = faults.hadFault(machine, silenceMs) ? Infinity : flightMs;
     if (listing.isUp && listing.since > Math.max(orderedAt - flightMs, now() - unawareMs)) return;

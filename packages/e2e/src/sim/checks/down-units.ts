@@ -38,15 +38,17 @@ export class DownUnits {
 
   /** Returns the group to which the unit belongs. */
   groupOf(unit: string): Group {
-    const { world } = this.#options;
+    const { world, now } = this.#options;
     if (world.isGlobal(unit)) {
       const copies = world.assignmentsOf(unit).filter(({ machine, assignment }) => {
         const isPresent = world.absentSince.get(machine) === null && !world.parked.has(machine);
         return isPresent && assignment.role === 'holder' && !assignment.isLeaving;
       });
       const isDown = ({ machine, assignment }: (typeof copies)[number]): boolean =>
-        this.isAboutToStop(machine, unit, assignment) ||
-        (!this.isWell(machine, unit) && this.#isKnown(unit, machine));
+        // The leader may have decided while this machine was still absent.
+        (world.registeredAt.get(machine) ?? -Infinity) < now() - flightMs &&
+        (this.isAboutToStop(machine, unit, assignment) ||
+          (!this.isWell(machine, unit) && this.#isKnown(unit, machine)));
       return { size: copies.length, down: copies.filter(isDown).map(({ machine }) => machine) };
     }
     const names = this.instancesOf(unit);
