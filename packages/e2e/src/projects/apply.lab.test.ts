@@ -195,17 +195,18 @@ MinReadySec=300ms
   });
 
   test('in a stuck rollout an instance fails over with its old content, and undo ends it', async () => {
+    const before = await runs('web@');
     const others = await applyBroken();
     // Machine 1 has the API that the test uses.
     const lost = Math.max(...others.map(({ machine }) => machine));
     await cluster.lab.kill(lost);
-    const survivors = await eventually('five instances to run again', async () => {
+    // If the failed instance was there too, it gets its last good file elsewhere.
+    const expected = before
+      .filter((run) => run.machine === lost || others.some(({ unit }) => unit === run.unit))
+      .map(({ unit }) => unit);
+    const survivors = await eventually('the instances of that machine to run again', async () => {
       const found = await runs('web@');
-      expectVersion(
-        found,
-        others.map(({ unit }) => unit),
-        'v4',
-      );
+      expectVersion(found, expected, 'v4');
       return found;
     });
     expect(survivors).toEqual(
