@@ -15,6 +15,11 @@ const refused: ServiceEnd = {
 
 test.each<[what: string, end: Partial<ServiceEnd>, expected: boolean]>([
   ['refused after the delay', {}, true],
+  [
+    'the delay began before the end was noted',
+    { InactiveEnterTimestampMonotonic: 1_090_000 },
+    true,
+  ],
   ['it failed when its process ended', { InactiveEnterTimestampMonotonic: 1_000_300 }, false],
   ['it was not restarted that often', { NRestarts: 4 }, false],
   ['there is no limit', { StartLimitBurst: 0 }, false],

@@ -114,7 +114,8 @@ export function wasStartLimitHit(end: ServiceEnd): boolean {
     end.ActiveState === 'failed' &&
     end.StartLimitBurst > 0 &&
     end.NRestarts >= end.StartLimitBurst &&
-    wait >= end.RestartUSec
+    // Later versions of systemd can count the delay from a moment before they note the end.
+    wait >= end.RestartUSec / 2
   );
 }
 
