@@ -292,7 +292,7 @@ describe('a failed unit without a machine', () => {
     });
     expect(countUp(world, unrelated)).toBe(2);
     expect(waiting(world, 'b.service')).toEqual({
-      reason: expect.stringContaining('musterctl stop a.service'),
+      reason: expect.stringContaining('a.service has failed and has no machine'),
       isStuck: true,
     });
     world.badValue = null;

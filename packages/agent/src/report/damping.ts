@@ -1,4 +1,4 @@
-import { drainingSubState } from '@muster/core';
+import { drainingSubState, isServing } from '@muster/core';
 import type { StateReport } from '@muster/core';
 
 /** The state of a unit that etcd has, and how many more writes the unit may cause. */
@@ -40,7 +40,7 @@ export function allowPublish(
   const { short: shortCredit, long: longCredit } = creditAt(published, now);
   const isExempt = published === undefined || isAwaited(published.report, report);
   const isWithinLongLimit = isExempt || longCredit >= 1 || now - unchangedSince >= lastingMs;
-  if (shortCredit < 1 || !isWithinLongLimit) return null;
+  if ((shortCredit < 1 && !endsPass(published?.report, report)) || !isWithinLongLimit) return null;
   return {
     report,
     credit: {
@@ -49,6 +49,14 @@ export function allowPublish(
       at: now,
     },
   };
+}
+
+/**
+ * Clients would go on using a copy whose pass no longer holds, so this write may overdraw the short
+ * limit. The next pass has to wait for that.
+ */
+function endsPass(published: StateReport | undefined, report: StateReport): boolean {
+  return published?.check !== undefined && isServing(published) && !isServing(report);
 }
 
 function creditAt(published: PublishedState | undefined, now: number): Credit {

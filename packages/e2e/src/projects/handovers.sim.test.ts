@@ -191,6 +191,16 @@ test('units without a port are pruned only after CanarySec= of their successor',
   expect(await cluster.rollout()).toMatchObject({ state: 'done' });
 });
 
+test('a prune does not wait for CanarySec= of a global unit that matches no machine', async () => {
+  const gpu = (version: string) =>
+    service('gpu', version, 'Global=true\nMachineMetadata=gpu=yes\nCanarySec=40');
+  await cluster.apply({ units: [service('web'), gpu('v1')] });
+  expect(await cluster.apply(pruning([gpu('v2'), service('www')]))).toMatchObject({
+    state: 'done',
+  });
+  expect(await copies()).toEqual(['www']);
+});
+
 test('instances that replace the old ones with Replaces= come one after the other', async () => {
   await cluster.apply({ units: template('web', 3) });
   await fewestDuring(pruning(template('www', 3, 'missing', 'Replaces=web@*.service')));

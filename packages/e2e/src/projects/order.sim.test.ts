@@ -47,7 +47,7 @@ test('a failed migration keeps all that comes after it untouched, also when it i
   await cluster.clock.advance(60_000);
   expect(await cluster.rollout()).toMatchObject({
     state: 'stuck',
-    why: 'migrate.service: it was stopped, and it has to end well first',
+    why: 'migrate.service: 1/FAILURE',
   });
   expect(await versions()).toEqual(['v1']);
   expect(await cluster.apply({ undo: 0 })).toMatchObject({ state: 'done' });

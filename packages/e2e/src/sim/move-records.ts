@@ -30,6 +30,8 @@ export class MoveRecords {
   readonly #lastMoves = new Map<string, { readonly move: Move; endedAt: number | null }>();
   /** Cordoned and drained machines; null: cordoned only. */
   readonly closed = new Map<string, Drain | null>();
+  /** Machine → since when it has the permission to reboot. */
+  readonly rebootingSince = new Map<string, number>();
   /** Machine → when its drain ended. */
   readonly #drainEndedAt = new Map<string, number>();
 
@@ -97,6 +99,8 @@ export class MoveRecords {
     if (task === undefined && (this.closed.get(machine) ?? null) !== null) {
       this.#drainEndedAt.set(machine, this.#now());
     }
+    if (task?.['state'] !== 'rebooting') this.rebootingSince.delete(machine);
+    else if (!this.rebootingSince.has(machine)) this.rebootingSince.set(machine, this.#now());
     if (value === null) this.closed.delete(machine);
     else this.closed.set(machine, task === undefined ? null : readDrain(task));
   }

@@ -70,6 +70,8 @@ describe('projects, checks and reboots', () => {
   test.each([
     ['an undone rename keeps to MaxUnavailable=', 505],
     ['an added instance with Rollback=no keeps its file in a drain', 993],
+    ['a copy that returns does not claim its restart for a check again', 3234],
+    ['a run that has not passed is not listed for the one before', 3476],
   ])('%s', async (_, seed) => {
     expect((await simulate({ ...options, minutes: 0.75, seed })).violation).toBeNull();
   });

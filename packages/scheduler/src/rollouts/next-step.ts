@@ -147,10 +147,15 @@ function canariesOf(
 ): Unit[] {
   if (toDestroy.length === 0 || restores !== undefined) return [];
   const known = snapshot.projectRevisions.get(project)?.get(done.at(-1) ?? 0)?.units;
-  return changed.filter(({ name, hash, desiredState }) => {
+  return changed.filter((unit) => {
+    const { name, hash, desiredState } = unit;
     if (desiredState !== 'launched' || known?.get(groupNameOf(name))?.hash === hash) return false;
     const { isOneshot, requirements } = storedFacts(snapshot, name, hash);
-    return !isOneshot && requirements.replacement.canaryMs > requirements.availability.minReadyMs;
+    if (isOneshot || requirements.replacement.canaryMs <= requirements.availability.minReadyMs)
+      return false;
+    // A global unit that no machine has would be waited for in vain.
+    const { state, machines } = unitProgress(snapshot, unit);
+    return state !== 'skipped' || machines.length > 0;
   });
 }
 

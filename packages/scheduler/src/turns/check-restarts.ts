@@ -36,9 +36,14 @@ export function hasRestartToHandle(model: Model, name: string): boolean {
 
 function decideGroup(plan: PlanState, names: readonly string[]): void {
   const { model } = plan;
-  const copies = names
-    .flatMap((name) => holdersOf(model, name))
-    .filter(({ desiredState, machine }) => desiredState === 'launched' && model.hosts.has(machine));
+  const holders = names.flatMap((name) => holdersOf(model, name));
+  // Another copy may take the place of an absent one, which must not claim it again on its return.
+  for (const { unit, machine, restartOf } of holders)
+    if (restartOf !== undefined && !model.hosts.has(machine))
+      plan.checkRestarts.set(copyKey(unit, machine), null);
+  const copies = holders.filter(
+    ({ desiredState, machine }) => desiredState === 'launched' && model.hosts.has(machine),
+  );
   const { rebalance, moves } = model.snapshot;
   // A stored move ends when the assignment changes.
   const moving = [...(rebalance?.moves ?? []), ...movesUnderWay(moves)].flatMap((m) => m.units);

@@ -1,6 +1,7 @@
 import type { Checker } from '../checks/checker.ts';
 import type { CheckerOptions } from '../checks/reasons.ts';
 import { wayBackOf } from '../specs.ts';
+import { conditionIn, split } from '../world.ts';
 import type { Assignment, AssignmentChange, DesiredUnit } from '../world.ts';
 import { changeNameOf } from './change-records.ts';
 import type { Failure } from './change-records.ts';
@@ -10,6 +11,9 @@ const lateRequestMs = 15_000;
 
 /** A record that is in the store for this long has reached the leader. */
 const flightMs = 250;
+
+/** After a fault, a musterd may know only old records for this long. */
+const silenceMs = 10_000;
 
 /** Checks C3 and C4: which files copies get while a failure is stored. */
 export class FailureChecker {
@@ -28,6 +32,8 @@ export class FailureChecker {
   readonly #presumed = new Map<string, boolean>();
   /** Template or unit → when a failure of it was last removed. */
   readonly #heldUntil = new Map<string, number>();
+  /** The names of the records after the last transaction. */
+  #recorded = new Set<string>();
   /** When users have asked to try again. */
   readonly #retries: number[] = [];
 
@@ -46,6 +52,7 @@ export class FailureChecker {
   committed(changes: readonly AssignmentChange[]): void {
     this.#noteFailures();
     this.#noteGoodFiles();
+    this.#checkNewRecords();
     for (const change of changes) {
       const { machine, unit, before, after } = change;
       const desired = this.#options.world.units.get(unit);
@@ -129,6 +136,36 @@ export class FailureChecker {
     const { world } = this.#options;
     const incarnation = world.units.get(unit)?.incarnation;
     return `${world.isGlobal(unit) ? machine : ''}/${unit} ${incarnation}`;
+  }
+
+  /** C3 and the rollbacks rely on the good files, so a file that is up has to become one. */
+  #checkNewRecords(): void {
+    const { world, faults, now } = this.#options;
+    const before = this.#recorded;
+    this.#recorded = new Set(world.changes.records.keys());
+    for (const [name, { good }] of world.changes.records) {
+      // After a fault, the leader may have decided from old states.
+      if (before.has(name) || faults.lastFaultAnywhere() > now() - silenceMs) continue;
+      const up = [...world.assignments].find(([key, copy]) => {
+        const unit = split(key).name;
+        const desired = world.units.get(unit);
+        if (changeNameOf(unit) !== name || desired?.isRolling !== true) return false;
+        const state = world.states.get(key);
+        return (
+          runs(copy) &&
+          desired.desiredState === 'launched' &&
+          copy.hash !== desired.hash &&
+          Number(state?.['answers'] ?? 0) >= copy.revision &&
+          conditionIn(state) === 'active' &&
+          (world.reportedAt.get(key) ?? Infinity) < now() - flightMs
+        );
+      });
+      if (up === undefined) continue;
+      this.#count('changes that began with a file that was up');
+      this.#checker.check('C3', good.length > 0, [split(up[0]).name], () => {
+        return `the change of ${name} has no good file, although ${up[0]} is up with its old one`;
+      });
+    }
   }
 
   #noteGoodFiles(): void {

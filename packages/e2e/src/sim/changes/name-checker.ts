@@ -72,7 +72,9 @@ export class NameChecker {
     if (run === null || listing === undefined || drainMs === null) return;
     if (this.#checker.shuttingDown.has(machine) || this.#checker.mayHaveLostLease(machine, unit))
       return;
-    const orderedAt = this.#orderedAt.get(run) ?? openOrder ?? run.since;
+    const orders = [this.#orderedAt.get(run) ?? openOrder, world.moves.rebootingSince.get(machine)];
+    const first = Math.min(...orders.map((at) => at ?? Infinity));
+    const orderedAt = first === Infinity ? run.since : first;
     // The agent may not know of a listing that has come a moment ago, or during a fault.
     const unawareMs = faults.hadFault(machine, silenceMs) ? Infinity : flightMs;
     if (listing.isUp && listing.since > Math.max(orderedAt - flightMs, now() - unawareMs)) return;
