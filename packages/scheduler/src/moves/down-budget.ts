@@ -16,6 +16,7 @@ import {
   isRunning,
 } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
+import { isUnlisted } from '../model/copy-address.ts';
 import type { Model } from '../model/model.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 
@@ -224,7 +225,16 @@ export function isDownOn(model: Model, name: string, machine: string): boolean {
 /** Whether any copy of the unit runs, or is at rest. */
 function isUp(model: Model, name: string): boolean {
   const machines = [...(model.snapshot.states.get(name)?.keys() ?? [])];
-  return machines.some((id) => isUpOn(model, name, id) && !hasToRestart(model, name, id));
+  return machines.some(
+    (id) =>
+      isUpOn(model, name, id) && !hasToRestart(model, name, id) && !awaitsClients(model, name, id),
+  );
+}
+
+/** Until the copy is in its name, another one would not wait for its clients to come here. */
+function awaitsClients(model: Model, name: string, machine: string): boolean {
+  const drains = model.specs.get(name)?.requirements.replacement.drainMs != null;
+  return drains && isUnlisted(model, name, machine);
 }
 
 function isRunningAnywhere(model: Model, name: string): boolean {

@@ -108,7 +108,12 @@ export class DownUnits {
    */
   mayLookUp(machine: string, unit: string, { roleSince }: Assignment): boolean {
     const { faults, now } = this.#options;
-    const lastUp = this.#checker.lastUp.get(`${machine}/${unit}`) ?? -Infinity;
+    // When systemd restarts a unit that has crashed, only its run ends.
+    const servedUntil = this.#checker.runs.servedUntil(machine, unit);
+    const lastUp = Math.max(
+      this.#checker.lastUp.get(`${machine}/${unit}`) ?? -Infinity,
+      servedUntil,
+    );
     if (lastUp < roleSince) return false;
     return (
       lastUp >= now() - reportMs || this.#isLeaderBehind() || faults.hadFault(machine, silenceMs)
