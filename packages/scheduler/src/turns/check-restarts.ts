@@ -1,4 +1,4 @@
-import { movesUnderWay, templateOf, unitsThatMayBeDown } from '@muster/core';
+import { changeOf, movesUnderWay, templateOf, unitsThatMayBeDown } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { copyKey } from '../hosts/copy-key.ts';
 import { answeringState, checkStatusOn, conditionOn, isRunning } from '../hosts/unit-status.ts';
@@ -60,7 +60,8 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
     }
     const run = restartMs === null ? null : dueRun(plan, copy, restartMs);
     const limit = specOn(model, unit, machine)?.requirements.availability.maxUnavailable;
-    if (run === null || limit === undefined || hasTurn(plan, copy)) continue;
+    if (run === null || limit === undefined || hasTurn(plan, copy) || goesBack(model, copy))
+      continue;
     // The copy counts as down already, so `MaxUnavailable=0` does not forbid its restart.
     const most = Math.max(1, unitsThatMayBeDown(limit, copies.length));
     const rank = taken.has(copy) ? [...taken].indexOf(copy) : taken.size;
@@ -118,6 +119,15 @@ function canAct({ hosts, snapshot, unreadableUnits }: Model, copy: Assignment): 
 
 function hasTurn({ turns, credentialTurns }: PlanState, { unit, machine }: Assignment): boolean {
   return turns.has(copyKey(unit, machine)) || credentialTurns.has(copyKey(unit, machine));
+}
+
+/** Whether this plan rolls the copy back, which restarts it in any case. */
+function goesBack({ snapshot }: Model, { unit, machine, hash }: Assignment): boolean {
+  return (changeOf(snapshot, unit)?.failures ?? []).some(
+    (failure) =>
+      failure.hash === hash &&
+      failure.rolledBack.some((each) => each.unit === unit && each.machine === machine),
+  );
 }
 
 /** Whether the copy is down for a moment, as in a rolling change or a move. */

@@ -123,7 +123,7 @@ export function describeSystemdContract(name: string, make: () => Promise<System
     });
 
     test('reaching the start limit is reported differently from a single failure', async () => {
-      const restarts = ['Restart=on-failure', 'RestartSec=0.1', 'ExecStart=/bin/false'];
+      const restarts = ['Restart=on-failure', 'RestartSec=0.02', 'ExecStart=/bin/false'];
       const limit = '[Unit]\nStartLimitIntervalSec=1h\nStartLimitBurst=3\n';
       await start('limit.service', limit + service(...restarts));
       await seen.becomes('limit.service', 'failed/failed');
