@@ -8,17 +8,17 @@ const packages = resolve(__dirname, '../..');
  * Files directly in `src` may import from all folders. A new folder needs a place here.
  */
 const order: Readonly<Record<string, string>> = {
-  core: 'runtime text model unit-file quadlet interfaces options lint unit-facts status names projects updates',
+  core: 'runtime text model unit-file quadlet files interfaces options lint unit-facts status names projects updates',
   registry: 'store etcd memory records view history presence leader members discovery',
   systemd: 'dbus files lease-guard commands fake manager podman host analyze',
   agent: 'decide credentials prepare act checks report outages',
   scheduler:
-    'collections hosts constraints model selection placement moves changes turns liveness rollouts reboots addresses planner explain leader',
+    'collections hosts constraints model selection placement moves changes turns liveness rollouts reboots addresses files planner explain leader',
   protocol: 'schemas',
-  api: 'http v1 lists access listen render names credentials changes units projects machines updates cluster causes inspect events about fleet',
+  api: 'http v1 lists access listen render names credentials files changes units projects machines updates cluster causes inspect events about fleet',
   daemon:
-    'runtime config state-files telemetry service-manager presence machine names credentials updates probes reload dev-etcd servers setup',
-  cli: 'args directory output connection help progress units projects sync updates lists web completion commands/units commands/machines commands/projects commands/access commands',
+    'runtime config state-files telemetry service-manager presence machine names credentials files updates probes reload dev-etcd servers setup',
+  cli: 'args directory output connection help progress files units projects sync updates lists web completion commands/units commands/machines commands/projects commands/access commands',
   web: 'model live parts views',
 };
 

@@ -9,6 +9,7 @@ import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Runs } from '../model/run.ts';
+import type { Digest, Keepers, Tree, TreeCopy } from '../model/tree.ts';
 import type { Revision, Unit } from '../model/unit.ts';
 import type { UpdateGroup } from '../model/update.ts';
 import type { UnitState } from '../model/unit-state.ts';
@@ -44,6 +45,11 @@ export interface ClusterSnapshot {
   /** By template, or by unit for one that is no instance. */
   readonly changes: ReadonlyMap<string, Change>;
   readonly credentials: ReadonlyMap<string, Credential>;
+  readonly trees: ReadonlyMap<Digest, Tree>;
+  /** machine → digest → record */
+  readonly treeCopies: ReadonlyMap<string, ReadonlyMap<Digest, TreeCopy>>;
+  /** null: no leader has picked any yet. */
+  readonly keepers: Keepers | null;
   readonly leader: Leader | null;
   /** null: the brake has never stopped failover in this cluster. */
   readonly brake: Brake | null;

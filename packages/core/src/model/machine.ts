@@ -34,8 +34,10 @@ export interface Capacity {
  * - 5: `address/<unit>/<machine>`, `home/<unit>` and `credential/<name>`
  * - 6: `inheritedFrom` in `home/<unit>`;
  *   `runs/<unit>`, units and assignments with `Once=yes`, and assignments with `isPaused`
+ * - 7: `change/<name>`, and checks in states
+ * - 8: `keepers`, `tree/<digest>` and `copy/<machine>/<digest>`
  */
-export const recordVersion = 7;
+export const recordVersion = 8;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so
@@ -58,6 +60,10 @@ export interface Machine {
   readonly metadata: Metadata;
   readonly capacity: Capacity;
   readonly version: string;
+  /** In systemd's names, such as `x86-64`. Absent if its musterd is older. */
+  readonly architecture?: string | undefined;
+  /** It is a keeper, or was one, and had no room for a tree. */
+  readonly lacksRoomForTrees?: true | undefined;
   /** The version of its podman. Absent if it has none, or one without Quadlet. */
   readonly podman?: string | undefined;
   /** One sentence: why musterd cannot keep the names in its hosts file. Absent if it can. */

@@ -14,6 +14,7 @@ const firstVersions = {
   once: 6,
   pauses: 6,
   checks: 7,
+  files: 8,
 } as const;
 
 export type Feature = keyof typeof firstVersions;

@@ -210,6 +210,7 @@ const fleetOptions = [
   'Global',
   'Sticky',
   'Once',
+  'Files',
   ...rescheduleOptions,
   'OnPartition',
   ...availabilityOptions,

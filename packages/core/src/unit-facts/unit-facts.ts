@@ -1,3 +1,5 @@
+import { boundSources, filesSection, mayHaveTrees } from '../files/tree-lines.ts';
+import type { BoundSource } from '../files/tree-lines.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isTrigger, triggeredBy } from '../options/companions.ts';
 import { readNames } from '../options/option-values.ts';
@@ -17,6 +19,7 @@ import { expandSpecifiers } from '../unit-file/unit-name.ts';
 interface Reading {
   readonly requirements: Requirements;
   readonly credentials: readonly NamedCredential[];
+  readonly trees: readonly BoundSource[];
   readonly data: readonly string[];
   readonly jobContent: string | null;
   readonly endsWhenDone: boolean;
@@ -144,6 +147,12 @@ export class UnitFacts {
     return mayNameCredentials(this.#source.text) ? this.#read().credentials : [];
   }
 
+  /** The sources of its files, for all architectures. */
+  get trees(): readonly BoundSource[] {
+    if (!mayHaveTrees(this.#source.text)) return [];
+    return this.#read(this.#name.replace(/@.+\./, '@.')).trees;
+  }
+
   get isOneshot(): boolean {
     return this.jobContent !== null;
   }
@@ -203,10 +212,12 @@ function read(name: string, file: UnitFile): Reading {
     );
   const isInTimer = (option: string): boolean => optionValues(file, 'Timer', option).length > 0;
   const isJob = name.endsWith('.service') && isOneshot(file);
+  const hasTrees = file.options.some(({ section }) => section === filesSection);
   const options = isJob ? file.options.filter(({ section }) => section !== 'X-Fleet') : null;
   return {
     requirements: parseRequirements(file, name).requirements,
     credentials: namedCredentials(file, name),
+    trees: hasTrees ? (boundSources(file) ?? []) : [],
     data: localData(file, name).map(({ source }) => source),
     jobContent: options && runtimeHash({ options }),
     endsWhenDone: mayEnd(file),

@@ -233,6 +233,8 @@ export function encodePresence(m: Omit<Machine, 'modRevision'>, token: string): 
     isShuttingDown,
     isRetiring,
     system: m.system,
+    architecture: m.architecture,
+    lacksRoomForTrees: m.lacksRoomForTrees,
     podman: m.podman,
     hostsProblem: m.hostsProblem,
     diskProblem: m.diskProblem,
@@ -256,7 +258,8 @@ export function parsePresence(id: string, stored: StoredKey): Parsed<PresenceRec
       ...f.optionalCounts('recordVersion'),
       awaySince: f.countOrNull('awaySince'),
       ...f.marks('isShuttingDown', 'isRetiring'),
-      ...f.optionalTexts('podman', 'hostsProblem', 'diskProblem'),
+      ...f.optionalTexts('architecture', 'podman', 'hostsProblem', 'diskProblem'),
+      ...f.marks('lacksRoomForTrees'),
       ...f.optionalPart('clockSkew', (skew) => ({
         leader: skew.text('leader'),
         ms: skew.count('ms'),

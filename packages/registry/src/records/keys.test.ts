@@ -25,6 +25,14 @@ test.each([
     '/muster/change/x@.service',
     { type: 'change', name: 'x@.service' },
   ],
+  ['a tree', keys.tree('ab'), '/muster/tree/ab', { type: 'tree', digest: 'ab' }],
+  [
+    'a copy',
+    keys.copy('m1', 'ab'),
+    '/muster/copy/m1/ab',
+    { type: 'copy', machine: 'm1', digest: 'ab' },
+  ],
+  ['the keepers', keys.keepers, '/muster/keepers', { type: 'keepers' }],
   ['a file', keys.file('abc'), '/muster/file/abc', { type: 'file', hash: 'abc' }],
   [
     'a unit',

@@ -12,6 +12,7 @@ import { parseMoves, parseRebalance } from './move-codec.ts';
 import { parseProject, parseRevision } from './project-codec.ts';
 import { parseRuns } from './run-codec.ts';
 import { parseState } from './state-codec.ts';
+import { parseCopy, parseKeepers, parseTree } from './tree-codec.ts';
 import { parseUpdateGroup } from './update-codec.ts';
 
 const hasEvents = true;
@@ -81,6 +82,9 @@ export const kinds = {
     field: 'projectRevisions',
     hasEvents,
   }),
+  keepers: single('keepers', parseKeepers, { field: 'keepers' }),
+  tree: named(['tree', 'digest'], parseTree, { field: 'trees' }),
+  copy: paired(['copy', 'machine', 'digest'], parseCopy, { field: 'treeCopies' }),
   holder: named(['certificate', 'name'], (_, s) => parseHolder(s), { hasEvents }),
   credential: named(['credential', 'name'], parseCredential, {
     field: 'credentials',

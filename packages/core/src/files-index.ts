@@ -1,0 +1,28 @@
+/* `@muster/core/files` has everything about the files that travel with units. */
+
+export { FilesMismatchError, FilesNoSpaceError, FilesUnavailableError } from './files/errors.ts';
+export { hostPaths } from './files/host-paths.ts';
+export type { HostPath } from './files/host-paths.ts';
+export {
+  comparePaths,
+  isDigest,
+  makeManifest,
+  parseManifest,
+  treeLimits,
+} from './files/manifest.ts';
+export type { FileEntry, Manifest, ManifestEntry } from './files/manifest.ts';
+export { selectedFiles, selectFiles } from './files/selection.ts';
+export type { Selection } from './files/selection.ts';
+export { downloadKey, readSources } from './files/sources.ts';
+export type { FileSource } from './files/sources.ts';
+export {
+  boundSources,
+  filesSection,
+  mayHaveTrees,
+  sourcesFor,
+  treeOption,
+  treesNamedIn,
+} from './files/tree-lines.ts';
+export type { BoundSource } from './files/tree-lines.ts';
+export type { AddOptions, FileStream, TreeStore, TreeSupply } from './interfaces/tree-store.ts';
+export type { Digest, Keepers, Tree, TreeCopy, TreeSize } from './model/tree.ts';

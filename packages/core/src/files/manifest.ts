@@ -1,0 +1,186 @@
+import { createHash } from 'node:crypto';
+import type { Digest, TreeSize } from '../model/tree.ts';
+import { InvalidInputError } from '../runtime/errors.ts';
+
+export const treeLimits = {
+  entries: 200_000,
+  bytes: 16 * 1024 ** 3,
+  manifestBytes: 64 * 1024 ** 2,
+  /** This leaves room for the store's own part of a path, of which Linux allows 4,095 bytes. */
+  pathBytes: 3_072,
+  nameBytes: 255,
+} as const;
+
+export interface FileEntry {
+  readonly type: 'file';
+  readonly path: string;
+  readonly size: number;
+  /** 64 hex digits. */
+  readonly sha256: string;
+  readonly isExecutable: boolean;
+}
+
+/** `path` is relative to the top of the tree, whose own entry has the path ''. */
+export type ManifestEntry =
+  | FileEntry
+  | { readonly type: 'folder'; readonly path: string }
+  | { readonly type: 'link'; readonly path: string; readonly target: string };
+
+/** The checked list of a tree. Only `makeManifest` and `parseManifest` create one. */
+export interface Manifest extends TreeSize {
+  readonly digest: Digest;
+  /** Sorted by the bytes of the path. The first one is the top: a folder, or the only file. */
+  readonly entries: readonly ManifestEntry[];
+  /** The form that is hashed, stored and sent: a heading, and one line of JSON for each entry. */
+  readonly encoded: Uint8Array;
+}
+
+const heading = 'muster tree 1\n';
+
+export function isDigest(text: string): boolean {
+  return /^[0-9a-f]{64}$/.test(text);
+}
+
+/**
+ * @param entries - in any order
+ * @throws {InvalidInputError} with a sentence that names the path inside the tree
+ */
+export function makeManifest(entries: readonly ManifestEntry[]): Manifest {
+  const sorted = entries.toSorted((a, b) => comparePaths(a.path, b.path));
+  return checked(sorted, Buffer.from(heading + sorted.map(lineOf).join('')));
+}
+
+/**
+ * Reads a manifest from anywhere. Its paths stay inside the tree and lead through no link.
+ * @param digest - the one that was asked for
+ * @throws {InvalidInputError}
+ */
+export function parseManifest(encoded: Uint8Array, digest: Digest): Manifest {
+  if (digestOf(encoded) !== digest) refuse(`the manifest does not have the digest ${digest}`);
+  const text = Buffer.from(encoded.buffer, encoded.byteOffset, encoded.length).toString();
+  if (!text.startsWith(heading)) refuse('it is not a manifest of a known version');
+  const lines = text.slice(heading.length).split('\n', treeLimits.entries + 2);
+  const entries = lines.slice(0, -1).map(entryOf);
+  const manifest = checked(entries, Buffer.from(heading + entries.map(lineOf).join('')));
+  // A tree has one manifest only. This also refuses bytes that are not UTF-8.
+  if (manifest.digest !== digest) refuse('the manifest is not in its normal form');
+  return manifest;
+}
+
+/** Orders texts by their bytes in UTF-8, which is the order of their code points. */
+export function comparePaths(a: string, b: string): number {
+  const length = Math.min(a.length, b.length);
+  let at = 0;
+  while (at < length && a.charCodeAt(at) === b.charCodeAt(at)) at += 1;
+  return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);
+}
+
+function digestOf(encoded: Uint8Array): Digest {
+  return createHash('sha256').update(encoded).digest('hex');
+}
+
+function lineOf(entry: ManifestEntry): string {
+  const path = JSON.stringify(entry.path);
+  if (entry.type === 'folder') return `["d",${path}]\n`;
+  if (entry.type === 'link') return `["l",${path},${JSON.stringify(entry.target)}]\n`;
+  return `["${entry.isExecutable ? 'x' : 'f'}",${path},${entry.size},"${entry.sha256}"]\n`;
+}
+
+function entryOf(line: string, index: number): ManifestEntry {
+  const [type, path, third, sha256] = fieldsOf(line);
+  if (typeof path === 'string') {
+    if (type === 'd') return { type: 'folder', path };
+    if (type === 'l' && typeof third === 'string') return { type: 'link', path, target: third };
+    if ((type === 'f' || type === 'x') && typeof third === 'number' && typeof sha256 === 'string') {
+      return { type: 'file', path, size: third, sha256, isExecutable: type === 'x' };
+    }
+  }
+  return refuse(`line ${index + 2} of the manifest is not an entry`);
+}
+
+function fieldsOf(line: string): readonly unknown[] {
+  try {
+    // No entry is nested or this long, and either could make the parser use much memory.
+    const fields: unknown = line.length < 64 * 1024 ? JSON.parse(line) : null;
+    return Array.isArray(fields) ? fields : [];
+  } catch {
+    return [];
+  }
+}
+
+function checked(entries: readonly ManifestEntry[], encoded: Uint8Array): Manifest {
+  const [top] = entries;
+  if (entries.length > treeLimits.entries) refuse(`it has more than ${treeLimits.entries} entries`);
+  if (encoded.length > treeLimits.manifestBytes) refuse('its paths are longer than 64M in all');
+  if (top?.path !== '' || top.type === 'link') refuse('it begins with neither a folder nor a file');
+  const folders = new Set<string>();
+  let previous: string | null = null;
+  let [bytes, files] = [0, 0];
+  for (const entry of entries) {
+    const problem =
+      (previous === null ? null : pathProblem(entry.path, previous, folders)) ??
+      contentProblem(entry);
+    if (problem !== null) refuse(`${JSON.stringify(entry.path.slice(0, 200))} ${problem}`);
+    if (entry.type === 'folder') folders.add(entry.path);
+    if (entry.type === 'file') [bytes, files] = [bytes + entry.size, files + 1];
+    previous = entry.path;
+  }
+  if (bytes > treeLimits.bytes) refuse('its files have more than 16G in all');
+  return { digest: digestOf(encoded), entries, encoded, bytes, files };
+}
+
+function pathProblem(path: string, previous: string, folders: ReadonlySet<string>): string | null {
+  const order = comparePaths(previous, path);
+  if (order >= 0) return order === 0 ? 'is there twice' : 'is out of order';
+  const slash = path.lastIndexOf('/');
+  const name = path.slice(slash + 1);
+  if (slash === 0 || name === '' || name === '.' || name === '..' || !isText(name)) {
+    return 'is not a valid path';
+  }
+  if (!folders.has(path.slice(0, Math.max(slash, 0)))) return 'is not in a folder of the tree';
+  if (Buffer.byteLength(name) > treeLimits.nameBytes) {
+    return `has a name of more than ${treeLimits.nameBytes} bytes`;
+  }
+  return isTooLong(path) ? `is longer than ${treeLimits.pathBytes} bytes` : null;
+}
+
+function contentProblem(entry: ManifestEntry): string | null {
+  if (entry.type === 'folder') return null;
+  if (entry.type === 'file') {
+    const isValid = Number.isSafeInteger(entry.size) && entry.size >= 0 && isDigest(entry.sha256);
+    return isValid ? null : 'has no valid size and checksum';
+  }
+  const { path, target } = entry;
+  if (target === '' || !isText(target) || isTooLong(target))
+    return 'is a link without a valid target';
+  return leadsOutside(path, target)
+    ? `is a link to ${JSON.stringify(target)}, outside of it`
+    : null;
+}
+
+/**
+ * muster never follows a link, so this guards no store. It finds links that would mean something
+ * else at the destination. An absolute link means the same everywhere.
+ */
+function leadsOutside(path: string, target: string): boolean {
+  if (target.startsWith('/')) return false;
+  let depth = path.split('/').length - 1;
+  for (const part of target.split('/')) {
+    if (part === '..') depth -= 1;
+    else if (part !== '' && part !== '.') depth += 1;
+    if (depth < 0) return true;
+  }
+  return false;
+}
+
+function isText(text: string): boolean {
+  return !text.includes('\0') && !/\p{Surrogate}/u.test(text);
+}
+
+function isTooLong(path: string): boolean {
+  return Buffer.byteLength(path) > treeLimits.pathBytes;
+}
+
+function refuse(problem: string): never {
+  throw new InvalidInputError(problem);
+}

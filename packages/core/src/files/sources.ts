@@ -1,0 +1,146 @@
+import { createHash } from 'node:crypto';
+import type { UnitFile } from '../unit-file/parser.ts';
+import { hostPaths } from './host-paths.ts';
+import { isDigest } from './manifest.ts';
+
+/** Something that a unit file asks to be brought along: a line `Files=`, or a relative host path. */
+export interface FileSource {
+  /** The position of its line in `UnitFile.options`. */
+  readonly index: number;
+  /** `Files`, or the option that has the relative path. */
+  readonly option: string;
+  /** An https URL, or a path. A relative one begins at the file that has the line. */
+  readonly source: string;
+  readonly isUrl: boolean;
+  /** Specifiers are not expanded. null: a relative host path, which the unit itself does not see. */
+  readonly destination: string | null;
+  readonly sha256: string | null;
+  /** The folder of the archive to take, '' for all of it. null: the source is not unpacked. */
+  readonly unpack: string | null;
+  /** null: it is for all machines. */
+  readonly architecture: string | null;
+}
+
+export interface ReadSources {
+  /** Those of `Files=` first. Lines that are replaced or have a problem are left out. */
+  readonly sources: readonly FileSource[];
+  readonly problems: readonly string[];
+}
+
+const maxSources = 32;
+
+/** systemd's names for the architectures on which Node runs. */
+const architectures = [
+  'x86-64',
+  'arm64',
+  'arm',
+  'x86',
+  'ppc64-le',
+  's390x',
+  'riscv64',
+  'loongarch64',
+];
+
+const example = 'an example is Files=../dist:/opt/shop';
+
+/** The result is the same for a template and its instances. */
+export function readSources(file: UnitFile): ReadSources {
+  const byPlace = new Map<string, FileSource>();
+  let problems: string[] = [];
+  for (const [index, { section, name, value }] of file.options.entries()) {
+    if (section !== 'X-Fleet' || name !== 'Files') continue;
+    if (value === '') {
+      byPlace.clear();
+      problems = [];
+      continue;
+    }
+    const read = readLine(value.replace(/^"([^"]*)"$/, '$1'), index);
+    if (typeof read === 'string') problems.push(`Files=${value} ${read}`);
+    else byPlace.set(`${read.architecture} ${read.destination}`, read);
+  }
+  for (const { index, option, path, isRelative } of hostPaths(file)) {
+    if (!isRelative || byPlace.has(path)) continue;
+    if (path.includes('%')) {
+      problems.push(
+        `${option}=${file.options[index]?.value} has a specifier in a relative path: bring its folder with Files=, and name a path below that destination`,
+      );
+    } else {
+      byPlace.set(path, { index, option, source: path, isUrl: false, destination: null, ...plain });
+    }
+  }
+  if (byPlace.size > maxSources) {
+    problems.push(`Files= names ${byPlace.size} sources; the maximum is ${maxSources}`);
+  }
+  return { sources: [...byPlace.values()], problems };
+}
+
+/** Identifies what a URL gives without the URL, which may be signed anew or hold a token. */
+export function downloadKey({ sha256, unpack }: Pick<FileSource, 'sha256' | 'unpack'>): string {
+  return createHash('sha256')
+    .update(JSON.stringify([sha256, unpack]))
+    .digest('hex');
+}
+
+type Options = Pick<FileSource, 'sha256' | 'unpack' | 'architecture'>;
+const plain: Options = { sha256: null, unpack: null, architecture: null };
+
+/** A returned text says what is wrong, as the rest of a sentence that begins with the line. */
+function readLine(line: string, index: number): FileSource | string {
+  const [, source, place, list] = /^(.+):(\/(?!\/)[^:]*|%[^:]*)(?::([^:]*))?$/.exec(line) ?? [];
+  if (source === undefined || place === undefined) {
+    return `is not SOURCE:DESTINATION with an absolute destination; ${example}`;
+  }
+  const destination = place.replace(/(?<=.)\/$/, '');
+  const options = readOptions(list === undefined ? [] : list.split(','));
+  if (typeof options === 'string') return options;
+  const isUrl = /^[a-z][a-z0-9+]*:\/\//i.test(source);
+  const problem =
+    (isUrl ? urlProblem(source, options) : pathProblem(source)) ?? destinationProblem(destination);
+  return problem ?? { index, option: 'Files', source, isUrl, destination, ...options };
+}
+
+function readOptions(words: readonly string[]): Options | string {
+  let options = plain;
+  for (const word of words) {
+    const [, name, value = ''] = /^([^=]*)(?:=(.*))?$/.exec(word) ?? [];
+    if (name === 'sha256') {
+      if (!isDigest(value.toLowerCase())) return 'needs 64 hex digits after sha256=';
+      options = { ...options, sha256: value.toLowerCase() };
+    } else if (name === 'unpack') {
+      const parts = value.split('/').filter((part) => part !== '' && part !== '.');
+      if (parts.includes('..')) return 'names a folder outside of the archive';
+      options = { ...options, unpack: parts.join('/') };
+    } else if (name === 'arch') {
+      if (!architectures.includes(value)) {
+        return `names an unknown architecture; systemd's names are ${architectures.join(', ')}`;
+      }
+      options = { ...options, architecture: value };
+    } else {
+      return `has the unknown option "${word}"; the options are sha256=, unpack and arch=`;
+    }
+  }
+  return options;
+}
+
+function urlProblem(source: string, { sha256 }: Options): string | null {
+  if (!source.startsWith('https://') || !URL.canParse(source)) return 'needs a URL with https://';
+  const { username, password } = new URL(source);
+  if (username + password !== '') {
+    return 'has a login in its URL, which every reader could see: put that into ~/.netrc';
+  }
+  return sha256 === null ? 'needs the checksum of the URL: add :sha256=HEX' : null;
+}
+
+function pathProblem(source: string): string | null {
+  return source.includes('%') ? 'has a specifier in its source; only the destination may' : null;
+}
+
+function destinationProblem(destination: string): string | null {
+  if (destination === '/') return 'cannot replace /: use RootDirectory= for that';
+  if (/(?:^|\/)\.{0,2}(?:\/|$)/.test(destination.slice(1))) {
+    return 'needs a destination without ".", ".." or empty parts';
+  }
+  return /[\s"'\\,$\p{Cc}]/u.test(destination)
+    ? 'needs a destination without white space, quotes, backslashes, commas or "$"'
+    : null;
+}

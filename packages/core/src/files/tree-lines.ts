@@ -1,0 +1,67 @@
+import type { Digest } from '../model/tree.ts';
+import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
+import { readSources } from './sources.ts';
+import type { FileSource } from './sources.ts';
+
+/**
+ * musterctl adds this section to the stored text, with one line `Tree=` for each source. So other
+ * files give another text, and plans, rollouts and undo need to know nothing about them.
+ */
+export const filesSection = 'X-Files';
+
+export interface BoundSource extends FileSource {
+  readonly digest: Digest;
+}
+
+/** Returns the line that says which tree a source has. */
+export function treeOption(bound: BoundSource): UnitOption {
+  const { digest, destination, source, architecture } = bound;
+  const only = architecture === null ? '' : `:arch=${architecture}`;
+  const value = `sha256:${digest}:${destination ?? source}${only}`;
+  return { section: filesSection, name: 'Tree', value };
+}
+
+/**
+ * Returns the sources with their trees. null: `[X-Files]` does not have one line for each source, in
+ * their order. A text that an older version has stored may be like that, and then brings no files.
+ */
+export function boundSources(file: UnitFile): BoundSource[] | null {
+  const lines = file.options.filter(({ section }) => section === filesSection);
+  const bound = readSources(file).sources.flatMap((source, i) => {
+    const line = lines[i];
+    const digest = /^sha256:([0-9a-f]{64}):/.exec(line?.name === 'Tree' ? line.value : '')?.[1];
+    const fits = digest !== undefined && treeOption({ ...source, digest }).value === line?.value;
+    return [fits ? { ...source, digest } : null];
+  });
+  return bound.length === lines.length && bound.every((each) => each !== null) ? bound : null;
+}
+
+/** A quick test that saves parsing a normalised text. */
+export function mayHaveTrees(text: string): boolean {
+  return text.includes(`[${filesSection}]\n`);
+}
+
+/** Returns each tree that a normalised text names, for any architecture. These have to be kept. */
+export function treesNamedIn(text: string): Digest[] {
+  if (!mayHaveTrees(text)) return [];
+  return [...new Set(text.match(/(?<=^Tree=sha256:)[0-9a-f]{64}/gm))];
+}
+
+/**
+ * Returns the source of each destination on a machine. A line for its architecture wins over one for
+ * all machines. null: a destination has neither.
+ */
+export function sourcesFor<T extends FileSource>(
+  sources: readonly T[],
+  architecture: string | undefined,
+): T[] | null {
+  const placeOf = ({ destination, source }: T): string => destination ?? source;
+  const chosen = [...new Set(sources.map(placeOf))].map((place) => {
+    const lines = sources.filter((each) => placeOf(each) === place);
+    return (
+      lines.find((each) => each.architecture === architecture) ??
+      lines.find((each) => each.architecture === null)
+    );
+  });
+  return chosen.every((each) => each !== undefined) ? chosen : null;
+}

@@ -1,0 +1,2 @@
+export { packFiles } from './stream.ts';
+export type { ReadContent } from './stream.ts';
