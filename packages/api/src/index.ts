@@ -1,9 +1,9 @@
 export type { ClusterAccess, MachineHooks } from './access/cluster-access.ts';
 export { revokeCertificates } from './access/revoke.ts';
-export { clusterForwarder } from './access/cluster-forwarder.ts';
+export { clusterForwarder, createPeers } from './access/cluster-forwarder.ts';
 export { HttpError } from './http/http-error.ts';
 export { createForwarder } from './http/forwarder.ts';
-export type { TlsMaterial } from './http/forwarder.ts';
+export type { Peers, TlsMaterial } from './http/forwarder.ts';
 export type { InheritedSocket } from './listen/listener.ts';
 export type { ApiObserver } from './http/request-observer.ts';
 export type { MetricsPage } from './routes.ts';

@@ -1,4 +1,3 @@
-import type { IncomingMessage } from 'node:http';
 import { changeHoldMs } from '@muster/protocol';
 import type {
   CausesBody,
@@ -28,9 +27,11 @@ import { projectClient } from './project-client.ts';
 import { UnreachableError } from './endpoint.ts';
 import { sendToAnyVersion } from './older-daemon.ts';
 import { readError, readJson, readSilentSince } from './read-answer.ts';
-import { createTransport, readLocally, receive, send } from './transport.ts';
+import { streamOf } from './receive-answer.ts';
+import { createTransport, readLocally } from './transport.ts';
 import type { ApiClientOptions, Call, TransportOptions } from './transport.ts';
 import { discoveryClient } from './discovery-client.ts';
+import { treeClient } from './tree-client.ts';
 
 export interface JournalOptions {
   /** The last n lines; null: all. */
@@ -62,7 +63,7 @@ const eventsSilenceMs = 45_000;
 
 /** @throws {BadEndpointError} */
 export function createApiClient(options: ApiClientOptions) {
-  const { timeoutMs = 30_000 } = options;
+  const { timeoutMs = 30_000, isPeer = false } = options;
   const transport = createTransport(options);
   let silentSince: number | null = null;
   const readAnswer = <T>(text: string): T => {
@@ -87,6 +88,7 @@ export function createApiClient(options: ApiClientOptions) {
     ...discoveryClient(calls),
     ...maintenanceClient(calls),
     ...projectClient(calls),
+    ...treeClient(calls, { transport, timeoutMs, isPeer }),
     ...listClient(calls, false),
     /** Returns lists that ask only for changed rows when they are read again, one call at a time. */
     followLists: () => listClient(calls, true),
@@ -160,17 +162,6 @@ async function nullWhenMissing<T>(get: () => Promise<T>): Promise<T | null> {
   }
 }
 
-async function* streamOf(
-  transport: TransportOptions,
-  call: Call,
-  onBegin?: () => void,
-): AsyncGenerator<Uint8Array> {
-  const response = await send(transport, call);
-  await throwIfError(transport, response);
-  onBegin?.();
-  yield* receive(transport, response);
-}
-
 async function jsonTextOf(transport: TransportOptions, call: Call): Promise<string> {
   const local = await readLocally(transport, call);
   if (local === null) return textOf(transport, call);
@@ -205,14 +196,6 @@ async function* waitLines(
     }
   }
   throw new UnreachableError(`musterd at ${transport.endpoint.shown} ended the wait early`);
-}
-
-async function throwIfError(transport: TransportOptions, response: IncomingMessage): Promise<void> {
-  const status = response.statusCode ?? 0;
-  if (status >= 200 && status < 300) return;
-  const pieces: Uint8Array[] = [];
-  for await (const piece of receive(transport, response)) pieces.push(piece);
-  throw new ApiError(status, readError(status, Buffer.concat(pieces).toString('utf8')));
 }
 
 function journalQuery({ lines, follow, machine, ...texts }: JournalOptions): string {

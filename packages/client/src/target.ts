@@ -1,8 +1,9 @@
+import type { ConnectionOptions } from 'node:tls';
 import { parseEndpoint } from './endpoint.ts';
 import type { Endpoint } from './endpoint.ts';
 
 /** The PEM texts themselves, not file names. */
-export interface ClientTls {
+export interface ClientTls extends Pick<ConnectionOptions, 'checkServerIdentity'> {
   /** Absent: Node's default CAs. */
   readonly ca?: string;
   readonly cert?: string;

@@ -7,6 +7,8 @@ import type { Dialer } from './stream-agent.ts';
 import { parseEndpoints } from './target.ts';
 import type { ClientTls, Target } from './target.ts';
 import { isPlain, noAnswer, socketGet } from './socket-get.ts';
+import { uploadHeaders, writeUpload } from './upload.ts';
+import type { Upload } from './upload.ts';
 
 export interface ApiClientOptions extends Target {
   /**
@@ -20,6 +22,8 @@ export interface ApiClientOptions extends Target {
   readonly trace?: (text: string) => void;
   /** Opens the connections, for example through ssh. Absent: this process connects directly. */
   readonly dialer?: Dialer;
+  /** The caller is a machine, and asks for the files of that musterd only. */
+  readonly isPeer?: boolean;
 }
 
 /** Where requests go at present. `send` changes it, so that a client stays with what answers. */
@@ -54,6 +58,8 @@ export interface Call {
   readonly path: string;
   /** Sent as JSON; absent: the request has no body. */
   readonly body?: unknown;
+  /** Sent as it is, instead of `body`. It is not read before a server has accepted the request. */
+  readonly upload?: Upload;
   /** The request fails when the server sends nothing for this long; null: it never does. */
   readonly silenceMs: number | null;
   /** Replaces `silenceMs` until the response begins; absent: `silenceMs` applies from the start. */
@@ -202,9 +208,11 @@ function sendOnce(
   const body = call.body === undefined ? null : Buffer.from(JSON.stringify(call.body));
   return new Promise((resolve, reject) => {
     const request = open(options, requestOptions(options, call, body));
+    const { upload } = call;
+    let isSent = false;
     const fail = (cause: unknown): void => {
       const error = connectionError(options, cause);
-      reject(request.writableEnded ? error : new NotSentError(error.message, { cause }));
+      reject(isSent ? error : new NotSentError(error.message, { cause }));
     };
     let allowedMs = call.answerMs ?? call.silenceMs ?? 0;
     request.setTimeout(allowedMs);
@@ -217,9 +225,23 @@ function sendOnce(
       request.setTimeout(allowedMs);
       const ms = Math.round(now() - begun);
       trace?.(`${call.method} ${call.path} ${response.statusCode ?? 0} after ${ms} ms`);
+      // After an early answer, the rest of an upload is not sent.
+      response.once('close', () => request.writableEnded || request.destroy());
       resolve(response);
     });
-    const end = (): void => void request.end(body ?? undefined);
+    request.once('continue', () => {
+      if (upload === undefined) return;
+      isSent = true;
+      writeUpload(request, upload).catch((error: unknown) => {
+        reject(error);
+        request.destroy();
+      });
+    });
+    const end = (): void => {
+      if (upload !== undefined) return;
+      isSent = true;
+      request.end(body ?? undefined);
+    };
     if (limitMs === null) end();
     else whenConnected(request, limitMs, end);
   });
@@ -253,7 +275,7 @@ function open(
 
 function requestOptions(
   { endpoint, user, tls, agent }: TransportOptions,
-  { method, path, signal, acceptEncoding }: Call,
+  { method, path, signal, acceptEncoding, upload }: Call,
   body: Buffer | null,
 ): RequestOptions & { servername?: string } {
   const target =
@@ -271,6 +293,7 @@ function requestOptions(
     headers: {
       ...callerHeaders(user),
       ...(acceptEncoding === undefined ? {} : { 'Accept-Encoding': acceptEncoding }),
+      ...(upload === undefined ? {} : uploadHeaders),
       ...(body === null
         ? {}
         : { 'Content-Type': 'application/json', 'Content-Length': body.length }),

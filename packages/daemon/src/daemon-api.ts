@@ -1,12 +1,12 @@
-import { clusterForwarder, createApiServer, createForwarder } from '@muster/api';
-import type { ApiServer, ApiServerOptions, InheritedSocket, TlsMaterial } from '@muster/api';
+import { clusterForwarder, createApiServer, createForwarder, createPeers } from '@muster/api';
+import type { ApiServer, ApiServerOptions, InheritedSocket, Peers, TlsMaterial } from '@muster/api';
 import type { Config } from './config/config-model.ts';
 import type { ListenAddress } from './config/config-values.ts';
 import { publishedUrl } from './machine/published-url.ts';
 import { readApiTls } from './config/tls-files.ts';
 import { isNoRoom } from './state-files/no-room.ts';
 
-export interface DaemonApiOptions extends Omit<ApiServerOptions, 'forward'> {
+export interface DaemonApiOptions extends Omit<ApiServerOptions, 'forward' | 'peers'> {
   readonly inherited: readonly InheritedSocket[];
   /** The path of the socket for the group `muster-read`. */
   readonly readSocket: string;
@@ -19,6 +19,8 @@ export interface DaemonApiOptions extends Omit<ApiServerOptions, 'forward'> {
 export class DaemonApi {
   readonly #inherited: readonly InheritedSocket[];
   readonly #readSocket: string;
+  /** Calls other machines for their files, with the certificates that this machine has then. */
+  readonly peers: Peers;
   readonly #server: ApiServer;
   #tls: TlsMaterial | null = null;
   #bound: readonly string[] = [];
@@ -28,8 +30,10 @@ export class DaemonApi {
     this.#inherited = inherited;
     this.#readSocket = readSocket;
     const { access } = options;
+    this.peers = (machine, apiUrl) => createPeers(this.#tls, access)(machine, apiUrl);
     this.#server = createApiServer({
       ...options,
+      peers: this.peers,
       forward: (url, path, signal, machine) =>
         access === undefined || this.#tls === null
           ? createForwarder(this.#tls)(url, path, signal)

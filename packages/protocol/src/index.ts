@@ -35,6 +35,7 @@ export type {
   NamesBody,
   RestartsBody,
 } from './schemas/discovery-schemas.ts';
+export type { TreeBody, TreesBody, TreeStoredBody } from './schemas/tree-schemas.ts';
 export type {
   GroupPatch,
   GroupWrittenBody,

@@ -8,8 +8,9 @@ import type {
   UnitLinter,
   UnitRegistry,
 } from '@muster/core';
+import type { TreeStore } from '@muster/core/files';
 import type { Exchange } from './exchange.ts';
-import type { Forwarder } from './forwarder.ts';
+import type { Forwarder, Peers } from './forwarder.ts';
 import { originOf } from './origin.ts';
 
 /** The parts of musterd that the handlers of all features use. */
@@ -30,6 +31,10 @@ export interface ApiContext {
   };
   readonly clock: Clock;
   readonly forward: Forwarder;
+  /** The files on this machine's disk; absent: it keeps none. */
+  readonly trees?: TreeStore;
+  /** Absent: other machines are called over plain HTTP. */
+  readonly peers?: Peers;
   /** Returns the status of this musterd in one line. */
   readonly standing?: () => string;
   /** Returns the names of the units that are assigned to this machine; absent: there are none. */

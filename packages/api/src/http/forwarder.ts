@@ -2,6 +2,7 @@ import { request as httpRequest } from 'node:http';
 import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import type { ConnectionOptions } from 'node:tls';
+import type { ApiClient } from '@muster/client';
 import { messageOf } from '@muster/core';
 import { HttpError } from './http-error.ts';
 
@@ -33,6 +34,12 @@ export type Forwarder = (
   signal: AbortSignal,
   machine: string,
 ) => Promise<ForwardedAnswer>;
+
+/**
+ * Returns a client for the API of another machine, which answers from its own store of files.
+ * @param machine - the id of the machine that has to answer
+ */
+export type Peers = (machine: string, apiUrl: string) => Promise<ApiClient>;
 
 /** How long the other machine may take until it sends its headers. */
 const answerTimeoutMs = 30_000;

@@ -7,15 +7,20 @@ export const errorCodes = {
   'unit-file-syntax': [400, 'A unit file cannot be parsed.'],
   'unit-file': [400, 'An option of a unit file is wrong.'],
   template: [400, 'A template cannot be started.'],
+  'files-mismatch': [400, 'A file has other bytes than its manifest says.'],
   forbidden: [
     403,
     'The role, the certificate or the token does not allow it, or this is a worker.',
   ],
-  'not-found': [404, 'There is no such unit, project, revision, credential, token or certificate.'],
+  'not-found': [
+    404,
+    'There is no such unit, project, revision, tree, credential, token or certificate.',
+  ],
   'no-such-path': [404, 'There is no such route.'],
   method: [405, 'The header `Allow` lists the methods of the route.'],
   'other-content': [409, 'The unit exists with another file, and `replace` is not set.'],
   'content-missing': [409, 'The unit file is missing in the store. Submit it again.'],
+  'tree-missing': [409, 'The cluster lacks files. Ask which are missing, and send them.'],
   conflict: [409, 'Others keep changing the same thing. Try again.'],
   'not-launched': [409, 'Only a launched unit can be restarted on single machines.'],
   'change-failed': [409, 'A rolling restart would spread the file of a failed change.'],
@@ -43,9 +48,12 @@ export const errorCodes = {
   'store-untrusted': [503, 'etcd is not the store that this machine belongs to.'],
   'systemd-unavailable': [503, 'systemd does not answer.'],
   'too-many-streams': [503, 'This musterd serves as many streams as it can.'],
-  busy: [503, 'Other large requests or joins are in progress. Try again.'],
+  busy: [503, 'Other large requests, transfers or joins are in progress. Try again.'],
+  'no-keeper': [503, 'No machine that keeps files is present and can be reached.'],
+  'files-few-copies': [503, 'One keeper has the tree, but no second one gets it.'],
   'machine-refused': [503, 'Another machine has the machine-id of this one.'],
   'store-full': [507, 'etcd has reached its quota. Only requests that remove something work.'],
+  'files-no-space': [507, 'The disk of the keeper has no room for the files.'],
 } as const satisfies Readonly<Record<string, readonly [status: number, meaning: string]>>;
 
 export type ErrorCode = keyof typeof errorCodes;

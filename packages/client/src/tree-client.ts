@@ -1,0 +1,112 @@
+import { InvalidInputError } from '@muster/core';
+import { selectedFiles } from '@muster/core/files';
+import type { Digest, FileStream, Manifest, Selection } from '@muster/core/files';
+import type { TreeBody, TreesBody, TreeStoredBody } from '@muster/protocol';
+import { ApiError, nullFor } from './api-error.ts';
+import type { Calls } from './calls.ts';
+import { maxPackedManifestBytes, packManifest, unpackManifest } from './packed-manifest.ts';
+import { readJson } from './read-answer.ts';
+import { streamOf } from './receive-answer.ts';
+import type { Call, TransportOptions } from './transport.ts';
+
+interface PutOptions {
+  /** The `downloadKey` of each URL that gave the tree. */
+  readonly downloads?: readonly string[];
+  readonly signal?: AbortSignal | undefined;
+}
+
+interface TreeClientOptions {
+  readonly transport: TransportOptions;
+  readonly timeoutMs: number;
+  readonly isPeer: boolean;
+}
+
+/** More than any selection or answer in JSON needs. */
+const maxShortBytes = 1024 * 1024;
+
+/**
+ * The part of `ApiClient` about the files that travel with units. If musterd is too old for them,
+ * each method throws an {ApiError} with the code `older-version`.
+ */
+export function treeClient({ json }: Calls, { transport, timeoutMs, isPeer }: TreeClientOptions) {
+  const explainAge = (error: unknown): never => {
+    if (!(error instanceof ApiError) || error.code !== 'no-such-path') throw error;
+    const message = `the musterd at ${transport.endpoint.shown} is too old to keep files for units: upgrade it first`;
+    throw new ApiError(409, { error: { code: 'older-version', message } });
+  };
+  async function* stream(call: Omit<Call, 'silenceMs'>): AsyncGenerator<Uint8Array> {
+    try {
+      yield* streamOf(transport, { ...call, silenceMs: timeoutMs });
+    } catch (error) {
+      explainAge(error);
+    }
+  }
+  const pathOf = (digest: Digest, rest: string, downloads: readonly string[] = []): string => {
+    const query = [
+      ...(isPeer ? ['local=true'] : []),
+      ...(downloads.length > 0 ? [`downloads=${downloads.slice(0, 32).join(',')}`] : []),
+    ];
+    return `/v1/trees/${digest}${rest}${query.length > 0 ? '?' : ''}${query.join('&')}`;
+  };
+  return {
+    trees: () => json<TreesBody>('GET', '/v1/trees').catch(explainAge),
+    /** Returns the record of a tree and the machines that have it. null: there is no record. */
+    tree: (digest: Digest, signal?: AbortSignal) =>
+      json<TreeBody>('GET', `/v1/trees/${digest}`, undefined, signal)
+        .catch(nullFor('not-found'))
+        .catch(explainAge),
+    /**
+     * @throws {ApiError} `not-found` if no machine that was asked has the tree
+     * @throws {InvalidInputError} if the answer is not that manifest
+     */
+    treeManifest: async (digest: Digest, signal?: AbortSignal): Promise<Manifest> => {
+      const answer = stream({ method: 'GET', path: pathOf(digest, '/manifest'), signal });
+      return unpackManifest(await gather(answer, maxPackedManifestBytes), digest);
+    },
+    /** Returns the files that `putTree` has to bring. Nothing is stored. */
+    missingFiles: async (manifest: Manifest, signal?: AbortSignal): Promise<Selection> => {
+      const path = pathOf(manifest.digest, '/missing');
+      const upload = [await packManifest(manifest)];
+      const answer = stream({ method: 'POST', path, upload, signal });
+      const selection = new Uint8Array(await gather(answer, maxShortBytes));
+      selectedFiles(manifest, selection);
+      return selection;
+    },
+    /**
+     * Resolves when the tree is safe, however long that takes. An error of `chunks` is thrown as it is.
+     * @throws {ApiError} `tree-missing` if other files are missing by now: call `missingFiles` again
+     */
+    putTree: async (manifest: Manifest, files: FileStream, options: PutOptions = {}) => {
+      const { downloads, signal } = options;
+      const path = pathOf(manifest.digest, '', downloads);
+      const upload = uploadOf(await packManifest(manifest), files);
+      const answer = await gather(stream({ method: 'PUT', path, upload, signal }), maxShortBytes);
+      return readJson<TreeStoredBody>(transport, answer.toString());
+    },
+    /**
+     * Yields the chunks of a `FileStream`, which the caller has to check. The first read sends the request.
+     * @throws {ApiError} `busy` if the machine sends four streams already; `not-found`
+     */
+    readTree: (digest: Digest, selection: Selection, signal?: AbortSignal) =>
+      stream({ method: 'POST', path: pathOf(digest, '/read'), upload: [selection], signal }),
+  };
+}
+
+async function* uploadOf(manifest: Uint8Array, files: FileStream): AsyncGenerator<Uint8Array> {
+  const length = Buffer.alloc(4);
+  length.writeUInt32BE(manifest.length);
+  yield Buffer.concat([length, manifest, files.selection]);
+  yield* files.chunks;
+}
+
+/** The answer may come from a worker, which is not trusted with this machine's memory. */
+async function gather(answer: AsyncIterable<Uint8Array>, maxBytes: number): Promise<Buffer> {
+  const pieces: Uint8Array[] = [];
+  let size = 0;
+  for await (const piece of answer) {
+    size += piece.length;
+    if (size > maxBytes) throw new InvalidInputError(`the answer has more than ${maxBytes} bytes`);
+    pieces.push(piece);
+  }
+  return Buffer.concat(pieces);
+}

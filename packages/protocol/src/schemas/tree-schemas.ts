@@ -1,0 +1,109 @@
+import * as Type from '@sinclair/typebox';
+import { machine, revision, silentSince } from './common-answers.ts';
+import { count, nullable, words } from './schema.ts';
+import type { Body } from './schema.ts';
+
+/** The trees of files that travel with units. */
+
+export const treeDigest = Type.String({
+  description: 'The SHA-256 of the manifest, as 64 hex digits.',
+  pattern: '^[0-9a-f]{64}$',
+  fault: () => 'must be 64 hex digits in lower case',
+});
+
+const treeFields = {
+  digest: Type.String(),
+  bytes: count({ description: 'The sum of the sizes of its files.' }),
+  files: count(),
+  isSafe: Type.Boolean({ description: 'Enough keepers have had it, so a unit may name it.' }),
+  needsUpload: Type.Boolean({ description: 'It is not safe, or no keeper has it any more.' }),
+  downloads: Type.Array(Type.String(), {
+    description: 'For each URL that gave it, a hash of the checksum and the options.',
+  }),
+};
+
+export const treesAnswer = Type.Object(
+  {
+    revision,
+    keepers: Type.Array(
+      Type.Object({ machine, hostname: nullable(Type.String()), isPresent: Type.Boolean() }),
+      { description: 'The machines that are to hold every tree.' },
+    ),
+    trees: Type.Array(
+      Type.Object({
+        ...treeFields,
+        keepers: Type.Array(machine, { description: 'The keepers that have it.' }),
+        machines: count({ description: 'How many machines have it, keepers included.' }),
+        usedBy: Type.Array(
+          Type.Object({
+            unit: Type.String({ description: 'A template stands for its instances.' }),
+            destination: Type.String({ description: 'Or the relative path that names it.' }),
+          }),
+          { description: 'Empty if only earlier revisions name it, or nothing does.' },
+        ),
+      }),
+      { description: 'Sorted by digest.' },
+    ),
+    silentSince,
+  },
+  { title: 'Trees' },
+);
+
+export const treeAnswer = Type.Object(
+  {
+    revision,
+    ...treeFields,
+    holders: Type.Array(
+      Type.Object({
+        machine,
+        apiUrl: nullable(Type.String(), { description: 'null: it has no TCP address.' }),
+        isKeeper: Type.Boolean(),
+      }),
+      { description: 'The present machines that have it, keepers first.' },
+    ),
+    silentSince,
+  },
+  { title: 'Tree' },
+);
+
+export const treeStoredAnswer = Type.Object(
+  {
+    revision,
+    digest: Type.String(),
+    machines: count({ description: 'How many machines have it by now.' }),
+    warnings: Type.Array(Type.String()),
+  },
+  { title: 'TreeStored' },
+);
+
+const local = Type.Optional(
+  words(['true', 'false'], {
+    description: 'true: the request is not passed on to another machine.',
+  }),
+);
+
+export const treeQuery = Type.Object({ local });
+
+export const uploadQuery = Type.Object({
+  local,
+  downloads: Type.Optional(
+    Type.String({
+      description: 'Up to 32 values for `downloads` of the tree, with commas.',
+      pattern: '^[0-9a-f]{64}(,[0-9a-f]{64}){0,31}$',
+      fault: () => 'must be up to 32 hashes of 64 hex digits, with commas',
+    }),
+  ),
+});
+
+const binary = (description: string): Type.TString => Type.String({ description });
+
+export const manifestBytes = binary('The manifest, compressed with gzip.');
+export const selectionBytes = binary('One bit for each entry of the manifest, the lowest first.');
+export const contentBytes = binary('The selected files, one after the other, in one gzip stream.');
+export const uploadBytes = binary(
+  'The length of the compressed manifest in 4 bytes, big-endian; that manifest; a selection; the selected files in one gzip stream.',
+);
+
+export type TreesBody = Body<typeof treesAnswer>;
+export type TreeBody = Body<typeof treeAnswer>;
+export type TreeStoredBody = Body<typeof treeStoredAnswer>;
