@@ -9,7 +9,7 @@ import { readJson } from './read-answer.ts';
 import { streamOf } from './receive-answer.ts';
 import type { Call, TransportOptions } from './transport.ts';
 
-interface PutOptions {
+export interface PutOptions {
   /** The `downloadKey` of each URL that gave the tree. */
   readonly downloads?: readonly string[];
   readonly signal?: AbortSignal | undefined;
