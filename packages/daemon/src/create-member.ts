@@ -26,6 +26,8 @@ const maxRetryMs = 60_000;
 export interface MemberPart {
   readonly run: (offlineStart: OfflineStart, signal: AbortSignal) => Promise<void>;
   readonly leads: (isLeading: boolean) => void;
+  /** See `SchedulerOptions.servers`. */
+  readonly servers: (() => readonly string[] | null) | undefined;
   /** Renews the certificates now if they are due, as they may be after the clock was set. */
   readonly checkCertificates: () => void;
 }
@@ -141,6 +143,7 @@ export function createMember(
       offlineStart = start;
       return Promise.race([...loops.map((loop) => loop.run(signal)), untilAborted(signal)]);
     },
+    servers: membership.etcd === null ? () => roster.servers : undefined,
     checkCertificates: () => renewal.kick(),
     leads: (now) => {
       isLeading = now;

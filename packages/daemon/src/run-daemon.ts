@@ -290,6 +290,7 @@ function createScheduler(
     contact: registry.contact,
     leases: registry.leases,
     members: registry.members,
+    servers: member?.servers,
     clock,
     log: log.child({ component: 'scheduler' }),
     machineTtlMs: config.machine.ttlSeconds * 1000,

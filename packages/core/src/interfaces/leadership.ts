@@ -8,6 +8,7 @@ import type { Loss } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Project } from '../model/project.ts';
 import type { Runs } from '../model/run.ts';
+import type { Digest } from '../model/tree.ts';
 import type { Revision } from '../model/unit.ts';
 import type { HomeWrite, UnitWrite } from './unit-registry.ts';
 
@@ -122,6 +123,8 @@ export interface Leadership {
   ): Promise<CommitResult>;
   /** @param moves - without any, the record is removed */
   writeMoves(moves: readonly RequestedMove[], expect: Revision): Promise<CommitResult>;
+  /** @param expect - as in `writeBrake` */
+  writeKeepers(machines: readonly string[], expect: Revision): Promise<CommitResult>;
   /** Replaces the record of a machine if it still has the mod revision of this one. */
   writeMaintenance(maintenance: Maintenance): Promise<CommitResult>;
   /** After a `conflict`, the records that had none are written nevertheless. */
@@ -140,6 +143,8 @@ export interface Leadership {
    * @returns how many were removed
    */
   removeFiles(files: ReadonlyMap<string, Revision>): Promise<number>;
+  /** Does for `tree/<digest>` what `removeFiles` does for unit files. */
+  removeTrees(trees: ReadonlyMap<Digest, Revision>): Promise<number>;
   /** Lets etcd delete its history before this revision. `refused`: etcd's user may not do that. */
   compact(revision: Revision): Promise<'compacted' | 'refused'>;
   /** Sets `Leader.isCompactionRefused`. */

@@ -38,6 +38,7 @@ export class RosterLoop {
   #watch: Watch | null = null;
   #unfinishedPasses = 0;
   #followedRevision = 0;
+  #servers: readonly string[] | null = null;
 
   constructor(options: RosterLoopOptions) {
     const { clock, log } = options;
@@ -53,6 +54,11 @@ export class RosterLoop {
       onFailure: (err, failures) =>
         log[failures === 5 ? 'warn' : 'debug']({ err }, 'cannot follow the list of servers'),
     });
+  }
+
+  /** The ids of the servers that are not being taken out. null: the list has not been read yet. */
+  get servers(): readonly string[] | null {
+    return this.#servers;
   }
 
   kick(): void {
@@ -74,6 +80,10 @@ export class RosterLoop {
     this.#watch?.close();
     this.#watch = admin.roster.watch(roster.revision, () => this.kick());
     const isTrusted = registry.revision() !== null;
+    if (isTrusted) {
+      const ids = roster.servers.map(({ machine }) => machine);
+      this.#servers = ids.filter((id) => roster.departures.get(id) !== 'remove');
+    }
     const isFinished = isTrusted && (await this.#act(roster, signal));
     this.#unfinishedPasses = isFinished ? 0 : this.#unfinishedPasses + 1;
     const pace = this.#unfinishedPasses > busyPasses ? 'stuck' : 'busy';

@@ -16,6 +16,7 @@ import type {
   RolloutStep,
   TaskChange,
 } from '@muster/core';
+import type { Digest } from '@muster/core/files';
 import { etcdLimits, recordWrite, removal, writeChanges } from '../records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
 import { encodeChange } from '../records/change-codec.ts';
@@ -24,6 +25,7 @@ import { encodeLeader } from '../records/leader-codec.ts';
 import { encodeMaintenance } from '../records/maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from '../records/move-codec.ts';
 import { rolloutChanges } from '../records/project-writes.ts';
+import { encodeKeepers } from '../records/tree-codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
 import { isPermissionDenied, put, remove } from '../store/store.ts';
@@ -114,6 +116,10 @@ export class StoreLeadership implements Leadership {
     return this.#one(recordWrite(this.#options.keys.moves, expect, record, encodeMoves));
   }
 
+  async writeKeepers(machines: readonly string[], expect: Revision): Promise<CommitResult> {
+    return this.#one(recordWrite(this.#options.keys.keepers, expect, { machines }, encodeKeepers));
+  }
+
   async writeMaintenance(maintenance: Maintenance): Promise<CommitResult> {
     const key = this.#options.keys.maintenance(maintenance.machine);
     return this.#one(recordWrite(key, maintenance.modRevision, maintenance, encodeMaintenance));
@@ -152,7 +158,15 @@ export class StoreLeadership implements Leadership {
 
   async removeFiles(files: ReadonlyMap<string, Revision>): Promise<number> {
     const { keys } = this.#options;
-    const changes = [...files].map(([hash, revision]) => removal(keys.file(hash), revision));
+    return this.#remove([...files].map(([hash, revision]) => removal(keys.file(hash), revision)));
+  }
+
+  async removeTrees(trees: ReadonlyMap<Digest, Revision>): Promise<number> {
+    const { keys } = this.#options;
+    return this.#remove([...trees].map(([id, revision]) => removal(keys.tree(id), revision)));
+  }
+
+  async #remove(changes: readonly ConditionalWrite[]): Promise<number> {
     const outcomes = await this.#enqueueWrites(changes);
     return outcomes.filter(({ type }) => type === 'written').length;
   }

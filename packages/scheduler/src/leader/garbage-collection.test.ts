@@ -103,6 +103,8 @@ test('compaction keeps revisions for the configured time, even if that changes',
       endLosses: () => Promise.resolve(),
       writeAddresses: () => Promise.resolve(0),
       removeFiles: () => Promise.resolve(0),
+      removeTrees: () => Promise.resolve(0),
+      writeKeepers: () => Promise.resolve('committed' as const),
       compact: async (revision) => {
         compacted.push([minute(), revision]);
         return 'compacted';

@@ -1,5 +1,6 @@
 import { compactionRemedy } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView, Leadership, Log, Revision } from '@muster/core';
+import { UnusedTrees } from '../files/unused-trees.ts';
 
 export interface GarbageCollectorOptions {
   readonly view: ClusterView;
@@ -60,12 +61,13 @@ export function unusedFiles(
 }
 
 /**
- * Removes unit files that no record refers to, and compacts etcd. If any record cannot be read, no
- * file is removed, because that record may refer to it.
+ * Removes unit files that no record refers to and trees that no unit file names, and compacts etcd.
+ * If any record cannot be read, nothing is removed, because that record may refer to it.
  */
 export class GarbageCollector {
   readonly #options: GarbageCollectorOptions;
   #unused: ReadonlyMap<string, Unused> = new Map();
+  readonly #trees = new UnusedTrees();
   #compacted: Revision = 0;
   /**
    * Revisions and when they were current (boot-clock ms), oldest first. There is one entry for each
@@ -99,6 +101,11 @@ export class GarbageCollector {
     const now = clock.monotonic();
     this.#unused = unusedFiles(snapshot, this.#unused, now);
     const due = [...this.#unused].filter(([, { since }]) => now - since >= unusedMs);
+    const trees = this.#trees.due(snapshot, now);
+    if (trees.size > 0) {
+      const removed = await leadership.removeTrees(trees);
+      log.info({ removed }, 'removed the records of trees that no unit file names');
+    }
     if (due.length === 0) return;
     const removed = await leadership.removeFiles(
       new Map(due.map(([hash, { revision }]) => [hash, revision])),

@@ -36,6 +36,8 @@ async function lead(
     endLosses: () => Promise.resolve(),
     writeAddresses: () => Promise.resolve(0),
     removeFiles: () => Promise.resolve(0),
+    removeTrees: () => Promise.resolve(0),
+    writeKeepers: () => Promise.resolve('committed' as const),
     compact: () => Promise.resolve('compacted' as const),
     noteCompaction: () => Promise.resolve(),
     resign: () => Promise.resolve(),

@@ -14,6 +14,8 @@ import type {
   StoreConnectivity,
   AddressChange,
 } from '@muster/core';
+import { KeeperUpdates } from '../files/keeper-updates.ts';
+import type { KeeperOptions, KeeperStep } from '../files/keeper-updates.ts';
 import { earliest, WakeTimer } from './wake-timer.ts';
 import { brakeRecord, endedLosses, forgottenMachines } from '../liveness/brake.ts';
 import { GarbageCollector } from './garbage-collection.ts';
@@ -44,7 +46,7 @@ import { writeAddresses } from './write-addresses.ts';
 import { writeLosses } from './write-losses.ts';
 import type { LossesStep } from './write-losses.ts';
 
-export interface SchedulerOptions {
+export interface SchedulerOptions extends KeeperOptions {
   readonly campaign: Campaign;
   /** Opens a view of the cluster. The scheduler closes it when its leadership ends. */
   readonly openView: () => Promise<ClusterView>;
@@ -99,6 +101,7 @@ interface PassParts {
   readonly rebalancer: Rebalancer;
   readonly rollouts: Rollouts;
   readonly reboots: Reboots;
+  readonly keepers: KeeperUpdates;
   readonly leadership: Leadership;
   readonly signal: AbortSignal;
   readonly planAgain: () => void;
@@ -109,6 +112,7 @@ interface PassParts {
 interface Decided extends LossesStep {
   readonly plan: Plan;
   readonly addresses: readonly AddressChange[];
+  readonly keepers: KeeperStep;
   /** The revision of the snapshot from which it was decided. */
   readonly revision: Revision;
   readonly rebalance: RebalanceStep;
@@ -183,6 +187,7 @@ export class Scheduler {
         rebalancer: new Rebalancer(),
         rollouts: new Rollouts({ view, leadership, clock, log }),
         reboots: new Reboots({ ...this.#options, view, leadership }),
+        keepers: new KeeperUpdates({ ...this.#options, leadership }),
       };
       let failedBecause = '';
       const loop = new ReconcileLoop({
@@ -266,6 +271,7 @@ export class Scheduler {
     rebalancer,
     rollouts,
     reboots,
+    keepers,
     leadership,
     signal,
     planAgain,
@@ -278,11 +284,13 @@ export class Scheduler {
     const rolloutsAt = await rollouts.advance(signal);
     const { plan, revision, addresses, ...rest } = await failureDetector.check(
       () => planner.read(),
-      (report) => this.#decide(report, { planner, selfCheck, rebalancer }),
+      (report) => this.#decide(report, { planner, selfCheck, rebalancer, keepers }),
     );
     wakeTimer.set(earliest([plan.wakeAt, rolloutsAt]));
     this.#report.log(plan);
     if (signal.aborted) return;
+    // The end of a loss removes the record that says why a keeper is replaced, so it comes second.
+    await keepers.write(rest.keepers);
     await writeLosses(this.#options, leadership, rest);
     // The plan depends on the records of rolling changes and moves. If they cannot be written, its
     // changes are not written either.
@@ -335,8 +343,9 @@ export class Scheduler {
 
   #decide(
     report: LivenessReport,
-    { planner, selfCheck, rebalancer }: Pick<PassParts, 'planner' | 'selfCheck' | 'rebalancer'>,
+    parts: Pick<PassParts, 'planner' | 'selfCheck' | 'rebalancer' | 'keepers'>,
   ): Decided {
+    const { planner, selfCheck, rebalancer } = parts;
     const { model, now, absentSince, brake, wakeAt } = report;
     const { snapshot } = model;
     const forgotten = forgottenMachines(model);
@@ -364,8 +373,10 @@ export class Scheduler {
     });
     const rebalance = rebalancer.step(model, plan, { now, at: this.#options.clock.now() });
     const moves = nextMoves(model, plan, this.#options.clock.now());
+    const keepers = parts.keepers.decide(snapshot);
     return {
-      plan: { ...plan, wakeAt: earliest([plan.wakeAt, wakeAt, rebalance.wakeAt]) },
+      plan: { ...plan, wakeAt: earliest([plan.wakeAt, wakeAt, rebalance.wakeAt, keepers.wakeAt]) },
+      keepers,
       revision: snapshot.revision,
       addresses: planner.addresses.plan(model, plan, absentSince),
       record: brake === null ? null : brakeRecord(snapshot, brake.decision, brake.input),

@@ -1,0 +1,45 @@
+import type { ClusterSnapshot, Revision } from '@muster/core';
+import { treesNamedIn } from '@muster/core/files';
+import type { Digest } from '@muster/core/files';
+
+const unusedMs = 3_600_000;
+/** How long a tree waits at most for the text that an upload is to end with. */
+const maxUploadMs = 24 * 3_600_000;
+
+/** Notes since when no stored text has named each tree, for one term of a leader. */
+export class UnusedTrees {
+  #unused: ReadonlyMap<Digest, { readonly revision: Revision; readonly since: number }> = new Map();
+  /** The revision of the previous snapshot. */
+  #seen: Revision = Infinity;
+  /** When a record that no text names was last written, in boot-clock ms. */
+  #uploadedAt = -Infinity;
+
+  /**
+   * Returns the records to remove, with their mod revisions. musterctl sends its trees one after the
+   * other, and the texts last. So the hour of a tree is extended while others arrive, and while it
+   * waits for its second copy.
+   * @param snapshot - must have no unreadable record
+   * @param now - boot-clock ms
+   */
+  due(
+    { trees, files, revision }: Pick<ClusterSnapshot, 'trees' | 'files' | 'revision'>,
+    now: number,
+  ): Map<Digest, Revision> {
+    const named = new Set(trees.size === 0 ? [] : [...files.values()].flatMap(treesNamedIn));
+    const unnamed = [...trees.values()].filter(({ digest }) => !named.has(digest));
+    if (unnamed.some(({ modRevision }) => modRevision > this.#seen)) this.#uploadedAt = now;
+    this.#seen = revision;
+    const isUploading = now - this.#uploadedAt < unusedMs;
+    const unused = new Map<Digest, { revision: Revision; since: number }>();
+    const due = new Map<Digest, Revision>();
+    for (const { digest, modRevision, isSafe } of unnamed) {
+      const known = this.#unused.get(digest);
+      const since = known?.revision === modRevision ? known.since : now;
+      unused.set(digest, { revision: modRevision, since });
+      if (now - since >= (isUploading || !isSafe ? maxUploadMs : unusedMs))
+        due.set(digest, modRevision);
+    }
+    this.#unused = unused;
+    return due;
+  }
+}
