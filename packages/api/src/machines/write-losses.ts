@@ -116,6 +116,7 @@ function busy(machine: string): HttpError {
 function isKnown(snapshot: ClusterSnapshot, machine: string): boolean {
   const { settings, losses, maintenance } = snapshot;
   if ([settings, losses, maintenance].some((records) => records.has(machine))) return true;
+  if (snapshot.keepers?.machines.includes(machine) === true) return true;
   if (homesOn(snapshot, machine).length > 0) return true;
   return [...snapshot.assignments.values()].some((byMachine) => byMachine.has(machine));
 }
