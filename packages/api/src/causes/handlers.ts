@@ -19,8 +19,12 @@ const maxWhyLength = 2000;
 /** A halted rolling change takes a model of the cluster, so that a large one judges it less often. */
 const judgedMsPerThousandUnits = 500;
 
+/** Causes about files also begin when time passes, so an answer is kept no longer than this. */
+const keptWithTreesMs = 1000;
+
 interface Rendered {
   readonly snapshot: ClusterSnapshot;
+  readonly now: number;
   readonly silentSince: number | null;
   readonly judged: Judged;
   readonly text: Buffer;
@@ -48,10 +52,14 @@ export function causeHandlers(context: ApiContext): HandlersOf<typeof causeOpera
         clock.monotonic() + Math.floor(snapshot.units.size / 1000) * judgedMsPerThousandUnits;
       judged = { snapshot, until, stuck: stuckRollingChanges(snapshot, explainer) };
     }
-    if (kept?.snapshot === snapshot && kept.silentSince === silentSince && kept.judged === judged)
+    const now = clock.now();
+    const isSame =
+      kept?.snapshot === snapshot && kept.silentSince === silentSince && kept.judged === judged;
+    if (isSame && (snapshot.trees.size === 0 || Math.abs(now - kept.now) < keptWithTreesMs))
       return kept.text;
-    const text = toJson(renderCauses(snapshot, explainer, silentSince, judged));
-    byView.set(snapshot.units, { snapshot, silentSince, judged, text });
+    const input = { snapshot, now, silentSince, judged };
+    const text = toJson(renderCauses(input, explainer));
+    byView.set(snapshot.units, { ...input, text });
     return text;
   };
   return {
@@ -66,14 +74,13 @@ export function causeHandlers(context: ApiContext): HandlersOf<typeof causeOpera
 }
 
 function renderCauses(
-  snapshot: ClusterSnapshot,
+  { snapshot, now, silentSince, judged: { stuck } }: Omit<Rendered, 'text'>,
   explainer: Explainer,
-  silentSince: number | null,
-  { stuck }: Judged,
 ): CausesBody {
   const { projects } = renderProjects(snapshot, explainer);
   const all = causesOf({
     snapshot,
+    now,
     silentSince,
     copies: renderStates(snapshot, (state) => conditionOf(state, null) !== 'up'),
     pending: explainer.pending(snapshot),

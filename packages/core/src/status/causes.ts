@@ -1,5 +1,6 @@
 import { some } from '../text/first-few.ts';
 import { failedChanges } from './change-causes.ts';
+import { fewCopiesOfFiles, lostFiles } from './file-causes.ts';
 import type { Evidence, Finder, Finding } from './finding.ts';
 import { absentMachines, skewedClocks, stoppedUpdates, unwritableDisks } from './machine-causes.ts';
 import { copiesThat, skippedAfterBeingUp, unitsWithoutMachine } from './unit-causes.ts';
@@ -38,6 +39,8 @@ const finders = {
   'machine-absent': absentMachines,
   'disk-unwritable': unwritableDisks,
   'clock-skew': skewedClocks,
+  'files-lost': lostFiles,
+  'files-few-copies': fewCopiesOfFiles,
   'unit-failed': copiesThat('failed', ['has failed', 'have failed']),
   'unit-refused': copiesThat('failed', ['has failed', 'have failed'], { isRefused: true }),
   'unit-flapping': copiesThat('flapping', ['is flapping', 'are flapping']),

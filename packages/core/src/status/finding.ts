@@ -8,6 +8,8 @@ export type Copy = JudgedState & Pick<UnitState, 'unit' | 'machine' | 'since' | 
 /** All that is known about the cluster, from which its causes are found. */
 export interface Evidence {
   readonly snapshot: ClusterSnapshot;
+  /** In ms since the epoch. */
+  readonly now: number;
   /** As `ClusterView.silentSince`. */
   readonly silentSince: number | null;
   /** Sorted by unit. Copies that are up can be left out. */

@@ -1,0 +1,140 @@
+import { mayHaveTrees } from '../files/tree-lines.ts';
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import type { Digest } from '../model/tree.ts';
+import { some } from '../text/first-few.ts';
+import { storedFacts } from '../unit-facts/unit-facts.ts';
+import { templateOf } from '../unit-file/unit-name.ts';
+import type { Evidence, Finder } from './finding.ts';
+
+/** A machine that has just registered has this long to say which trees it has. */
+const announcingMs = 10_000;
+
+/** A keeper has this long to fetch a tree, and more for a large one. */
+const fetchingMs = (bytes: number): number => 60_000 + bytes / 2000;
+
+/**
+ * A tree that a unit has, or that one of its copies still runs with. Trees of earlier revisions are
+ * no causes: nobody could repair them.
+ */
+interface UsedTree {
+  readonly digest: Digest;
+  readonly units: Set<string>;
+  /** Such as `web@.service:/opt/shop`. */
+  readonly places: Set<string>;
+  /** When the oldest of these units or assignments was written, in ms since the epoch. */
+  since: number;
+}
+
+export const lostFiles: Finder = (evidence) => {
+  const { keepers } = evidence.snapshot;
+  if (keepers?.machines.some((id) => mayHaveMore(evidence, id))) return [];
+  const lost = usedTrees(evidence.snapshot).filter((tree) => !hasCopy(evidence, tree));
+  if (lost.length === 0) return [];
+  const units = [...new Set(lost.flatMap((tree) => [...tree.units]))].sort();
+  const groups = [...new Set(units.map((unit) => templateOf(unit) ?? unit))];
+  const absent = keepers?.machines.filter((id) => !evidence.snapshot.machines.has(id)) ?? [];
+  const again = 'the same files again: musterctl apply DIRECTORY, or musterctl start FILE';
+  return [
+    {
+      title: `No machine has the files of ${some(groups)}`,
+      why: `Without ${placesOf(lost)}, no machine can start ${some(units)}.`,
+      remedy:
+        absent.length === 0 ? `Send ${again}` : `Bring back ${some(absent)}.\nOr send ${again}`,
+      units,
+      machines: absent,
+    },
+  ];
+};
+
+/** The finding names no `units`, because they run, and their failures have other causes. */
+export const fewCopiesOfFiles: Finder = (evidence) => {
+  const { keepers, treeCopies, trees, machines } = evidence.snapshot;
+  const used = usedTrees(evidence.snapshot).filter((tree) => hasCopy(evidence, tree));
+  const lacks = (keepers?.machines ?? []).flatMap((id) => {
+    if (mayHaveMore(evidence, id)) return [];
+    const machine = machines.get(id);
+    const isFetching = ({ digest, since }: UsedTree): boolean =>
+      machine !== undefined &&
+      machine.lacksRoomForTrees !== true &&
+      [since, machine.at].some((at) =>
+        isRecent(evidence, at, fetchingMs(trees.get(digest)?.bytes ?? 0)),
+      );
+    const lacked = used.filter(
+      (tree) => !treeCopies.get(id)?.has(tree.digest) && !isFetching(tree),
+    );
+    return lacked.length === 0 ? [] : [{ id, lacked, ...reasonOf(evidence.snapshot, id) }];
+  });
+  const few = [...new Set(lacks.flatMap(({ lacked }) => lacked))];
+  if (few.length === 0) return [];
+  const count = few.length === 1 ? '1 tree of files has' : `${few.length} trees of files have`;
+  return [
+    {
+      title: `${count} too few copies`,
+      why: lacks.map(({ id, lacked, why }) => `${id} ${why} ${placesOf(lacked)}`).join('\n'),
+      remedy: [...new Set(lacks.map(({ remedy }) => remedy))].join('\n'),
+      machines: lacks.map(({ id }) => id),
+    },
+  ];
+};
+
+function reasonOf({ machines }: ClusterSnapshot, id: string): { why: string; remedy: string } {
+  const machine = machines.get(id);
+  if (machine === undefined) {
+    const remedy = 'Bring it back. After 10 minutes it no longer counts as a keeper.';
+    return { why: 'is absent, and keeps', remedy };
+  }
+  if (machine.lacksRoomForTrees === true) {
+    return {
+      why: 'has no room for',
+      remedy: "Make room on the disk of musterd's state directory.",
+    };
+  }
+  const remedy = 'If this lasts, the log of its musterd says why: journalctl -u musterd';
+  return { why: 'has not yet fetched', remedy };
+}
+
+/** Whether a machine may have trees that it does not announce, for a short time and as planned. */
+function mayHaveMore(evidence: Evidence, id: string): boolean {
+  const task = evidence.snapshot.maintenance.get(id)?.task;
+  if (task?.type === 'reboot' && task.state === 'rebooting') return task.problem === undefined;
+  return isRecent(evidence, evidence.snapshot.machines.get(id)?.at, announcingMs);
+}
+
+/** The time is from another clock. One that is far ahead must not hide a cause for long. */
+function isRecent({ now }: Evidence, at: number | undefined, ms: number): boolean {
+  return at !== undefined && Math.abs(now - at) < ms;
+}
+
+function hasCopy({ snapshot }: Evidence, { digest }: UsedTree): boolean {
+  for (const copies of snapshot.treeCopies.values()) if (copies.has(digest)) return true;
+  return false;
+}
+
+function placesOf(trees: readonly UsedTree[]): string {
+  return some([...new Set(trees.flatMap(({ places }) => [...places]))].sort());
+}
+
+function usedTrees(snapshot: ClusterSnapshot): UsedTree[] {
+  if (snapshot.trees.size === 0) return [];
+  const hashes = new Set(
+    [...snapshot.files].flatMap(([hash, text]) => (mayHaveTrees(text) ? hash : [])),
+  );
+  const found = new Map<Digest, UsedTree>();
+  const note = (name: string, hash: string, since = 0): void => {
+    if (!hashes.has(hash)) return;
+    for (const { digest, destination, source } of storedFacts(snapshot, name, hash).trees) {
+      const tree = found.get(digest) ?? { digest, units: new Set(), places: new Set(), since };
+      tree.units.add(name);
+      tree.places.add(`${templateOf(name) ?? name}:${destination ?? source}`);
+      tree.since = Math.min(tree.since, since);
+      found.set(digest, tree);
+    }
+  };
+  for (const { name, hash, origin } of snapshot.units.values()) {
+    note(name, hash, origin.at);
+    for (const copy of snapshot.assignments.get(name)?.values() ?? []) {
+      note(name, copy.hash, copy.at);
+    }
+  }
+  return [...found.values()];
+}
