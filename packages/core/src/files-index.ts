@@ -19,6 +19,7 @@ export {
   boundSources,
   filesSection,
   mayHaveTrees,
+  readTreeLine,
   sourcesFor,
   treeOption,
   treesNamedIn,

@@ -18,7 +18,7 @@ const order: Readonly<Record<string, string>> = {
   api: 'http v1 lists access listen render names credentials files changes units projects machines updates cluster causes inspect events about fleet',
   daemon:
     'runtime config state-files telemetry service-manager presence machine names credentials files updates probes reload dev-etcd servers setup',
-  cli: 'args directory output connection help progress files units projects sync updates lists web completion commands/units commands/machines commands/projects commands/access commands',
+  cli: 'args directory output connection help progress files file-changes units projects sync updates lists web completion commands/units commands/machines commands/projects commands/access commands',
   web: 'model live parts views',
 };
 

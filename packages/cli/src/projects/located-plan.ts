@@ -1,4 +1,5 @@
 import type { ProjectPlanBody, UnitChangeBody } from '@muster/protocol';
+import type { TreeChange, TreePair } from '../file-changes/compare-trees.ts';
 
 /** A position in the user's files. */
 export interface Place {
@@ -24,11 +25,17 @@ export type LocatedOption = OptionChange & Place;
 export interface LocatedChange extends Omit<UnitChangeBody, 'options'> {
   readonly path: string | null;
   readonly options: readonly LocatedOption[];
+  /** The places whose files change. The plan's `trees` describe them. Absent: there are none. */
+  readonly trees?: readonly TreePair[];
 }
 
 /** A plan as `-o json` prints it. */
 export interface LocatedPlan extends Omit<ProjectPlanBody, 'changes'> {
   readonly changes: readonly LocatedChange[];
+  /** Absent: no files change. */
+  readonly trees?: readonly TreeChange[];
+  /** The size of the files that the cluster lacks. Absent: there are none, or it is not known. */
+  readonly bytesToSend?: number;
 }
 
 export const nowhere: Place = { path: null, line: null };

@@ -1,3 +1,4 @@
+import { commonLength, excerpt } from '../output/excerpt.ts';
 import { printable, shorten } from '../output/plain-text.ts';
 import { placeText } from './located-plan.ts';
 import type { LocatedOption } from './located-plan.ts';
@@ -5,8 +6,6 @@ import type { LocatedOption } from './located-plan.ts';
 /** A change up to this length stands in one line with its place. */
 const shortChange = 50;
 const valueWidth = 70;
-/** How many equal characters are shown before the first difference of two long values. */
-const contextWidth = 20;
 const mostValues = 5;
 
 /**
@@ -30,7 +29,9 @@ export function optionLines(
   }
   const valueLines = (sign: string, values: string[], others: string[]): string[] => {
     if (isFull) return values.map((value) => `  ${sign} ${value}`);
-    const shown = values.slice(0, mostValues).map((value, i) => excerpt(value, others[i] ?? ''));
+    const shown = values
+      .slice(0, mostValues)
+      .map((value, i) => excerpt(value, others[i] ?? '', valueWidth));
     if (values.length > mostValues) shown.push(`… and ${values.length - mostValues} more`);
     return shown.map((value) => `  ${sign} ${value}`);
   };
@@ -52,19 +53,4 @@ export function changedValues(
   const middle = (values: readonly string[]): string[] =>
     values.slice(start, values.length - end).map((value) => (value === '' ? '(empty)' : value));
   return { start, gone: middle(before), come: middle(after) };
-}
-
-/** Shortens a value so that its first difference from the other one stays visible. */
-function excerpt(value: string, other: string): string {
-  const common = commonLength(value, other);
-  const fits = Math.max(value.length, other.length) <= valueWidth;
-  if (fits || common <= valueWidth - contextWidth) return shorten(value, valueWidth);
-  return shorten(`…${value.slice(common - contextWidth)}`, valueWidth);
-}
-
-/** Returns how many items at the beginning of two lists are equal. */
-function commonLength(a: ArrayLike<string>, b: ArrayLike<string>): number {
-  let length = 0;
-  while (length < a.length && a[length] === b[length]) length += 1;
-  return length;
 }

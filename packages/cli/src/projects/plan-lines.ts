@@ -1,4 +1,8 @@
-import { templateOf } from '@muster/core';
+import { formatBytes, templateOf } from '@muster/core';
+import { filesSection } from '@muster/core/files';
+import { treeChangeLines } from '../file-changes/change-lines.ts';
+import { pairKey } from '../file-changes/compare-trees.ts';
+import type { TreeChange } from '../file-changes/compare-trees.ts';
 import { foldNames, groupsOf, nameList } from '../output/fold-names.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
 import { counted, printable } from '../output/plain-text.ts';
@@ -20,6 +24,8 @@ export interface PlanStyle {
 interface Style extends PlanStyle {
   /** Long lists and values are shown whole, although units with the same change may be joined. */
   readonly isWhole: boolean;
+  /** By `pairKey`. Each is removed when it has been shown, and further units only refer to it. */
+  readonly unshownTrees: Map<string, TreeChange>;
 }
 
 /** Units with the same change, which are shown as one. */
@@ -33,10 +39,14 @@ const lineWidth = 78;
 /** Formats a plan for people. */
 export function planLines(plan: LocatedPlan, style: PlanStyle): string[] {
   const sections = planSections(plan.changes);
-  const partsOf = (isWhole: boolean): string[][] => [
-    ...sections.map((section) => sectionLines(section, { ...style, isWhole })),
-    ...(plan.others.length === 0 ? [] : [otherLines(plan.others, { ...style, isWhole })]),
-  ];
+  const partsOf = (isWhole: boolean): string[][] => {
+    const unshownTrees = new Map(plan.trees?.map((tree) => [pairKey(tree), tree]));
+    const own = { ...style, isWhole, unshownTrees };
+    return [
+      ...sections.map((section) => sectionLines(section, own)),
+      ...(plan.others.length === 0 ? [] : [otherLines(plan.others, own)]),
+    ];
+  };
   const parts = partsOf(style.isFull);
   const isShortened = !style.isFull && parts.join() !== partsOf(true).join();
   return [
@@ -62,12 +72,14 @@ export function warningLines({ changes }: Pick<LocatedPlan, 'changes'>): string[
 }
 
 function summaryLine(plan: LocatedPlan, sections: readonly PlanSection[]): string {
-  if (!plan.hasChanges) return 'Nothing to do.';
+  const { bytesToSend } = plan;
+  const toSend = bytesToSend === undefined ? '' : `; ${formatBytes(bytesToSend)} to send`;
+  if (!plan.hasChanges) return toSend === '' ? 'Nothing to do.' : `No unit changes${toSend}`;
   const counts = sections
     .filter(({ kind }) => kind !== 'kept' && kind !== 'left')
     .map(({ kind, changes }) => `${changes.length} ${kind}`);
   const otherwise = plan.refusals.length > 0 ? 'refused' : 'a new revision that changes no unit';
-  return `Plan ${plan.id}: ${counts.join(', ') || otherwise}`;
+  return `Plan ${plan.id}: ${counts.join(', ') || otherwise}${toSend}`;
 }
 
 function sectionLines({ kind, heading, colour, changes }: PlanSection, style: Style): string[] {
@@ -104,6 +116,7 @@ function signatureOf(change: LocatedChange): string {
     change.byHand,
     change.inheritsFrom === undefined,
     change.options.map((option) => ({ ...option, ...nowhere })),
+    change.trees,
     isUnplaced(change) ? change.placement?.reason : change.placement === null,
   ]);
 }
@@ -128,6 +141,7 @@ function entryLines(entry: Entry, style: Style, namesAll: boolean): string[] {
   const details = [
     ...shown.flatMap((option) => optionLines(option, { isFull: isWhole, isRestarted })),
     ...(more === 0 ? [] : [`… and ${counted(more, 'more option')}`]),
+    ...treeLines(first, style),
     ...heirLines(entry, style),
     ...placementLines(entry, style),
     ...(byHand === null || isUntouched(first) ? [] : [`a change by hand is lost: ${byHand}`]),
@@ -145,7 +159,16 @@ function sharedOptions(entry: Entry): LocatedOption[] {
     entry.every(({ options }) => placeText(options[i] ?? nowhere) === placeText(option));
   return entry[0].options
     .map((option, i) => (isShared(option, i) ? option : { ...option, ...nowhere }))
+    .filter(({ section }) => section !== filesSection)
     .sort((a, b) => Number(b.needsRestart) - Number(a.needsRestart));
+}
+
+function treeLines({ trees = [] }: LocatedChange, { unshownTrees, isWhole }: Style): string[] {
+  return trees.flatMap((pair) => {
+    const change = unshownTrees.get(pairKey(pair));
+    unshownTrees.delete(pairKey(pair));
+    return change === undefined ? `${pair.place}: as above` : treeChangeLines(change, isWhole);
+  });
 }
 
 function isUntouched({ action }: LocatedChange): boolean {

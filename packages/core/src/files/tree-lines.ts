@@ -21,6 +21,12 @@ export function treeOption(bound: BoundSource): UnitOption {
   return { section: filesSection, name: 'Tree', value };
 }
 
+/** Reads the value of a `Tree=`. `place` is all that follows the digest. */
+export function readTreeLine(value: string): { digest: Digest; place: string } | null {
+  const [, digest, place] = /^sha256:([0-9a-f]{64}):(.*)$/s.exec(value) ?? [];
+  return digest === undefined || place === undefined ? null : { digest, place };
+}
+
 /**
  * Returns the sources with their trees. null: `[X-Files]` does not have one line for each source, in
  * their order. A text that an older version has stored may be like that, and then brings no files.
@@ -29,7 +35,7 @@ export function boundSources(file: UnitFile): BoundSource[] | null {
   const lines = file.options.filter(({ section }) => section === filesSection);
   const bound = readSources(file).sources.flatMap((source, i) => {
     const line = lines[i];
-    const digest = /^sha256:([0-9a-f]{64}):/.exec(line?.name === 'Tree' ? line.value : '')?.[1];
+    const digest = readTreeLine(line?.name === 'Tree' ? line.value : '')?.digest;
     const fits = digest !== undefined && treeOption({ ...source, digest }).value === line?.value;
     return [fits ? { ...source, digest } : null];
   });

@@ -1,0 +1,90 @@
+import { formatBytes } from '@muster/core';
+import type { ManifestEntry } from '@muster/core/files';
+import { excerpt } from '../output/excerpt.ts';
+import { counted, printable, shorten } from '../output/plain-text.ts';
+import type { Comparison, FileChange, TreeChange } from './compare-trees.ts';
+
+export const mostFiles = 20;
+const mostDiffLines = 20;
+const lineWidth = 100;
+const signs = { changed: '~', new: '+', removed: '-' } as const;
+
+/** Shows what changes at one place of a unit. @param isFull - nothing is shortened */
+export function treeChangeLines(change: TreeChange, isFull: boolean): string[] {
+  const { place, source } = change;
+  const head = source === null || source === place ? place : `${place}  (${source})`;
+  const [summary, ...details] = describe(change, isFull);
+  return [summary ? `${head}: ${summary}` : head, ...details.map(indented)].map(printable);
+}
+
+/** Returns a summary, which may be empty, and then the lines below it. */
+function describe({ before, after, size, comparison }: TreeChange, isFull: boolean): string[] {
+  if (after === null) return ['removed'];
+  const amount = size && `${counted(size.files, 'file')}, ${formatBytes(size.bytes)}`;
+  if (before === null) {
+    return [amount ?? 'new', ...(isFull && comparison ? listOf(comparison, true) : [])];
+  }
+  if (comparison === null) {
+    const trees = `tree ${before.slice(0, 8)} -> ${after.slice(0, 8)}`;
+    return [amount === null ? trees : `${trees}, with ${amount}`];
+  }
+  const [first, second] = comparison.files;
+  if (first?.path !== '' || second !== undefined) {
+    return [countsOf(comparison), ...listOf(comparison, isFull)];
+  }
+  if (first.diff === undefined) return [`changed, ${notesOf(first).join(', ')}`];
+  return [modeNote(first).join(), ...diffLines(first.diff, isFull)];
+}
+
+function countsOf({ files, unchanged }: Comparison): string {
+  const counts = Object.keys(signs).flatMap((kind) => {
+    const { length } = files.filter(({ change }) => change === kind);
+    return length === 0 ? [] : `${length} ${kind}`;
+  });
+  return [...counts, ...(unchanged === 0 ? [] : [`${unchanged} the same`])].join(', ');
+}
+
+function listOf({ files }: Comparison, isFull: boolean): string[] {
+  const shown = isFull ? files : files.slice(0, mostFiles);
+  const lines = shown.flatMap((file) => {
+    const name = `${file.path || '.'}${(file.after ?? file.before)?.type === 'folder' ? '/' : ''}`;
+    const line = `${signs[file.change]} ${name}  ${notesOf(file).join(', ')}`.trimEnd();
+    const diff = diffLines(file.diff ?? [], isFull).map((each) => indented(indented(each)));
+    return [isFull ? line : shorten(line, 2 * lineWidth), ...diff];
+  });
+  const more = files.length - shown.length;
+  return more === 0 ? lines : [...lines, `… and ${counted(more, 'more file')}`];
+}
+
+function notesOf(file: FileChange): string[] {
+  return [...contentNote(file.after), ...modeNote(file)];
+}
+
+function contentNote(entry: ManifestEntry | null): string[] {
+  if (entry?.type === 'file') return [formatBytes(entry.size)];
+  return entry?.type === 'link' ? [`-> ${entry.target}`] : [];
+}
+
+function modeNote({ before, after }: FileChange): string[] {
+  if (before?.type !== 'file' || after?.type !== 'file') return [];
+  if (before.isExecutable === after.isExecutable) return [];
+  return [after.isExecutable ? 'now executable' : 'no longer executable'];
+}
+
+function diffLines(diff: readonly string[], isFull: boolean): string[] {
+  const hasOnePart = diff.filter((line) => line.startsWith('@')).length === 1;
+  const all = hasOnePart ? diff.slice(1) : diff;
+  const lines = (isFull ? all : all.slice(0, mostDiffLines)).map((line, i) => {
+    const [sign = '', text] = [line[0], line.slice(1)];
+    if (sign !== '-' && sign !== '+') return line;
+    const other = sign === '-' ? all[i + 1] : all[i - 1];
+    const rest = other?.[0] === (sign === '-' ? '+' : '-') ? other.slice(1) : '';
+    return `${sign} ${isFull ? text : excerpt(text, rest, lineWidth)}`;
+  });
+  const more = all.length - lines.length;
+  return more === 0 ? lines : [...lines, `… and ${counted(more, 'more line')}`];
+}
+
+function indented(line: string): string {
+  return `  ${line}`;
+}

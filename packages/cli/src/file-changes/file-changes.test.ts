@@ -1,0 +1,149 @@
+import { createHash } from 'node:crypto';
+import { gzipSync } from 'node:zlib';
+import { makeManifest, selectedFiles } from '@muster/core/files';
+import type { FileEntry, Manifest, ManifestEntry } from '@muster/core/files';
+import { packFiles } from '@muster/files';
+import { treeChangeLines } from './change-lines.ts';
+import { readTreeChanges } from './read-changes.ts';
+import type { TreeAccess } from './read-changes.ts';
+import { treePairs } from './tree-pairs.ts';
+
+/** By path. `-> TARGET` is a link, `#!…` is executable, and a path that ends with `/` is a folder. */
+type Contents = Readonly<Record<string, string>>;
+
+function treeOf(contents: Contents): { manifest: Manifest; read: (file: FileEntry) => Buffer[] } {
+  const entries = Object.entries(contents).map(([path, text]): ManifestEntry => {
+    if (path.endsWith('/')) return { type: 'folder', path: path.slice(0, -1) };
+    if (text.startsWith('-> ')) return { type: 'link', path, target: text.slice(3) };
+    const sha256 = createHash('sha256').update(text).digest('hex');
+    const size = Buffer.byteLength(text);
+    return { type: 'file', path, size, sha256, isExecutable: text.startsWith('#!') };
+  });
+  if (!('' in contents)) entries.push({ type: 'folder', path: '' });
+  return {
+    manifest: makeManifest(entries),
+    read: ({ path }) => [Buffer.from(contents[path] ?? '')],
+  };
+}
+
+async function lines(
+  before: Contents | null,
+  after: Contents,
+  { isFull = false, ...faults }: Partial<TreeAccess['cluster']> & { isFull?: boolean } = {},
+): Promise<string[]> {
+  const [older, newer] = [treeOf(before ?? {}), treeOf(after)];
+  const pair = {
+    place: '/opt',
+    before: before && older.manifest.digest,
+    after: newer.manifest.digest,
+  };
+  const changes = await readTreeChanges([pair, pair], {
+    local: new Map([[pair.after, { ...newer, label: 'dist' }]]),
+    cluster: {
+      treeManifest: async () => older.manifest,
+      readTree: (_, selection) => packFiles(selectedFiles(older.manifest, selection), older.read),
+      ...faults,
+    },
+    signal: new AbortController().signal,
+  });
+  return changes.flatMap((change) => treeChangeLines(change, isFull));
+}
+
+const numbered = (count: number, text: string): string[] =>
+  Array.from({ length: count }, (_, i) => `${text}${String(i).padStart(4, '0')}`);
+
+test('a folder is shown with counts, names, and the diffs of its text files', async () => {
+  const common = { 'bin/': '', same: 's', 'kept/': '' };
+  const before = {
+    ...common,
+    'bin/web': '\0a',
+    conf: 'a\nb\nc\n',
+    old: '',
+    run: 'x\n',
+    to: '-> a',
+  };
+  const after = { ...common, 'bin/web': '\0bb', conf: 'A\nb\nc\nd\n', run: '#!\n', to: '-> b' };
+  expect(await lines(before, { ...after, 'kept/new': 'n', 'empty/': '' })).toEqual([
+    '/opt  (dist): 4 changed, 2 new, 1 removed, 1 the same',
+    '  ~ bin/web  3',
+    '  ~ conf  8',
+    '      @@ line 1',
+    '      - a',
+    '      + A',
+    '      @@ line 4',
+    '      + d',
+    '  ~ run  3, now executable',
+    '      - x',
+    '      + #!',
+    '  ~ to  -> b',
+    '  + empty/',
+    '  + kept/new  1',
+    '  - old',
+  ]);
+});
+
+test('a tree of one file is shown as its diff', async () => {
+  expect(await lines({ '': 'a: 1\nworkers: 2\n' }, { '': 'a: 1\nworkers: 4\n' })).toEqual([
+    '/opt  (dist)',
+    '  - workers: 2',
+    '  + workers: 4',
+  ]);
+});
+
+test.each([
+  ['larger than 64K', 'a'.repeat(65 * 1024), '65K'],
+  ['changed all over', numbered(1024, 'new').join('\n'), '8K'],
+])('a file that is %s has no diff', async (_, text, size) => {
+  expect(await lines({ '': 'old\n' }, { '': text })).toEqual([`/opt  (dist): changed, ${size}`]);
+});
+
+test('lists, diffs and lines are shortened, unless all is asked for', async () => {
+  const many = Object.fromEntries(numbered(30, 'f').map((name) => [name, '']));
+  const long = 'x'.repeat(500);
+  const before = { a: `${long}1\n`, b: '' };
+  const after = { ...many, a: `${long}2\n`, b: `${numbered(25, 'l').join('\n')}\n` };
+  const short = await lines(before, after);
+  expect(short).toEqual(
+    expect.arrayContaining([`      + …${'x'.repeat(20)}2`, '      … and 5 more lines']),
+  );
+  expect(short.slice(-2)).toEqual(['  + f0017  0', '  … and 12 more files']);
+  expect(await lines(before, after, { isFull: true })).toHaveLength(1 + 32 + 2 + 25);
+});
+
+test('names and contents reach the terminal without control characters', async () => {
+  const shown = await lines(
+    { 'a\x1b[2J': '1\n' },
+    { 'a\x1b[2J': '\x1b]0;\r\u202e\n', 'b\n': '-> \x07' },
+  );
+  expect(shown).toHaveLength(5);
+  expect(shown.join('')).not.toMatch(/[\p{Cc}\p{Cf}]/u);
+});
+
+test('a new tree is only counted', async () => {
+  expect(await lines(null, { a: 'x'.repeat(2048), b: '' })).toEqual(['/opt  (dist): 2 files, 2K']);
+});
+
+test('there is less detail if the cluster does not give the old tree, or gives wrong bytes', async () => {
+  const trees = [{ a: '1\n' }, { a: '2\n' }] as const;
+  const refuse = (): Promise<never> => Promise.reject(new Error('403'));
+  expect(await lines(...trees, { treeManifest: refuse })).toEqual([
+    expect.stringMatching(/^\/opt {2}\(dist\): tree \w{8} -> \w{8}, with 1 file, 2$/),
+  ]);
+  const withoutDiff = ['/opt  (dist): 1 changed', '  ~ a  2'];
+  expect(await lines(...trees, { readTree: refuse })).toEqual(withoutDiff);
+  const lie = async function* (): AsyncGenerator<Uint8Array> {
+    yield gzipSync('3\n');
+  };
+  expect(await lines(...trees, { readTree: lie })).toEqual(withoutDiff);
+});
+
+test('only the places whose tree changes are pairs', () => {
+  const [a, b] = ['a'.repeat(64), 'b'.repeat(64)];
+  const before = [`sha256:${a}:/same`, `sha256:${a}:/x:arch=arm64`, `sha256:${a}:./gone`];
+  const after = [`sha256:${b}:/new`, `sha256:${b}:/x:arch=arm64`, `sha256:${a}:/same`];
+  expect(treePairs([{ section: 'X-Files', before, after }])).toEqual([
+    { place: '/new', before: null, after: b },
+    { place: '/x:arch=arm64', before: a, after: b },
+    { place: './gone', before: a, after: null },
+  ]);
+});

@@ -1,0 +1,130 @@
+import { createHash } from 'node:crypto';
+import { gunzipSync } from 'node:zlib';
+import { selectedFiles, selectFiles } from '@muster/core/files';
+import type { Digest, FileEntry, Manifest, Selection } from '@muster/core/files';
+import { packFiles } from '@muster/files';
+import type { ReadContent } from '@muster/files';
+import { mostFiles } from './change-lines.ts';
+import { compareTrees, pairKey } from './compare-trees.ts';
+import type { FileChange, TreeChange, TreePair } from './compare-trees.ts';
+import { textDiff } from './text-diff.ts';
+
+/** Where the trees of a plan are. Those that are not local are read from the cluster. */
+export interface TreeAccess {
+  readonly local: ReadonlyMap<
+    Digest,
+    { readonly manifest: Manifest; readonly read: ReadContent; readonly label: string }
+  >;
+  readonly cluster: {
+    treeManifest(digest: Digest, signal: AbortSignal): Promise<Manifest>;
+    readTree(
+      digest: Digest,
+      selection: Selection,
+      signal: AbortSignal,
+    ): AsyncIterable<Uint8Array> | Promise<AsyncIterable<Uint8Array>>;
+  };
+  /** After it has aborted, the cluster is not asked and no diff is made. */
+  readonly signal: AbortSignal;
+}
+
+const maxDiffBytes = 64 * 1024;
+
+/**
+ * Describes each pair once. It never fails: a plan decides from digests, and has only less to show
+ * if a tree is lost, or if its caller may not read files.
+ */
+export async function readTreeChanges(
+  pairs: readonly TreePair[],
+  access: TreeAccess,
+): Promise<TreeChange[]> {
+  const changes: TreeChange[] = [];
+  for (const pair of new Map(pairs.map((each) => [pairKey(each), each])).values()) {
+    changes.push(await readChange(pair, access));
+  }
+  return changes;
+}
+
+async function readChange(pair: TreePair, access: TreeAccess): Promise<TreeChange> {
+  const { before, after } = pair;
+  if (after === null) return { ...pair, source: null, size: null, comparison: null };
+  const [older, newer] = await Promise.all([
+    before === null ? null : manifestOf(before, access),
+    manifestOf(after, access),
+  ]);
+  const source = access.local.get(after)?.label ?? null;
+  const known = { ...pair, source, size: newer && { bytes: newer.bytes, files: newer.files } };
+  if (newer === null || (older === null && before !== null)) return { ...known, comparison: null };
+  const { files, unchanged } = compareTrees(older, newer);
+  if (older === null) return { ...known, comparison: { files, unchanged } };
+  const paths = new Set(
+    files
+      .slice(0, mostFiles)
+      .filter(mayHaveDiff)
+      .map(({ path }) => path),
+  );
+  const [olds, news] = await Promise.all([
+    contentsOf(older, paths, access),
+    contentsOf(newer, paths, access),
+  ]);
+  const withDiffs = files.map((file) => {
+    const [was, is] = [olds.get(file.path), news.get(file.path)];
+    const diff = was && is && textDiff(was, is);
+    return diff ? { ...file, diff } : file;
+  });
+  return { ...known, comparison: { files: withDiffs, unchanged } };
+}
+
+function mayHaveDiff({ before, after }: FileChange): boolean {
+  if (before?.type !== 'file' || after?.type !== 'file') return false;
+  return before.sha256 !== after.sha256 && Math.max(before.size, after.size) <= maxDiffBytes;
+}
+
+async function manifestOf(digest: Digest, access: TreeAccess): Promise<Manifest | null> {
+  const { local, cluster, signal } = access;
+  const own = local.get(digest)?.manifest;
+  if (own !== undefined || signal.aborted) return own ?? null;
+  return cluster.treeManifest(digest, signal).catch(() => null);
+}
+
+/** Returns the contents by path; none unless all can be read and are what the manifest says. */
+async function contentsOf(
+  manifest: Manifest,
+  paths: ReadonlySet<string>,
+  { local, cluster, signal }: TreeAccess,
+): Promise<Map<string, Buffer>> {
+  if (paths.size === 0 || signal.aborted) return new Map();
+  const selection = selectFiles(manifest, ({ path }) => paths.has(path));
+  const files = selectedFiles(manifest, selection);
+  const read = local.get(manifest.digest)?.read;
+  try {
+    const chunks = read
+      ? packFiles(files, read)
+      : await cluster.readTree(manifest.digest, selection, signal);
+    return await unpack(files, chunks);
+  } catch {
+    return new Map();
+  }
+}
+
+async function unpack(
+  files: readonly FileEntry[],
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<Map<string, Buffer>> {
+  // gzip makes data that it cannot compress only a little longer.
+  const limit = (files.length + 1) * maxDiffBytes;
+  const pieces: Uint8Array[] = [];
+  let length = 0;
+  for await (const chunk of chunks) {
+    if ((length += chunk.length) > limit) return new Map();
+    pieces.push(chunk);
+  }
+  let rest = gunzipSync(Buffer.concat(pieces), { maxOutputLength: limit });
+  const contents = new Map<string, Buffer>();
+  for (const { path, size, sha256 } of files) {
+    const content = rest.subarray(0, size);
+    if (createHash('sha256').update(content).digest('hex') !== sha256) return new Map();
+    contents.set(path, content);
+    rest = rest.subarray(size);
+  }
+  return contents;
+}
