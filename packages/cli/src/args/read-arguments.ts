@@ -209,6 +209,7 @@ const laterVerbs: ReadonlySet<string> = new Set([
   'updates',
   'names',
   'credential',
+  'files',
 ]);
 
 /**

@@ -41,7 +41,9 @@ async function lines(
     local: new Map([[pair.after, { ...newer, label: 'dist' }]]),
     cluster: {
       treeManifest: async () => older.manifest,
-      readTree: (_, selection) => packFiles(selectedFiles(older.manifest, selection), older.read),
+      readTree: async function* (_, selection) {
+        yield* packFiles(selectedFiles(older.manifest, selection), older.read);
+      },
       ...faults,
     },
     signal: new AbortController().signal,
@@ -130,7 +132,10 @@ test('there is less detail if the cluster does not give the old tree, or gives w
     expect.stringMatching(/^\/opt {2}\(dist\): tree \w{8} -> \w{8}, with 1 file, 2$/),
   ]);
   const withoutDiff = ['/opt  (dist): 1 changed', '  ~ a  2'];
-  expect(await lines(...trees, { readTree: refuse })).toEqual(withoutDiff);
+  const fail = async function* (): AsyncGenerator<Uint8Array> {
+    yield await refuse();
+  };
+  expect(await lines(...trees, { readTree: fail })).toEqual(withoutDiff);
   const lie = async function* (): AsyncGenerator<Uint8Array> {
     yield gzipSync('3\n');
   };

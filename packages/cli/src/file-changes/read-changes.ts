@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
+import type { ApiClient } from '@muster/client';
 import { selectedFiles, selectFiles } from '@muster/core/files';
-import type { Digest, FileEntry, Manifest, Selection } from '@muster/core/files';
+import type { Digest, FileEntry, Manifest } from '@muster/core/files';
 import { packFiles } from '@muster/files';
 import type { ReadContent } from '@muster/files';
 import { mostFiles } from './change-lines.ts';
@@ -15,14 +16,7 @@ export interface TreeAccess {
     Digest,
     { readonly manifest: Manifest; readonly read: ReadContent; readonly label: string }
   >;
-  readonly cluster: {
-    treeManifest(digest: Digest, signal: AbortSignal): Promise<Manifest>;
-    readTree(
-      digest: Digest,
-      selection: Selection,
-      signal: AbortSignal,
-    ): AsyncIterable<Uint8Array> | Promise<AsyncIterable<Uint8Array>>;
-  };
+  readonly cluster: Pick<ApiClient, 'treeManifest' | 'readTree'>;
   /** After it has aborted, the cluster is not asked and no diff is made. */
   readonly signal: AbortSignal;
 }
@@ -99,7 +93,7 @@ async function contentsOf(
   try {
     const chunks = read
       ? packFiles(files, read)
-      : await cluster.readTree(manifest.digest, selection, signal);
+      : cluster.readTree(manifest.digest, selection, signal);
     return await unpack(files, chunks);
   } catch {
     return new Map();

@@ -174,6 +174,12 @@ export const verbHelp: Readonly<Record<string, VerbHelp>> = {
       ['list-unit-files --state inactive', 'lists the units that run nowhere'],
     ],
   },
+  files: {
+    group: looking,
+    details:
+      'A tree is what one source of Files= contains. Keepers are the machines that hold every tree. A tree that no unit uses is kept while a revision names it, so that an undo can bring it back. --full shows whole digests, and all units.',
+    examples: [['files -o wide', 'also says how many machines have each tree']],
+  },
   'list-machines': {
     group: machines,
     examples: [

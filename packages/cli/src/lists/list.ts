@@ -112,7 +112,9 @@ export function tableLines<T>(
   const chosen = chooseColumns(columns, options, programName);
   const cells = chosen.flatMap((name) => columns.cells[name] ?? []);
   const rows = items.map((item) => cells.map((cell) => cell(item)));
-  const header = options.legend ? chosen.map((name) => name.toUpperCase()) : null;
+  const header = options.legend
+    ? chosen.map((name) => name.toUpperCase().replaceAll('-', ' '))
+    : null;
   const lines =
     programName === 'fleetctl'
       ? formatTabTable([...(header === null ? [] : [header]), ...rows.map(plainRow)])

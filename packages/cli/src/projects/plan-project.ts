@@ -8,6 +8,7 @@ import { printable } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { locatePlan, placeText } from './located-plan.ts';
 import type { LocatedPlan, Locator } from './located-plan.ts';
+import { withFileChanges } from './plan-files.ts';
 import { planLines, warningLines } from './plan-lines.ts';
 import type { PlanOptions } from './project-options.ts';
 
@@ -31,7 +32,8 @@ export async function fetchPlan(
 ): Promise<Planned> {
   terminal.progress(`Planning the changes of ${project}`);
   try {
-    const plan = locatePlan(await client.planProject(project, request), locator);
+    const located = locatePlan(await client.planProject(project, request), locator);
+    const plan = await withFileChanges(located, request, { local: new Map(), cluster: client });
     return { plan, machineOf: machineLabels(await client.machines(), false) };
   } catch (error) {
     return explainRefusal(terminal, locator, error);

@@ -113,7 +113,7 @@ test('after a failover to a machine that skips the unit, the old copy is taken b
   expect((await copies()).map(({ role }) => role).sort()).toEqual(['holder', 'released']);
   const snapshot = await cluster.snapshot();
   const none = { pending: [], absent: [], stuckRollouts: [], stuckRollingChanges: [] };
-  const evidence = { ...none, snapshot, silentSince: null, copies: renderStates(snapshot) };
+  const evidence = { ...none, snapshot, now: 0, silentSince: null, copies: renderStates(snapshot) };
   expect(causesOf(evidence)).toMatchObject([{ code: 'unit-skipped', why: wasUp }]);
   cluster.store.outage(false, cluster.machine(from).id);
   await cluster.clock.advance(60_000);

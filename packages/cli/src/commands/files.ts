@@ -1,0 +1,58 @@
+import { formatBytes, some } from '@muster/core';
+import type { TreesBody } from '@muster/protocol';
+import type { Command } from 'commander';
+import { assertCurrent } from '../connection/assert-current.ts';
+import type { Context } from '../connection/context.ts';
+import { printList, withListOptions } from '../lists/list.ts';
+import type { Columns, ListOptions } from '../lists/list.ts';
+import { printable } from '../output/plain-text.ts';
+
+type Row = TreesBody['trees'][number];
+
+const mostUsers = 3;
+
+export function addFiles(program: Command, context: Context): void {
+  withListOptions(program.command('files'), columns(0, false).wide)
+    .description('list the trees of files that travel with units')
+    .action(async (options: ListOptions) => {
+      const client = context.connect();
+      const { trees, keepers } = await client.trees();
+      const isWhole = options.full === true;
+      await printList(context, columns(keepers.length, isWhole), options, trees.toSorted(byUse));
+      assertCurrent(context, client);
+    });
+}
+
+/** Trees that no unit uses come last. */
+function byUse(a: Row, b: Row): number {
+  const [[first], [second]] = [usersOf(a), usersOf(b)];
+  if (first === undefined || second === undefined) return b.usedBy.length - a.usedBy.length;
+  return Number(first > second) - Number(first < second);
+}
+
+function usersOf({ usedBy }: Row): string[] {
+  return usedBy.map(({ unit, destination }) => printable(`${unit}:${destination}`));
+}
+
+function columns(allKeepers: number, isFull: boolean): Columns<Row> {
+  return {
+    cells: {
+      tree: ({ digest }) => (isFull ? digest : digest.slice(0, 8)),
+      size: ({ bytes }) => formatBytes(bytes),
+      files: ({ files }) => String(files),
+      keepers: ({ keepers: { length } }) => {
+        const text = `${length} of ${allKeepers}`;
+        if (length === 0) return { text, colour: 'red' };
+        return length < allKeepers ? { text, colour: 'yellow' } : text;
+      },
+      machines: ({ machines }) => String(machines),
+      'used-by': (row) => {
+        const users = usersOf(row);
+        return (isFull ? users.join(', ') : some(users, mostUsers)) || '-';
+      },
+    },
+    normal: ['tree', 'size', 'files', 'keepers', 'used-by'],
+    wide: ['tree', 'size', 'files', 'keepers', 'machines', 'used-by'],
+    nameOf: ({ digest }) => digest,
+  };
+}

@@ -1,0 +1,42 @@
+import { parseIfValid, templateOf } from '@muster/core';
+import { mayHaveTrees } from '@muster/core/files';
+import type { ProjectRequest } from '@muster/protocol';
+import type { TreePair } from '../file-changes/compare-trees.ts';
+import { readTreeChanges } from '../file-changes/read-changes.ts';
+import type { TreeAccess } from '../file-changes/read-changes.ts';
+import { treePairs } from '../file-changes/tree-pairs.ts';
+import type { LocatedChange, LocatedPlan } from './located-plan.ts';
+
+/** An undo is run in an emergency, and must not wait long for details. */
+const detailsMs = 10_000;
+
+/** Adds to a plan which files change. */
+export async function withFileChanges(
+  plan: LocatedPlan,
+  { units = [] }: ProjectRequest,
+  access: Omit<TreeAccess, 'signal'>,
+): Promise<LocatedPlan> {
+  const texts = new Map(units.map(({ name, file }) => [name, file]));
+  const ofText = new Map<string, TreePair[]>();
+  const pairsOf = ({ unit, action, options }: LocatedChange): TreePair[] => {
+    if (action !== 'create') return treePairs(options);
+    const text = texts.get(unit) ?? texts.get(templateOf(unit) ?? '') ?? '';
+    if (!mayHaveTrees(text)) return [];
+    const pairs = ofText.get(text) ?? pairsOfNew(text);
+    ofText.set(text, pairs);
+    return pairs;
+  };
+  const changes = plan.changes.map((change): LocatedChange => {
+    const trees = pairsOf(change);
+    return trees.length === 0 ? change : { ...change, trees };
+  });
+  const pairs = changes.flatMap(({ trees = [] }) => trees);
+  if (pairs.length === 0) return plan;
+  const signal = AbortSignal.timeout(detailsMs);
+  return { ...plan, changes, trees: await readTreeChanges(pairs, { ...access, signal }) };
+}
+
+function pairsOfNew(text: string): TreePair[] {
+  const options = parseIfValid(text)?.options ?? [];
+  return treePairs(options.map(({ section, value }) => ({ section, before: [], after: [value] })));
+}
