@@ -71,7 +71,7 @@ test('a refused compaction is a cause as long as it lasts, and no outage', async
       stuckRollouts: [],
       stuckRollingChanges: [],
     };
-    return causesOf({ ...none, snapshot: view.snapshot(), silentSince: null });
+    return causesOf({ ...none, snapshot: view.snapshot(), now: 0, silentSince: null });
   };
   const refused = [{ code: 'compaction-refused', remedy: expect.stringContaining('role root') }];
 
