@@ -1,6 +1,7 @@
 /* `@muster/core/files` has everything about the files that travel with units. */
 
 export { FilesMismatchError, FilesNoSpaceError, FilesUnavailableError } from './files/errors.ts';
+export { architectureMismatch, unknownFileSupport } from './files/file-needs.ts';
 export { hostPaths } from './files/host-paths.ts';
 export type { HostPath } from './files/host-paths.ts';
 export {

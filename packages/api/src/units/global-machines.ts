@@ -1,5 +1,6 @@
-import { metadataMismatch, podmanMismatch } from '@muster/core';
+import { knowsFeature, metadataMismatch, podmanMismatch } from '@muster/core';
 import type { ClusterSnapshot, Requirements } from '@muster/core';
+import { architectureMismatch, unknownFileSupport } from '@muster/core/files';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 
 /**
@@ -10,7 +11,11 @@ export function hasMatchingMachine(constraints: Requirements, snapshot: ClusterS
   for (const machine of snapshot.machines.values()) {
     if (machine.awaySince !== null) continue;
     if (podmanMismatch(constraints, machine.podman) !== null) continue;
-    const { machineId } = constraints;
+    const { machineId, files } = constraints;
+    const { architecture } = machine;
+    const support = { knowsFiles: knowsFeature(machine, 'files'), architecture };
+    if ((architectureMismatch(files, architecture) ?? unknownFileSupport(files, support)) !== null)
+      continue;
     if (machineId !== null && machineId !== machine.id && machineId !== machine.id.slice(0, 8)) {
       continue;
     }

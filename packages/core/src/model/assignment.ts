@@ -64,6 +64,8 @@ export interface Assignment {
    * yet, and the job must not start.
    */
   readonly run?: Run | null;
+  /** The unit file names trees. The record is then stored so that an older musterd leaves it alone. */
+  readonly hasTrees?: true;
   /** One phrase for people: why the unit is on this machine. */
   readonly reason: string;
   /** When the leader wrote this record, in ms since the epoch. Absent if it was not recorded. */

@@ -35,7 +35,7 @@ export interface Capacity {
  * - 6: `inheritedFrom` in `home/<unit>`;
  *   `runs/<unit>`, units and assignments with `Once=yes`, and assignments with `isPaused`
  * - 7: `change/<name>`, and checks in states
- * - 8: `keepers`, `tree/<digest>` and `copy/<machine>/<digest>`
+ * - 8: `keepers`, `tree/<digest>` and `copy/<machine>/<digest>`; units and assignments with trees
  */
 export const recordVersion = 8;
 

@@ -1,3 +1,5 @@
+import { readFileNeeds } from '../files/file-needs.ts';
+import type { FileNeeds } from '../files/file-needs.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import { compileGlob, escapeGlob } from '../text/glob.ts';
 import { availabilityOptions, availabilityWarnings, readAvailability } from './availability.ts';
@@ -39,7 +41,7 @@ import type { PodmanNeeds } from '../quadlet/podman-version.ts';
 import { joinedUnits, quadletTypeIn } from '../quadlet/stored-text.ts';
 
 /** What a unit file says about the machines that can run the unit. Specifiers are expanded. */
-export interface Requirements extends PodmanNeeds {
+export interface Requirements extends PodmanNeeds, FileNeeds {
   /** `MachineID=`: a machine-id, or its first 8 digits. null: any machine. */
   readonly machineId: string | null;
   /** See `MetadataConditions`. */
@@ -156,6 +158,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     replacement,
     preferences,
     resources: resources.resources,
+    ...(given.has('Tree') ? readFileNeeds(file) : {}),
     needsQuadlet,
     ...(laterType === undefined ? {} : { laterQuadletType: laterType }),
   };

@@ -8,6 +8,7 @@ import { LocalEtcd } from './local-etcd.ts';
 import { MemberChanges } from './member-changes.ts';
 import { tendOwnMember } from './own-member.ts';
 import { endpointAddresses, memberOf } from './plan-members.ts';
+import { WorkerRoles } from './worker-roles.ts';
 
 interface RosterLoopOptions {
   readonly membership: Membership;
@@ -35,6 +36,7 @@ export class RosterLoop {
   readonly #options: RosterLoopOptions;
   readonly #loop: ReconcileLoop;
   readonly #changes: MemberChanges;
+  readonly #workerRoles: WorkerRoles;
   #watch: Watch | null = null;
   #unfinishedPasses = 0;
   #followedRevision = 0;
@@ -44,6 +46,7 @@ export class RosterLoop {
     const { clock, log } = options;
     this.#options = options;
     this.#changes = new MemberChanges(options);
+    this.#workerRoles = new WorkerRoles(options);
     this.#loop = new ReconcileLoop({
       clock,
       pass: (signal) => this.#pass(signal),
@@ -118,6 +121,7 @@ export class RosterLoop {
     if (!isLeading()) return isMember;
     const areMembersRight = !isManaged || (await this.#changes.step(roster));
     await serveDepartures({ ...this.#options, isManaged, signal }, roster);
+    if (isManaged) await this.#workerRoles.update(signal);
     return (
       isMember &&
       areMembersRight &&

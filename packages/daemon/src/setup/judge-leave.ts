@@ -1,3 +1,6 @@
+import type { ClusterSnapshot } from '@muster/core';
+import type { Digest } from '@muster/core/files';
+
 /** A server as `leave` sees it. Only those count whose etcd has started. */
 export interface SeenServer {
   readonly machine: string;
@@ -44,4 +47,19 @@ export function judgeLeave(
   const names = heirs.map(({ hostname }) => hostname).join(' and ');
   const reason = `Only ${names} will have a vote. Both will be needed for any change until a third server joins.`;
   return { type: 'risky', reason };
+}
+
+/**
+ * Returns those of a machine's trees that have a record, and that no other keeper has. The copies of
+ * other machines do not count, because a worker can claim any.
+ */
+export function onlyCopies(
+  { trees, treeCopies, keepers }: Pick<ClusterSnapshot, 'trees' | 'treeCopies' | 'keepers'>,
+  machine: string,
+  own: Iterable<Digest>,
+): Digest[] {
+  const others = (keepers?.machines ?? []).filter((id) => id !== machine);
+  return [...own].filter(
+    (digest) => trees.has(digest) && !others.some((id) => treeCopies.get(id)?.has(digest)),
+  );
 }

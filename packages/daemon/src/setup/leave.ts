@@ -18,6 +18,7 @@ import { connect } from './connection.ts';
 import type { Connection } from './connection.ts';
 import { drainSelf } from './drain-self.ts';
 import { etcdAddress, findOriginal, wasRefused } from './find-original.ts';
+import { handOverTrees } from './hand-over-trees.ts';
 import { judgeLeave } from './judge-leave.ts';
 import type { LeaveVerdict } from './judge-leave.ts';
 import {
@@ -98,6 +99,11 @@ async function signOff(
       await drainSelf(setup, connection, limitMs).catch((error: unknown) => {
         if (!isForced) throw withForceHint(error);
         note(`warning: ${messageOf(error)}; the units here are stopped`);
+      });
+      const view = await connection.registry.units.cluster();
+      await handOverTrees(setup, view, limitMs).catch((error: unknown) => {
+        if (!isForced) throw withForceHint(error);
+        note(`warning: ${messageOf(error)}; apply or start their units again to send them`);
       });
     }
     if (membership.role === 'server') await takeTurn(setup, connection, membership, verdict);

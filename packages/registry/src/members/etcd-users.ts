@@ -5,6 +5,12 @@ import { keysOf } from '../records/keys.ts';
 import { oneKey } from '../store/store.ts';
 import { departureKey } from './roster.ts';
 
+interface Permission {
+  readonly permType: 'Read' | 'Readwrite';
+  readonly key: Buffer;
+  readonly range_end: Buffer;
+}
+
 /**
  * Manages the users of an etcd that muster runs. They have no passwords: etcd takes the name from
  * the client's certificate. Every method can be repeated, also after it has failed halfway.
@@ -33,16 +39,22 @@ export class EtcdUsers {
 
   /** A worker may read the cluster's records, and write those about itself. */
   async addWorker(name: string, machine: string): Promise<void> {
-    const keys = keysOf(this.#prefix);
-    const departure = departureKey(this.#prefix, machine);
-    const own = [keys.machine(machine), keys.told(machine), keys.loss(machine), departure];
     await this.#change((auth) => auth.roleAdd({ name }), /already exists/);
-    for (const range of [keys.all, keys.range('state', machine), ...own.map(oneKey)]) {
-      const permType = range === keys.all ? 'Read' : 'Readwrite';
-      const perm = { permType, range_end: Buffer.alloc(0), ...bounds(range) } as const;
+    for (const perm of this.#permissionsOf(machine)) {
       await this.#change((auth) => auth.roleGrantPermission({ name, perm }));
     }
     await this.#addUser(name, name);
+  }
+
+  /** Grants what the role of a worker lacks, if it exists. A complete role causes no write. */
+  async updateWorker(name: string, machine: string): Promise<void> {
+    await this.#change(async (auth) => {
+      const { perm: granted } = await auth.roleGet({ role: name });
+      for (const perm of this.#permissionsOf(machine)) {
+        if (!granted.some(({ key }) => key.equals(perm.key)))
+          await auth.roleGrantPermission({ name, perm });
+      }
+    }, /not found/);
   }
 
   async has(name: string): Promise<boolean> {
@@ -53,6 +65,18 @@ export class EtcdUsers {
   async remove(name: string): Promise<void> {
     await this.#change((auth) => auth.userDelete({ name }), /not found/);
     await this.#change((auth) => auth.roleDelete({ role: name }), /not found/);
+  }
+
+  #permissionsOf(machine: string): Permission[] {
+    const keys = keysOf(this.#prefix);
+    const departure = departureKey(this.#prefix, machine);
+    const own = [keys.machine(machine), keys.told(machine), keys.loss(machine), departure];
+    const ranges = [keys.range('state', machine), keys.range('copy', machine), ...own.map(oneKey)];
+    return [keys.all, ...ranges].map((range) => ({
+      permType: range === keys.all ? 'Read' : 'Readwrite',
+      range_end: Buffer.alloc(0),
+      ...bounds(range),
+    }));
   }
 
   async #addUser(name: string, role: string): Promise<void> {

@@ -27,7 +27,13 @@ import type {
   UnitWrite,
 } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
-import { encodeDesiredState, isOnceRecord, readDesiredState, readRun } from './run-codec.ts';
+import {
+  encodeDesiredState,
+  isOnceRecord,
+  isRecordWithTrees,
+  readDesiredState,
+  readRun,
+} from './run-codec.ts';
 
 /*
  * The JSON of each record. It does not repeat what the key and its revisions say. Unknown fields are
@@ -67,10 +73,11 @@ export function parseCluster(stored: StoredKey): Parsed<ClusterRecord> {
 /** @param nonce - marks the write, so that the writer finds it again if the answer was lost */
 export function encodeUnit(set: NonNullable<UnitWrite['set']>, nonce: string): string {
   const { hash: fileHash, desiredState, restarts, perMachine, rolling, project, origin } = set;
+  // Only a service can have these options, and no other part of its name matters to that.
+  const { isOnce, trees } = factsOf('job.service', set.file);
   return JSON.stringify({
     hash: fileHash,
-    // Only a service can have the option, and no other part of its name matters to that.
-    desiredState: encodeDesiredState(desiredState, factsOf('job.service', set.file).isOnce),
+    desiredState: encodeDesiredState(desiredState, { isOnce, hasTrees: trees.length > 0 }),
     restarts,
     rerun: set.rerun,
     perMachine,
@@ -147,7 +154,10 @@ export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: stri
   const { desiredState, restarts, starts, incarnation, role, onPartition, isLeaving } = a;
   return JSON.stringify({
     hash: a.hash,
-    desiredState: encodeDesiredState(desiredState, a.run !== undefined),
+    desiredState: encodeDesiredState(desiredState, {
+      isOnce: a.run !== undefined,
+      hasTrees: a.hasTrees === true,
+    }),
     restarts,
     starts,
     credentialRevision: a.credentialRevision,
@@ -190,6 +200,7 @@ export function parseAssignment(
       ...f.marks('isLeaving', 'isPaused'),
       ...f.optionalTexts('restartOf'),
       ...(f.isMarked('wasUp') ? { wasUp: true } : {}),
+      ...(isRecordWithTrees(f) ? { hasTrees: true } : {}),
       ...(isOnceRecord(f) ? { run: null, ...f.optionalPart('run', readRun) } : {}),
       ...timeOf(f),
     };

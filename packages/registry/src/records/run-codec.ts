@@ -30,9 +30,19 @@ export function readRun(f: Fields): Run {
  * know the option would run the job again. It cannot parse these records, so it leaves the job alone.
  */
 const onceSuffix = '-once';
+/** The same holds for units with trees, which an older musterd would start without their files. */
+const filesSuffix = '-files';
+const suffixes = ['', onceSuffix, filesSuffix, filesSuffix + onceSuffix];
 
-export function encodeDesiredState(state: string, isOnce: boolean): string {
-  return isOnce ? state + onceSuffix : state;
+export function encodeDesiredState(
+  state: string,
+  { isOnce, hasTrees }: { readonly isOnce: boolean; readonly hasTrees: boolean },
+): string {
+  return state + (hasTrees ? filesSuffix : '') + (isOnce ? onceSuffix : '');
+}
+
+export function isRecordWithTrees(f: Fields): boolean {
+  return f.text('desiredState').includes(filesSuffix);
 }
 
 export function isOnceRecord(f: Fields): boolean {
@@ -41,6 +51,8 @@ export function isOnceRecord(f: Fields): boolean {
 
 export function readDesiredState<State extends string>(f: Fields, states: readonly State[]): State {
   const word = f.text('desiredState');
-  const state = states.find((each) => word === each || word === each + onceSuffix);
+  const state = states.find(
+    (each) => word.startsWith(each) && suffixes.includes(word.slice(each.length)),
+  );
   return state ?? f.oneOf('desiredState', states);
 }

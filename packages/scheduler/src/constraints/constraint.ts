@@ -33,7 +33,14 @@ export function blockedBy(unit: string, what: string): Refusal {
 /** What a machine constraint may read: nothing that changes when units come and go. */
 type Machine = Pick<
   Host,
-  'id' | 'metadata' | 'isRetiring' | 'podman' | 'knowsOnce' | 'knowsChecks'
+  | 'id'
+  | 'metadata'
+  | 'isRetiring'
+  | 'podman'
+  | 'knowsOnce'
+  | 'knowsChecks'
+  | 'knowsFiles'
+  | 'architecture'
 >;
 
 /**

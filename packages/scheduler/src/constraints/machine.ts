@@ -3,6 +3,7 @@ import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { refusalFor } from './constraint.ts';
 import type { Constraint, MachineConstraint } from './constraint.ts';
+import { architecture, fileSupport } from './files.ts';
 import { machineId } from './machine-id.ts';
 import { metadata } from './metadata.ts';
 import { checks, once } from './older-musterd.ts';
@@ -14,13 +15,15 @@ const machineConstraints: readonly MachineConstraint[] = [
   retiring,
   machineId,
   metadata,
+  architecture,
   once,
   quadlet,
   checks,
+  fileSupport,
 ];
 
 /** A running unit is not stopped for a missing or old generator, nor for an older musterd. */
-const tolerated: readonly MachineConstraint[] = [quadlet, checks];
+const tolerated: readonly MachineConstraint[] = [quadlet, checks, fileSupport];
 
 /** Why the machine does not suit the unit, whatever else runs there; null: it suits. */
 export function machineMismatch({ requirements }: UnitSpec, host: Host): string | null {

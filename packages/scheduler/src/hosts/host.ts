@@ -32,6 +32,9 @@ export interface Host {
   readonly hasDiskProblem: boolean;
   readonly knowsOnce: boolean;
   readonly knowsChecks: boolean;
+  readonly knowsFiles: boolean;
+  /** As in `Machine`. */
+  readonly architecture: string | undefined;
   /** The machine takes no new units. null: it takes them. */
   readonly maintenance: Maintenance | null;
   /** Units that belong here, by name. Some may not have arrived yet: see `incoming`. */
@@ -146,6 +149,8 @@ export type OwnHost = Host & {
   hasDiskProblem: boolean;
   knowsOnce: boolean;
   knowsChecks: boolean;
+  knowsFiles: boolean;
+  architecture: string | undefined;
   maintenance: Maintenance | null;
   hostResources: HostResources;
 };
@@ -165,6 +170,8 @@ export function emptyHost(
     hasDiskProblem: false,
     knowsOnce: false,
     knowsChecks: false,
+    knowsFiles: false,
+    architecture: undefined,
     maintenance: null,
     placed: new Map(),
     withConflicts: new Map(),

@@ -65,7 +65,11 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
     })
     .map((next) =>
       wanted.has(next.machine) && wasUp(plan, next) ? { ...next, wasUp: true as const } : next,
-    );
+    )
+    .map((next) => {
+      const { trees } = storedFacts(snapshot, name, next.hash);
+      return trees.length === 0 ? next : { ...next, hasTrees: true as const };
+    });
   const removed = unwanted.filter((stored) => !leaving.includes(stored));
   const withdraw = removed.map((stored) => {
     return { machine: stored.machine, reason: withdrawalReason(plan, stored, wanted) };

@@ -191,6 +191,8 @@ export class IncrementalModel {
       now.podman = machine.podman;
       now.knowsOnce = knowsFeature(machine, 'once');
       now.knowsChecks = knowsFeature(machine, 'checks');
+      now.knowsFiles = knowsFeature(machine, 'files');
+      now.architecture = machine.architecture;
       now.hasDiskProblem = machine.diskProblem !== undefined;
       const maintenance = snapshot.maintenance.get(id);
       now.maintenance = takesNoUnits(maintenance) ? maintenance : null;

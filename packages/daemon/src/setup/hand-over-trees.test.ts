@@ -1,0 +1,59 @@
+import type { TreeCopy } from '@muster/core/files';
+import { VirtualClock } from '@muster/core/testing';
+import { handOverTrees } from './hand-over-trees.ts';
+
+/** `a` leaves, `b` is the other keeper, and `w` is a worker. Only the tree `t` has a record. */
+function scene(limitMs = Infinity) {
+  const clock = new VirtualClock({ turns: 1 });
+  const treeCopies = new Map<string, ReadonlyMap<string, TreeCopy>>();
+  const machines = new Map<string, { lacksRoomForTrees?: true }>([['b', {}]]);
+  const has = (machine: string, digests: readonly string[]): void =>
+    void treeCopies.set(
+      machine,
+      new Map(digests.map((digest) => [digest, { machine, digest, modRevision: 1 }])),
+    );
+  const tree = { digest: 't', bytes: 1, files: 1, isSafe: true, downloads: [], modRevision: 1 };
+  const keepers = { machines: ['a', 'b'], modRevision: 1 };
+  const view = {
+    snapshot: () => ({ trees: new Map([['t', tree]]), treeCopies, keepers, machines }),
+  };
+  has('a', ['t', 'old']);
+  has('w', ['t']);
+  const seen = { end: 'waits', notes: [] as string[] };
+  const note = (text: string): void => void seen.notes.push(text);
+  void handOverTrees(
+    { facts: { id: 'a' }, clock, step: () => undefined, note },
+    view,
+    limitMs,
+  ).then(
+    () => (seen.end = 'free'),
+    (error: Error) => (seen.end = error.message),
+  );
+  return { clock, machines, has, seen };
+}
+
+test('a machine waits until another keeper has each tree with a record', async () => {
+  const { clock, has, seen } = scene();
+  has('a', []);
+  await clock.advance(11_000);
+  expect(seen).toEqual({
+    end: 'waits',
+    notes: ['waiting until another keeper has the files of 1 tree'],
+  });
+  has('b', ['t']);
+  await clock.advance(1_000);
+  expect(seen.end).toBe('free');
+});
+
+test('the wait has a limit', async () => {
+  const { clock, seen } = scene(5_000);
+  await clock.advance(6_000);
+  expect(seen.end).toBe('no other keeper has the files of 1 tree');
+});
+
+test('nobody waits for a keeper that is full', async () => {
+  const { clock, machines, seen } = scene();
+  machines.set('b', { lacksRoomForTrees: true });
+  await clock.advance(11_000);
+  expect(seen.end).toMatch('none is present that has room');
+});

@@ -1,0 +1,52 @@
+import type { ClusterSnapshot, Machine } from '@muster/core';
+import { onlyCopies } from './judge-leave.ts';
+import { SetupError } from './setup.ts';
+import type { Setup } from './setup.ts';
+
+type Records = Pick<ClusterSnapshot, 'trees' | 'treeCopies' | 'keepers'> & {
+  readonly machines: ReadonlyMap<string, Pick<Machine, 'lacksRoomForTrees'>>;
+};
+
+const noteEveryMs = 10_000;
+const lookEveryMs = 300;
+
+/**
+ * Waits until the keepers have fetched the trees that would be lost with this machine. They do so
+ * unasked, as long as this musterd runs.
+ * @throws {SetupError} after `limitMs`, or if no keeper is there to take them
+ */
+export async function handOverTrees(
+  { facts, clock, step, note }: Pick<Setup, 'clock' | 'step' | 'note'> & { facts: { id: string } },
+  view: { snapshot(): Records },
+  limitMs: number,
+): Promise<void> {
+  const began = clock.monotonic();
+  const never = new AbortController().signal;
+  // A musterd that stops withdraws its copies, but that does not make these trees safe.
+  const seen = new Set<string>();
+  for (let notes = 1; ; await clock.sleep(lookEveryMs, never)) {
+    const snapshot = view.snapshot();
+    for (const digest of snapshot.treeCopies.get(facts.id)?.keys() ?? []) seen.add(digest);
+    const count = onlyCopies(snapshot, facts.id, seen).length;
+    if (count === 0) return;
+    const trees = count === 1 ? '1 tree' : `${count} trees`;
+    const waitedMs = clock.monotonic() - began;
+    const isNoteDue = waitedMs >= notes * noteEveryMs;
+    const problem = `no other keeper has the files of ${trees}`;
+    // The leader gets the time until the first note to replace a keeper.
+    if (isNoteDue && !hasTaker(snapshot, facts.id))
+      throw new SetupError(`${problem}, and none is present that has room; see musterctl files`);
+    if (waitedMs > limitMs) throw new SetupError(problem);
+    const text = `waiting until another keeper has the files of ${trees}`;
+    step(text);
+    if (!isNoteDue) continue;
+    note(text);
+    notes += 1;
+  }
+}
+
+function hasTaker({ keepers, machines }: Records, leaving: string): boolean {
+  return (keepers?.machines ?? []).some(
+    (id) => id !== leaving && machines.has(id) && machines.get(id)?.lacksRoomForTrees !== true,
+  );
+}
