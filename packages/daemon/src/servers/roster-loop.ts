@@ -121,7 +121,7 @@ export class RosterLoop {
     if (!isLeading()) return isMember;
     const areMembersRight = !isManaged || (await this.#changes.step(roster));
     await serveDepartures({ ...this.#options, isManaged, signal }, roster);
-    if (isManaged) await this.#workerRoles.update(signal);
+    if (isManaged) await this.#workerRoles.update();
     return (
       isMember &&
       areMembersRight &&

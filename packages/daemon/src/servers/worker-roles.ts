@@ -3,7 +3,7 @@ import type { EtcdAdmin, Registry } from '@muster/registry';
 import { etcdUserOf } from '@muster/trust';
 
 interface Parts {
-  readonly admin: { readonly users: Pick<EtcdAdmin['users'], 'updateWorker'> };
+  readonly admin: Pick<EtcdAdmin, 'users'>;
   readonly registry: Pick<Registry, 'units' | 'access'>;
 }
 
@@ -20,7 +20,7 @@ export class WorkerRoles {
     this.#parts = parts;
   }
 
-  async update(signal: AbortSignal): Promise<void> {
+  async update(): Promise<void> {
     const { admin, registry } = this.#parts;
     const { machines } = (await registry.units.cluster()).snapshot();
     for (const id of this.#checked.keys()) if (!machines.has(id)) this.#checked.delete(id);
@@ -28,13 +28,11 @@ export class WorkerRoles {
       ({ id, modRevision }) => this.#checked.get(id) !== modRevision,
     );
     if (due.length === 0) return;
-    const holders = new Map((await registry.access.holders()).map((each) => [each.name, each]));
-    for (const { id, modRevision } of due) {
-      if (signal.aborted) return;
-      const holder = holders.get(id);
-      if (holder?.role === 'worker' && holder.revoked === undefined)
-        await admin.users.updateWorker(etcdUserOf(holder), id);
-      this.#checked.set(id, modRevision);
-    }
+    const ids = new Set(due.map(({ id }) => id));
+    const workers = (await registry.access.holders()).filter(
+      ({ name, role, revoked }) => ids.has(name) && role === 'worker' && revoked === undefined,
+    );
+    await admin.users.updateWorkers(new Map(workers.map((each) => [etcdUserOf(each), each.name])));
+    for (const { id, modRevision } of due) this.#checked.set(id, modRevision);
   }
 }

@@ -46,15 +46,24 @@ export class EtcdUsers {
     await this.#addUser(name, name);
   }
 
-  /** Grants what the role of a worker lacks, if it exists. A complete role causes no write. */
-  async updateWorker(name: string, machine: string): Promise<void> {
-    await this.#change(async (auth) => {
-      const { perm: granted } = await auth.roleGet({ role: name });
+  /**
+   * Grants what the roles of these workers lack, if they exist. A complete role causes no write.
+   * @param workers - the name of the user → the id of its machine
+   */
+  async updateWorkers(workers: ReadonlyMap<string, string>): Promise<void> {
+    if (workers.size === 0) return;
+    const { roles } = await this.#store.request('list its roles', ({ auth }) => auth.roleList());
+    for (const name of roles) {
+      const machine = workers.get(name);
+      if (machine === undefined) continue;
+      const role = await this.#store.request('read a role', ({ auth }) =>
+        auth.roleGet({ role: name }),
+      );
       for (const perm of this.#permissionsOf(machine)) {
-        if (!granted.some(({ key }) => key.equals(perm.key)))
-          await auth.roleGrantPermission({ name, perm });
+        if (role.perm.some(({ key }) => key.equals(perm.key))) continue;
+        await this.#change((auth) => auth.roleGrantPermission({ name, perm }));
       }
-    }, /not found/);
+    }
   }
 
   async has(name: string): Promise<boolean> {

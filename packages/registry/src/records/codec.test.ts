@@ -330,3 +330,21 @@ test('a wrong field deep inside is named with its path', () => {
     problem: 'metadata.zone must be a text, is 5',
   });
 });
+
+test.each([
+  ['', 'launched-files'],
+  ['Once=yes\n', 'launched-files-once'],
+])(
+  'records of a unit with trees and "%s" have a state that older versions refuse',
+  (more, word) => {
+    const file = `[Service]\nType=oneshot\nExecStart=/a\n\n[X-Fleet]\nFiles=a:/a\n${more}\n[X-Files]\nTree=sha256:${'a'.repeat(64)}:/a\n`;
+    const launched = { desiredState: 'launched' } as const;
+    const unit = codec.encodeUnit({ ...set(unitWrite('x.service').set), ...launched, file }, 'n');
+    const marks = { hasTrees: true, ...(more === '' ? {} : { run: null }) } as const;
+    const assigned = codec.encodeAssignment({ ...assignment, ...launched, ...marks }, 'n');
+    for (const text of [unit, assigned])
+      expect(JSON.parse(text)).toMatchObject({ desiredState: word });
+    expect(parsers.unit(unit)).toMatchObject({ record: launched });
+    expect(parsers.assignment(assigned)).toMatchObject({ record: { ...launched, ...marks } });
+  },
+);

@@ -1,0 +1,30 @@
+// needs: etcd
+import { startEtcd } from '../testing/etcd.ts';
+import { openEtcdAdmin } from './etcd-admin.ts';
+
+test("a worker's role from an older server gets the range of its copies", async () => {
+  const etcd = await startEtcd({ listen: 'tcp' });
+  const { store, users } = openEtcdAdmin({ endpoints: [etcd.endpoint], prefix: '/muster' });
+  try {
+    const read = () => store.request('read a role', ({ auth }) => auth.roleGet({ role: 'w' }));
+    await users.addWorker('w', 'm1');
+    const { perm } = await read();
+    const copies = perm.find(({ key }) => String(key) === '/muster/copy/m1/');
+    if (copies === undefined) throw new Error('a new worker may not write its copies');
+    const { key, range_end } = copies;
+    expect([copies.permType, String(range_end)]).toEqual(['Readwrite', '/muster/copy/m10']);
+    await store.request('revoke a range', ({ auth }) =>
+      auth.roleRevokePermission({ role: 'w', key, range_end }),
+    );
+    expect((await read()).perm).toHaveLength(perm.length - 1);
+    await users.updateWorkers(new Map([['w', 'm1']]));
+    expect((await read()).perm).toEqual(perm);
+
+    await users.remove('w');
+    await users.updateWorkers(new Map([['w', 'm1']]));
+    await expect(read()).rejects.toThrow('not found');
+  } finally {
+    await store.close();
+    await etcd.stop();
+  }
+}, 60_000);
