@@ -15,6 +15,7 @@ const order: Readonly<Record<string, string>> = {
   scheduler:
     'collections hosts constraints model selection placement moves changes turns liveness rollouts reboots addresses files planner explain leader',
   protocol: 'schemas',
+  files: 'stream disk store',
   api: 'http v1 lists access listen render names credentials files changes units projects machines updates cluster causes inspect events about fleet',
   daemon:
     'runtime config state-files telemetry service-manager presence machine names credentials files updates probes reload dev-etcd servers setup',

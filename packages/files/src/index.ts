@@ -1,2 +1,3 @@
-export { packFiles } from './stream.ts';
-export type { ReadContent } from './stream.ts';
+export { openTreeStore } from './store/tree-store.ts';
+export { packFiles } from './stream/pack.ts';
+export type { ReadContent } from './stream/pack.ts';

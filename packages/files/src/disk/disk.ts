@@ -1,0 +1,122 @@
+import { Worker } from 'node:worker_threads';
+import type { MessagePort } from 'node:worker_threads';
+import { operations } from './operations.ts';
+import type { Operations } from './operations.ts';
+
+/** One call reads or writes at most this much, so that transfers take turns. */
+export const batchLimits = { bytes: 512 * 1024, files: 64 } as const;
+
+const idleMs = 5_000;
+
+interface Call {
+  readonly id: number;
+  readonly name: string;
+  readonly args: readonly unknown[];
+}
+
+interface Answer<T> {
+  readonly id: number;
+  readonly value: T;
+  readonly failure?: { readonly message: string; readonly code: unknown };
+}
+
+type Result<K extends keyof Operations> = Awaited<ReturnType<Operations[K]>>;
+
+/**
+ * Runs `operations` in a worker thread. Synchronous calls cost a third of what promises do, and
+ * there they delay neither the event loop nor Node's pool of threads. The thread exists only while
+ * there is work.
+ */
+export class Disk {
+  readonly #calls = new Map<number, (answer: Answer<never> | Error) => void>();
+  #worker: Worker | null = null;
+  #buffer: Uint8Array | null = null;
+  #bufferIsFree: Promise<unknown> = Promise.resolve();
+  #idleTimer: NodeJS.Timeout | undefined;
+  #lastId = 0;
+
+  run<K extends keyof Operations>(name: K, ...args: Parameters<Operations[K]>): Promise<Result<K>> {
+    return new Promise((resolve, reject) => {
+      const worker = (this.#worker ??= this.#start());
+      const id = (this.#lastId += 1);
+      worker.postMessage({ id, name, args } satisfies Call);
+      worker.ref();
+      this.#calls.set(id, (answer) => {
+        if (!('id' in answer)) reject(answer);
+        else if (answer.failure === undefined) resolve(answer.value);
+        else reject(Object.assign(new Error(answer.failure.message), answer.failure));
+      });
+    });
+  }
+
+  /** Lends the buffer of `read` and `write`. Both threads share it, so big files leave no garbage. */
+  withBuffer<T>(use: (buffer: Uint8Array) => Promise<T>): Promise<T> {
+    const result = this.#bufferIsFree.then(() => use(this.#sharedBuffer()));
+    this.#bufferIsFree = result.catch(() => undefined);
+    return result;
+  }
+
+  /** Ends the thread. Calls that it has not answered fail. */
+  async stop(): Promise<void> {
+    const worker = this.#worker;
+    this.#forget(worker, new Error('the store of files is closed'));
+    await worker?.terminate();
+  }
+
+  #sharedBuffer(): Uint8Array {
+    return (this.#buffer ??= new Uint8Array(new SharedArrayBuffer(batchLimits.bytes)));
+  }
+
+  #start(): Worker {
+    const source = `const { parentPort, workerData } = require('node:worker_threads');
+      (${String(serve)})(parentPort, (${String(operations)})(require('node:fs'), workerData));`;
+    const worker = new Worker(source, {
+      eval: true,
+      workerData: this.#sharedBuffer(),
+      resourceLimits: { maxYoungGenerationSizeMb: 4 },
+    });
+    this.#idleTimer = setTimeout(() => {
+      if (this.#calls.size === 0) void this.stop();
+    }, idleMs).unref();
+    worker.on('message', (answer: Answer<never>) => {
+      if (worker !== this.#worker) return;
+      this.#calls.get(answer.id)?.(answer);
+      this.#calls.delete(answer.id);
+      if (this.#calls.size > 0) return;
+      worker.unref();
+      this.#idleTimer?.refresh();
+    });
+    worker.on('error', (error) => this.#forget(worker, error));
+    worker.on('exit', () => this.#forget(worker, new Error('the thread of the store has ended')));
+    return worker;
+  }
+
+  #forget(worker: Worker | null, reason: Error): void {
+    if (worker !== this.#worker) return;
+    this.#worker = null;
+    clearTimeout(this.#idleTimer);
+    for (const settle of this.#calls.values()) settle(reason);
+    this.#calls.clear();
+  }
+}
+
+/** The thread gets the text of this function, so it may use only its arguments and the globals. */
+function serve(port: MessagePort, work: Record<string, (...args: unknown[]) => unknown>): void {
+  port.on('message', ({ id, name, args }: Call) => {
+    new Promise((resolve) => resolve(work[name]?.(...args))).then(
+      (value) => port.postMessage({ id, value }),
+      ({ message, code }: NodeJS.ErrnoException) =>
+        port.postMessage({ id, failure: { message, code } }),
+    );
+  });
+}
+
+/** Cuts a list into calls that are short for the thread, and cheap to copy to it. */
+export function* batchesOf<T>(items: readonly T[], size = 1_000): Generator<readonly T[]> {
+  for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size);
+}
+
+export function hasCode(error: unknown, ...codes: readonly string[]): boolean {
+  const isCoded = typeof error === 'object' && error !== null && 'code' in error;
+  return isCoded && codes.includes(String(error.code));
+}

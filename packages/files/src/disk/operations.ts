@@ -1,0 +1,204 @@
+import type * as Fs from 'node:fs';
+import type { ManifestEntry } from '@muster/core/files';
+
+/** Bytes of a file. The parts of one call follow each other in the shared buffer. */
+export interface Part {
+  readonly path: string;
+  readonly offset: number;
+  readonly length: number;
+}
+
+export interface WrittenPart extends Part {
+  /** The file is complete and verified: it is synced and gets this name. `time` is in seconds. */
+  readonly finish?: { readonly path: string; readonly mode: number; readonly time: number };
+}
+
+/** An entry at its absolute path. A file is a hard link to `target`. */
+export interface Placement {
+  readonly type: ManifestEntry['type'];
+  readonly path: string;
+  readonly target: string;
+}
+
+export type Operations = ReturnType<typeof operations>;
+
+/**
+ * What the worker thread does. No call keeps a file open, so the thread can end between any two.
+ *
+ * The thread gets the text of this function, which therefore may use only its arguments and the
+ * globals. That way it is the same from sources, in a bundle and in the single executable.
+ */
+export function operations(fs: typeof Fs, buffer: Uint8Array) {
+  const { O_CREAT, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = fs.constants;
+  /** etcd may share the disk, and its own syncs would wait behind gigabytes of unwritten data. */
+  const syncEveryBytes = 32 * 1024 ** 2;
+  const damageCodes = ['ENOENT', 'ENOTDIR', 'ELOOP', 'ENXIO', 'EIO', 'EBADMSG', 'EUCLEAN'];
+
+  const hasCode = (error: unknown, codes: readonly string[]): boolean =>
+    error instanceof Error && 'code' in error && codes.includes(String(error.code));
+
+  function unless<T>(codes: readonly string[], act: () => T): T | undefined {
+    try {
+      return act();
+    } catch (error) {
+      if (hasCode(error, codes)) return undefined;
+      throw error;
+    }
+  }
+
+  function withFile<T>(path: string, flags: number, act: (fd: number) => T): T {
+    const fd = fs.openSync(path, flags | O_NOFOLLOW | O_NONBLOCK, 0o600);
+    try {
+      return act(fd);
+    } finally {
+      fs.closeSync(fd);
+    }
+  }
+
+  const statOf = (path: string): Fs.Stats | undefined =>
+    unless(damageCodes, () => fs.lstatSync(path, { throwIfNoEntry: false }));
+
+  function isInPlace({ type, path, target }: Placement): boolean {
+    const stats = statOf(path);
+    if (type === 'folder') return stats?.isDirectory() === true;
+    if (type === 'file') return stats?.isFile() === true;
+    return stats?.isSymbolicLink() === true && fs.readlinkSync(path) === target;
+  }
+
+  function create({ type, path, target }: Placement): void {
+    if (type === 'file') return fs.linkSync(target, path);
+    if (type === 'link') return fs.symlinkSync(target, path);
+    fs.mkdirSync(path);
+    // The owner may write, because only root could remove the folder otherwise.
+    fs.chmodSync(path, 0o755);
+  }
+
+  /** A file is replaced in one step, so that a running unit always finds one. */
+  function replace(entry: Placement, spare: string): void {
+    if (entry.type !== 'file' || statOf(entry.path)?.isDirectory() === true) {
+      fs.rmSync(entry.path, { recursive: true, force: true });
+      return create(entry);
+    }
+    create({ ...entry, path: spare });
+    fs.renameSync(spare, entry.path);
+    // A rename does nothing if both names belong to one file.
+    fs.rmSync(spare, { force: true });
+  }
+
+  /** Calls `act` for each name in a folder, and lets other calls have their turn meanwhile. */
+  async function eachIn(path: string, act: (entry: Fs.Dirent) => Promise<void> | void) {
+    const folder = unless(['ENOENT'], () => fs.opendirSync(path));
+    if (folder === undefined) return;
+    try {
+      for (let count = 0, entry = folder.readSync(); entry !== null; entry = folder.readSync()) {
+        if (count++ % 500 === 0) await new Promise((resolve) => setImmediate(resolve));
+        await act(entry);
+      }
+    } finally {
+      folder.closeSync();
+    }
+  }
+
+  async function removeTree(path: string, isFolder: boolean): Promise<void> {
+    if (!isFolder) return unless(['ENOENT'], () => fs.unlinkSync(path));
+    await eachIn(path, (entry) => removeTree(`${path}/${entry.name}`, entry.isDirectory()));
+    // This also takes names that are not UTF-8, which no manifest has.
+    unless(['ENOENT'], () => fs.rmSync(path, { recursive: true }));
+  }
+
+  return {
+    /** Returns the size of each file, or -1 if there is none. */
+    sizes: (paths: readonly string[]): number[] =>
+      paths.map((path) => {
+        const stats = statOf(path);
+        return stats?.isFile() === true ? stats.size : -1;
+      }),
+
+    /** Returns the number of each inode, or null. */
+    inodes: (paths: readonly string[]): (bigint | null)[] =>
+      paths.map(
+        (path) => unless(damageCodes, () => fs.lstatSync(path, { bigint: true }).ino) ?? null,
+      ),
+
+    areInPlace: (entries: readonly Placement[]): boolean[] => entries.map(isInPlace),
+
+    /** Returns for each part whether it could be read from a file of the expected size. */
+    read(parts: readonly (Part & { readonly size: number })[]): boolean[] {
+      let at = 0;
+      return parts.map(({ path, offset, length, size }) => {
+        const into = buffer.subarray(at, (at += length));
+        const readPart = (fd: number): boolean => {
+          const stats = fs.fstatSync(fd);
+          if (!stats.isFile() || stats.size !== size) return false;
+          for (let done = 0, count = 0; done < length; done += count) {
+            count = fs.readSync(fd, into, done, length - done, offset + done);
+            if (count === 0) return false;
+          }
+          return true;
+        };
+        return unless(damageCodes, () => withFile(path, O_RDONLY, readPart)) === true;
+      });
+    },
+
+    write(parts: readonly WrittenPart[]): void {
+      let at = 0;
+      for (const { path, offset, length, finish } of parts) {
+        const from = buffer.subarray(at, (at += length));
+        withFile(path, offset === 0 ? O_WRONLY | O_CREAT | O_EXCL : O_WRONLY, (fd) => {
+          for (let done = 0; done < length;) {
+            done += fs.writeSync(fd, from, done, length - done, offset + done);
+          }
+          if (finish !== undefined) {
+            fs.fchmodSync(fd, finish.mode);
+            fs.futimesSync(fd, finish.time, finish.time);
+            fs.fsyncSync(fd);
+          } else if ((offset % syncEveryBytes) + length >= syncEveryBytes) fs.fdatasyncSync(fd);
+        });
+        if (finish !== undefined) fs.renameSync(path, finish.path);
+      }
+    },
+
+    /**
+     * Returns how many entries it has placed. The next one's object is missing or at the limit of links.
+     * @param spare - a free name, if the entries replace what is at their paths
+     */
+    place(entries: readonly Placement[], spare: string | null): number {
+      for (const [index, entry] of entries.entries()) {
+        try {
+          if (spare === null) create(entry);
+          else replace(entry, spare);
+        } catch (error) {
+          if (entry.type === 'file' && hasCode(error, ['EMLINK', 'ENOENT'])) return index;
+          throw error;
+        }
+      }
+      return entries.length;
+    },
+
+    /** Creates those of the folders that are missing. */
+    makeFolders(paths: readonly string[]): void {
+      for (const path of paths) {
+        if (fs.mkdirSync(path, { recursive: true }) === undefined) continue;
+        fs.chmodSync(path, 0o755);
+        withFile(`${path}/..`, O_RDONLY, fs.fsyncSync);
+      }
+    },
+
+    syncFolders(paths: readonly string[]): void {
+      for (const path of paths) withFile(path, O_RDONLY, fs.fsyncSync);
+    },
+
+    /** Removes a file or a folder, and follows no link. */
+    remove: (path: string): Promise<void> => removeTree(path, statOf(path)?.isDirectory() === true),
+
+    /** The loss of a link sets a file's ctime, which therefore says since when it is unused. */
+    prune(folder: string, unusedMs: number, keptNames: ReadonlySet<string>): Promise<void> {
+      const limit = unusedMs === 0 ? Infinity : Date.now() - unusedMs;
+      return eachIn(folder, ({ name }) => {
+        const stats = keptNames.has(name) ? undefined : statOf(`${folder}/${name}`);
+        if (stats?.nlink !== 1 || stats.ctimeMs > limit) return;
+        fs.rmSync(`${folder}/${name}`, { recursive: true, force: true });
+      });
+    },
+  };
+}

@@ -1,0 +1,19 @@
+/** A lock for many readers or one writer, who get it in the order in which they ask. */
+export class Lock {
+  #lastWriter: Promise<unknown> = Promise.resolve();
+  readonly #readers = new Set<Promise<unknown>>();
+
+  shared<T>(act: () => Promise<T>): Promise<T> {
+    const result = this.#lastWriter.then(act);
+    const leave = (): void => void this.#readers.delete(result);
+    this.#readers.add(result);
+    result.then(leave, leave);
+    return result;
+  }
+
+  exclusive<T>(act: () => Promise<T>): Promise<T> {
+    const result = Promise.allSettled([this.#lastWriter, ...this.#readers]).then(act);
+    this.#lastWriter = result.catch(() => undefined);
+    return result;
+  }
+}

@@ -1,0 +1,151 @@
+import { createHash } from 'node:crypto';
+import { rm } from 'node:fs/promises';
+import type { FileEntry } from '@muster/core/files';
+import { batchesOf, batchLimits } from '../disk/disk.ts';
+import type { Disk } from '../disk/disk.ts';
+import type { WrittenPart } from '../disk/operations.ts';
+import { broken, tooLong } from '../stream/inflate.ts';
+import { mismatchOf } from '../stream/pack.ts';
+import { ArrivalTimes } from './arrival-times.ts';
+import { contentKey, objectName, twinOf } from './layout.ts';
+import type { Layout } from './layout.ts';
+import { readFiles } from './read-files.ts';
+import type { Rot } from './read-files.ts';
+import type { Need } from './room.ts';
+
+export interface Lack {
+  /** The first file of each content that the store does not have. */
+  readonly toFetch: readonly FileEntry[];
+  /** Files whose content the store has, or will have then, only with the other mode. */
+  readonly toCopy: readonly FileEntry[];
+  /** Objects that have the wrong size. They count as missing. */
+  readonly rots: readonly Rot[];
+}
+
+/** The folder `objects`. A file enters it only when it is verified and synced. */
+export class Objects {
+  readonly #disk: Disk;
+  readonly #layout: Layout;
+  readonly #times = new ArrivalTimes();
+
+  constructor(disk: Disk, layout: Layout) {
+    this.#disk = disk;
+    this.#layout = layout;
+  }
+
+  async lackOf(files: readonly FileEntry[]): Promise<Lack> {
+    const rots: Rot[] = [];
+    const absent = await this.#absent(firstOfEach(files, objectName), rots);
+    const absentTwins = await this.#absent(absent.map(twinOf), rots);
+    const nowhere = new Set(absentTwins.map(contentKey));
+    const toFetch = absent.filter((file) => nowhere.delete(contentKey(file)));
+    const fetched = new Set(toFetch);
+    return { toFetch, toCopy: absent.filter((file) => !fetched.has(file)), rots };
+  }
+
+  /**
+   * Cuts `content` into `files`, verifies them, and stores those that are kept.
+   * @param onWritten - is awaited after each call of the disk
+   * @throws {FilesMismatchError}
+   */
+  async write(
+    files: readonly FileEntry[],
+    content: AsyncIterable<Uint8Array>,
+    isKept: (file: FileEntry) => boolean,
+    onWritten: (written: Need) => Promise<void>,
+  ): Promise<void> {
+    const path = this.#layout.spare();
+    let [index, offset, hash] = [0, 0, createHash('sha256')];
+    /** Stores one batch from the beginning of `bytes`, and returns the rest. */
+    const store = async (bytes: Uint8Array): Promise<Uint8Array> => {
+      const parts: WrittenPart[] = [];
+      let [taken, kept] = [0, 0];
+      await this.#disk.withBuffer(async (buffer) => {
+        try {
+          for (let file = files[index]; file !== undefined; file = files[index]) {
+            const length = Math.min(
+              file.size - offset,
+              bytes.length - taken,
+              buffer.length - taken,
+            );
+            const isLast = offset + length === file.size;
+            if ((length === 0 && !isLast) || parts.length === batchLimits.files) break;
+            const piece = bytes.subarray(taken, (taken += length));
+            hash.update(piece);
+            if (isLast && hash.digest('hex') !== file.sha256) throw mismatchOf(file);
+            if (isKept(file)) {
+              buffer.set(piece, kept);
+              kept += length;
+              parts.push({ path, offset, length, ...(isLast && { finish: this.#finish(file) }) });
+            }
+            if (isLast) [index, offset, hash] = [index + 1, 0, createHash('sha256')];
+            else offset += length;
+          }
+        } finally {
+          // The files before a wrong one are whole, and need not come again.
+          if (parts.length > 0) await this.#disk.run('write', parts);
+        }
+      });
+      await onWritten({ bytes: kept, inodes: parts.filter((part) => 'finish' in part).length });
+      return bytes.subarray(taken);
+    };
+    try {
+      for await (let rest of content) {
+        while (rest.length > 0) {
+          if (index === files.length) throw tooLong();
+          rest = await store(rest);
+        }
+      }
+      while (files[index]?.size === 0) await store(new Uint8Array());
+      if (index < files.length) throw broken('it ends before its last file');
+    } finally {
+      this.#times.forgetBefore(Date.now() / 1_000);
+      await rm(path, { force: true });
+    }
+  }
+
+  /** Makes new objects for `files` from the objects that `sourceOf` names. `onRot` has to throw. */
+  async copy(
+    files: readonly FileEntry[],
+    sourceOf: (file: FileEntry) => FileEntry,
+    onRot: (rot: Rot) => never,
+    onWritten: (written: Need) => Promise<void>,
+  ): Promise<void> {
+    if (files.length === 0) return;
+    const pathOf = (file: FileEntry): string => this.#layout.object(sourceOf(file));
+    await this.write(files, readFiles(this.#disk, files, pathOf, onRot), () => true, onWritten);
+  }
+
+  /** Removes the objects that no tree has had for this time, except for the contents of `kept`. */
+  prune(unusedMs: number, kept: readonly FileEntry[]): Promise<void> {
+    const names = new Set(kept.flatMap((file) => [objectName(file), objectName(twinOf(file))]));
+    return this.#disk.run('prune', this.#layout.objects, unusedMs, names);
+  }
+
+  #finish(file: FileEntry): NonNullable<WrittenPart['finish']> {
+    const time = this.#times.next(file.size, Date.now() / 1_000);
+    return { path: this.#layout.object(file), mode: file.isExecutable ? 0o555 : 0o444, time };
+  }
+
+  async #absent(files: readonly FileEntry[], rots: Rot[]): Promise<FileEntry[]> {
+    const absent: FileEntry[] = [];
+    for (const batch of batchesOf(files)) {
+      const paths = batch.map((file) => this.#layout.object(file));
+      const sizes = await this.#disk.run('sizes', paths);
+      for (const [i, file] of batch.entries()) {
+        if (sizes[i] === file.size) continue;
+        absent.push(file);
+        if (sizes[i] === -1) continue;
+        const path = this.#layout.object(file);
+        const [inode = null] = await this.#disk.run('inodes', [path]);
+        rots.push({ file, path, inode });
+      }
+    }
+    return absent;
+  }
+}
+
+function firstOfEach(files: readonly FileEntry[], keyOf: (file: FileEntry) => string): FileEntry[] {
+  const seen = new Set<string>();
+  return files.filter((file) => seen.size < seen.add(keyOf(file)).size);
+}

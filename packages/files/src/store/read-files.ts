@@ -1,0 +1,73 @@
+import { createHash } from 'node:crypto';
+import type { FileEntry } from '@muster/core/files';
+import { batchLimits } from '../disk/disk.ts';
+import type { Disk } from '../disk/disk.ts';
+
+/** A stored file that is missing, cannot be read, or has other bytes than its entry says. */
+export interface Rot {
+  readonly file: FileEntry;
+  readonly path: string;
+  /** null: there is nothing at the path. */
+  readonly inode: bigint | null;
+}
+
+interface FilePart {
+  readonly file: FileEntry;
+  readonly offset: number;
+  readonly length: number;
+}
+
+/**
+ * Returns the contents of stored files, one after the other, and hashes them.
+ * @param onRot - is called before the last bytes of such a file are returned. If it does not throw,
+ *   the reading goes on, and the contents mean nothing.
+ */
+export async function* readFiles(
+  disk: Disk,
+  files: readonly FileEntry[],
+  pathOf: (file: FileEntry) => string,
+  onRot: (rot: Rot) => Promise<void> | void,
+): AsyncGenerator<Uint8Array> {
+  let hash = createHash('sha256');
+  let rotten: FileEntry | null = null;
+  for (const batch of readBatches(files)) {
+    const parts = batch.map(({ file, ...part }) => ({
+      ...part,
+      path: pathOf(file),
+      size: file.size,
+    }));
+    const bytes = batch.reduce((sum, { length }) => sum + length, 0);
+    const { areRead, content } = await disk.withBuffer(async (buffer) => ({
+      areRead: await disk.run('read', parts),
+      content: Buffer.from(buffer.subarray(0, bytes)),
+    }));
+    let at = 0;
+    for (const [i, { file, offset, length }] of batch.entries()) {
+      if (offset === 0) hash = createHash('sha256');
+      hash.update(content.subarray(at, (at += length)));
+      const isWrong = offset + length === file.size && hash.digest('hex') !== file.sha256;
+      if (file === rotten || (areRead[i] === true && !isWrong)) continue;
+      rotten = file;
+      const [inode = null] = await disk.run('inodes', [pathOf(file)]);
+      await onRot({ file, path: pathOf(file), inode });
+    }
+    yield content;
+  }
+}
+
+function* readBatches(files: readonly FileEntry[]): Generator<readonly FilePart[]> {
+  let batch: FilePart[] = [];
+  let room: number = batchLimits.bytes;
+  for (const file of files) {
+    let offset = 0;
+    do {
+      const length = Math.min(file.size - offset, room);
+      batch.push({ file, offset, length });
+      [offset, room] = [offset + length, room - length];
+      if (room > 0 && batch.length < batchLimits.files) continue;
+      yield batch;
+      [batch, room] = [[], batchLimits.bytes];
+    } while (offset < file.size);
+  }
+  if (batch.length > 0) yield batch;
+}

@@ -1,0 +1,80 @@
+import { statfs } from 'node:fs/promises';
+import { formatBytes } from '@muster/core';
+import { FilesNoSpaceError } from '@muster/core/files';
+
+export interface Need {
+  readonly bytes: number;
+  readonly inodes: number;
+}
+
+export interface Claim {
+  /** Takes what has been written off the claim. @throws {FilesNoSpaceError} if others have filled the disk */
+  use(written: Need): Promise<void>;
+  release(): void;
+}
+
+/** This is the usual size of a block. It is added for each file and folder. */
+const inodeBytes = 4_096;
+const checkEveryBytes = 16 * 1024 ** 2;
+
+/** Keeps transfers out of the disk's reserve. Of two that do not both fit, the first one is served. */
+export class Room {
+  readonly #directory: string;
+  readonly #reserveBytes: () => number;
+  readonly #claims = new Set<Need>();
+
+  constructor(directory: string, reserveBytes: () => number) {
+    this.#directory = directory;
+    this.#reserveBytes = reserveBytes;
+  }
+
+  /** @throws {FilesNoSpaceError} */
+  async claim(need: Need): Promise<Claim> {
+    const left = { bytes: bytesFor(need), inodes: need.inodes };
+    const earlier = { bytes: 0, inodes: 0 };
+    for (const { bytes, inodes } of this.#claims) {
+      earlier.bytes += bytes;
+      earlier.inodes += inodes;
+    }
+    const release = (): void => void this.#claims.delete(left);
+    this.#claims.add(left);
+    await this.#check(left, earlier).catch((error: unknown) => {
+      release();
+      throw error;
+    });
+    let checkedAt = left.bytes;
+    const use = async (written: Need): Promise<void> => {
+      left.bytes = Math.max(left.bytes - bytesFor(written), 0);
+      left.inodes = Math.max(left.inodes - written.inodes, 0);
+      if (checkedAt - left.bytes < checkEveryBytes) return;
+      checkedAt = left.bytes;
+      await this.#check(left, { bytes: 0, inodes: 0 });
+    };
+    return { use, release };
+  }
+
+  async #check(need: Need, claimed: Need): Promise<void> {
+    const { bavail, bsize, files, ffree } = await statfs(this.#directory);
+    const reserve = this.#reserveBytes();
+    const free = Math.max(bavail * bsize - reserve - claimed.bytes, 0);
+    if (need.bytes > free) {
+      throw new FilesNoSpaceError(
+        `the files need ${formatBytes(need.bytes, 'up')} in ${this.#directory}, and ${formatBytes(free, 'down')} is free beside machine.reserve.disk`,
+      );
+    }
+    // Some file systems, such as btrfs, have no fixed number of inodes, and report none.
+    const freeInodes = Math.max(
+      ffree - Math.min(Math.ceil(files / 100), 1_000) - claimed.inodes,
+      0,
+    );
+    if (files > 0 && need.inodes > freeInodes) {
+      throw new FilesNoSpaceError(
+        `the files need ${need.inodes} inodes in ${this.#directory}, and ${freeInodes} are free`,
+      );
+    }
+  }
+}
+
+function bytesFor({ bytes, inodes }: Need): number {
+  return bytes + inodes * inodeBytes;
+}

@@ -1,0 +1,121 @@
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { selectedFiles, selectFiles } from '@muster/core/files';
+import { add, digestAt, never, noise, treeOf, useStores } from '../testing/test-store.ts';
+
+const stores = useStores();
+const inStore = (...parts: string[]): string => join(stores.folder(), 'files', ...parts);
+
+const shop = {
+  'bin/web*': noise(1, 1_300_000),
+  'etc/a.yaml': 'workers: 2\n',
+  'etc/copy.yaml': 'workers: 2\n',
+  empty: '',
+  python: '-> /usr/bin/python3',
+  'zz/empty*': '',
+};
+
+test('a store without trees creates nothing', async () => {
+  const store = stores.open();
+  expect([await store.list(), await store.damaged()]).toEqual([[], []]);
+  expect(await store.manifest(treeOf(shop).digest)).toBeNull();
+  await store.missing(treeOf(shop).manifest);
+  await store.prune(0);
+  expect(readdirSync(stores.folder())).toEqual([]);
+});
+
+test.each([
+  ['a folder', shop],
+  ['one file', { '*': 'echo' }],
+  ['one empty file', { '': '' }],
+  ['many files', Object.fromEntries([...Array(150).keys()].map((i) => [`d${i % 3}/${i}`, `${i}`]))],
+])('%s travels from store to store', async (_, contents) => {
+  const [first, second, tree] = [stores.open(), stores.open('second'), treeOf(contents)];
+  const { digest, manifest } = tree;
+  const seen: number[] = [];
+  let changes = 0;
+  second.onChange(() => (changes += 1));
+  await add(first, tree);
+  await second.add(
+    manifest,
+    (selection) => Promise.resolve({ selection, chunks: first.send(digest, selection) }),
+    { signal: never, progress: (bytes) => seen.push(bytes) },
+  );
+  expect(digestAt(second.pathOf(digest))).toBe(digest);
+  expect([await second.list(), changes]).toEqual([[digest], 1]);
+  expect((await stores.open('second').manifest(digest))?.entries).toEqual(manifest.entries);
+  expect(seen).toEqual(seen.toSorted((a, b) => a - b));
+  expect(seen.at(-1)).toBe(manifest.bytes);
+  await second.verify(digest, never);
+  expect(readdirSync(inStore('incoming'))).toEqual([]);
+});
+
+test('the same bytes travel once, also with another path or mode', async () => {
+  const store = stores.open();
+  const { 'bin/web*': web, ...rest } = shop;
+  const [old, next] = [treeOf(shop), treeOf({ ...rest, web, 'etc/a.yaml': 'workers: 4\n' })];
+  await add(store, old);
+  await add(store, old);
+  const missing = selectedFiles(next.manifest, await store.missing(next.manifest));
+  await add(store, next);
+  expect(old.asked).toEqual([['bin/web', 'empty', 'etc/a.yaml']]);
+  expect([missing.map(({ path }) => path), ...next.asked]).toEqual([
+    ['etc/a.yaml'],
+    ['etc/a.yaml'],
+  ]);
+  expect(digestAt(store.pathOf(next.digest))).toBe(next.digest);
+  const inode = ({ digest }: typeof old): number =>
+    statSync(`${store.pathOf(digest)}/etc/copy.yaml`).ino;
+  expect(inode(next)).toBe(inode(old));
+});
+
+test('a stream may bring more files than are missing', async () => {
+  const [store, tree] = [stores.open(), treeOf(shop)];
+  await add(store, treeOf({ a: 'workers: 2\n' }));
+  await add(store, { ...tree, open: () => tree.open(selectFiles(tree.manifest, () => true)) });
+  expect(digestAt(store.pathOf(tree.digest))).toBe(tree.digest);
+});
+
+test('the first list clears what a crash has left', async () => {
+  mkdirSync(inStore('incoming/half/tree'), { recursive: true });
+  writeFileSync(inStore('incoming/half/tree/a'), 'a');
+  expect(await stores.open().list()).toEqual([]);
+  expect(readdirSync(inStore('incoming'))).toEqual([]);
+});
+
+test('a store that cannot be read is not empty', async () => {
+  mkdirSync(inStore());
+  writeFileSync(inStore('trees'), '');
+  await expect(stores.open().list()).rejects.toMatchObject({ code: 'ENOTDIR' });
+});
+
+test.each(['list', 'manifest'] as const)('%s notices a store that was emptied', async (call) => {
+  const [store, tree] = [stores.open(), treeOf(shop)];
+  await add(store, tree);
+  await store.manifest(tree.digest);
+  let changes = 0;
+  store.onChange(() => (changes += 1));
+  rmSync(inStore(), { recursive: true });
+  expect((await store[call](tree.digest)) ?? []).toEqual([]);
+  expect(changes).toBe(1);
+  await add(store, tree);
+  expect(digestAt(store.pathOf(tree.digest))).toBe(tree.digest);
+});
+
+test('a removed tree leaves its files until they are pruned', async () => {
+  const [store, tree, other] = [stores.open(), treeOf(shop), treeOf({ a: 'workers: 2\n' })];
+  await Promise.all([add(store, tree), add(store, tree)]);
+  await add(store, other);
+  expect(await store.remove(tree.digest, () => Promise.resolve(false))).toBe(false);
+  expect(await store.list()).toContain(tree.digest);
+  expect(await store.remove(tree.digest, () => Promise.resolve(true))).toBe(true);
+  expect([await store.list(), existsSync(store.pathOf(tree.digest))]).toEqual([
+    [other.digest],
+    false,
+  ]);
+  await store.prune(60_000);
+  expect(readdirSync(inStore('objects'))).toHaveLength(4);
+  await store.prune(0);
+  expect(readdirSync(inStore('objects'))).toHaveLength(1);
+  expect(readdirSync(inStore('incoming'))).toEqual([]);
+});

@@ -1,0 +1,350 @@
+import { linkSignals, Listeners, NotFoundError } from '@muster/core';
+import type { Log, Unsubscribe } from '@muster/core';
+import {
+  FilesMismatchError,
+  FilesNoSpaceError,
+  selectedFiles,
+  selectFiles,
+} from '@muster/core/files';
+import type {
+  AddOptions,
+  Digest,
+  FileEntry,
+  FileStream,
+  Manifest,
+  ManifestEntry,
+  Selection,
+  TreeStore,
+} from '@muster/core/files';
+import { Disk, hasCode } from '../disk/disk.ts';
+import { abortable } from '../stream/abortable.ts';
+import { inflate } from '../stream/inflate.ts';
+import { compress, mismatchOf } from '../stream/pack.ts';
+import { contentKey, Layout, pathIn, twinOf } from './layout.ts';
+import { Lock } from './lock.ts';
+import { Objects } from './objects.ts';
+import type { Lack } from './objects.ts';
+import { readFiles } from './read-files.ts';
+import type { Rot } from './read-files.ts';
+import { Room } from './room.ts';
+import type { Need } from './room.ts';
+import { filesOf, namesIn, Trees } from './trees.ts';
+
+interface TreeStoreOptions {
+  /** It is created with the first tree. */
+  readonly directory: string;
+  /** What has to stay free on its disk. */
+  readonly reserveBytes: () => number;
+  readonly log: Log;
+}
+
+interface Plan extends Lack {
+  /** The entries that have to be placed: all, or those of a damaged tree that are wrong. */
+  readonly entries: readonly ManifestEntry[];
+}
+
+type Open = (missing: Selection) => Promise<FileStream>;
+
+/** Returns the store in a directory. Nothing is read or written yet. */
+export function openTreeStore(
+  options: TreeStoreOptions,
+): TreeStore & { pathOf(digest: Digest): string } {
+  return new DiskTreeStore(options);
+}
+
+class DiskTreeStore implements TreeStore {
+  readonly #disk = new Disk();
+  /**
+   * Trees are built under the shared lock. Whatever removes a tree or an object has the exclusive
+   * one. Nobody holds either while waiting for a stream, so a stalled sender delays only its own add.
+   */
+  readonly #lock = new Lock();
+  /** The adds in progress. `prune` spares their files. */
+  readonly #adds = new Set<{ readonly manifest: Manifest; readonly done: Promise<unknown> }>();
+  /** Many machines ask for a tree at the same time, and a large manifest is slow to parse. */
+  readonly #parsed = new Map<Digest, WeakRef<Manifest>>();
+  readonly #closing = new AbortController();
+  readonly #layout: Layout;
+  readonly #objects: Objects;
+  readonly #trees: Trees;
+  readonly #room: Room;
+  readonly #listeners: Listeners;
+  readonly #log: Log;
+  #cleared: Promise<void> | null = null;
+  /** The trees that were whole at the last look. */
+  readonly #listed = new Set<Digest>();
+
+  constructor({ directory, reserveBytes, log }: TreeStoreOptions) {
+    this.#layout = new Layout(directory);
+    this.#objects = new Objects(this.#disk, this.#layout);
+    this.#trees = new Trees(this.#disk, this.#layout);
+    this.#room = new Room(this.#layout.top, reserveBytes);
+    this.#listeners = new Listeners(log);
+    this.#log = log;
+  }
+
+  pathOf(digest: Digest): string {
+    return pathIn(this.#layout.home(digest), { path: '' });
+  }
+
+  async list(): Promise<readonly Digest[]> {
+    await this.#clearOnce();
+    const before = [...this.#listed];
+    const whole = await this.#trees.inState('whole');
+    for (const digest of whole) this.#listed.add(digest);
+    this.#noteGone(before.filter((digest) => !whole.includes(digest)));
+    return whole;
+  }
+
+  damaged(): Promise<readonly Digest[]> {
+    return this.#trees.inState('damaged');
+  }
+
+  onChange(listener: () => void): Unsubscribe {
+    return this.#listeners.add(listener);
+  }
+
+  async manifest(digest: Digest): Promise<Manifest | null> {
+    if (!(await this.#isWhole(digest))) return null;
+    const manifest = this.#parsed.get(digest)?.deref() ?? (await this.#trees.readManifest(digest));
+    if (manifest !== null) this.#parsed.set(digest, new WeakRef(manifest));
+    // The caller may be `mayRemove`, which must not wait for the lock.
+    else if (await this.#isWhole(digest)) await this.#markDamaged(digest);
+    return manifest;
+  }
+
+  async missing(manifest: Manifest): Promise<Selection> {
+    const plan = await this.#plan(manifest, this.#closing.signal);
+    return selectionOf(manifest, plan?.toFetch ?? []);
+  }
+
+  async add(manifest: Manifest, open: Open, options: AddOptions): Promise<void> {
+    const { signal, unlink } = linkSignals([options.signal, this.#closing.signal]);
+    const done = this.#add(manifest, open, { ...options, signal });
+    const add = { manifest, done };
+    this.#adds.add(add);
+    try {
+      await done;
+    } catch (error) {
+      options.signal.throwIfAborted();
+      if (!hasCode(error, 'ENOSPC', 'EDQUOT')) throw error;
+      this.#adds.delete(add);
+      await this.prune(0);
+      const message = `the disk of ${this.#layout.top} is full`;
+      throw new FilesNoSpaceError(message, { cause: error });
+    } finally {
+      this.#adds.delete(add);
+      unlink();
+    }
+  }
+
+  async *send(digest: Digest, selection: Selection): AsyncIterable<Uint8Array> {
+    const manifest = await this.manifest(digest);
+    if (manifest === null) throw notFound(digest);
+    const home = this.#layout.home(digest);
+    const onRot = async (rot: Rot): Promise<never> => {
+      await this.#condemn([rot], manifest);
+      throw (await this.#trees.stateOf(digest)) === 'absent'
+        ? notFound(digest)
+        : mismatchOf(rot.file);
+    };
+    const files = selectedFiles(manifest, selection);
+    yield* compress(readFiles(this.#disk, files, (file) => pathIn(home, file), onRot));
+  }
+
+  async verify(digest: Digest, signal: AbortSignal): Promise<void> {
+    this.#parsed.delete(digest);
+    const manifest = await this.manifest(digest);
+    const linked = linkSignals([signal, this.#closing.signal]);
+    try {
+      const survey = manifest === null ? null : await this.#trees.survey(manifest, linked.signal);
+      const [first] = survey?.wrong ?? [];
+      if (manifest !== null && first === undefined) return;
+      if (manifest !== null) await this.#condemn(survey?.rots ?? [], manifest);
+      if ((await this.#trees.stateOf(digest)) === 'absent') throw notFound(digest);
+      if (first !== undefined) throw mismatchOf(first);
+      throw new FilesMismatchError(null, `the tree ${digest} is damaged`);
+    } finally {
+      linked.unlink();
+    }
+  }
+
+  async remove(digest: Digest, mayRemove: () => Promise<boolean>): Promise<boolean> {
+    await this.#clearOnce();
+    return this.#lock.exclusive(async () => {
+      if ((await this.#trees.stateOf(digest)) === 'absent') return true;
+      if (!(await abortable(mayRemove(), this.#closing.signal))) return false;
+      const path = await this.#trees.withdraw(digest);
+      this.#listed.add(digest);
+      this.#noteGone([digest]);
+      await this.#disk.run('remove', path);
+      return true;
+    });
+  }
+
+  async prune(unusedMs: number): Promise<void> {
+    if (!(await namesIn(this.#layout.top))?.includes('objects')) return;
+    await this.#lock.exclusive(() => {
+      const kept = [...this.#adds].flatMap(({ manifest }) => filesOf(manifest.entries));
+      return this.#objects.prune(unusedMs, kept);
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await Promise.allSettled([...this.#adds].map(({ done }) => done));
+    await this.#disk.stop();
+  }
+
+  async #add(manifest: Manifest, open: Open, { signal, progress }: AddOptions): Promise<void> {
+    await this.#clearOnce();
+    // A removal or a prune that began before this add does not know of it, and has to end first.
+    await abortable(this.#lock.shared(nothing), signal);
+    const plan = await this.#plan(manifest, signal);
+    if (plan === null) return progress?.(manifest.bytes);
+    const { top, objects, trees, incoming } = this.#layout;
+    await this.#disk.run('makeFolders', [top, objects, trees, incoming]);
+    const claim = await this.#room.claim(needOf(manifest, plan));
+    const rots: Rot[] = [];
+    const onRot = (rot: Rot): never => {
+      rots.push(rot);
+      throw mismatchOf(rot.file);
+    };
+    const onWritten = async (written: Need): Promise<void> => {
+      signal.throwIfAborted();
+      await claim.use(written);
+    };
+    try {
+      let present = manifest.bytes - bytesOf(plan.toFetch);
+      progress?.(present);
+      await this.#fetch(manifest, plan.toFetch, open, signal, (written) => {
+        progress?.((present += written.bytes));
+        return onWritten(written);
+      });
+      await this.#objects.copy(plan.toCopy, twinOf, onRot, onWritten);
+      const renew = (file: FileEntry): Promise<void> =>
+        this.#objects.copy([file], (same) => same, onRot, onWritten);
+      await abortable(this.#lock.shared(nothing), signal);
+      await this.#lock.shared(async () => {
+        const state = await this.#trees.stateOf(manifest.digest);
+        if (state === 'whole') return;
+        await this.#trees.build(manifest, state === 'absent' ? null : plan.entries, renew, signal);
+        this.#listed.add(manifest.digest);
+        this.#listeners.call();
+      });
+    } finally {
+      claim.release();
+      await this.#condemn(rots, null);
+    }
+  }
+
+  async #fetch(
+    manifest: Manifest,
+    missing: readonly FileEntry[],
+    open: Open,
+    signal: AbortSignal,
+    onWritten: (written: Need) => Promise<void>,
+  ): Promise<void> {
+    if (missing.length === 0) return;
+    const { selection, chunks } = await abortable(open(selectionOf(manifest, missing)), signal);
+    const files = selectedFiles(manifest, selection);
+    const wanted = new Map(missing.map((file) => [contentKey(file), file]));
+    const kept = new Set<FileEntry>();
+    // A file of the stream stands in for a missing one with the same content.
+    const arriving = files.map((file) => {
+      const key = contentKey(file);
+      const same = wanted.get(key);
+      if (same === undefined) return file;
+      const standIn = { ...file, isExecutable: same.isExecutable };
+      wanted.delete(key);
+      kept.add(standIn);
+      return standIn;
+    });
+    // What did come is kept, so that the next attempt asks for less.
+    const content = inflate(chunks, files, signal);
+    await this.#objects.write(arriving, content, (file) => kept.has(file), onWritten);
+    for (const { path } of wanted.values()) {
+      throw new FilesMismatchError(path, `the stream of files lacks ${JSON.stringify(path)}`);
+    }
+  }
+
+  /** null: the tree is whole. */
+  async #plan(manifest: Manifest, signal: AbortSignal): Promise<Plan | null> {
+    if (await this.#isWhole(manifest.digest)) return null;
+    let { entries } = manifest;
+    if ((await this.#trees.stateOf(manifest.digest)) === 'damaged') {
+      const survey = await this.#trees.survey(manifest, signal);
+      await this.#condemn(survey.rots, null);
+      entries = survey.wrong;
+    }
+    const lack = await this.#objects.lackOf(filesOf(entries));
+    await this.#condemn(lack.rots, null);
+    return { ...lack, entries };
+  }
+
+  /**
+   * Takes rotten files out of use: their objects go, and all trees that have them are marked.
+   * @param found - a tree in which something is wrong or missing
+   */
+  async #condemn(rots: readonly Rot[], found: Manifest | null): Promise<void> {
+    if (rots.length === 0 && found === null) return;
+    await this.#lock.exclusive(async () => {
+      for (const digest of await this.#trees.sharersOf(rots)) await this.#markDamaged(digest);
+      if (found === null || !(await this.#isWhole(found.digest))) return;
+      // What seemed to be missing may have been removed with its tree, and added again since.
+      if ((await this.#trees.misplaced(found)).size > 0) await this.#markDamaged(found.digest);
+    });
+  }
+
+  async #markDamaged(digest: Digest): Promise<void> {
+    this.#log.warn({ digest }, 'a stored tree differs from its manifest');
+    await this.#trees.markDamaged(digest);
+    this.#noteGone([digest]);
+  }
+
+  async #isWhole(digest: Digest): Promise<boolean> {
+    const isWhole = (await this.#trees.stateOf(digest)) === 'whole';
+    if (isWhole) this.#listed.add(digest);
+    else this.#noteGone([digest]);
+    return isWhole;
+  }
+
+  #noteGone(digests: readonly Digest[]): void {
+    for (const digest of digests) this.#parsed.delete(digest);
+    if (digests.filter((digest) => this.#listed.delete(digest)).length > 0) this.#listeners.call();
+  }
+
+  #clearOnce(): Promise<void> {
+    return (this.#cleared ??= this.#trees.clearIncoming().catch((error: unknown) => {
+      this.#cleared = null;
+      throw error;
+    }));
+  }
+}
+
+function needOf(manifest: Manifest, { toFetch, toCopy, entries }: Plan): Need {
+  // A name takes about 100 bytes in its folder, and so does that of an object.
+  const names = (entries.length + toFetch.length) * 100;
+  const others = entries.filter(({ type }) => type !== 'file').length;
+  return {
+    bytes: bytesOf(toFetch) + bytesOf(toCopy) + manifest.encoded.length + names,
+    inodes: toFetch.length + toCopy.length + others + 2,
+  };
+}
+
+function bytesOf(files: readonly FileEntry[]): number {
+  return files.reduce((sum, { size }) => sum + size, 0);
+}
+
+function selectionOf(manifest: Manifest, files: readonly FileEntry[]): Selection {
+  const chosen = new Set(files);
+  return selectFiles(manifest, (file) => chosen.has(file));
+}
+
+function notFound(digest: Digest): NotFoundError {
+  return new NotFoundError(`this machine does not have the tree ${digest}`);
+}
+
+function nothing(): Promise<void> {
+  return Promise.resolve();
+}

@@ -1,0 +1,242 @@
+import { constants } from 'node:fs';
+import { open, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { InvalidInputError } from '@muster/core';
+import { isDigest, parseManifest } from '@muster/core/files';
+import type { Digest, FileEntry, Manifest, ManifestEntry } from '@muster/core/files';
+import { batchesOf, batchLimits, hasCode } from '../disk/disk.ts';
+import type { Disk } from '../disk/disk.ts';
+import type { Placement } from '../disk/operations.ts';
+import { pathIn, twinOf } from './layout.ts';
+import type { Layout } from './layout.ts';
+import { readFiles } from './read-files.ts';
+import type { Rot } from './read-files.ts';
+
+export type TreeState = 'whole' | 'damaged' | 'absent';
+
+export interface Survey {
+  /** What a repair has to replace, in the order of the manifest. */
+  readonly wrong: readonly ManifestEntry[];
+  readonly rots: readonly Rot[];
+}
+
+/**
+ * The folder `trees`. A tree is marked as damaged by the removal of its manifest, which works on a
+ * full disk too. Nothing is kept in memory that could be wrong after somebody has removed the folder.
+ */
+export class Trees {
+  readonly #disk: Disk;
+  readonly #layout: Layout;
+
+  constructor(disk: Disk, layout: Layout) {
+    this.#disk = disk;
+    this.#layout = layout;
+  }
+
+  async inState(state: TreeState): Promise<Digest[]> {
+    const digests = ((await namesIn(this.#layout.trees)) ?? []).filter(isDigest).sort();
+    const states = await Promise.all(digests.map((digest) => this.stateOf(digest)));
+    return digests.filter((_, i) => states[i] === state);
+  }
+
+  async stateOf(digest: Digest): Promise<TreeState> {
+    const names = await namesIn(this.#layout.home(digest));
+    if (names === null) return 'absent';
+    return names.includes('manifest') && names.includes('tree') ? 'whole' : 'damaged';
+  }
+
+  /**
+   * null: the manifest is missing or has rotted.
+   * @param isOfInterest - can spare the parsing, and then the result is null too
+   */
+  async readManifest(
+    digest: Digest,
+    isOfInterest: (encoded: Buffer) => boolean = () => true,
+  ): Promise<Manifest | null> {
+    const flag = constants.O_RDONLY | constants.O_NOFOLLOW;
+    const path = `${this.#layout.home(digest)}/manifest`;
+    try {
+      const encoded = await readFile(path, { flag });
+      return isOfInterest(encoded) ? parseManifest(encoded, digest) : null;
+    } catch (error) {
+      const isRotten = error instanceof InvalidInputError || hasCode(error, 'EIO', 'ELOOP');
+      if (isRotten || hasCode(error, 'ENOENT')) return null;
+      throw error;
+    }
+  }
+
+  /** Returns the paths that are missing or of another kind, and all paths below them. */
+  async misplaced(manifest: Manifest): Promise<Set<string>> {
+    const home = this.#layout.home(manifest.digest);
+    const wrong = new Set<string>();
+    for (const batch of batchesOf(manifest.entries)) {
+      const areInPlace = await this.#disk.run('areInPlace', this.#placements(home, batch));
+      for (const [i, { path }] of batch.entries()) {
+        const parent = path.slice(0, Math.max(path.lastIndexOf('/'), 0));
+        if (areInPlace[i] !== true || wrong.has(parent)) wrong.add(path);
+      }
+    }
+    return wrong;
+  }
+
+  /** Compares a stored tree with its manifest. It reads nothing below a folder that is wrong. */
+  async survey(manifest: Manifest, signal: AbortSignal): Promise<Survey> {
+    const home = this.#layout.home(manifest.digest);
+    const wrong = await this.misplaced(manifest);
+    const files = filesOf(manifest.entries).filter(({ path }) => !wrong.has(path));
+    const rots: Rot[] = [];
+    const onRot = (rot: Rot): void => {
+      rots.push(rot);
+      wrong.add(rot.file.path);
+    };
+    const reading = readFiles(this.#disk, files, (file) => pathIn(home, file), onRot);
+    while ((await reading.next()).done !== true) signal.throwIfAborted();
+    return { wrong: manifest.entries.filter(({ path }) => wrong.has(path)), rots };
+  }
+
+  /** Removes the objects that have rotted, and returns the whole trees that have one of these files. */
+  async sharersOf(rots: readonly Rot[]): Promise<Digest[]> {
+    const inodes = new Set(rots.flatMap(({ inode }) => inode ?? []));
+    const hashes = new Set(rots.map(({ file }) => file.sha256));
+    if (inodes.size === 0) return [];
+    const rottenOf = async (paths: readonly string[]): Promise<string[]> => {
+      const found = await this.#disk.run('inodes', paths);
+      return paths.filter((_, i) => inodes.has(found[i] ?? -1n));
+    };
+    const objects = rots.flatMap(({ file }) => [file, twinOf(file)]);
+    for (const path of await rottenOf(objects.map((file) => this.#layout.object(file)))) {
+      await this.#disk.run('remove', path);
+      await this.#disk.run('syncFolders', [this.#layout.objects]);
+    }
+    const mayShare = (encoded: Buffer): boolean =>
+      hashes.size > 100 || [...hashes].some((hash) => encoded.includes(hash));
+    const sharers: Digest[] = [];
+    for (const digest of await this.inState('whole')) {
+      const manifest = await this.readManifest(digest, mayShare);
+      const files = filesOf(manifest?.entries ?? []).filter(({ sha256 }) => hashes.has(sha256));
+      const home = this.#layout.home(digest);
+      if ((await rottenOf(files.map((file) => pathIn(home, file)))).length > 0)
+        sharers.push(digest);
+    }
+    return sharers;
+  }
+
+  async markDamaged(digest: Digest): Promise<void> {
+    const home = this.#layout.home(digest);
+    await rm(`${home}/manifest`, { force: true });
+    await this.#disk.run('syncFolders', [home]);
+  }
+
+  /**
+   * Builds a tree from objects, or repairs it where it is.
+   * @param wrong - null for a new tree
+   * @param renew - has to make a new object for a file that cannot be linked
+   */
+  async build(
+    manifest: Manifest,
+    wrong: readonly ManifestEntry[] | null,
+    renew: (file: FileEntry) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const [home, work] = [this.#layout.home(manifest.digest), this.#layout.spare()];
+    const site = wrong === null ? work : home;
+    try {
+      await this.#disk.run('place', [{ type: 'folder', path: work, target: '' }], null);
+      const entries = wrong ?? manifest.entries;
+      for (let at = 0, renewedAt = -1; at < entries.length;) {
+        signal.throwIfAborted();
+        const batch = this.#placements(site, entries.slice(at, at + 1_000));
+        const count = await this.#disk.run('place', batch, wrong === null ? null : `${work}/file`);
+        const next = entries[(at += count)];
+        if (count === batch.length || next?.type !== 'file') continue;
+        if (renewedAt === at) throw new Error(`cannot create ${pathIn(site, next)}`);
+        await renew(next);
+        renewedAt = at;
+      }
+      const folders = manifest.entries.filter(({ type }) => type === 'folder');
+      for (const batch of batchesOf(folders, batchLimits.files)) {
+        signal.throwIfAborted();
+        const paths = batch.map((folder) => pathIn(site, folder));
+        await this.#disk.run('syncFolders', paths);
+      }
+      await writeSynced(`${work}/manifest`, manifest.encoded);
+      await this.#disk.run('syncFolders', [this.#layout.objects, site]);
+      if (wrong === null) await this.#publish(work, manifest.digest);
+      else await rename(`${work}/manifest`, `${home}/manifest`);
+      await this.#disk.run('syncFolders', [wrong === null ? this.#layout.trees : home]);
+    } finally {
+      await this.#disk.run('remove', work);
+    }
+  }
+
+  /** Moves a tree to `incoming`, and returns its path there. */
+  async withdraw(digest: Digest): Promise<string> {
+    const [home, spare] = [this.#layout.home(digest), this.#layout.spare()];
+    try {
+      await this.#disk.run('makeFolders', [this.#layout.incoming]);
+      await rename(home, spare);
+      await this.#disk.run('syncFolders', [this.#layout.trees]);
+      return spare;
+    } catch (error) {
+      if (!hasCode(error, 'ENOSPC', 'EDQUOT')) throw error;
+      // A full disk may have no room for a new name. A damaged tree can be deleted where it is.
+      await this.markDamaged(digest);
+      return home;
+    }
+  }
+
+  /** Clears what a crash has left. Without leftovers it does not start the thread. */
+  async clearIncoming(): Promise<void> {
+    for (const name of (await namesIn(this.#layout.incoming)) ?? []) {
+      const [path, spare] = [`${this.#layout.incoming}/${name}`, this.#layout.spare()];
+      // If a second musterd is still building there, it must fail, and not publish half a tree.
+      const isMoved = await rename(path, spare).then(
+        () => true,
+        () => false,
+      );
+      await this.#disk.run('remove', isMoved ? spare : path);
+    }
+  }
+
+  async #publish(work: string, digest: Digest): Promise<void> {
+    try {
+      await rename(work, this.#layout.home(digest));
+    } catch (error) {
+      // Another call may have added the same tree meanwhile.
+      if ((await this.stateOf(digest)) !== 'whole') throw error;
+    }
+  }
+
+  #placements(home: string, entries: readonly ManifestEntry[]): Placement[] {
+    return entries.map((entry) => {
+      const { type } = entry;
+      const path = pathIn(home, entry);
+      if (type === 'folder') return { type, path, target: '' };
+      return { type, path, target: type === 'link' ? entry.target : this.#layout.object(entry) };
+    });
+  }
+}
+
+export function filesOf(entries: readonly ManifestEntry[]): FileEntry[] {
+  return entries.filter((entry) => entry.type === 'file');
+}
+
+/** null: there is no such folder. */
+export async function namesIn(folder: string): Promise<string[] | null> {
+  try {
+    return await readdir(folder);
+  } catch (error) {
+    if (hasCode(error, 'ENOENT')) return null;
+    throw error;
+  }
+}
+
+async function writeSynced(path: string, content: Uint8Array): Promise<void> {
+  const file = await open(path, 'wx');
+  try {
+    await file.writeFile(content);
+    await file.chmod(0o444);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}

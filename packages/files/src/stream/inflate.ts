@@ -1,0 +1,64 @@
+import { createGunzip } from 'node:zlib';
+import { messageOf } from '@muster/core';
+import { FilesMismatchError } from '@muster/core/files';
+import type { FileEntry } from '@muster/core/files';
+import { abortable } from './abortable.ts';
+
+/**
+ * Returns the content in the chunks of a `FileStream`, and reads no more than `files` can need.
+ * If the source fails, all that has come before is returned first, which a pipeline would drop.
+ * @throws {FilesMismatchError} if the chunks are not gzip, or go on after its end
+ */
+export async function* inflate(
+  chunks: AsyncIterable<Uint8Array>,
+  files: readonly FileEntry[],
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  // Empty blocks inflate to nothing, so the compressed bytes need a limit of their own.
+  const limit = files.reduce((sum, { size }) => sum + size * 1.25 + 64, 64 * 1024);
+  const gunzip = createGunzip({ chunkSize: 256 * 1024 });
+  const source = chunks[Symbol.asyncIterator]();
+  let wake = (): void => undefined;
+  gunzip.on('readable', () => wake()).on('error', () => wake());
+  gunzip.on('end', () => wake());
+
+  async function* outputUntil(isDone: () => boolean): AsyncGenerator<Uint8Array> {
+    for (;;) {
+      const piece: Uint8Array | null = gunzip.read();
+      if (piece !== null) yield piece;
+      else if (gunzip.errored !== null) throw broken(messageOf(gunzip.errored));
+      else if (isDone()) return;
+      else await new Promise<void>((resolve) => (wake = resolve));
+    }
+  }
+
+  try {
+    for (let received = 0; ;) {
+      const next = await abortable(source.next(), signal);
+      if (next.done === true) break;
+      received += next.value.length;
+      if (received > limit) throw tooLong();
+      let isTaken = false;
+      gunzip.write(next.value, () => {
+        isTaken = true;
+        wake();
+      });
+      yield* outputUntil(() => isTaken);
+      if (gunzip.bytesWritten < received) throw tooLong();
+    }
+    gunzip.end();
+    yield* outputUntil(() => gunzip.readableEnded);
+  } finally {
+    gunzip.destroy();
+    // A source that has stalled would never answer, so nothing waits for this.
+    source.return?.().catch(() => undefined);
+  }
+}
+
+export function tooLong(): FilesMismatchError {
+  return broken('it is longer than its manifest says');
+}
+
+export function broken(reason: string): FilesMismatchError {
+  return new FilesMismatchError(null, `the stream of files is broken: ${reason}`);
+}

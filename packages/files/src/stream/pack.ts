@@ -1,0 +1,63 @@
+import { createHash } from 'node:crypto';
+import { pipeline } from 'node:stream';
+import { createGzip } from 'node:zlib';
+import { FilesMismatchError } from '@muster/core/files';
+import type { FileEntry } from '@muster/core/files';
+
+/** Returns the content of a file in pieces, which the caller may keep. */
+export type ReadContent = (file: FileEntry) => Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+
+/** Each write to zlib is a trip to another thread, so small files are joined up to this size. */
+const batchBytes = 128 * 1024;
+
+/**
+ * Returns the chunks of a `FileStream`. Nothing is read before the first one is asked for.
+ * @param progress - is called with the bytes of content that have been read so far
+ * @throws {FilesMismatchError} if a file does not have the content that its entry says
+ */
+export async function* packFiles(
+  files: readonly FileEntry[],
+  read: ReadContent,
+  progress: (bytes: number) => void = () => undefined,
+): AsyncIterable<Uint8Array> {
+  yield* compress(contents(files, read, progress));
+}
+
+export function compress(content: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  // An error destroys the gzip stream, and so reaches its reader.
+  return pipeline(content, createGzip({ level: 1, chunkSize: batchBytes }), () => undefined);
+}
+
+export function mismatchOf({ path }: { readonly path: string }): FilesMismatchError {
+  const name = path === '' ? 'the file' : JSON.stringify(path);
+  return new FilesMismatchError(path, `${name} differs from its manifest`);
+}
+
+async function* contents(
+  files: readonly FileEntry[],
+  read: ReadContent,
+  progress: (bytes: number) => void,
+): AsyncGenerator<Uint8Array> {
+  let batch: Uint8Array[] = [];
+  let [done, sent] = [0, 0];
+  const takeBatch = (): Uint8Array => {
+    const [first] = batch;
+    const joined = first !== undefined && batch.length === 1 ? first : Buffer.concat(batch);
+    [batch, sent] = [[], done];
+    progress(done);
+    return joined;
+  };
+  for (const file of files) {
+    const hash = createHash('sha256');
+    const end = done + file.size;
+    for await (const piece of read(file)) {
+      done += piece.length;
+      if (done > end) throw mismatchOf(file);
+      hash.update(piece);
+      batch.push(piece);
+      if (done - sent >= batchBytes) yield takeBatch();
+    }
+    if (done < end || hash.digest('hex') !== file.sha256) throw mismatchOf(file);
+  }
+  if (done > sent) yield takeBatch();
+}
