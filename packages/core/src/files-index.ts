@@ -28,3 +28,6 @@ export {
 export type { BoundSource } from './files/tree-lines.ts';
 export type { AddOptions, FileStream, TreeStore, TreeSupply } from './interfaces/tree-store.ts';
 export type { Digest, Keepers, Tree, TreeCopy, TreeSize } from './model/tree.ts';
+export { isSpareCopy } from './files/spare-copy.ts';
+export type { TreeStanding } from './files/spare-copy.ts';
+export type { CopyRegistry, TreeRecords, TreeSource } from './interfaces/copy-registry.ts';

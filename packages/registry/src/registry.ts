@@ -17,8 +17,10 @@ import type {
   UnitRegistry,
   WatchedRecords,
 } from '@muster/core';
+import type { CopyRegistry } from '@muster/core/files';
 import { StoreAccessRegistry } from './access-registry.ts';
 import { StoreAgentRegistry } from './agent-registry.ts';
+import { StoreCopyRegistry } from './discovery/copy-registry.ts';
 import { DiscoveryView } from './discovery/discovery-view.ts';
 import { readLeader, StoreCampaign } from './leader/campaign.ts';
 import type { Candidate } from './leader/campaign.ts';
@@ -48,6 +50,7 @@ export interface Registry {
   readonly addresses: WatchedRecords<Address>;
   /** The records without their values. `units.credentials` reads those. */
   readonly credentials: WatchedRecords<Credential>;
+  readonly copies: CopyRegistry;
   readonly contact: StoreConnectivity;
   readonly leases: MachineLeases;
   readonly presence: Presence;
@@ -134,6 +137,8 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     agent,
     addresses: discovery.addresses,
     credentials: discovery.credentials,
+    // etcd refuses a worker's `copy/` keys until the leader has granted them. That is no outage.
+    copies: new StoreCopyRegistry({ ...common, store: seen, machineId, presence, watched: discovery }),
     units: new StoreUnitRegistry({ ...common, view, history }),
     contact,
     leases: new StoreMachineLeases(store, keys),

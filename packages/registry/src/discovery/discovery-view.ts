@@ -1,7 +1,9 @@
 import { Listeners, StoreUnavailableError } from '@muster/core';
 import type { Address, Credential, Parsed, WatchedRecords, WatchedSnapshot } from '@muster/core';
+import type { Keepers, Tree } from '@muster/core/files';
 import { parseAddress, parseCredential } from '../records/discovery-codec.ts';
 import type { Keys } from '../records/keys.ts';
+import { parseKeepers, parseTree } from '../records/tree-codec.ts';
 import { oneKey } from '../store/store.ts';
 import type { Change } from '../view/diff.ts';
 import { Informer } from '../view/informer.ts';
@@ -18,14 +20,19 @@ interface DiscoveryViewOptions extends Omit<InformerOptions, 'ranges' | 'cluster
 const checkDelayMsPerAddress = 10;
 
 /**
- * Watches all addresses and credentials for one machine. It is apart from the agent's watch, so
- * that changes on other machines do not wake the agent.
+ * Watches all addresses, credentials, keepers and trees for one machine. It is apart from the agent's
+ * watch, so that changes on other machines do not wake the agent.
  */
 export class DiscoveryView {
   readonly #addresses = new RecordSet<Address>();
   readonly #credentials = new RecordSet<Credential>();
+  readonly #keepers = new RecordSet<Keepers>();
+  readonly #trees = new RecordSet<Tree>();
   readonly addresses = this.#expose(this.#addresses);
   readonly credentials = this.#expose(this.#credentials);
+  /** It has one record at most. */
+  readonly keepers = this.#expose(this.#keepers);
+  readonly trees = this.#expose(this.#trees);
   readonly #options: DiscoveryViewOptions;
   readonly #informer: Informer;
   #mayStart = true;
@@ -33,7 +40,7 @@ export class DiscoveryView {
 
   constructor(options: DiscoveryViewOptions) {
     const { keys, identity, contact } = options;
-    const sets = [this.#addresses, this.#credentials];
+    const sets = [this.#addresses, this.#credentials, this.#keepers, this.#trees];
     this.#options = options;
     this.#informer = new Informer({
       ...options,
@@ -43,7 +50,7 @@ export class DiscoveryView {
             if (this.#takeCheck()) listener(revision);
           }),
       },
-      ranges: [oneKey(keys.cluster), keys.range('address'), keys.range('credential')],
+      ranges: [oneKey(keys.cluster), keys.range('address'), keys.range('credential'), oneKey(keys.keepers), keys.range('tree')],
       clusterKey: keys.cluster,
       apply: (changes) => changes.forEach((change) => this.#apply(change)),
     });
@@ -62,7 +69,7 @@ export class DiscoveryView {
         this.#start();
         this.#options.identity.assertTrusted();
         if (this.#informer.revision > 0) return set.snapshot();
-        throw new StoreUnavailableError('etcd: names and credentials have not been read yet');
+        throw new StoreUnavailableError('etcd: names, credentials and trees have not been read yet');
       },
       onChange: (listener) => {
         this.#start();
@@ -92,6 +99,10 @@ export class DiscoveryView {
       problem = this.#addresses.put(name, stored && parseAddress(path, stored));
     } else if (path.type === 'credential') {
       problem = this.#credentials.put(path.name, stored && parseCredential(path.name, stored));
+    } else if (path.type === 'keepers') {
+      problem = this.#keepers.put('keepers', stored && parseKeepers(stored));
+    } else if (path.type === 'tree') {
+      problem = this.#trees.put(path.digest, stored && parseTree(path.digest, stored));
     }
     if (problem === null) return;
     log.warn({ key, problem }, 'a record in etcd does not parse; it is left alone');

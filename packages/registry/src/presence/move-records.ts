@@ -1,6 +1,6 @@
 import type { Keys } from '../records/keys.ts';
 import { get, inParts, LeaseGoneError, put } from '../store/store.ts';
-import type { Store, StoredKey } from '../store/store.ts';
+import type { Get, Page, Store, StoredKey } from '../store/store.ts';
 
 export interface MoveRecordsOptions {
   readonly store: Store;
@@ -17,18 +17,19 @@ type StateMove = Omit<MoveRecordsOptions, 'value'>;
 const statesPerTxn = 60;
 
 /**
- * Moves a machine's presence and states from one lease to another.
+ * Moves a machine's presence, states and `copy/` keys from one lease to another.
  * @throws {StoreUnavailableError}
  * @throws {LeaseGoneError} The presence is on neither of the two leases.
  */
 export async function moveRecordsToLease(options: MoveRecordsOptions): Promise<void> {
   const { store, keys, machine, value, from, to } = options;
   const key = keys.machine(machine);
+  const reads = readLeased(options);
   const moved = await store.txn({
     compare: [{ target: 'lease', key, equals: from }],
-    success: [put(key, value, to), get(keys.range('state', machine))],
+    success: [put(key, value, to), ...reads],
     // If the answer to an earlier attempt was lost, the record is already on the new lease.
-    failure: [get({ key, end: null }), get(keys.range('state', machine))],
+    failure: [get({ key, end: null }), ...reads],
   });
   const isThere = moved.succeeded || moved.gets[0]?.keys[0]?.lease === to;
   if (!isThere) {
@@ -36,19 +37,24 @@ export async function moveRecordsToLease(options: MoveRecordsOptions): Promise<v
       `the presence of ${machine} in etcd no longer belongs to this musterd`,
     );
   }
-  await moveAllStates(options, moved.gets.at(-1)?.keys ?? []);
+  await moveAllStates(options, moved.gets.slice(-reads.length));
 }
 
-/** Moves those states of a machine that are still on the old lease. @throws {StoreUnavailableError} */
+/** Moves those states and `copy/` keys of a machine that are still on the old lease. @throws {StoreUnavailableError} */
 export async function moveStatesToLease(options: StateMove): Promise<void> {
-  const { store, keys, machine } = options;
-  const { gets } = await store.txn({ success: [get(keys.range('state', machine))] });
-  await moveAllStates(options, gets[0]?.keys ?? []);
+  const { gets } = await options.store.txn({ success: readLeased(options) });
+  await moveAllStates(options, gets);
 }
 
-async function moveAllStates(options: StateMove, all: readonly StoredKey[]): Promise<void> {
-  const states = all.filter(({ lease }) => lease === options.from);
-  for (const part of inParts(states, statesPerTxn)) await moveStates(options, part);
+function readLeased({ keys, machine }: StateMove): Get[] {
+  return [get(keys.range('state', machine)), get(keys.range('copy', machine))];
+}
+
+async function moveAllStates(options: StateMove, pages: readonly Page[]): Promise<void> {
+  for (const { keys } of pages) {
+    const states = keys.filter(({ lease }) => lease === options.from);
+    for (const part of inParts(states, statesPerTxn)) await moveStates(options, part);
+  }
 }
 
 async function moveStates({ store, to }: StateMove, states: readonly StoredKey[]): Promise<void> {

@@ -1,0 +1,211 @@
+import { ConflictError, StoreUnavailableError } from '@muster/core';
+import type { Machine, Revision, Unsubscribe } from '@muster/core';
+import type { CopyRegistry, Digest, TreeRecords } from '@muster/core/files';
+import type { TreeSource, TreeStanding } from '@muster/core/files';
+import type { Presence } from '../presence/presence.ts';
+import { parseMachine } from '../records/codec.ts';
+import { parseKeepers } from '../records/tree-codec.ts';
+import { get, inParts, oneKey, put, remove } from '../store/store.ts';
+import type { Compare, KeyRange, Page, StoredKey } from '../store/store.ts';
+import type { StoreContext } from '../view/store-context.ts';
+import type { DiscoveryView } from './discovery-view.ts';
+
+interface CopyRegistryOptions extends StoreContext {
+  readonly machineId: string;
+  readonly presence: Pick<Presence, 'session' | 'onChange'>;
+  readonly watched: Pick<DiscoveryView, 'keepers' | 'trees'>;
+}
+
+const keysPerTxn = 100;
+const pageSize = 1000;
+const holdersWanted = 8;
+/** A write that was given up may arrive late, so the keys are compared with the disk this often. */
+const recheckMs = 5 * 60_000;
+
+/** See `CopyRegistry`. */
+export class StoreCopyRegistry implements CopyRegistry {
+  readonly #options: CopyRegistryOptions;
+  #hasHadTrees = false;
+  /** What etcd has of this machine. null: that is not known. */
+  #announced: { lease: string; digests: string; until: number } | null = null;
+
+  constructor(options: CopyRegistryOptions) {
+    this.#options = options;
+  }
+
+  snapshot(): TreeRecords {
+    const keepers = this.#options.watched.keepers.snapshot();
+    const trees = this.#options.watched.trees.snapshot();
+    return {
+      keepers: [...keepers.records.values()].flatMap(({ machines }) => machines),
+      trees: trees.records,
+      hasUnreadable: keepers.unreadable.length + trees.unreadable.length > 0,
+    };
+  }
+
+  onChange(listener: () => void): Unsubscribe {
+    const { watched, presence } = this.#options;
+    const ends = [watched.keepers, watched.trees, presence].map((each) => each.onChange(listener));
+    return () => ends.forEach((end) => end());
+  }
+
+  isRegistered(): boolean {
+    return this.#options.presence.session() !== null;
+  }
+
+  async keepers(digest: Digest): Promise<readonly TreeSource[]> {
+    return this.#sources(this.snapshot().keepers, digest);
+  }
+
+  /** Ids are random, so a search that begins at this machine's id spreads the machines' requests. */
+  async holders(digest: Digest, except: ReadonlySet<string>): Promise<readonly TreeSource[]> {
+    const { keys, machineId } = this.#options;
+    const all = keys.range('copy');
+    const own = keys.range('copy', machineId).key;
+    const found: TreeSource[] = [];
+    for (const range of [
+      { key: own, end: all.end },
+      { key: all.key, end: own },
+    ]) {
+      for await (const page of this.#pages(range)) {
+        const machines = page.flatMap(({ key }) => {
+          const path = keys.path(key);
+          const isHolder = path.type === 'copy' && path.digest === digest;
+          return isHolder && !except.has(path.machine) ? [path.machine] : [];
+        });
+        for (const part of inParts(machines, holdersWanted)) {
+          found.push(...(await this.#sources(part, digest)).filter(({ hasCopy }) => hasCopy));
+          if (found.length >= holdersWanted) return found;
+        }
+      }
+    }
+    return found;
+  }
+
+  async announce(digests: readonly Digest[]): Promise<void> {
+    const { keys, machineId, presence, clock } = this.#options;
+    const lease = presence.session();
+    if (lease === null) return;
+    const known = this.#announced;
+    const joined = digests.toSorted().join();
+    if (known?.lease === lease && known.digests === joined && clock.monotonic() < known.until) return;
+    this.#announced = null;
+    this.#hasHadTrees ||= digests.length > 0;
+    const missing = new Set(digests.map((digest) => keys.copy(machineId, digest)));
+    const stale: string[] = [];
+    for await (const page of this.#pages(keys.range('copy', machineId))) {
+      for (const stored of page) {
+        if (!missing.has(stored.key)) stale.push(stored.key);
+        else if (stored.lease === lease) missing.delete(stored.key);
+      }
+    }
+    // An etcd that is full still takes deletes, so these have their own transactions.
+    for (const success of [
+      ...inParts(stale.map(remove), keysPerTxn),
+      ...inParts(
+        [...missing].map((key) => put(key, '{}', lease)),
+        keysPerTxn,
+      ),
+    ]) {
+      const { succeeded } = await this.#options.store.txn({ compare: this.#isOwner(lease), success });
+      if (!succeeded) throw new StoreUnavailableError('this machine is not registered in etcd now');
+    }
+    const until = clock.monotonic() + (this.#hasHadTrees ? recheckMs : Infinity);
+    this.#announced = { lease, digests: joined, until };
+  }
+
+  async standing(digest: Digest): Promise<TreeStanding> {
+    const { keys } = this.#options;
+    const [record, stored] = await this.#read([keys.tree(digest), keys.keepers]);
+    const parsed = stored === undefined ? null : parseKeepers(stored);
+    if (parsed?.type === 'malformed') {
+      throw new ConflictError(`the record of the keepers does not parse: ${parsed.problem}`);
+    }
+    const keepers = await this.#copies(parsed?.record.machines ?? [], digest);
+    return {
+      record: record?.modRevision ?? 0,
+      keepersRecord: stored?.modRevision ?? 0,
+      keepers: keepers.map(({ machine, presence, copy }) => {
+        const isPresent = presence?.awaySince === null && presence.isRetiring !== true;
+        return { machine, isPresent, copy };
+      }),
+    };
+  }
+
+  async withdraw(digest: Digest, standing: TreeStanding): Promise<boolean> {
+    const { store, identity, keys, machineId, presence } = this.#options;
+    const same = (key: string, equals: Revision): Compare => ({ target: 'mod', key, equals });
+    await identity.ensure();
+    this.#announced = null;
+    const { succeeded } = await store.txn({
+      compare: [
+        ...this.#isOwner(presence.session()),
+        same(keys.tree(digest), standing.record),
+        same(keys.keepers, standing.keepersRecord),
+        ...standing.keepers
+          .filter(({ machine }) => machine !== machineId)
+          .map(({ machine, copy }) => same(keys.copy(machine, digest), copy)),
+      ],
+      success: [remove(keys.copy(machineId, digest))],
+    });
+    return succeeded;
+  }
+
+  /** A clone with this machine's id, or another cluster's etcd, must not get its writes. */
+  #isOwner(lease: string | null): Compare[] {
+    const { identity, keys, machineId } = this.#options;
+    return [identity.fence(), { target: 'lease', key: keys.machine(machineId), equals: lease }];
+  }
+
+  async #sources(machines: readonly string[], digest: Digest): Promise<TreeSource[]> {
+    const others = machines.filter((machine) => machine !== this.#options.machineId);
+    return (await this.#copies(others, digest)).flatMap(({ machine, presence, copy }) => {
+      const apiUrl = presence?.apiUrl ?? null;
+      return apiUrl === null ? [] : [{ machine, apiUrl, hasCopy: copy > 0 }];
+    });
+  }
+
+  async #copies(
+    machines: readonly string[],
+    digest: Digest,
+  ): Promise<{ machine: string; presence: Machine | null; copy: Revision }[]> {
+    const { keys } = this.#options;
+    if (machines.length === 0) return [];
+    const found = await this.#read(
+      machines.flatMap((id) => [keys.machine(id), keys.copy(id, digest)]),
+    );
+    return machines.map((machine, i) => {
+      const [stored, copy] = found.slice(2 * i);
+      const parsed = stored === undefined ? null : parseMachine(machine, stored);
+      const presence = parsed?.type === 'parsed' ? parsed.record : null;
+      return { machine, presence, copy: copy?.modRevision ?? 0 };
+    });
+  }
+
+  async #read(names: readonly string[]): Promise<(StoredKey | undefined)[]> {
+    const pages = await this.#get(names.map(oneKey));
+    return pages.map((page) => page.keys[0]);
+  }
+
+  async *#pages(range: KeyRange): AsyncGenerator<readonly StoredKey[]> {
+    for (let key = range.key; ;) {
+      const [page] = await this.#get([{ key, end: range.end }]);
+      const last = page?.keys.at(-1);
+      if (page === undefined || last === undefined) return;
+      yield page.keys;
+      if (!page.more) return;
+      key = `${last.key}\0`;
+    }
+  }
+
+  /** A store that was wiped must not answer that a record is gone. */
+  async #get(ranges: readonly KeyRange[]): Promise<readonly Page[]> {
+    const { store, identity } = this.#options;
+    await identity.ensure();
+    const success = ranges.map((range) => get(range, { limit: pageSize }));
+    const { succeeded, gets } = await store.txn({ compare: [identity.fence()], success });
+    if (succeeded) return gets;
+    await identity.verify();
+    throw new StoreUnavailableError('etcd: its data changed while it was read');
+  }
+}
