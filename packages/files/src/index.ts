@@ -1,3 +1,4 @@
 export { openTreeStore } from './store/tree-store.ts';
 export { packFiles } from './stream/pack.ts';
 export type { ReadContent } from './stream/pack.ts';
+export { MemoryTreeStore } from './store/memory-tree-store.ts';

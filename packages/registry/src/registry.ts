@@ -138,7 +138,13 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     addresses: discovery.addresses,
     credentials: discovery.credentials,
     // etcd refuses a worker's `copy/` keys until the leader has granted them. That is no outage.
-    copies: new StoreCopyRegistry({ ...common, store: seen, machineId, presence, watched: discovery }),
+    copies: new StoreCopyRegistry({
+      ...common,
+      store: seen,
+      machineId,
+      presence,
+      watched: discovery,
+    }),
     units: new StoreUnitRegistry({ ...common, view, history }),
     contact,
     leases: new StoreMachineLeases(store, keys),

@@ -88,7 +88,8 @@ export class StoreCopyRegistry implements CopyRegistry {
     if (lease === null) return;
     const known = this.#announced;
     const joined = digests.toSorted().join();
-    if (known?.lease === lease && known.digests === joined && clock.monotonic() < known.until) return;
+    if (known?.lease === lease && known.digests === joined && clock.monotonic() < known.until)
+      return;
     this.#announced = null;
     this.#hasHadTrees ||= digests.length > 0;
     const missing = new Set(digests.map((digest) => keys.copy(machineId, digest)));
@@ -107,7 +108,10 @@ export class StoreCopyRegistry implements CopyRegistry {
         keysPerTxn,
       ),
     ]) {
-      const { succeeded } = await this.#options.store.txn({ compare: this.#isOwner(lease), success });
+      const { succeeded } = await this.#options.store.txn({
+        compare: this.#isOwner(lease),
+        success,
+      });
       if (!succeeded) throw new StoreUnavailableError('this machine is not registered in etcd now');
     }
     const until = clock.monotonic() + (this.#hasHadTrees ? recheckMs : Infinity);

@@ -50,7 +50,13 @@ export class DiscoveryView {
             if (this.#takeCheck()) listener(revision);
           }),
       },
-      ranges: [oneKey(keys.cluster), keys.range('address'), keys.range('credential'), oneKey(keys.keepers), keys.range('tree')],
+      ranges: [
+        oneKey(keys.cluster),
+        keys.range('address'),
+        keys.range('credential'),
+        oneKey(keys.keepers),
+        keys.range('tree'),
+      ],
       clusterKey: keys.cluster,
       apply: (changes) => changes.forEach((change) => this.#apply(change)),
     });
@@ -69,7 +75,9 @@ export class DiscoveryView {
         this.#start();
         this.#options.identity.assertTrusted();
         if (this.#informer.revision > 0) return set.snapshot();
-        throw new StoreUnavailableError('etcd: names, credentials and trees have not been read yet');
+        throw new StoreUnavailableError(
+          'etcd: names, credentials and trees have not been read yet',
+        );
       },
       onChange: (listener) => {
         this.#start();

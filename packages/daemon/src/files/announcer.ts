@@ -1,0 +1,68 @@
+import { ReconcileLoop } from '@muster/core';
+import type { Digest } from '@muster/core/files';
+import type { TreeParts } from './tree-parts.ts';
+
+/** How often a store with trees is listed, because a person may have emptied it. */
+const listEveryMs = 10_000;
+export const idleMs = 24 * 3600_000;
+
+/** Keeps this machine's `copy/` keys equal to the whole trees on its disk. */
+export class Announcer {
+  readonly loop: ReconcileLoop;
+  readonly #parts: TreeParts;
+  readonly #onListed: () => void;
+  #listed: readonly Digest[] = [];
+  #turn: Promise<unknown> = Promise.resolve();
+
+  /** @param onListed - is called when the store has other trees than before */
+  constructor(parts: TreeParts, onListed: () => void) {
+    const { clock, log } = parts;
+    this.#parts = parts;
+    this.#onListed = onListed;
+    this.loop = new ReconcileLoop({
+      clock,
+      pass: () => this.#inTurn(() => this.#pass()),
+      resyncMs: idleMs,
+      maxBackoffMs: 5_000,
+      onFailure: (err, failures) => {
+        const level = failures === 5 && this.#listed.length > 0 ? 'warn' : 'debug';
+        log[level]({ err }, 'cannot tell the cluster which trees this machine has');
+      },
+    });
+  }
+
+  /**
+   * Runs work between two passes. The next pass waits for `until`, so that a tree that the work has
+   * withdrawn is not announced again while it is being removed.
+   */
+  pause<T>(work: () => Promise<T>, until: Promise<unknown>): Promise<T> {
+    const result = this.#inTurn(work);
+    void this.#inTurn(() => until).then(() => this.loop.kick());
+    return result;
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#turn.then(work);
+    this.#turn = result.catch(() => undefined);
+    return result;
+  }
+
+  async #pass(): Promise<void> {
+    const { store, registry, observer } = this.#parts;
+    const listed = await store.list().catch(async (error: unknown) => {
+      // Other machines must not rely on a disk that cannot be read.
+      await registry.announce([]);
+      throw error;
+    });
+    const isSame = listed.toSorted().join() === this.#listed.join();
+    this.#listed = listed.toSorted();
+    if (listed.length > 0) this.loop.setResync(listEveryMs);
+    if (!isSame) this.#onListed();
+    await registry.announce(listed);
+    const sizes = listed.map((digest) => registry.snapshot().trees.get(digest)?.bytes ?? 0);
+    observer?.stored(
+      listed.length,
+      sizes.reduce((sum, size) => sum + size, 0),
+    );
+  }
+}

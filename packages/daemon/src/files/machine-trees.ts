@@ -1,0 +1,147 @@
+import { Listeners } from '@muster/core';
+import type { Unsubscribe } from '@muster/core';
+import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
+import type { Digest, Manifest, Selection, TreeStore, TreeSupply } from '@muster/core/files';
+import { Announcer } from './announcer.ts';
+import { Janitor } from './janitor.ts';
+import { Replicator } from './replicator.ts';
+import { Transfers } from './transfers.ts';
+import { TreeFetch } from './tree-fetch.ts';
+import type { Progress } from './tree-fetch.ts';
+import type { TreeParts } from './tree-parts.ts';
+
+/**
+ * Looks after the trees of one machine: it fetches, announces, checks and removes them. Each of these
+ * has a loop of its own, so that a long transfer or a refused write does not hold up the others.
+ */
+export class MachineTrees implements TreeSupply {
+  readonly architecture: string;
+  /** The store as the API has to use it, so that no tree is removed before its upload is recorded. */
+  readonly served: TreeStore;
+  readonly #parts: TreeParts;
+  readonly #announcer: Announcer;
+  readonly #replicator: Replicator;
+  readonly #janitor: Janitor;
+  readonly #transfers = new Transfers((...call) => this.#fetch(...call));
+  readonly #changed: Listeners;
+
+  constructor(parts: TreeParts) {
+    this.architecture = parts.architecture;
+    this.#parts = parts;
+    this.#changed = new Listeners(parts.log);
+    this.#announcer = new Announcer(parts, () => this.#mayBeAvailable());
+    this.#janitor = new Janitor(parts, this.#announcer);
+    this.#replicator = new Replicator(parts, (digest, signal) =>
+      this.provide(digest, () => undefined, signal),
+    );
+    this.served = this.#serve(parts.store);
+  }
+
+  /** Runs until the signal aborts. Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { store, registry } = this.#parts;
+    const ends = [
+      store.onChange(() => this.#announcer.loop.kick()),
+      store.onChange(() => this.#replicator.loop.kick()),
+      registry.onChange(() => this.#announcer.loop.kick()),
+      registry.onChange(() => this.#mayBeAvailable()),
+    ];
+    const loops = [this.#announcer.loop, this.#replicator.loop, this.#janitor];
+    await Promise.all(loops.map((loop) => loop.run(signal)));
+    for (const end of ends) end();
+  }
+
+  pathOf(digest: Digest): string {
+    return this.#parts.store.pathOf(digest);
+  }
+
+  provide(digest: Digest, progress: Progress, signal: AbortSignal): Promise<Manifest> {
+    return this.#janitor.claim(digest, async () => {
+      const manifest = await this.#parts.store.manifest(digest);
+      return manifest ?? this.#transfers.join(digest, progress, signal);
+    });
+  }
+
+  onChange(listener: () => void): Unsubscribe {
+    return this.#changed.add(listener);
+  }
+
+  #mayBeAvailable(): void {
+    this.#replicator.loop.kick();
+    this.#changed.call();
+  }
+
+  async #fetch(digest: Digest, progress: Progress, signal: AbortSignal): Promise<Manifest> {
+    const { log, observer } = this.#parts;
+    const store: Pick<TreeStore, 'add'> = { add: (...call) => this.#add(...call) };
+    try {
+      const manifest = await new TreeFetch(
+        { ...this.#parts, store },
+        digest,
+        progress,
+        signal,
+      ).run();
+      log.info({ tree: digest, bytes: manifest.bytes }, 'fetched a tree');
+      return manifest;
+    } catch (error) {
+      if (error instanceof FilesUnavailableError) observer?.failed('unavailable');
+      throw error;
+    }
+  }
+
+  /** Adds a tree, and makes room for it if that is needed. A stream cannot be opened twice. */
+  async #add(...[manifest, open, options]: Parameters<TreeStore['add']>): Promise<void> {
+    const { store, observer } = this.#parts;
+    const stream = { isOpen: false };
+    const openOnce: typeof open = (missing) => {
+      stream.isOpen = true;
+      return open(missing);
+    };
+    try {
+      await store.add(manifest, openOnce, options).catch(async (error: unknown) => {
+        if (!(error instanceof FilesNoSpaceError)) throw error;
+        await this.#janitor.makeRoom();
+        if (stream.isOpen) throw error;
+        await store.add(manifest, open, options);
+      });
+    } catch (error) {
+      if (error instanceof FilesNoSpaceError) observer?.failed('no-space');
+      throw error;
+    }
+  }
+
+  async #upload(...call: Parameters<TreeStore['add']>): Promise<void> {
+    try {
+      await this.#add(...call);
+    } catch (error) {
+      // A tree that is merely too large does not make a keeper full.
+      const isFull = error instanceof FilesNoSpaceError && (await this.#parts.roomBytes()) <= 0;
+      if (isFull) this.#replicator.foundFull();
+      throw error;
+    }
+  }
+
+  async *#send(digest: Digest, selection: Selection): AsyncGenerator<Uint8Array> {
+    for await (const chunk of this.#parts.store.send(digest, selection)) {
+      this.#parts.observer?.transferred('sent', chunk.length);
+      yield chunk;
+    }
+  }
+
+  #serve(store: TreeStore): TreeStore {
+    const janitor = this.#janitor;
+    return {
+      list: () => store.list(),
+      onChange: (listener) => store.onChange(listener),
+      manifest: (digest) => store.manifest(digest),
+      missing: (manifest) => janitor.claim(manifest.digest, () => store.missing(manifest)),
+      add: (...call) => janitor.claim(call[0].digest, () => this.#upload(...call)),
+      send: (digest, selection) => this.#send(digest, selection),
+      verify: (digest, signal) => store.verify(digest, signal),
+      damaged: () => store.damaged(),
+      remove: (digest, mayRemove) => store.remove(digest, mayRemove),
+      prune: (unusedMs) => store.prune(unusedMs),
+      close: () => store.close(),
+    };
+  }
+}

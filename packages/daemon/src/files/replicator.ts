@@ -1,0 +1,136 @@
+import { backoffMs, linkSignals, ReconcileLoop } from '@muster/core';
+import { FilesNoSpaceError } from '@muster/core/files';
+import type { Digest, Tree } from '@muster/core/files';
+import { idleMs } from './announcer.ts';
+import type { TreeParts } from './tree-parts.ts';
+
+/** An upload waits for a tree that is not safe, so such trees do not queue behind the others. */
+const transfersAtOnce = { safe: 2, unsafe: 4 };
+/** A machine may lack inodes and not bytes, so it does not claim to have room sooner. */
+const roomCheckMs = 10 * 60_000;
+
+/**
+ * Fetches the trees that this machine should have without being asked: on a keeper all, and elsewhere
+ * those to which a unit file points, if they were lost or damaged. It also decides
+ * `Machine.lacksRoomForTrees`.
+ */
+export class Replicator {
+  readonly loop: ReconcileLoop;
+  readonly #parts: TreeParts;
+  readonly #fetch: (digest: Digest, signal: AbortSignal) => Promise<unknown>;
+  /** A transfer that has failed stays here until it may be repeated. */
+  readonly #attempts = new Map<Digest, { tree: Tree; isWaiting: boolean; stop: AbortController }>();
+  readonly #failures = new Map<Digest, number>();
+  #whole = new Set<Digest>();
+  #damaged = new Set<Digest>();
+  /** null: the unit files have to be read, because a tree may have been lost. */
+  #installed: ReadonlySet<Digest> | null = null;
+  /** Boot-clock ms of the last lack of room. null: the machine does not lack room. */
+  #fullAt: number | null = null;
+
+  constructor(parts: TreeParts, fetch: (digest: Digest, signal: AbortSignal) => Promise<unknown>) {
+    const { clock, log } = parts;
+    this.#parts = parts;
+    this.#fetch = fetch;
+    this.loop = new ReconcileLoop({
+      clock,
+      pass: (signal) => this.#pass(signal),
+      resyncMs: idleMs,
+      maxBackoffMs: 2_000,
+      onFailure: (err) => log.debug({ err }, 'cannot tell now which trees to fetch'),
+    });
+  }
+
+  /** Takes note that the store has refused a tree. */
+  foundFull(): void {
+    if (this.#fullAt === null) this.#parts.onRoom(true);
+    this.#fullAt = this.#parts.clock.monotonic();
+    this.loop.setResync(roomCheckMs);
+  }
+
+  async #pass(signal: AbortSignal): Promise<void> {
+    const { registry, inUse } = this.#parts;
+    const { trees, keepers } = registry.snapshot();
+    if (trees.size === 0 && this.#attempts.size === 0 && this.#fullAt === null) return;
+    await this.#readStore();
+    const lacking = [...trees.values()].filter(({ digest }) => !this.#whole.has(digest));
+    // A keeper that is cut off for a moment goes on with its transfers.
+    const isListed = keepers.includes(this.#parts.machine);
+    if (!isListed && lacking.length > 0) this.#installed ??= new Set(await inUse.installed());
+    const wanted = lacking.filter(({ digest }) => isListed || this.#installed?.has(digest));
+    const digests = new Set(wanted.map(({ digest }) => digest));
+    for (const digest of this.#failures.keys())
+      if (!digests.has(digest)) this.#failures.delete(digest);
+    for (const [digest, { tree, isWaiting, stop }] of this.#attempts) {
+      // The API writes the record again when somebody has sent the tree.
+      const isSentAgain = isWaiting && trees.get(digest)?.modRevision !== tree.modRevision;
+      if (!digests.has(digest) || isSentAgain) stop.abort();
+    }
+    if (registry.isRegistered()) this.#begin(wanted, signal);
+    await this.#checkRoom(lacking);
+  }
+
+  async #readStore(): Promise<void> {
+    const { store, log, observer } = this.#parts;
+    const whole = new Set(await store.list());
+    if ([...this.#whole].some((digest) => !whole.has(digest))) this.#installed = null;
+    this.#whole = whole;
+    const damaged = await store.damaged();
+    for (const tree of damaged.filter((digest) => !this.#damaged.has(digest))) {
+      log.warn(
+        { tree },
+        'a file of this tree is damaged; the tree is withdrawn until it is repaired',
+      );
+      observer?.failed('damaged');
+    }
+    this.#damaged = new Set(damaged);
+  }
+
+  #begin(wanted: readonly Tree[], signal: AbortSignal): void {
+    for (const tree of wanted.toSorted((a, b) => b.modRevision - a.modRevision)) {
+      if (this.#attempts.has(tree.digest)) continue;
+      const running = [...this.#attempts.values()].filter(
+        (each) => !each.isWaiting && each.tree.isSafe === tree.isSafe,
+      );
+      const limit = transfersAtOnce[tree.isSafe ? 'safe' : 'unsafe'];
+      if (running.length < limit) void this.#attempt(tree, signal);
+    }
+  }
+
+  async #attempt(tree: Tree, outer: AbortSignal): Promise<void> {
+    const { clock, log, registry, machine } = this.#parts;
+    const { digest } = tree;
+    const attempt = { tree, isWaiting: false, stop: new AbortController() };
+    const { signal, unlink } = linkSignals([outer, attempt.stop.signal]);
+    const isKeeper = registry.snapshot().keepers.includes(machine);
+    this.#attempts.set(digest, attempt);
+    try {
+      await this.#fetch(digest, signal);
+    } catch (err) {
+      const failures = (this.#failures.get(digest) ?? 0) + 1;
+      this.#failures.set(digest, failures);
+      const level = failures === 1 && !signal.aborted ? 'warn' : 'debug';
+      log[level]({ err, tree: digest }, 'cannot fetch a tree that this machine should have');
+      if (err instanceof FilesNoSpaceError && isKeeper) this.foundFull();
+      attempt.isWaiting = true;
+      this.loop.kick();
+      await clock.sleep(backoffMs(failures, 500), signal);
+      this.#installed = null;
+    }
+    unlink();
+    this.#attempts.delete(digest);
+    this.loop.kick();
+  }
+
+  /** The machine has room again if it could be a keeper. */
+  async #checkRoom(lacking: readonly Tree[]): Promise<void> {
+    const { clock, roomBytes, onRoom } = this.#parts;
+    const fullAt = this.#fullAt;
+    if (fullAt === null) return;
+    if (lacking.length > 0 && clock.monotonic() - fullAt < roomCheckMs) return;
+    const hasRoom = (await roomBytes()) > lacking.reduce((sum, { bytes }) => sum + bytes, 0);
+    if (!hasRoom || this.#fullAt !== fullAt) return;
+    this.#fullAt = null;
+    onRoom(false);
+  }
+}

@@ -1,0 +1,177 @@
+import { createHash } from 'node:crypto';
+import { MusterError } from '@muster/core';
+import { FilesMismatchError, FilesUnavailableError } from '@muster/core/files';
+import type { Digest, Manifest, Selection, TreeSource, TreeStore } from '@muster/core/files';
+import { PaceWatch } from './pace.ts';
+import type { Pace } from './pace.ts';
+import type { TreeParts, TreePeer } from './tree-parts.ts';
+
+export interface FetchParts extends Pick<TreeParts, 'machine' | 'registry' | 'peers'> {
+  readonly store: Pick<TreeStore, 'add'>;
+  readonly clock: TreeParts['clock'];
+  readonly log: TreeParts['log'];
+  readonly observer?: TreeParts['observer'];
+}
+
+export type Progress = (bytes: number, totalBytes: number) => void;
+
+const usualPace = { bytes: 500_000, ms: 5_000 };
+/** If all holders are slow, the cause is more likely this machine's network. A keeper then gets this. */
+const lastPace = { bytes: 30_000, ms: 30_000 };
+/** A manifest has about 100 bytes for each file when it travels. */
+const manifestMsPerFile = 2;
+/**
+ * How long busy holders are waited for if no further machine gets the tree. A keeper may be sending
+ * large trees, while a worker may only say so.
+ */
+const patienceMs = { keeper: 30 * 60_000, other: 2 * 60_000 };
+const pauseMs = { first: 250, max: 5_000 };
+
+/** One transfer of a tree, from whichever machine gives it. */
+export class TreeFetch {
+  readonly #parts: FetchParts;
+  readonly #digest: Digest;
+  readonly #progress: Progress;
+  readonly #signal: AbortSignal;
+  readonly #failed = new Set<string>();
+  readonly #slow = new Set<string>();
+  #manifest: Manifest | null = null;
+
+  constructor(parts: FetchParts, digest: Digest, progress: Progress, signal: AbortSignal) {
+    this.#parts = parts;
+    this.#digest = digest;
+    this.#progress = progress;
+    this.#signal = signal;
+  }
+
+  /**
+   * @throws {FilesUnavailableError}
+   * @throws {FilesNoSpaceError}
+   */
+  async run(): Promise<Manifest> {
+    const { clock, machine } = this.#parts;
+    const seen = new Set<string>();
+    let progressAt = clock.monotonic();
+    for (let round = 0; ; round += 1) {
+      let waitMs = 0;
+      for await (const { source, isKeeper } of this.#sources(round)) {
+        if (source.hasCopy && !seen.has(source.machine)) progressAt = clock.monotonic();
+        if (source.hasCopy) seen.add(source.machine);
+        const result = await this.#ask(source, usualPace);
+        if (typeof result === 'object') return result;
+        if (result === 'busy') waitMs = Math.max(waitMs, patienceMs[isKeeper ? 'keeper' : 'other']);
+        else if (source.hasCopy) this.#failed.add(source.machine);
+      }
+      if (clock.monotonic() - progressAt >= waitMs) return this.#askSlowKeepers();
+      const spread = 0.5 + shuffleKey(machine, round) / 2;
+      await clock.sleep(Math.min(pauseMs.max, pauseMs.first * (round + 1)) * spread, this.#signal);
+      this.#signal.throwIfAborted();
+    }
+  }
+
+  /** Once somebody was busy, the keepers come last, so that new holders take their share. */
+  async *#sources(round: number): AsyncGenerator<{ source: TreeSource; isKeeper: boolean }> {
+    const { registry, machine } = this.#parts;
+    const order = (sources: readonly TreeSource[], isKeeper: boolean) =>
+      sources
+        .filter((source) => !this.#failed.has(source.machine))
+        .map((source) => ({ source, isKeeper, key: shuffleKey(machine, round, source.machine) }))
+        .toSorted((a, b) => a.key - b.key);
+    const keepers = order(await registry.keepers(this.#digest).catch(unavailable), true);
+    const withCopy = keepers.filter(({ source }) => source.hasCopy);
+    if (round === 0) yield* withCopy;
+    const asked = new Set([...this.#failed, ...keepers.map(({ source }) => source.machine)]);
+    for (let isOver = false; !isOver;) {
+      const others = await registry.holders(this.#digest, asked).catch(unavailable);
+      yield* order(others, false);
+      for (const other of others) asked.add(other.machine);
+      isOver = others.length === 0 || others.some((other) => !this.#failed.has(other.machine));
+    }
+    if (round > 0) yield* withCopy;
+    // The keeper that has taken an upload may write the tree's record before its copy.
+    yield* keepers.filter(({ source }) => !source.hasCopy);
+  }
+
+  async #askSlowKeepers(): Promise<Manifest> {
+    const { registry } = this.#parts;
+    const keepers =
+      this.#slow.size > 0 ? await registry.keepers(this.#digest).catch(unavailable) : [];
+    for (const keeper of keepers.filter(({ machine }) => this.#slow.has(machine))) {
+      const result = await this.#ask(keeper, lastPace);
+      if (typeof result === 'object') return result;
+    }
+    throw new FilesUnavailableError('no machine with it answers');
+  }
+
+  /** It throws only for what no other holder could mend. */
+  async #ask(source: TreeSource, pace: Pace): Promise<Manifest | 'busy' | 'failed'> {
+    const { store, peers, clock, log, observer } = this.#parts;
+    const { machine, apiUrl } = source;
+    const watch = new PaceWatch(pace, clock, this.#signal);
+    const { signal } = watch;
+    const fault: { error?: unknown } = {};
+    const blame = (error: unknown): never => {
+      fault.error = error;
+      throw error;
+    };
+    try {
+      const peer = await peers(machine, apiUrl).catch(blame);
+      const manifest = (this.#manifest ??= await this.#readManifest(peer, watch).catch(blame));
+      const open = async (selection: Selection) => {
+        const chunks = watch.stream(peer.readTree(manifest.digest, selection, signal));
+        return { selection, chunks: this.#bounded(chunks, manifest, blame) };
+      };
+      const progress = (bytes: number): void => this.#progress(bytes, manifest.bytes);
+      await store.add(manifest, open, { signal, progress });
+      return manifest;
+    } catch (error) {
+      this.#signal.throwIfAborted();
+      const { isTooSlow } = watch;
+      if (!isTooSlow && !('error' in fault) && !(error instanceof FilesMismatchError)) throw error;
+      const err = fault.error ?? error;
+      if (err instanceof Error && 'code' in err && err.code === 'busy') return 'busy';
+      if (isTooSlow && watch.totalBytes > 0) this.#slow.add(machine);
+      if (source.hasCopy) observer?.failed('holder');
+      const fields = { tree: this.#digest, machine, ...(isTooSlow ? { isTooSlow } : { err }) };
+      log[source.hasCopy ? 'warn' : 'debug'](fields, 'a machine did not give a tree');
+      return 'failed';
+    } finally {
+      watch.end();
+    }
+  }
+
+  async #readManifest(peer: TreePeer, watch: PaceWatch): Promise<Manifest> {
+    const record = this.#parts.registry.snapshot().trees.get(this.#digest);
+    const call = peer.treeManifest(this.#digest, watch.signal);
+    return watch.answer(call, (record?.files ?? 0) * manifestMsPerFile);
+  }
+
+  /** A stream of gzip can go on for ever without any content. */
+  async *#bounded(
+    chunks: AsyncIterable<Uint8Array>,
+    { bytes, files }: Manifest,
+    blame: (error: unknown) => never,
+  ): AsyncGenerator<Uint8Array> {
+    let left = 1.1 * bytes + 100 * files + 100_000;
+    try {
+      for await (const chunk of chunks) {
+        this.#parts.observer?.transferred('fetched', chunk.length);
+        left -= chunk.length;
+        if (left < 0) throw new FilesMismatchError(null, 'the stream is longer than its files');
+        yield chunk;
+      }
+    } catch (error) {
+      blame(error);
+    }
+  }
+}
+
+function unavailable(cause: unknown): never {
+  if (!(cause instanceof MusterError)) throw cause;
+  throw new FilesUnavailableError('etcd does not say which machines have it', { cause });
+}
+
+/** Returns a number from 0 to 1 that looks random, and is the same in each run of a simulation. */
+function shuffleKey(...parts: readonly (string | number)[]): number {
+  return createHash('sha256').update(parts.join()).digest().readUInt32BE() / 2 ** 32;
+}
