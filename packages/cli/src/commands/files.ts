@@ -1,11 +1,11 @@
-import { formatBytes, some } from '@muster/core';
+import { some } from '@muster/core';
 import type { TreesBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { assertCurrent } from '../connection/assert-current.ts';
 import type { Context } from '../connection/context.ts';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
-import { printable } from '../output/plain-text.ts';
+import { printable, sizeText } from '../output/plain-text.ts';
 
 type Row = TreesBody['trees'][number];
 
@@ -38,7 +38,7 @@ function columns(allKeepers: number, isFull: boolean): Columns<Row> {
   return {
     cells: {
       tree: ({ digest }) => (isFull ? digest : digest.slice(0, 8)),
-      size: ({ bytes }) => formatBytes(bytes),
+      size: ({ bytes }) => sizeText(bytes),
       files: ({ files }) => String(files),
       keepers: ({ keepers: { length } }) => {
         const text = `${length} of ${allKeepers}`;

@@ -1,7 +1,6 @@
-import { formatBytes } from '@muster/core';
 import type { ManifestEntry } from '@muster/core/files';
 import { excerpt } from '../output/excerpt.ts';
-import { counted, printable, shorten } from '../output/plain-text.ts';
+import { counted, printable, shorten, sizeText } from '../output/plain-text.ts';
 import type { Comparison, FileChange, TreeChange } from './compare-trees.ts';
 
 export const mostFiles = 20;
@@ -20,9 +19,10 @@ export function treeChangeLines(change: TreeChange, isFull: boolean): string[] {
 /** Returns a summary, which may be empty, and then the lines below it. */
 function describe({ before, after, size, comparison }: TreeChange, isFull: boolean): string[] {
   if (after === null) return ['removed'];
-  const amount = size && `${counted(size.files, 'file')}, ${formatBytes(size.bytes)}`;
+  const amount = size && `${counted(size.files, 'file')}, ${sizeText(size.bytes)}`;
   if (before === null) {
-    return [amount ?? 'new', ...(isFull && comparison ? listOf(comparison, true) : [])];
+    const hasList = isFull && comparison !== null && comparison.files[0]?.path !== '';
+    return [amount ?? 'new', ...(hasList ? listOf(comparison, true) : [])];
   }
   if (comparison === null) {
     const trees = `tree ${before.slice(0, 8)} -> ${after.slice(0, 8)}`;
@@ -61,7 +61,7 @@ function notesOf(file: FileChange): string[] {
 }
 
 function contentNote(entry: ManifestEntry | null): string[] {
-  if (entry?.type === 'file') return [formatBytes(entry.size)];
+  if (entry?.type === 'file') return [sizeText(entry.size)];
   return entry?.type === 'link' ? [`-> ${entry.target}`] : [];
 }
 

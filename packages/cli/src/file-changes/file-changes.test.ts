@@ -67,19 +67,19 @@ test('a folder is shown with counts, names, and the diffs of its text files', as
   const after = { ...common, 'bin/web': '\0bb', conf: 'A\nb\nc\nd\n', run: '#!\n', to: '-> b' };
   expect(await lines(before, { ...after, 'kept/new': 'n', 'empty/': '' })).toEqual([
     '/opt  (dist): 4 changed, 2 new, 1 removed, 1 the same',
-    '  ~ bin/web  3',
-    '  ~ conf  8',
+    '  ~ bin/web  3B',
+    '  ~ conf  8B',
     '      @@ line 1',
     '      - a',
     '      + A',
     '      @@ line 4',
     '      + d',
-    '  ~ run  3, now executable',
+    '  ~ run  3B, now executable',
     '      - x',
     '      + #!',
     '  ~ to  -> b',
     '  + empty/',
-    '  + kept/new  1',
+    '  + kept/new  1B',
     '  - old',
   ]);
 });
@@ -108,7 +108,7 @@ test('lists, diffs and lines are shortened, unless all is asked for', async () =
   expect(short).toEqual(
     expect.arrayContaining([`      + …${'x'.repeat(20)}2`, '      … and 5 more lines']),
   );
-  expect(short.slice(-2)).toEqual(['  + f0017  0', '  … and 12 more files']);
+  expect(short.slice(-2)).toEqual(['  + f0017  0B', '  … and 12 more files']);
   expect(await lines(before, after, { isFull: true })).toHaveLength(1 + 32 + 2 + 25);
 });
 
@@ -129,9 +129,9 @@ test('there is less detail if the cluster does not give the old tree, or gives w
   const trees = [{ a: '1\n' }, { a: '2\n' }] as const;
   const refuse = (): Promise<never> => Promise.reject(new Error('403'));
   expect(await lines(...trees, { treeManifest: refuse })).toEqual([
-    expect.stringMatching(/^\/opt {2}\(dist\): tree \w{8} -> \w{8}, with 1 file, 2$/),
+    expect.stringMatching(/^\/opt {2}\(dist\): tree \w{8} -> \w{8}, with 1 file, 2B$/),
   ]);
-  const withoutDiff = ['/opt  (dist): 1 changed', '  ~ a  2'];
+  const withoutDiff = ['/opt  (dist): 1 changed', '  ~ a  2B'];
   const fail = async function* (): AsyncGenerator<Uint8Array> {
     yield await refuse();
   };

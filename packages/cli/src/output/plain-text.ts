@@ -1,3 +1,5 @@
+import { formatBytes } from '@muster/core';
+
 export { printable } from '@muster/core';
 
 /** Cuts a text to `width` characters, of which the last is then `…`. */
@@ -9,4 +11,9 @@ export function shorten(text: string, width: number): string {
 /** Returns `1 unit` or `2 units`. */
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
+}
+
+/** Like `formatBytes`, but a small size has a unit too, so that it is not taken for a count. */
+export function sizeText(bytes: number): string {
+  return bytes < 1024 ? `${bytes}B` : formatBytes(bytes);
 }

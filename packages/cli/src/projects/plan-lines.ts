@@ -1,11 +1,11 @@
-import { formatBytes, templateOf } from '@muster/core';
+import { templateOf } from '@muster/core';
 import { filesSection } from '@muster/core/files';
 import { treeChangeLines } from '../file-changes/change-lines.ts';
 import { pairKey } from '../file-changes/compare-trees.ts';
 import type { TreeChange } from '../file-changes/compare-trees.ts';
 import { foldNames, groupsOf, nameList } from '../output/fold-names.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
-import { counted, printable } from '../output/plain-text.ts';
+import { counted, printable, sizeText } from '../output/plain-text.ts';
 import { paintCell } from '../output/table.ts';
 import { nowhere, placeText } from './located-plan.ts';
 import type { LocatedChange, LocatedOption, LocatedPlan } from './located-plan.ts';
@@ -73,7 +73,7 @@ export function warningLines({ changes }: Pick<LocatedPlan, 'changes'>): string[
 
 function summaryLine(plan: LocatedPlan, sections: readonly PlanSection[]): string {
   const { bytesToSend } = plan;
-  const toSend = bytesToSend === undefined ? '' : `; ${formatBytes(bytesToSend)} to send`;
+  const toSend = bytesToSend === undefined ? '' : `; ${sizeText(bytesToSend)} to send`;
   if (!plan.hasChanges) return toSend === '' ? 'Nothing to do.' : `No unit changes${toSend}`;
   const counts = sections
     .filter(({ kind }) => kind !== 'kept' && kind !== 'left')
