@@ -5,6 +5,7 @@
 // empty function. V8 skips comments quickly, and `loadChunks` gets the text from the function.
 import { createHash } from 'node:crypto';
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { isBuiltin } from 'node:module';
 import path from 'node:path';
 import { build } from 'esbuild';
 import { createCodeCache, openCodeCache } from './code-cache.mjs';
@@ -103,7 +104,9 @@ function asFunction(chunk, numberOf) {
 const lateBuiltins = {
   name: 'late-builtins',
   setup(bundle) {
-    bundle.onResolve({ filter: /^node:/ }, ({ path: name, kind }) => {
+    bundle.onResolve({ filter: /^(?:node:|[a-z_]+$)/ }, ({ path: name, kind }) => {
+      // tar imports some of them without `node:`.
+      if (!isBuiltin(name)) return null;
       // commander requires child_process for a feature that musterctl does not use.
       const isLate = kind !== 'require-call' || name === 'node:child_process';
       return isLate ? { path: name, namespace: 'late', sideEffects: false } : null;

@@ -7,6 +7,7 @@ export type { HostPath } from './files/host-paths.ts';
 export {
   comparePaths,
   isDigest,
+  leadsOutside,
   makeManifest,
   parseManifest,
   treeLimits,
@@ -19,11 +20,13 @@ export type { FileSource } from './files/sources.ts';
 export {
   boundSources,
   filesSection,
+  isTreeOption,
   mayHaveTrees,
   readTreeLine,
   sourcesFor,
   treeOption,
   treesNamedIn,
+  writtenTree,
 } from './files/tree-lines.ts';
 export type { BoundSource } from './files/tree-lines.ts';
 export type { AddOptions, FileStream, TreeStore, TreeSupply } from './interfaces/tree-store.ts';

@@ -42,17 +42,22 @@ function typeOf(entry: Dirent | Stats): 'file' | 'directory' | 'other' {
   return entry.isDirectory() ? 'directory' : 'other';
 }
 
-/** Returns the top of the directory's repository, or else the directory. This needs no git. */
+/** Returns the top of the directory's repository, or else the directory. */
 function rootOf(directory: string): string {
   const real = realpathSync.native(directory);
+  return repositoryOf(real) ?? real;
+}
+
+/** Returns the top of the repository that a path without links is in. This needs no git. */
+export function repositoryOf(real: string): string | null {
   for (let above = real; ; above = path.dirname(above)) {
     if (existsSync(path.join(above, '.git'))) return above;
-    if (above === path.dirname(above)) return real;
+    if (above === path.dirname(above)) return null;
   }
 }
 
 /** `.git` counts as outside: it is in no commit, and its configuration may hold a password. */
-function isIn(root: string, file: string): boolean {
+export function isIn(root: string, file: string): boolean {
   const parts = path.relative(root, file).split(path.sep);
   return parts[0] !== '..' && !parts.includes('.git');
 }

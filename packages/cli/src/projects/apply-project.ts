@@ -4,6 +4,7 @@ import type { AppliedBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
 import type { Context } from '../connection/context.ts';
 import { isUnavailable } from '../connection/is-unavailable.ts';
+import { storeWithTrees } from '../files/file-binder.ts';
 import { confirm } from '../output/confirm.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
 import { counted, printable } from '../output/plain-text.ts';
@@ -43,9 +44,16 @@ export async function applyProject(
   const { plan, project, terminal, programName } = apply;
   if (options.output === 'text') printPlan(terminal, planned, options);
   await assertAccepted(apply);
-  if (!plan.hasChanges) return followUnfinished(apply);
+  const sender = { terminal, client, isText: options.output === 'text' };
+  if (!plan.hasChanges) {
+    // Trees that the cluster has lost are sent again. That changes no unit, so nobody is asked.
+    await storeWithTrees(sender, change.trees, async () => {});
+    return followUnfinished(apply);
+  }
   await ask(apply);
-  const applied = await store(apply);
+  const applied = await storeWithTrees(sender, change.trees, () => store(apply)).catch(
+    (error: unknown) => refused(apply, error),
+  );
   if (options.block) return followRollout(apply, applied);
   if (options.output !== 'text') return printResult(apply, 'begun');
   terminal.print(
@@ -93,11 +101,16 @@ async function store(apply: Apply): Promise<AppliedBody> {
         `${error.message}; \`${programName} rollout\` shows whether revision ${plan.number} was stored`,
       );
     }
-    await printResult(apply, 'refused');
-    return explainRefusal(terminal, apply.locator, error);
+    throw error;
   } finally {
     terminal.progress(null);
   }
+}
+
+async function refused(apply: Apply, error: unknown): Promise<never> {
+  if (isUnavailable(error)) throw error;
+  await printResult(apply, 'refused');
+  return explainRefusal(apply.terminal, apply.locator, error);
 }
 
 /** An apply that is repeated must not succeed while the rollout of the first one has not. */

@@ -1,9 +1,12 @@
 import { maxProjectUnits, templateOf } from '@muster/core';
 import type { ProjectRequest } from '@muster/protocol';
 import { OperationError, UsageError } from '../args/errors.ts';
+import type { Context } from '../connection/context.ts';
 import { placeOfLine } from '../directory/merge-options.ts';
 import { readCommit } from '../directory/read-commit.ts';
 import { readDirectories } from '../directory/read-directory.ts';
+import { FileBinder } from '../files/file-binder.ts';
+import type { SourceOptions } from '../files/source-reader.ts';
 import { lineOf } from '../units/verify-unit.ts';
 import type { DirectoryUnit, UnitDirectory } from '../directory/read-directory.ts';
 import { nowhere } from './located-plan.ts';
@@ -15,18 +18,21 @@ import type { PlanOptions } from './project-options.ts';
 
 /** Reads directories, and makes the request that asks for their units. */
 export async function directoryChange(
+  { terminal, connect }: Context,
   paths: readonly string[],
   options: PlanOptions,
 ): Promise<ProjectChange> {
   const [commit, directory] = await Promise.all([readCommit(paths), readDirectories(paths)]);
-  return changeOf(directory, commit, options);
+  return changeOf(directory, commit, options, { terminal, connect });
 }
 
-export function changeOf(
+/** Also reads the sources that the units name. */
+export async function changeOf(
   directory: UnitDirectory,
   commit: NonNullable<ProjectRequest['commit']> | null,
   options: PlanOptions,
-): ProjectChange {
+  reading: Omit<SourceOptions, 'isProject'>,
+): Promise<ProjectChange> {
   const flags = requestFlags(options);
   const project = options.project ?? directory.project;
   if (project === null) {
@@ -39,14 +45,19 @@ export function changeOf(
       `${project} has ${directory.units.length} units, and a project can have ${maxProjectUnits}: divide it`,
     );
   }
-  const units = directory.units.map(({ name, text, desiredState, isCounted }) => ({
+  const binder = new FileBinder({ ...reading, isProject: true });
+  const bound: DirectoryUnit[] = [];
+  for (const unit of directory.units) bound.push(await binder.unit(unit));
+  const trees = binder.finish();
+  const units = bound.map(({ name, text, desiredState, isCounted }) => ({
     name,
     desiredState,
     ...(text === null ? {} : { file: text }),
     ...(isCounted ? { isCounted } : {}),
   }));
   const request = { units, ...flags, ...(commit === null ? {} : { commit }) };
-  return { project, request, locator: directoryLocator(directory.units) };
+  const change = { project, request, locator: directoryLocator(bound) };
+  return trees.size === 0 ? change : { ...change, trees };
 }
 
 function directoryLocator(units: readonly DirectoryUnit[]): Locator {

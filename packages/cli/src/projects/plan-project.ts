@@ -3,6 +3,8 @@ import type { ApiClient } from '@muster/client';
 import type { ProjectRequest } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { explainOldVersion } from '../connection/assert-current.ts';
+import { loadSending } from '../files/file-binder.ts';
+import type { LocalTrees } from '../files/local-tree.ts';
 import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
@@ -17,6 +19,8 @@ export interface ProjectChange {
   readonly project: string;
   readonly request: ProjectRequest;
   readonly locator: Locator;
+  /** The trees that the texts of the request name. Absent: they name none. */
+  readonly trees?: LocalTrees;
 }
 
 export interface Planned {
@@ -28,12 +32,16 @@ export interface Planned {
 export async function fetchPlan(
   terminal: Terminal,
   client: ApiClient,
-  { project, request, locator }: ProjectChange,
+  { project, request, locator, trees }: ProjectChange,
 ): Promise<Planned> {
   terminal.progress(`Planning the changes of ${project}`);
   try {
     const located = locatePlan(await client.planProject(project, request), locator);
-    const plan = await withFileChanges(located, request, { local: new Map(), cluster: client });
+    const local = trees ?? new Map();
+    const described = await withFileChanges(located, request, { local, cluster: client });
+    const isSent = trees !== undefined && located.refusals.length === 0;
+    const bytesToSend = isSent ? await (await loadSending()).bytesToSend(client, trees) : 0;
+    const plan = bytesToSend === 0 ? described : { ...described, bytesToSend };
     return { plan, machineOf: machineLabels(await client.machines(), false) };
   } catch (error) {
     return explainRefusal(terminal, locator, error);

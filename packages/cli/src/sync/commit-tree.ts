@@ -3,11 +3,12 @@ import { formatBytes } from '@muster/core';
 import type { FileTree, LinkTarget, TreeEntry } from '../directory/file-tree.ts';
 import type { Git } from './git.ts';
 
-interface Entry {
+export interface Entry {
   readonly path: string;
   readonly type: 'file' | 'directory' | 'link' | 'submodule';
   readonly id: string;
   readonly size: number;
+  readonly isExecutable: boolean;
   /** null for the top of the repository. */
   readonly parent: Entry | null;
   /** null for all but directories, because an empty map takes more memory than the rest. */
@@ -21,7 +22,7 @@ const typeByMode: Readonly<Record<string, Entry['type']>> = {
 };
 /** These two are the limits of Linux. */
 const maxLinks = 40;
-const maxLinkBytes = 4096;
+export const maxLinkBytes = 4096;
 /** Small files near one that is read are fetched with it, because each call of git takes 3 ms. */
 const nearby = { bytes: 8192, files: 20_000 };
 const lfsPointer = 'version https://git-lfs.github.com/spec/';
@@ -33,6 +34,7 @@ export class CommitTree implements FileTree {
     type: 'directory',
     id: '',
     size: 0,
+    isExecutable: false,
     parent: null,
     children: new Map(),
   };
@@ -54,6 +56,7 @@ export class CommitTree implements FileTree {
         type: typeByMode[mode] ?? 'file',
         id,
         size: Number(size),
+        isExecutable: mode === '100755',
         parent,
         children: typeByMode[mode] === 'directory' ? new Map() : null,
       };
@@ -71,7 +74,7 @@ export class CommitTree implements FileTree {
   follow(link: string): LinkTarget {
     const entry = this.#find(posix.dirname(link), 'directory').children?.get(posix.basename(link));
     const name = entry === undefined ? '' : posix.basename(this.#targetOf(entry));
-    const end = this.#resolve(link);
+    const end = this.resolve(link);
     if (end === 'outside') return { type: 'file', name, isOutside: true };
     if (typeof end === 'string') return { type: end, name, isOutside: false };
     return { type: end.type === 'file' ? 'file' : 'directory', name, isOutside: false };
@@ -84,14 +87,15 @@ export class CommitTree implements FileTree {
   }
 
   #find(path: string, type: 'file' | 'directory'): Entry {
-    const entry = this.#resolve(path);
+    const entry = this.resolve(path);
     if (entry === 'outside') throw new Error('it leads out of the repository');
     if (typeof entry === 'string' || entry.type !== type)
       throw new Error(`the commit has no such ${type}`);
     return entry;
   }
 
-  #resolve(path: string): Entry | 'missing' | 'outside' | 'null-device' {
+  /** Follows the links in a path. @throws if it leads through a submodule, or in a circle */
+  resolve(path: string): Entry | 'missing' | 'outside' | 'null-device' {
     if (path.startsWith('/')) return 'outside';
     const parts = path.split('/');
     let [at, links] = [this.#top, 0];

@@ -11,6 +11,14 @@ const keptErrorLength = 64 * 1024;
 const localVariables =
   /^GIT_(?:DIR|WORK_TREE|INDEX_FILE|COMMON_DIR|NAMESPACE|SHALLOW_FILE|QUARANTINE_PATH|\w*OBJECT_DIRECTOR\w+)$/;
 
+interface RunOptions {
+  /** Further environment variables. */
+  readonly env?: NodeJS.ProcessEnv;
+  readonly input?: string;
+  /** Takes the output, which is then not returned. What it throws ends git. */
+  readonly write?: (piece: Buffer) => void;
+}
+
 /**
  * Runs the machine's git, with its settings, on a bare repository of this run. Nothing is ever
  * checked out, so that no hook, filter or submodule of the remote repository can run.
@@ -37,18 +45,20 @@ export class Git {
 
   /**
    * @param failure - the beginning of the error's message; git's reason follows it
-   * @param env - further environment variables
    * @throws {OperationError}
    */
-  run(args: readonly string[], failure: string, env: NodeJS.ProcessEnv = {}): Promise<string> {
+  run(args: readonly string[], failure: string, options: RunOptions = {}): Promise<string> {
+    const { env, input, write } = options;
     return new Promise((resolve, reject) => {
       this.#signal.throwIfAborted();
       // In a session of its own, ssh has no terminal on which to ask for a password.
       const child = spawn('git', [...this.#options, ...args], {
         env: { ...this.#env, ...env },
         detached: true,
-        stdio: ['ignore', 'pipe', 'pipe'],
+        stdio: 'pipe',
       });
+      // If git ends before it has read its input, its status says why.
+      child.stdin.on('error', () => {}).end(input);
       let [out, err] = ['', ''];
       const end = (): void => {
         if (child.pid !== undefined && child.exitCode === null && child.signalCode === null)
@@ -56,10 +66,21 @@ export class Git {
         child.stdout.destroy();
         child.stderr.destroy();
       };
-      child.stdout.setEncoding('utf8').on('data', (text: string) => {
-        out += text;
-        if (out.length > maxAnswerBytes) end();
-      });
+      if (write === undefined) {
+        child.stdout.setEncoding('utf8').on('data', (text: string) => {
+          out += text;
+          if (out.length > maxAnswerBytes) end();
+        });
+      } else {
+        child.stdout.on('data', (piece: Buffer) => {
+          try {
+            write(piece);
+          } catch (error) {
+            reject(error);
+            end();
+          }
+        });
+      }
       child.stderr.setEncoding('utf8').on('data', (text: string) => {
         err = (err + text).slice(-keptErrorLength);
       });

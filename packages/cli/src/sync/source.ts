@@ -1,5 +1,4 @@
 import { OperationError } from '../args/errors.ts';
-import type { FileTree } from '../directory/file-tree.ts';
 import { printable } from '../output/plain-text.ts';
 import { CommitTree } from './commit-tree.ts';
 import { withoutPasswords } from './git.ts';
@@ -19,7 +18,7 @@ export interface Source {
 export interface FetchedCommit {
   readonly id: string;
   readonly subject: string;
-  readonly tree: FileTree;
+  readonly tree: CommitTree;
 }
 
 /** Returns the id of the commit that a source stands for at present, without fetching it. */
@@ -59,7 +58,7 @@ export async function fetchCommit(git: Git, source: Source, head: string): Promi
   await git.run(
     ['init', '--quiet', '--bare', '--template='],
     'cannot make a temporary repository',
-    { GIT_DEFAULT_HASH: head.length === 64 ? 'sha256' : 'sha1' },
+    { env: { GIT_DEFAULT_HASH: head.length === 64 ? 'sha256' : 'sha1' } },
   );
   const options = ['--quiet', '--depth=1', '--no-tags', '--no-recurse-submodules'];
   await git.run(

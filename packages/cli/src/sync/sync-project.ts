@@ -2,11 +2,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { ApiClient } from '@muster/client';
+import { treesNamedIn } from '@muster/core/files';
 import type { ProjectsBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
 import { assertCurrent, explainOldVersion } from '../connection/assert-current.ts';
 import type { Context } from '../connection/context.ts';
 import { readDirectories } from '../directory/read-directory.ts';
+import { loadSending, storeWithTrees } from '../files/file-binder.ts';
+import type { Sender } from '../files/send-trees.ts';
 import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
@@ -18,6 +21,7 @@ import type { LocatedPlan } from '../projects/located-plan.ts';
 import { explainRefusal, fetchPlan, printPlan, printRefusals } from '../projects/plan-project.ts';
 import type { ProjectChange } from '../projects/plan-project.ts';
 import type { PlanOptions } from '../projects/project-options.ts';
+import { commitOrigin } from './commit-listing.ts';
 import { driftLines, driftOf } from './drift.ts';
 import type { Drift } from './drift.ts';
 import { Git } from './git.ts';
@@ -35,12 +39,16 @@ export interface SyncOptions extends PlanOptions, Source {
 interface Sync extends Context {
   readonly client: ApiClient;
   readonly options: SyncOptions;
+  readonly signal: AbortSignal;
   /** As they were before git was asked, so that the slower of two runs is refused. */
   readonly projects: ProjectsBody['projects'];
 }
 
 /** A git that hangs would keep the timer from ever starting the next run. */
 const defaultTimeoutSeconds = 300;
+
+/** The notes of version 1 have texts without `[X-Files]`. */
+const noteVersion = 2;
 
 /**
  * Applies a commit. If its units are those that a sync brought last, it only compares them with the
@@ -58,7 +66,7 @@ export async function syncProject(
   try {
     const isInterrupted = await untilInterrupted((signal) => {
       return follow(
-        { ...context, client, options, projects },
+        { ...context, client, options, projects, signal },
         new Git(directory, AbortSignal.any([signal, limit])),
       );
     });
@@ -70,11 +78,11 @@ export async function syncProject(
 }
 
 async function follow(sync: Sync, git: Git): Promise<void> {
-  const { options, projects, terminal } = sync;
+  const { options, projects, terminal, connect, client, signal } = sync;
   const { url, branch, tag, signed, path: paths = ['.'] } = options;
   const isKnown = ({ project, hash }: CommitContent): boolean =>
     projects.some((each) => each.project === project && each.synced === hash);
-  const lastRead = new LastRead([url, branch, tag, signed, paths, options.project]);
+  const lastRead = new LastRead([noteVersion, url, branch, tag, signed, paths, options.project]);
   const last = lastRead.load();
   terminal.progress('Fetching the commit');
   const head = await readHead(git, options);
@@ -82,20 +90,24 @@ async function follow(sync: Sync, git: Git): Promise<void> {
   let drift: Drift | null = null;
   if (cached !== null) {
     drift = await readDrift(sync, cached);
-    if (!shouldReset(drift, options)) return report(sync, cached, { plan: null, drift });
+    if (!shouldReset(drift, options) && !(await lacksTrees(client, cached)))
+      return report(sync, cached, { plan: null, drift });
   }
   const { id, subject, tree } = await fetchCommit(git, options, head);
   try {
-    const change = changeOf(
+    const change = await changeOf(
       await readDirectories(paths, tree),
       { id: id.slice(0, 7), subject },
       options,
+      { terminal, connect, signal, origin: commitOrigin(tree, git) },
     );
     const { units = [] } = change.request;
     const content = { commit: id, project: change.project, units, hash: hashOf(units) };
     lastRead.save(content);
     drift = isKnown(content) ? (drift ?? (await readDrift(sync, content))) : null;
     const isDue = !isKnown(content) || shouldReset(drift, options);
+    // Trees that the cluster has lost are sent again, also if there is nothing else to do.
+    if (!isDue) await storeWithTrees(senderOf(sync), change.trees, async () => {});
     await report(sync, content, { plan: isDue ? await apply(sync, change, content) : null, drift });
   } catch (error) {
     terminal.printError(printable(`Cannot apply commit ${id.slice(0, 7)} "${subject}".`));
@@ -103,6 +115,17 @@ async function follow(sync: Sync, git: Git): Promise<void> {
       terminal.printError('Without --path, its top directory is read.');
     throw error;
   }
+}
+
+async function lacksTrees(client: ApiClient, { units }: CommitContent): Promise<boolean> {
+  const named = units.flatMap(({ file = '' }) => treesNamedIn(file));
+  if (named.length === 0) return false;
+  const safe = await (await loadSending()).safeTrees(client);
+  return named.some((digest) => !safe.has(digest));
+}
+
+function senderOf({ terminal, client, options, signal }: Sync): Sender {
+  return { terminal, client, signal, isText: options.output === 'text' };
 }
 
 async function readDrift(
@@ -137,9 +160,10 @@ async function apply(
     throw new OperationError('nothing was changed');
   }
   // Also without changes, the cluster has to note the hash: these units may be undone later.
-  await client
-    .applyProject(change.project, request)
-    .catch((error: unknown) => explainRefusal(terminal, change.locator, error));
+  const store = () => client.applyProject(change.project, request);
+  await storeWithTrees(senderOf(sync), change.trees, store).catch((error: unknown) =>
+    explainRefusal(terminal, change.locator, error),
+  );
   return planned.plan;
 }
 

@@ -1,6 +1,7 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { parseUnitName, serializeUnitFile } from '@muster/core';
+import { treesNamedIn } from '@muster/core/files';
 import type { UnitRequest, UnitResultBody } from '@muster/protocol';
 import { waitLimitMs } from '../progress/block-options.ts';
 import type { BlockOptions } from '../progress/block-options.ts';
@@ -10,6 +11,8 @@ import type { Context } from '../connection/context.ts';
 import { failureAfterReasons, OperationError, UsageError } from '../args/errors.ts';
 import { programDefaults } from '../args/program-defaults.ts';
 import { problemLine } from '../directory/problems.ts';
+import { FileBinder, loadSending, storeWithTrees } from '../files/file-binder.ts';
+import type { LocalTrees } from '../files/local-tree.ts';
 import { knownUnits } from './known-units.ts';
 import { openReporter } from '../progress/report-option.ts';
 import { printProjectNotice } from './project-notice.ts';
@@ -35,6 +38,8 @@ export interface Submission {
   readonly rolling?: boolean;
   /** null: new units become inactive, and existing ones keep their state. */
   readonly desiredState: 'loaded' | 'launched' | null;
+  /** The option -o. */
+  readonly output?: string;
 }
 
 /**
@@ -52,7 +57,8 @@ export async function submitUnits(
   results: (UnitResultBody & { isStoredOnly: boolean })[];
   loadedOnly: ReadonlySet<string>;
 }> {
-  const send = (requests: readonly UnitRequest[]) => context.connect().writeUnits(requests);
+  const send = (requests: readonly UnitRequest[], trees: LocalTrees) =>
+    writeUnits(context, submission, requests, trees);
   const { answer, storedOnly, loadedOnly } = await sendUnits(context, submission, send);
   const { revision, units } = answer;
   if (submission.replace)
@@ -66,6 +72,25 @@ export async function submitUnits(
     loadedOnly,
     results: units.map((unit) => ({ ...unit, isStoredOnly: storedOnly.has(unit.name) })),
   };
+}
+
+/** Sends the trees that the requests name, and then the requests. */
+async function writeUnits(
+  { terminal, connect }: Context,
+  { output = 'text' }: Submission,
+  requests: readonly UnitRequest[],
+  read: LocalTrees,
+): ReturnType<ApiClient['writeUnits']> {
+  const client = connect();
+  if (read.size === 0) return client.writeUnits(requests);
+  // fleetctl leaves out the files that differ from the stored ones.
+  const named = new Set(requests.flatMap(({ file = '' }) => treesNamedIn(file)));
+  const trees = new Map([...read].filter(([digest]) => named.has(digest)));
+  // Units that would be refused are refused before their files travel.
+  const unsent = await (await loadSending()).unsentTrees(client, trees);
+  if (unsent.length > 0) await client.planUnits({ units: requests, destroy: [] });
+  const sender = { terminal, client, isText: output === 'text' };
+  return storeWithTrees(sender, trees, () => client.writeUnits(requests));
 }
 
 /** The API's answer to a request that was made from unit files and names. */
@@ -86,7 +111,7 @@ export async function sendUnits<
 >(
   context: Context,
   { args, replace, rolling = false, desiredState }: Submission,
-  send: (requests: readonly UnitRequest[]) => Promise<T>,
+  send: (requests: readonly UnitRequest[], trees: LocalTrees) => Promise<T>,
 ): Promise<Sent<T>> {
   const client = context.connect();
   const found = readSources(context, await replacePatterns(client, args));
@@ -98,14 +123,15 @@ export async function sendUnits<
     ? addTemplates(found)
     : await copyTemplates(client, found, replace);
   const loadedOnly = await findLoadedOnly(client, desiredState === 'launched' ? sources : []);
+  const { texts, trees } = await readTexts(context, sources);
   const requests = sources.map((source) =>
-    requestFor(source, {
+    requestFor(source, texts.get(source), {
       replace,
       rolling,
       desiredState: loadedOnly.has(source.name) ? 'loaded' : desiredState,
     }),
   );
-  const answer = await sendOrExplain(context, send, { requests, sources });
+  const answer = await sendOrExplain(context, (each) => send(each, trees), { requests, sources });
   printWarnings(context, answer.units);
   // This is only a warning, because the machines may have a newer podman.
   for (const [name, refusal] of askGenerator(requests.map(({ name, file = '' }) => [name, file]))) {
@@ -170,7 +196,7 @@ export async function launchUnits(
   const client = context.connect();
   const reporter = await openReporter(context, options);
   const { replace = false, rolling = false } = options;
-  const submission = { args, replace, rolling, desiredState };
+  const submission = { args, replace, rolling, desiredState, output: options.output };
   const { revision, results, loadedOnly } = await submitUnits(context, submission);
   const named = results.filter(({ isStoredOnly }) => !isStoredOnly);
   for (const unit of named) reporter.stored(unit, { isOnly: false });
@@ -205,15 +231,30 @@ export async function launchUnits(
   reportConflicts(results);
 }
 
+/** Reads the unit files, and the sources that they name. */
+async function readTexts(
+  { terminal, connect }: Context,
+  sources: readonly UnitSource[],
+): Promise<{ texts: Map<UnitSource, string>; trees: LocalTrees }> {
+  const binder = new FileBinder({ terminal, connect, isProject: false });
+  const texts = new Map<UnitSource, string>();
+  for (const source of sources) {
+    const { path, merged } = source;
+    if (path === null) continue;
+    if (merged === undefined) texts.set(source, await binder.text(path, readUnitFile(path)));
+    else texts.set(source, serializeUnitFile(await binder.unit(merged)));
+  }
+  return { texts, trees: binder.finish() };
+}
+
 function requestFor(
-  { name, path, isStoredOnly, merged }: UnitSource,
+  { name, isStoredOnly }: UnitSource,
+  file: string | undefined,
   { replace, rolling, desiredState }: Pick<Submission, 'replace' | 'rolling' | 'desiredState'>,
 ): UnitRequest {
   return {
     name,
-    ...(path === null
-      ? {}
-      : { file: merged === undefined ? readUnitFile(path) : serializeUnitFile(merged) }),
+    ...(file === undefined ? {} : { file }),
     ...(desiredState === null || isStoredOnly ? {} : { desiredState }),
     ...(desiredState === 'launched' && !isStoredOnly ? { startFailed: true } : {}),
     ...(replace ? { replace } : {}),

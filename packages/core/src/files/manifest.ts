@@ -162,7 +162,7 @@ function contentProblem(entry: ManifestEntry): string | null {
  * muster never follows a link, so this guards no store. It finds links that would mean something
  * else at the destination. An absolute link means the same everywhere.
  */
-function leadsOutside(path: string, target: string): boolean {
+export function leadsOutside(path: string, target: string): boolean {
   if (target.startsWith('/')) return false;
   let depth = path.split('/').length - 1;
   for (const part of target.split('/')) {

@@ -42,6 +42,19 @@ export function boundSources(file: UnitFile): BoundSource[] | null {
   return bound.length === lines.length && bound.every((each) => each !== null) ? bound : null;
 }
 
+export function isTreeOption({ section, name }: UnitOption): boolean {
+  return section === filesSection && name === 'Tree';
+}
+
+/** Returns the tree that a file names for the place of a source, wherever its line stands. */
+export function writtenTree(file: UnitFile, source: FileSource): Digest | null {
+  for (const { value } of file.options.filter(isTreeOption)) {
+    const digest = readTreeLine(value)?.digest;
+    if (digest !== undefined && treeOption({ ...source, digest }).value === value) return digest;
+  }
+  return null;
+}
+
 /** A quick test that saves parsing a normalised text. */
 export function mayHaveTrees(text: string): boolean {
   return text.includes(`[${filesSection}]\n`);

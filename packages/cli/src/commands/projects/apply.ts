@@ -9,7 +9,7 @@ export function addApply(program: Command, context: Context): void {
   withApplyOptions(withDirectories(program.command('apply')))
     .description('make the cluster run what a directory says')
     .action(async (directories: string[], options: ApplyOptions) => {
-      const change = await directoryChange(directories, options);
+      const change = await directoryChange(context, directories, options);
       await applyProject(context, context.connect(), change, options);
     });
 }

@@ -17,7 +17,7 @@ export function addPlan(program: Command, context: Context): void {
     .description('show what apply would change')
     .option('--exit-code', 'end with status 4 if there is something to do')
     .action(async (directories: string[], options: Options) => {
-      const change = await directoryChange(directories, options);
+      const change = await directoryChange(context, directories, options);
       const planned = await fetchPlan(terminal, context.connect(), change);
       const { refusals, hasChanges } = planned.plan;
       if (options.output === 'text') printPlan(terminal, planned, options);

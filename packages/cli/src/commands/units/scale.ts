@@ -85,7 +85,12 @@ async function carryOut(
   const started =
     args.length === 0
       ? { revision: 0, results: [] }
-      : await submitUnits(context, { args, replace: false, desiredState: 'launched' });
+      : await submitUnits(context, {
+          args,
+          replace: false,
+          desiredState: 'launched',
+          output: options.output,
+        });
   const destroyed =
     plan.destroy.length === 0
       ? { revision: 0, units: [] }

@@ -19,7 +19,7 @@ export function addSubmit(program: Command, context: Context): void {
     .action(async (args: string[], options: Options) => {
       const reporter = await openReporter(context, options);
       const { replace = false, rolling = false } = options;
-      const submission = { args, replace, rolling, desiredState: null };
+      const submission = { args, replace, rolling, desiredState: null, output: options.output };
       const { results } = await submitUnits(context, submission);
       for (const unit of results) reporter.stored(unit, { isOnly: true });
       reportConflicts(results);

@@ -17,6 +17,7 @@ import { placeOfLine } from '../../directory/merge-options.ts';
 import { problemLine } from '../../directory/problems.ts';
 import type { DirectoryProblem } from '../../directory/problems.ts';
 import type { DirectoryUnit } from '../../directory/read-directory.ts';
+import { FileBinder } from '../../files/file-binder.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { findSources, unreadDropIns } from '../../units/unit-sources.ts';
@@ -44,9 +45,15 @@ export function addVerify(program: Command, { terminal, environment }: Context):
     .action(async (args: string[], { output }: DataOptions) => {
       const found = findSources(args);
       const sources = found.sources.map(withFile);
+      const binder = new FileBinder({ terminal, connect: null, isProject: found.project !== null });
+      const ofTexts = await verifySources(sources, binder, environment['PATH']);
       const findings = [
-        ...found.problems.map((problem) => findingOf(problem, found.project)),
-        ...(await verifySources(sources, environment['PATH'])),
+        ...[...found.problems, ...binder.problems].map((each) => findingOf(each, found.project)),
+        ...binder.warnings.map((each) => ({
+          ...findingOf(each, null),
+          severity: 'warning' as const,
+        })),
+        ...ofTexts,
       ];
       for (const warning of unreadDropIns(found.sources)) terminal.printError(warning);
       if (!hasSystemdAnalyze(environment['PATH'])) {
@@ -111,18 +118,21 @@ const analyzeLimitMs = 20_000;
 /** @param path - the environment variable PATH */
 async function verifySources(
   sources: readonly VerifiedSource[],
+  binder: FileBinder,
   path: string | undefined,
 ): Promise<FileFinding[]> {
   // The instances of a template share one text.
   const contents = new Map<unknown, string | Finding>();
-  const read = sources.map((source) => {
-    const { file, merged } = source;
-    const key = merged?.options ?? file;
+  const read: (VerifiedSource & { readonly content: string | Finding })[] = [];
+  for (const source of sources) {
+    const merged = source.merged && (await binder.unit(source.merged));
+    const key = merged?.options ?? source.file;
     const content =
-      contents.get(key) ?? (merged === undefined ? readContent(file) : serializeUnitFile(merged));
+      contents.get(key) ??
+      (merged === undefined ? await readContent(source.file, binder) : serializeUnitFile(merged));
     contents.set(key, content);
-    return { ...source, content };
-  });
+    read.push({ ...source, merged, content });
+  }
   const texts = new Map(
     read.flatMap(({ name, content }) => (typeof content === 'string' ? [[name, content]] : [])),
   );
@@ -193,9 +203,9 @@ async function askSystemd(
 }
 
 /** Returns the text of a file, or the reason why it cannot be read. */
-function readContent(file: string): string | Finding {
+async function readContent(file: string, binder: FileBinder): Promise<string | Finding> {
   try {
-    return readUnitFile(file);
+    return await binder.text(file, readUnitFile(file));
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     const { cause } = error;

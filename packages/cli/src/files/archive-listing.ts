@@ -1,0 +1,171 @@
+import { posix } from 'node:path';
+import { formatBytes } from '@muster/core';
+import { treeLimits } from '@muster/core/files';
+import type { ReadEntry } from 'tar/read-entry';
+import { entryOf, maxRulesBytes, rulesName } from './listing.ts';
+import type { Listed, Listing } from './listing.ts';
+import { SourceError } from './local-tree.ts';
+import { parseArchive, unfitArchive } from './parse-archive.ts';
+import type { Progress } from './progress.ts';
+import { exceededLimit } from './read-tree.ts';
+import type { Spool } from './spool.ts';
+
+interface ArchiveOptions {
+  readonly kind: 'archive' | 'download';
+  readonly label: string;
+  /** The folder to take, '' for all of the archive. */
+  readonly folder: string;
+  readonly spool: Spool;
+  readonly progress: Progress;
+}
+
+/** `offset` is where the content is in the spool. */
+type Member = Listed & { readonly offset: number };
+
+const types: Readonly<Partial<Record<ReadEntry['type'], Listed['type']>>> = {
+  File: 'file',
+  OldFile: 'file',
+  ContiguousFile: 'file',
+  Directory: 'folder',
+  SymbolicLink: 'link',
+  CharacterDevice: 'device',
+  BlockDevice: 'device',
+  FIFO: 'named pipe',
+};
+
+/**
+ * Reads a tar archive, plain or gzip. Its contents go to the spool, and its names stay in memory.
+ * @throws {SourceError}
+ */
+export async function archiveListing(
+  pieces: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+  { kind, label, folder, spool, progress }: ArchiveOptions,
+): Promise<Listing> {
+  const all = new Members(label);
+  await parseArchive(pieces, {
+    label,
+    onEntry: (entry) => all.add(entry, spool.size),
+    onContent: (piece) => spool.append(piece),
+    onProgress: (bytes) => {
+      if (progress.isDue) progress.show(`Unpacking ${label} (${formatBytes(bytes)})`);
+    },
+  });
+  const members = all.below(folder);
+  const read = (path: string, buffer?: Buffer): Iterable<Uint8Array> => {
+    const { offset = 0, size = 0 } = members.get(path) ?? {};
+    return spool.read(offset, size, buffer);
+  };
+  return {
+    kind,
+    fileName: null,
+    rules: () => {
+      const member = members.get(rulesName);
+      if (member === undefined) return null;
+      if (member.type !== 'file') throw new Error('it is not a regular file');
+      if (member.size > maxRulesBytes) throw new Error(`larger than ${formatBytes(maxRulesBytes)}`);
+      return Buffer.concat([...read(rulesName)]);
+    },
+    list: (isLeftOut) =>
+      [...members.values()].filter(
+        ({ path, type }) => path === '' || !isLeftOut(path, type === 'folder'),
+      ),
+    open: async () => (file, buffer) => read(file.path, buffer),
+  };
+}
+
+/** The files that tar would leave behind after it has unpacked the entries so far. */
+class Members {
+  readonly #byPath = new Map<string, Member>([['', { ...entryOf('', 'folder'), offset: 0 }]]);
+  readonly #label: string;
+  /** Entries that later ones replace count too, so that no archive is read for ever. */
+  #entries = 0;
+  #bytes = 0;
+  #nameBytes = 0;
+
+  constructor(label: string) {
+    this.#label = label;
+  }
+
+  add(entry: ReadEntry, offset: number): void {
+    const path = this.#pathOf(entry.path);
+    const member = { ...this.#describe(entry, offset), path };
+    const missing: string[] = [];
+    let parent = parentOf(path);
+    for (; !this.#byPath.has(parent); parent = parentOf(parent)) missing.push(parent);
+    if (this.#byPath.get(parent)?.type !== 'folder') {
+      this.#refuse(`has ${path} below ${parent}, which is not a folder`);
+    }
+    const before = this.#byPath.get(path);
+    if (before !== undefined && (before.type === 'folder') !== (member.type === 'folder')) {
+      this.#refuse(`has ${path || '.'} both as a folder and as something else`);
+    }
+    for (const each of missing) this.#put({ ...entryOf(each, 'folder'), offset });
+    this.#put(member);
+  }
+
+  /** Returns a folder and what is in it, by the paths from there. */
+  below(folder: string): ReadonlyMap<string, Member> {
+    if (folder === '') return this.#byPath;
+    if (this.#byPath.get(folder)?.type !== 'folder') {
+      const tops = [...this.#byPath.values()]
+        .filter(({ path, type }) => type === 'folder' && path !== '' && !path.includes('/'))
+        .map(({ path }) => path);
+      const remedy =
+        tops.length === 0 ? 'write just unpack' : `its top has ${tops.slice(0, 5).join(', ')}`;
+      throw new SourceError(`${this.#label} has no folder ${folder}: ${remedy}`);
+    }
+    const members = new Map<string, Member>();
+    for (const member of this.#byPath.values()) {
+      if (member.path !== folder && !member.path.startsWith(`${folder}/`)) continue;
+      const path = member.path.slice(folder.length + 1);
+      members.set(path, { ...member, path });
+    }
+    return members;
+  }
+
+  #describe(entry: ReadEntry, offset: number): Member {
+    const { path, size, mode = 0, linkpath = '' } = entry;
+    const type = types[entry.type];
+    if (type === 'file') {
+      return { ...entryOf(path, type), size, isExecutable: (mode & 0o100) !== 0, offset };
+    }
+    if (size > 0 || (type === undefined && entry.type !== 'Link')) {
+      this.#refuse(`has ${path} as a kind of entry that is not supported`);
+    }
+    if (type !== undefined) return { ...entryOf(path, type), target: linkpath, offset };
+    const original = this.#byPath.get(this.#pathOf(linkpath));
+    if (original !== undefined && original.type !== 'folder') return original;
+    return this.#refuse(`has ${path} as a hard link to ${linkpath}, which is no file before it`);
+  }
+
+  #put(member: Member): void {
+    this.#byPath.set(member.path, member);
+    this.#entries += 1;
+    this.#bytes += member.size;
+    this.#nameBytes += member.path.length + member.target.length;
+    const limit =
+      this.#nameBytes > treeLimits.manifestBytes
+        ? `${formatBytes(treeLimits.manifestBytes)} of names`
+        : exceededLimit(this.#entries, this.#bytes);
+    if (limit !== null) throw new SourceError(`${this.#label} has more than ${limit}: divide it`);
+  }
+
+  #pathOf(name: string): string {
+    if (name.length > treeLimits.pathBytes) {
+      this.#refuse(`has a name of more than ${treeLimits.pathBytes} bytes`);
+    }
+    const parts = name.split('/').filter((part) => part !== '' && part !== '.');
+    if (name.startsWith('/') || parts.includes('..')) {
+      this.#refuse(`has the name ${name}, which leads outside of it`);
+    }
+    return parts.join('/');
+  }
+
+  #refuse(problem: string): never {
+    throw unfitArchive(this.#label, problem);
+  }
+}
+
+function parentOf(path: string): string {
+  return path.includes('/') ? posix.dirname(path) : '';
+}

@@ -1,0 +1,120 @@
+import { closeSync, constants, lstatSync, openSync, readdirSync, readlinkSync } from 'node:fs';
+import { readSync, realpathSync, statSync } from 'node:fs';
+import type { Dirent, Stats } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { fileProblem } from '../args/file-problem.ts';
+import { readLimited } from '../args/read-file.ts';
+import { isIn, repositoryOf } from '../directory/disk-tree.ts';
+import { entryOf, isUtf8, maxRulesBytes, pieceBytes, rulesName } from './listing.ts';
+import type { Listed, Listing, Origin } from './listing.ts';
+import { MissingSourceError, SourceError } from './local-tree.ts';
+
+/** @param isConfined - the sources of a file in a git repository have to lie inside it */
+export function diskOrigin(isConfined: boolean): Origin {
+  return {
+    folderOf: (file) => dirname(realpathSync.native(file)),
+    find: (folder, source) => {
+      const named = resolve(folder, source);
+      const path = realPathOf(named, source);
+      const repository = isConfined ? repositoryOf(folder) : null;
+      if (repository !== null && !isIn(repository, path)) {
+        throw new SourceError(
+          `${source} is outside of the git repository ${repository}: move it inside, or name a URL`,
+        );
+      }
+      return { path, listing: diskListing(path, named) };
+    },
+  };
+}
+
+function realPathOf(path: string, source: string): string {
+  try {
+    return realpathSync.native(path);
+  } catch (cause) {
+    const { code, text } = fileProblem(cause);
+    if (code !== 'ENOENT' && code !== 'ENOTDIR') {
+      throw new SourceError(`${source} cannot be read (${text}): make it readable`);
+    }
+    throw new MissingSourceError(
+      `${source} does not exist (${path}): create it, or correct the path, which begins at the file with this line`,
+    );
+  }
+}
+
+/**
+ * All calls are synchronous, because a promise for each file would cost more than reading it.
+ * @param top - is no link
+ * @param named - the path that led to it
+ */
+export function diskListing(top: string, named = top): Listing {
+  const isFolder = statSync(top).isDirectory();
+  const full = (path: string): string => (path === '' ? top : `${top}/${path}`);
+  return {
+    kind: 'disk',
+    fileName: isFolder ? null : basename(named),
+    rules: () => {
+      const file = join(isFolder ? top : dirname(named), rulesName);
+      const stats = lstatSync(file, { throwIfNoEntry: false });
+      if (stats === undefined) return null;
+      // git does not follow a link in this place either.
+      if (!stats.isFile()) throw new Error('it is not a regular file');
+      return readLimited(file, maxRulesBytes);
+    },
+    *list(isLeftOut) {
+      const waiting = [''];
+      for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
+        const { entry, children } = inspect(path, full(path));
+        yield entry;
+        for (const child of children) {
+          const below = path === '' ? child.name : `${path}/${child.name}`;
+          if (!isLeftOut(below, child.isDirectory())) waiting.push(below);
+        }
+      }
+    },
+    open: async () => (file, buffer) => piecesOf(full(file.path), file.size, buffer),
+  };
+}
+
+function inspect(path: string, full: string): { entry: Listed; children: readonly Dirent[] } {
+  // No call would find it under this name. The reader of the listing refuses it.
+  if (!isUtf8(path)) return { entry: entryOf(path, 'file'), children: [] };
+  try {
+    const stats = lstatSync(full);
+    const children = stats.isDirectory() ? readdirSync(full, { withFileTypes: true }) : [];
+    return { entry: describe(path, full, stats), children };
+  } catch (cause) {
+    const entry = { ...entryOf(path, 'unreadable'), problem: fileProblem(cause).text };
+    return { entry, children: [] };
+  }
+}
+
+function describe(path: string, full: string, stats: Stats): Listed {
+  if (stats.isFile()) {
+    // As in git, the owner's bit counts.
+    const isExecutable = (stats.mode & 0o100) !== 0;
+    return { path, type: 'file', size: stats.size, isExecutable, target: '', stamp: stats.ctimeMs };
+  }
+  if (stats.isDirectory()) return entryOf(path, 'folder');
+  if (stats.isSymbolicLink()) return { ...entryOf(path, 'link'), target: readlinkSync(full) };
+  if (stats.isSocket()) return entryOf(path, 'socket');
+  return entryOf(path, stats.isFIFO() ? 'named pipe' : 'device');
+}
+
+/** Yields at most one byte more than `size`, which shows that the file has grown. */
+function* piecesOf(file: string, size: number, shared?: Buffer): Generator<Uint8Array> {
+  // A link or a named pipe may have taken the place of the file.
+  const fd = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  try {
+    for (let left = size + 1; left > 0;) {
+      const wanted = Math.min(left, shared?.length ?? pieceBytes);
+      const buffer = shared ?? Buffer.allocUnsafe(wanted);
+      const count = readSync(fd, buffer, 0, wanted, null);
+      if (count === 0) return;
+      yield buffer.subarray(0, count);
+      left -= count;
+      if (left === 1 && count < wanted) return;
+    }
+  } finally {
+    closeSync(fd);
+  }
+}

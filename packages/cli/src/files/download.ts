@@ -1,0 +1,89 @@
+import { spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { formatBytes } from '@muster/core';
+import { treeLimits } from '@muster/core/files';
+import { entryOf } from './listing.ts';
+import type { Listing } from './listing.ts';
+import { SourceError } from './local-tree.ts';
+import type { Progress } from './progress.ts';
+import type { Spool } from './spool.ts';
+
+interface DownloadOptions {
+  readonly label: string;
+  readonly spool: Spool;
+  readonly progress: Progress;
+  readonly signal: AbortSignal | undefined;
+}
+
+export interface Download {
+  readonly sha256: string;
+  readonly size: number;
+  readonly read: (buffer?: Buffer) => Iterable<Uint8Array>;
+}
+
+const curlOptions = [
+  ['--proto', '=https', '--proto-redir', '=https', '--location', '--globoff', '--netrc-optional'],
+  ['--fail', '--silent', '--show-error'],
+  // A server that stalls must not hold up a command for ever.
+  ['--connect-timeout', '30', '--speed-limit', '1', '--speed-time', '60'],
+].flat();
+
+/** Runs curl, which knows the user's proxies, CAs and logins. @throws {SourceError} */
+export async function download(url: string, options: DownloadOptions): Promise<Download> {
+  const { label, spool, progress, signal } = options;
+  const child = spawn('curl', [...curlOptions, '--url', url], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+    signal,
+  });
+  let errors = '';
+  child.stderr.setEncoding('utf8').on('data', (text: string) => {
+    errors = (errors + text).slice(0, 4096);
+  });
+  const ended = new Promise<Error | number | null>((resolve) => {
+    child.on('error', resolve).on('close', resolve);
+  });
+  const [offset, hash] = [spool.size, createHash('sha256')];
+  try {
+    for await (const piece of child.stdout as AsyncIterable<Buffer>) {
+      if (spool.size - offset + piece.length > treeLimits.bytes) {
+        throw new SourceError(`${label} has more than ${formatBytes(treeLimits.bytes)}: divide it`);
+      }
+      hash.update(piece);
+      spool.append(piece);
+      if (progress.isDue)
+        progress.show(`Downloading ${label} (${formatBytes(spool.size - offset)})`);
+    }
+  } catch (error) {
+    child.kill();
+    throw error;
+  }
+  const end = await ended;
+  signal?.throwIfAborted();
+  if (end !== 0) throw new SourceError(`cannot download ${label}: ${reasonOf(end, errors)}`);
+  const size = spool.size - offset;
+  return { sha256: hash.digest('hex'), size, read: (buffer) => spool.read(offset, size, buffer) };
+}
+
+function reasonOf(end: Error | number | null, errors: string): string {
+  if (typeof end === 'object' && end !== null) {
+    return `curl cannot be run (${end.message}); install it`;
+  }
+  // This is curl's status for a protocol that it may not use.
+  if (end === 1) return 'it redirects to a URL without https; name another one';
+  const reason = /^curl: \(\d+\) (.+?)\.?$/m.exec(errors)?.[1] ?? 'curl was ended';
+  return `${reason}; check the URL (curl takes logins from ~/.netrc, and CAs from CURL_CA_BUNDLE)`;
+}
+
+/** A download has no mode, so its first bytes say whether it is a program: ELF, or `#!`. */
+export function downloadListing({ size, read }: Download): Listing {
+  const [start = new Uint8Array()] = read(Buffer.alloc(4));
+  const text = Buffer.from(start).toString('latin1');
+  const isExecutable = text === '\x7fELF' || text.startsWith('#!');
+  return {
+    kind: 'download',
+    fileName: 'download',
+    rules: () => null,
+    list: () => [{ ...entryOf('', 'file'), size, isExecutable }],
+    open: async () => (_, buffer) => read(buffer),
+  };
+}

@@ -1,0 +1,30 @@
+import { decodeText } from '@muster/core';
+
+/** What a `.musterignore` says. */
+export interface Rules {
+  isLeftOut(this: void, path: string, isFolder: boolean): boolean;
+  /** Tells whether a line `!name` allows a file that may be a secret. */
+  isAllowed(path: string): boolean;
+}
+
+const inGit = /(?:^|\/)\.git(?:\/|$)/;
+
+/** @throws {TextEncodingError} */
+export async function parseRules(content: Uint8Array | null): Promise<Rules> {
+  if (content === null) return { isLeftOut: (path) => inGit.test(path), isAllowed: () => false };
+  const { default: ignore } = await import('ignore');
+  const lines = decodeText(content).split(/\r\n|\r|\n/);
+  const options = { ignorecase: false, allowRelativePaths: true };
+  const all = ignore(options).add(lines);
+  // A line such as `!dist/**` takes a whole folder back in, and says nothing about secrets in it.
+  const naming = ignore(options).add(lines.filter((line) => /^!.*[^/*\s][*\s]*$/.test(line)));
+  return {
+    isLeftOut: (path, isFolder) => inGit.test(path) || all.ignores(isFolder ? `${path}/` : path),
+    isAllowed: (path) => naming.test(path).unignored,
+  };
+}
+
+/** Returns the line of a `.musterignore` that names a path. */
+export function ruleFor(path: string): string {
+  return path.replace(/[\\*?[\]]|^[#!]| $/g, '\\$&');
+}

@@ -1,0 +1,144 @@
+import { pipeline } from 'node:stream';
+import { createGunzip } from 'node:zlib';
+import { formatBytes } from '@muster/core';
+import { treeLimits } from '@muster/core/files';
+import { Parser } from 'tar/parse';
+import type { ReadEntry } from 'tar/read-entry';
+import { SourceError } from './local-tree.ts';
+
+type Pieces = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+
+/** What these throw ends the reading. */
+interface Handlers {
+  readonly label: string;
+  readonly onEntry: (entry: ReadEntry) => void;
+  /** Gets the content of the last entry. */
+  readonly onContent: (piece: Uint8Array) => void;
+  readonly onProgress: (bytes: number) => void;
+}
+
+const blockBytes = 512;
+const maxMetaBytes = 1024 ** 2;
+/** Headers and padding come on top of the files. */
+const maxArchiveBytes = treeLimits.bytes + 1024 ** 3;
+const gzipMagic = '1f8b';
+const otherFormats: Readonly<Record<string, string>> = {
+  '504b0304': 'zip',
+  fd377a585a00: 'xz',
+  '28b52ffd': 'zstd',
+  '425a6839314159': 'bzip2',
+  [gzipMagic]: 'gzip twice',
+};
+const sparse = 'has a sparse file';
+
+export function unfitArchive(label: string, problem: string): SourceError {
+  return new SourceError(`${label} ${problem}: unpack it yourself, and name that folder`);
+}
+
+/**
+ * Reads all entries of a tar archive. The parser of `tar` passes over what it does not understand,
+ * which would lose files silently. All such cases are refused here.
+ * @throws {SourceError}
+ */
+export async function parseArchive(pieces: Pieces, handlers: Handlers): Promise<void> {
+  const { label, onEntry, onContent, onProgress } = handlers;
+  const refuse = (problem: string): never => {
+    throw unfitArchive(label, problem);
+  };
+  const seen = { entry: false, nullBlock: false, end: false };
+  const damaged = (): SourceError =>
+    new SourceError(
+      seen.entry
+        ? `${label} is damaged or cut off: pack it again`
+        : `${label} is not a tar archive: leave out unpack to bring the file as it is`,
+    );
+  const parser = new Parser({ brotli: false, zstd: false, maxMetaEntrySize: maxMetaBytes });
+  parser.on('warn', () => {
+    throw damaged();
+  });
+  parser.on('ignoredEntry', ({ type, path }: ReadEntry) =>
+    refuse(type === 'SparseFile' ? sparse : `has ${path} as a kind of entry that is not supported`),
+  );
+  parser.on('meta', (text: string) => {
+    const problem = metaProblem(text);
+    if (problem !== null) refuse(problem);
+  });
+  parser.on('nullBlock', () => (seen.nullBlock = true));
+  parser.on('eof', () => (seen.end = true));
+  parser.on('entry', (entry: ReadEntry) => {
+    // GNU tar ends at a single empty block, and the parser goes on.
+    if (seen.nullBlock) throw damaged();
+    if (/(?:^|\/)GNUSparseFile\.\d+\//.test(entry.path)) refuse(sparse);
+    seen.entry = true;
+    onEntry(entry);
+    entry.on('data', onContent);
+    entry.resume();
+  });
+  let bytes = 0;
+  try {
+    for await (const piece of wholeCharacters(unzipped(pieces))) {
+      const format = bytes === 0 ? otherFormat(piece) : undefined;
+      if (format !== undefined) refuse(`is packed with ${format}, not as tar or tar.gz`);
+      bytes += piece.length;
+      if (bytes > maxArchiveBytes) {
+        throw new SourceError(`${label} has more than ${formatBytes(treeLimits.bytes)}: divide it`);
+      }
+      // The rest is still read, because the checksum of gzip comes last.
+      if (!seen.end) parser.write(piece);
+      onProgress(bytes);
+    }
+  } catch (error) {
+    throw String(Reflect.get(Object(error), 'code')).startsWith('Z_')
+      ? new SourceError(`${label} is damaged or cut off: pack it again`)
+      : error;
+  }
+  if (!seen.end) throw damaged();
+}
+
+/** Checks an extended header for what the parser would drop. */
+function metaProblem(text: string): string | null {
+  for (const line of text.split('\n')) {
+    const [, length, key] = /^(\d+) (path=|linkpath=|GNU\.sparse\.)/.exec(line) ?? [];
+    if (key === 'GNU.sparse.') return sparse;
+    if (key !== undefined && Number(length) !== Buffer.byteLength(line) + 1) {
+      return 'has a name with a line break, or one that is not UTF-8';
+    }
+  }
+  return null;
+}
+
+function otherFormat(start: Buffer): string | undefined {
+  const hex = start.toString('hex', 0, 8);
+  return Object.entries(otherFormats).find(([magic]) => hex.startsWith(magic))?.[1];
+}
+
+/** The parser would unzip too, but without a limit for its memory. */
+async function* unzipped(pieces: Pieces): AsyncGenerator<Uint8Array> {
+  const rest = (async function* () {
+    yield* pieces;
+  })();
+  const first = await rest.next();
+  if (first.done === true) return;
+  const all = (async function* () {
+    yield first.value;
+    yield* rest;
+  })();
+  if (Buffer.from(first.value.subarray(0, 2)).toString('hex') !== gzipMagic) return yield* all;
+  // An error destroys the gzip stream, and so reaches its reader.
+  yield* pipeline(all, createGunzip({ chunkSize: 256 * 1024 }), () => undefined);
+}
+
+/** The parser decodes each piece of a long name on its own, so none may end inside a character. */
+async function* wholeCharacters(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+  let rest = Buffer.alloc(0);
+  for await (const piece of pieces) {
+    const data = Buffer.concat([rest, piece]);
+    let end = data.length - 1 - ((data.length - 1) % blockBytes);
+    // A name is not this long, so such a run is the content of a file.
+    if (rest.length <= maxMetaBytes)
+      while (end > 0 && ((data[end] ?? 0) & 0xc0) === 0x80) end -= blockBytes;
+    if (end > 0) yield data.subarray(0, end);
+    rest = data.subarray(Math.max(end, 0));
+  }
+  if (rest.length > 0) yield rest;
+}

@@ -1,0 +1,89 @@
+import { posix } from 'node:path';
+import { leadsOutside } from '@muster/core/files';
+import { ruleFor } from './ignore-rules.ts';
+import { isUtf8, rulesName } from './listing.ts';
+import type { Listed, Listing } from './listing.ts';
+import { pathIn, SourceError } from './local-tree.ts';
+
+const mostShown = 10;
+
+/** Words what is wrong with the entries of one source, each with a remedy that fits its kind. */
+export class Refusals {
+  readonly #listing: Pick<Listing, 'kind' | 'fileName'>;
+  readonly #label: string;
+  readonly #warn: (text: string) => void;
+  readonly #reasons: string[] = [];
+  #hasWarned = false;
+
+  constructor(
+    listing: Pick<Listing, 'kind' | 'fileName'>,
+    label: string,
+    warn: (text: string) => void,
+  ) {
+    this.#listing = listing;
+    this.#label = label;
+    this.#warn = warn;
+  }
+
+  /** The `.musterignore` that counts, as the user would find it. */
+  get rulesFile(): string {
+    const { kind, fileName } = this.#listing;
+    if (kind === 'archive' || kind === 'download') return `the ${rulesName} inside ${this.#label}`;
+    return pathIn(fileName === null ? this.#label : posix.dirname(this.#label), rulesName);
+  }
+
+  /** Refuses an entry that no tree can have. */
+  check({ path, type, target, problem = '' }: Listed): void {
+    if (!isUtf8(path)) this.#add(path, 'has a name that is not UTF-8', 'rename it');
+    else if (type === 'unreadable') this.unreadable(path, problem);
+    else if (type === 'submodule') {
+      this.#add(path, 'is a submodule, which is not fetched', 'commit its files');
+    } else if (type === 'link') {
+      if (!isUtf8(target)) this.#add(path, 'is a link to a name that is not UTF-8', 'rename that');
+      else if (leadsOutside(path, target)) {
+        this.#add(path, `is a link to ${target}, outside of the source`, 'replace it with a copy');
+      }
+    } else if (type !== 'file' && type !== 'folder') {
+      this.#add(path, `is a ${type}`, path === '' ? 'name a file or a folder' : 'remove it');
+    }
+  }
+
+  unreadable(path: string, problem: string): void {
+    this.#add(path, `cannot be read (${problem})`, 'make it readable');
+  }
+
+  lfsPointer(path: string): void {
+    const remedy =
+      this.#listing.kind === 'disk' ? 'run "git lfs pull"' : 'put the file itself there';
+    this.#add(path, 'is only a pointer of Git LFS', remedy);
+  }
+
+  secret(path: string): void {
+    const { kind, fileName } = this.#listing;
+    const what = `${pathIn(this.#label, path)} may be a secret`;
+    const rule = ruleFor(fileName ?? path);
+    if (kind !== 'download') {
+      const lines = fileName === null ? `"${rule}" or "!${rule}"` : `"!${rule}"`;
+      this.#reasons.push(`${what}: use a credential, or write ${lines} into ${this.rulesFile}`);
+    } else if (!this.#hasWarned) {
+      // The user has pinned this content by its checksum, and cannot write into it.
+      this.#hasWarned = true;
+      this.#warn(`${what}, and admins and all machines can read it`);
+    }
+  }
+
+  /** @throws {SourceError} if anything has been refused */
+  assertNone(): void {
+    if (this.#reasons.length === 0) return;
+    const more = this.#reasons.length - mostShown;
+    const rest = more > 0 ? [`${this.#label} has ${more} more entries that are refused`] : [];
+    throw new SourceError(...this.#reasons.toSorted().slice(0, mostShown), ...rest);
+  }
+
+  #add(path: string, problem: string, remedy: string): void {
+    const rule = ruleFor(path).replace(/\uFFFD+/g, '*');
+    let advice = path === '' ? remedy : `${remedy}, or write "${rule}" into ${this.rulesFile}`;
+    if (this.#listing.kind === 'download') advice = 'download it yourself, and name a mended copy';
+    this.#reasons.push(`${pathIn(this.#label, path)} ${problem}: ${advice}`);
+  }
+}

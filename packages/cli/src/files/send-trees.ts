@@ -1,0 +1,149 @@
+import { ApiError, UnreachableError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import { formatBytes } from '@muster/core';
+import { FilesMismatchError, selectedFiles } from '@muster/core/files';
+import type { Digest } from '@muster/core/files';
+import { packFiles } from '@muster/files';
+import type { TreeStoredBody } from '@muster/protocol';
+import { OperationError } from '../args/errors.ts';
+import { counted, printable } from '../output/plain-text.ts';
+import type { Terminal } from '../output/terminal.ts';
+import { changedText, SourceError } from './local-tree.ts';
+import type { LocalTree, LocalTrees } from './local-tree.ts';
+import { Progress } from './progress.ts';
+
+export interface Sender {
+  readonly terminal: Terminal;
+  readonly client: ApiClient;
+  /** Whether standard output is for people. If it is not, the result goes to standard error. */
+  readonly isText: boolean;
+  readonly signal?: AbortSignal;
+}
+
+/** A removal has to cross each attempt to make it fail, so few are enough. */
+const maxAttempts = 3;
+
+/** Returns the trees that are not safe in the cluster, or whose URL it does not remember. */
+export async function unsentTrees(client: ApiClient, trees: LocalTrees): Promise<LocalTree[]> {
+  const records = await safeTrees(client);
+  return [...trees.values()].filter(({ manifest, downloads = [] }) => {
+    const known = records.get(manifest.digest);
+    return known === undefined || !downloads.every((key) => known.includes(key));
+  });
+}
+
+/** Returns the trees that need not be sent, each with the keys of its URLs. */
+export async function safeTrees(client: ApiClient): Promise<Map<Digest, readonly string[]>> {
+  const safe = (await client.trees()).trees.filter(({ needsUpload }) => !needsUpload);
+  return new Map(safe.map(({ digest, downloads }) => [digest, downloads]));
+}
+
+/** Returns how many bytes of content would travel. Nothing is stored. */
+export async function bytesToSend(client: ApiClient, trees: LocalTrees): Promise<number> {
+  const sizes = new Map<string, number>();
+  for (const { manifest } of await unsentTrees(client, trees)) {
+    // A reader may plan, but may not ask this. Then all files count.
+    const missing = await client.missingFiles(manifest).catch((error: unknown) => {
+      if (error instanceof ApiError && error.status === 403) return null;
+      throw error;
+    });
+    for (const entry of missing === null ? manifest.entries : selectedFiles(manifest, missing)) {
+      if (entry.type === 'file') sizes.set(`${entry.sha256} ${entry.isExecutable}`, entry.size);
+    }
+  }
+  return [...sizes.values()].reduce((sum, size) => sum + size, 0);
+}
+
+/** Sends what the cluster lacks, and then stores the texts that name it. */
+export function sendThenStore<T>(
+  sender: Sender,
+  trees: LocalTrees,
+  store: () => Promise<T>,
+): Promise<T> {
+  return whileMissing(async (isAgain) => {
+    // The list of trees may be a moment behind the refusal.
+    await sendAll(sender, isAgain ? [...trees.values()] : await unsentTrees(sender.client, trees));
+    return store();
+  });
+}
+
+async function whileMissing<T>(attempt: (isAgain: boolean) => Promise<T>): Promise<T> {
+  for (let number = 1; ; number += 1) {
+    try {
+      return await attempt(number > 1);
+    } catch (error) {
+      if (number === maxAttempts || !isTreeMissing(error)) throw error;
+    }
+  }
+}
+
+function isTreeMissing(error: unknown): boolean {
+  if (!(error instanceof ApiError)) return false;
+  return [error, ...error.units].some(({ code }) => code === 'tree-missing');
+}
+
+async function sendAll(sender: Sender, trees: readonly LocalTree[]): Promise<void> {
+  if (trees.length === 0) return;
+  const { terminal, isText } = sender;
+  const progress = new Progress(terminal);
+  const results: Sent[] = [];
+  try {
+    for (const tree of trees) {
+      const sending = whileMissing(() => sendTree(sender, tree, progress));
+      results.push(await sending.catch((error: unknown) => explain(error, tree)));
+    }
+  } finally {
+    progress.close();
+  }
+  const bytes = results.reduce((sum, each) => sum + each.bytes, 0);
+  const machines = counted(Math.min(...results.map((each) => each.machines)), 'machine');
+  const line = `${bytes === 0 ? '' : `Sent ${formatBytes(bytes)}. `}The files are on ${machines}.`;
+  if (isText) terminal.print(line);
+  else terminal.printError(line);
+  for (const warning of new Set(results.flatMap(({ warnings }) => warnings)))
+    terminal.printError(printable(`warning: ${warning}`));
+}
+
+type Sent = TreeStoredBody & { readonly bytes: number };
+
+async function sendTree(
+  { client, signal }: Sender,
+  { manifest, read, label, downloads = [] }: LocalTree,
+  progress: Progress,
+): Promise<Sent> {
+  const selection = await client.missingFiles(manifest, signal);
+  const files = selectedFiles(manifest, selection);
+  const bytes = files.reduce((sum, { size }) => sum + size, 0);
+  let done = 0;
+  const timer = setInterval(() => {
+    progress.show(
+      done < bytes
+        ? `Sending ${label} (${formatBytes(done)} of ${formatBytes(bytes)})`
+        : `Waiting until the keepers have stored ${label}`,
+    );
+  }, 200);
+  try {
+    // Packing begins with the first read, so that a refused request leaves nothing running.
+    const chunks = (async function* () {
+      yield* packFiles(files, read, (count) => (done = count));
+    })();
+    const stored = await client.putTree(manifest, { selection, chunks }, { downloads, signal });
+    return { ...stored, bytes };
+  } finally {
+    clearInterval(timer);
+  }
+}
+
+function explain(error: unknown, { label }: LocalTree): never {
+  if (error instanceof UnreachableError) {
+    throw new UnreachableError(
+      `${error.message}; no unit was changed, and the same command goes on sending ${printable(label)}`,
+    );
+  }
+  if (error instanceof FilesMismatchError)
+    throw new OperationError(printable(changedText(label, error.path ?? '')), { cause: error });
+  if (error instanceof SourceError) throw new OperationError(printable(error.message));
+  if (error instanceof ApiError && error.status !== 503)
+    throw new OperationError(printable(`cannot send ${label}: ${error.message}`), { cause: error });
+  throw error;
+}

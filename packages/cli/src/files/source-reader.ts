@@ -1,0 +1,176 @@
+import { createHash } from 'node:crypto';
+import { pipeline } from 'node:stream';
+import { createGunzip } from 'node:zlib';
+import type { ApiClient } from '@muster/client';
+import { downloadKey, selectFiles } from '@muster/core/files';
+import type { Digest, FileEntry, FileSource } from '@muster/core/files';
+import type { TreesBody } from '@muster/protocol';
+import type { Terminal } from '../output/terminal.ts';
+import { diskOrigin } from './disk-listing.ts';
+import { download, downloadListing } from './download.ts';
+import { entryOf } from './listing.ts';
+import type { Listing, Origin } from './listing.ts';
+import { changedText, SourceError } from './local-tree.ts';
+import type { LocalTree } from './local-tree.ts';
+import { Progress } from './progress.ts';
+import { readTree } from './read-tree.ts';
+import { Spool } from './spool.ts';
+
+export interface SourceOptions {
+  readonly terminal: Terminal;
+  /** null: no cluster is asked, and nothing is downloaded. */
+  readonly connect: (() => ApiClient) | null;
+  /** The sources belong to a project, so they have to lie inside its git repository. */
+  readonly isProject: boolean;
+  /** The default is the disk. */
+  readonly origin?: Origin;
+  readonly signal?: AbortSignal;
+}
+
+/** A tree, and what the user should know about it. */
+export interface ReadSource {
+  readonly tree: LocalTree;
+  readonly warnings: readonly string[];
+}
+
+/** Reads the sources of one command, one after the other, and each of them once. */
+export class SourceReader {
+  readonly origin: Origin;
+  readonly #options: SourceOptions;
+  readonly #progress: Progress;
+  readonly #spool = new Spool();
+  readonly #read = new Map<string, Promise<ReadSource>>();
+  #stored: Promise<TreesBody> | undefined;
+
+  constructor(options: SourceOptions) {
+    this.#options = options;
+    this.origin = options.origin ?? diskOrigin(options.isProject);
+    this.#progress = new Progress(options.terminal, options.signal);
+  }
+
+  /**
+   * @param folder - where a relative path begins
+   * @returns null for a URL if there is no cluster
+   * @throws {SourceError}
+   */
+  async read(source: FileSource, folder: string): Promise<ReadSource | null> {
+    if (source.isUrl) {
+      if (this.#options.connect === null) return null;
+      return this.#once(downloadKey(source), (warn) => this.#readUrl(source, warn));
+    }
+    const { path, listing } = this.origin.find(folder, source.source);
+    // An older musterd is refused before anything large is read.
+    await this.#storedTrees();
+    const key = JSON.stringify([path, source.sha256, source.unpack]);
+    return this.#once(key, (warn) => this.#readPath(source, listing, warn));
+  }
+
+  /** Returns an empty file, which stands for an optional one that is missing. */
+  emptyFile(label: string): Promise<LocalTree> {
+    const listing: Listing = {
+      kind: 'commit',
+      fileName: 'empty',
+      rules: () => null,
+      list: () => [entryOf('', 'file')],
+      open: async () => () => [],
+    };
+    return readTree(listing, { label, progress: this.#progress, warn: () => {} });
+  }
+
+  /** Returns a tree of which a keeper has a copy, and else null. */
+  async storedTree(digest: Digest, label: string): Promise<LocalTree | null> {
+    const { connect, signal } = this.#options;
+    const record = (await this.#storedTrees()).find((each) => each.digest === digest);
+    if (connect === null || record === undefined || record.keepers.length === 0) return null;
+    const client = connect();
+    const manifest = await client.treeManifest(digest, signal);
+    const read = ({ path }: FileEntry): AsyncIterable<Uint8Array> => {
+      const selection = selectFiles(manifest, (each) => each.path === path);
+      // An error destroys the gzip stream, and so reaches its reader.
+      return pipeline(client.readTree(digest, selection, signal), createGunzip(), () => undefined);
+    };
+    return { manifest, label, read };
+  }
+
+  async #storedTrees(): Promise<TreesBody['trees']> {
+    const { connect } = this.#options;
+    return connect === null ? [] : (await (this.#stored ??= connect().trees())).trees;
+  }
+
+  #once(key: string, read: (warn: Warn) => Promise<LocalTree>): Promise<ReadSource> {
+    const warnings: string[] = [];
+    const result =
+      this.#read.get(key) ??
+      read((text) => void warnings.push(text))
+        .then((tree) => ({ tree, warnings }))
+        .finally(() => this.#progress.close());
+    this.#read.set(key, result);
+    return result;
+  }
+
+  async #readPath(source: FileSource, listing: Listing, warn: Warn): Promise<LocalTree> {
+    const { source: label, sha256, unpack } = source;
+    if (listing.fileName === null && (sha256 !== null || unpack !== null)) {
+      const option = unpack === null ? 'sha256=' : 'unpack';
+      throw new SourceError(`${label} is a folder, and ${option} is for a file: leave that out`);
+    }
+    const options = { label, warn, progress: this.#progress };
+    const tree = await readTree(listing, options);
+    const [top] = tree.manifest.entries;
+    if (top?.type !== 'file') return tree;
+    assertChecksum(source, top.sha256);
+    if (unpack === null) return tree;
+    const hash = createHash('sha256');
+    const pieces = (async function* () {
+      for await (const piece of tree.read(top)) {
+        hash.update(piece);
+        yield piece;
+      }
+    })();
+    const unpacked = await this.#unpack(pieces, { kind: 'archive', label, folder: unpack });
+    if (hash.digest('hex') !== top.sha256) throw new SourceError(changedText(label, ''));
+    return readTree(unpacked, options);
+  }
+
+  async #readUrl(source: FileSource, warn: Warn): Promise<LocalTree> {
+    const [label, key] = [labelOf(source), downloadKey(source)];
+    const known = (await this.#storedTrees()).find(
+      ({ downloads, keepers }) => downloads.includes(key) && keepers.length > 0,
+    );
+    const stored = known === undefined ? null : await this.storedTree(known.digest, label);
+    if (stored !== null) return { ...stored, downloads: [key] };
+    const [progress, { signal }] = [this.#progress, this.#options];
+    const file = await download(source.source, { label, progress, signal, spool: this.#spool });
+    assertChecksum(source, file.sha256);
+    const listing =
+      source.unpack === null
+        ? downloadListing(file)
+        : await this.#unpack(file.read(), { kind: 'download', label, folder: source.unpack });
+    return { ...(await readTree(listing, { label, warn, progress })), downloads: [key] };
+  }
+
+  async #unpack(
+    pieces: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+    what: {
+      readonly kind: 'archive' | 'download';
+      readonly label: string;
+      readonly folder: string;
+    },
+  ): Promise<Listing> {
+    const { archiveListing } = await import('./archive-listing.ts');
+    return archiveListing(pieces, { ...what, spool: this.#spool, progress: this.#progress });
+  }
+}
+
+type Warn = (text: string) => void;
+
+export function labelOf({ source, isUrl }: FileSource): string {
+  return isUrl ? source.replace(/[?#].*/, '') : source;
+}
+
+function assertChecksum(source: FileSource, actual: string): void {
+  if (source.sha256 === null || source.sha256 === actual) return;
+  throw new SourceError(
+    `${labelOf(source)} has the checksum ${actual}, not the one after sha256=: change that only if you trust the new content`,
+  );
+}

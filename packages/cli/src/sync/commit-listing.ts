@@ -1,0 +1,119 @@
+import { posix } from 'node:path';
+import { fileProblem } from '../args/file-problem.ts';
+import { entryOf, maxRulesBytes, rulesName } from '../files/listing.ts';
+import type { Listed, Listing, Origin } from '../files/listing.ts';
+import { MissingSourceError, SourceError } from '../files/local-tree.ts';
+import { Spool } from '../files/spool.ts';
+import { maxLinkBytes } from './commit-tree.ts';
+import type { CommitTree, Entry } from './commit-tree.ts';
+import type { Git } from './git.ts';
+
+interface Commit {
+  readonly tree: CommitTree;
+  readonly git: Git;
+  readonly spool: Spool;
+}
+
+/** Finds sources in a commit. No file of this machine is read. */
+export function commitOrigin(tree: CommitTree, git: Git): Origin {
+  const commit = { tree, git, spool: new Spool() };
+  return {
+    folderOf: (file) => posix.dirname(find(tree, file, file).path),
+    find: (folder, source) => {
+      const named = source.startsWith('/') ? source : posix.join(folder, source);
+      const top = find(tree, named, source);
+      return { path: top.path, listing: commitListing(commit, top, named) };
+    },
+  };
+}
+
+function find(tree: CommitTree, path: string, source: string): Entry {
+  let found: ReturnType<CommitTree['resolve']>;
+  try {
+    found = tree.resolve(path);
+  } catch (cause) {
+    const reason = fileProblem(cause).text;
+    throw new SourceError(`${source} cannot be read (${reason}): commit its files, or name a URL`);
+  }
+  if (typeof found === 'object') return found;
+  if (found === 'missing') {
+    throw new MissingSourceError(`${source} is not in the commit: commit it, or name a URL`);
+  }
+  throw new SourceError(
+    `${source} is outside of the git repository: move it inside, or name a URL`,
+  );
+}
+
+function commitListing({ tree, git, spool }: Commit, top: Entry, named: string): Listing {
+  const isFolder = top.type === 'directory';
+  const entries = new Map([['', top]]);
+  return {
+    kind: 'commit',
+    fileName: isFolder ? null : posix.basename(named),
+    rules: () => {
+      const folder = isFolder ? top : find(tree, posix.dirname(named), named);
+      const file = folder.children?.get(rulesName);
+      if (file === undefined) return null;
+      if (file.type !== 'file') throw new Error('it is not a regular file');
+      return tree.read(file.path, maxRulesBytes);
+    },
+    list: (isLeftOut) => {
+      // The loop also reaches the entries that it adds.
+      for (const [path, { children }] of entries) {
+        for (const [name, child] of children ?? []) {
+          const below = path === '' ? name : `${path}/${name}`;
+          const hasFiles = child.type === 'directory' || child.type === 'submodule';
+          if (!isLeftOut(below, hasFiles)) entries.set(below, child);
+        }
+      }
+      const links = [...entries.values()].filter(isReadableLink).map(({ id }) => id);
+      const targets = links.length === 0 ? new Map() : git.blobs(new Set(links));
+      return [...entries].map(([path, entry]) => describe(path, entry, targets));
+    },
+    open: async (files) => {
+      const sizes = new Map(files.map(({ path, size }) => [entries.get(path)?.id ?? '', size]));
+      const offsets = await copyBlobs(git, spool, sizes);
+      return ({ path, size }, buffer) =>
+        spool.read(offsets.get(entries.get(path)?.id ?? '') ?? 0, size, buffer);
+    },
+  };
+}
+
+function isReadableLink({ type, size }: Entry): boolean {
+  return type === 'link' && size <= maxLinkBytes;
+}
+
+function describe(path: string, entry: Entry, targets: ReadonlyMap<string, Buffer>): Listed {
+  const { type, id, size, isExecutable } = entry;
+  if (type === 'file') return { ...entryOf(path, type), size, isExecutable };
+  if (type !== 'link') return entryOf(path, type === 'directory' ? 'folder' : type);
+  const target = targets.get(id)?.toString();
+  return target === undefined
+    ? { ...entryOf(path, 'unreadable'), problem: 'its target is too long' }
+    : { ...entryOf(path, type), target };
+}
+
+/**
+ * Streams the contents of files into the spool, with one call of git.
+ * @param sizes - by the ids of the files
+ * @returns where each of them begins
+ */
+async function copyBlobs(
+  git: Git,
+  spool: Spool,
+  sizes: ReadonlyMap<string, number>,
+): Promise<Map<string, number>> {
+  const offsets = new Map<string, number>();
+  let end = spool.size;
+  for (const [id, size] of sizes) {
+    const start = end + `${id} blob ${size}\n`.length;
+    offsets.set(id, start);
+    end = start + size + 1;
+  }
+  await git.run(['cat-file', '--batch', '--buffer'], 'cannot read the files of the commit', {
+    input: [...sizes.keys()].map((id) => `${id}\n`).join(''),
+    write: (piece) => spool.append(piece),
+  });
+  if (spool.size !== end) throw new SourceError('git lacks files of the commit: run this again');
+  return offsets;
+}
