@@ -16,6 +16,7 @@ import { registerMachine } from './presence/register.ts';
 import { MachineProber } from './probes/machine-prober.ts';
 import { Retirement } from './presence/retirement.ts';
 import type { RunningConfig } from './reload/reload.ts';
+import type { FilesPart } from './create-files.ts';
 import type { OfflinePart } from './create-offline-start.ts';
 import { createSystemPart } from './create-system-part.ts';
 import type { DaemonParts } from './daemon-parts.ts';
@@ -46,12 +47,14 @@ export function createAgent(
     running,
     metrics,
     admission,
+    files,
     offlinePart: { offlineStart, assignmentCache, onDuplicate, onAccepted },
   }: {
     registry: Registry;
     running: RunningConfig;
     metrics: Metrics;
     admission: Admission;
+    files: FilesPart;
     offlinePart: OfflinePart;
   },
   fail: (error: unknown) => void,
@@ -107,9 +110,11 @@ export function createAgent(
     clock,
     log: agentLog,
   });
+  const supply = { trees: files.trees };
   const agent = new Agent({
     containers,
     prober,
+    ...supply,
     credentials: createCredentialKeeper({ config, env, clock, log: agentLog }, registry),
     addresses: new OwnAddresses(machine.id, registry.addresses, clock),
     registry: retirement.agentRegistry(),

@@ -18,21 +18,14 @@ export interface OfflinePart {
 
 /** Has to be called before this machine is registered. */
 export async function createOfflineStart(
-  { clock, log, leaseStore, knownStore }: DaemonParts,
+  parts: DaemonParts,
   { registry, running }: { registry: Registry; running: RunningConfig },
 ): Promise<OfflinePart> {
+  const { clock, log, leaseStore } = parts;
   const { config, machine } = running;
   const { bootId } = machine;
   const agentLog = log.child({ component: 'agent' });
-  const { prefix } = config.etcd;
-  // The servers of a member change, while its cluster stays the same.
-  const endpoints = config.membership?.etcd === null ? [] : config.etcd.endpoints;
-  const assignments = new AssignmentFile({
-    directory: config.state,
-    home: { machine: machine.id, prefix, endpoints },
-    knownStore,
-    log: agentLog,
-  });
+  const assignments = openAssignmentFile(parts, machine.id);
   const duplicateFile = new DuplicateMachineFile(config.runtime, agentLog);
   const lease = await leaseStore.load();
   const offlineStart = new OfflineStart({
@@ -57,4 +50,19 @@ export async function createOfflineStart(
     await duplicateFile.save(bootId);
   };
   return { offlineStart, assignmentCache, onDuplicate, onAccepted: () => duplicateFile.forget() };
+}
+
+export function openAssignmentFile(
+  { config, log, knownStore }: DaemonParts,
+  machine: string,
+): AssignmentFile {
+  const { prefix } = config.etcd;
+  // The servers of a member change, while its cluster stays the same.
+  const endpoints = config.membership?.etcd === null ? [] : config.etcd.endpoints;
+  return new AssignmentFile({
+    directory: config.state,
+    home: { machine, prefix, endpoints },
+    knownStore,
+    log: log.child({ component: 'agent' }),
+  });
 }

@@ -22,6 +22,8 @@ import type { StatusFacts } from './service-manager/status-line.ts';
 import { readEtcdTls } from './config/tls-files.ts';
 import { openCheckpoints, createAgent } from './create-agent.ts';
 import type { AgentPart } from './create-agent.ts';
+import { createFiles } from './create-files.ts';
+import type { FilesPart } from './create-files.ts';
 import { createNames } from './create-names.ts';
 import { createOfflineStart } from './create-offline-start.ts';
 import {
@@ -62,6 +64,7 @@ interface Daemon {
   readonly registry: Registry;
   readonly member: MemberPart | null;
   readonly api: DaemonApi;
+  readonly files: FilesPart;
   readonly metrics: Metrics;
   readonly daemonStatus: DaemonStatus;
   readonly admission: Admission;
@@ -76,6 +79,7 @@ interface Daemon {
 export async function runDaemon(parts: DaemonParts, signal: AbortSignal): Promise<void> {
   const { config, clock, log } = parts;
   const facts = await readFacts(config.machine.address);
+  const capacity = await readCapacity(config);
   assertOwnMembership(config, facts.id);
   const etcd = config.dev
     ? await startDevEtcd({ directory: config.state, clock, log: log.child({ component: 'etcd' }) })
@@ -95,22 +99,24 @@ export async function runDaemon(parts: DaemonParts, signal: AbortSignal): Promis
     },
   );
   const admission = new Admission(await knownRefusal(parts, facts.bootId));
-  const api = openApi(parts, { facts, registry, admin, metrics, daemonStatus, admission });
+  const peers: DaemonApi['peers'] = (machine, apiUrl) => api.peers(machine, apiUrl);
+  const files = createFiles(parts, { facts, capacity, registry, metrics, peers });
+  const shared = { registry, files, metrics, daemonStatus, admission };
+  const api = openApi(parts, { ...shared, facts, admin });
   try {
     // This comes before the certificates are used, because errors of TLS do not name the file.
     logCertificates(await checkConfiguredCertificates(config), log);
     const apiUrl = await api.listen(config.api, facts.address);
     log.info({ listen: api.bound }, 'the API listens');
-    const capacity = await readCapacity(config);
     const podman = await readPodman[config.agent.manager]();
     const machine = { ...facts, podman, apiUrl, metadata: config.machine.metadata, capacity };
     const running: RunningConfig = { config, machine };
     const member = createMember(parts, { registry, admin, running, api, admission });
-    const daemon = { running, registry, member, api, metrics, daemonStatus, admission };
-    await runParts(parts, daemon, signal);
+    await runParts(parts, { ...shared, running, member, api }, signal);
   } finally {
     await parts.reloads.end();
     await api.close();
+    await files.close();
     await registry.close();
     await etcd?.stop();
   }
@@ -119,15 +125,13 @@ export async function runDaemon(parts: DaemonParts, signal: AbortSignal): Promis
 /** Runs all parts until the signal aborts or one of them fails. */
 async function runParts(parts: DaemonParts, daemon: Daemon, signal: AbortSignal): Promise<void> {
   const { log, notifier, reloads } = parts;
-  const { running, registry, metrics, admission } = daemon;
+  const { running, registry, files, metrics, admission } = daemon;
   const fatal = new AbortController();
   const stopSignal = AbortSignal.any([signal, fatal.signal]);
   const offlinePart = await createOfflineStart(parts, { registry, running });
   const { offlineStart } = offlinePart;
   const agent = parts.hasAgent
-    ? createAgent(parts, { running, registry, metrics, admission, offlinePart }, (error) =>
-        fatal.abort(error),
-      )
+    ? createAgent(parts, { ...daemon, offlinePart }, (error) => fatal.abort(error))
     : null;
   const scheduler = running.config.scheduler.enabled ? createScheduler(parts, daemon) : null;
   metrics.setSources({ registry, agent: agent?.agent ?? null, offlineStart });
@@ -135,6 +139,7 @@ async function runParts(parts: DaemonParts, daemon: Daemon, signal: AbortSignal)
   const names = createNames(parts, daemon, agent?.publish);
   const work = Promise.all([
     names.run(stopSignal),
+    files.run(running, agent?.publish, stopSignal),
     watchMachine(parts, { ...daemon, publish: agent?.publish }, stopSignal),
     agent?.run(stopSignal),
     daemon.member?.run(offlineStart, stopSignal),
@@ -229,18 +234,14 @@ function openApi(
     metrics,
     daemonStatus,
     admission,
-  }: {
-    facts: Facts;
-    registry: Registry;
-    admin: EtcdAdmin;
-    metrics: Metrics;
-    daemonStatus: DaemonStatus;
-    admission: Admission;
-  },
+    files,
+  }: Omit<Daemon, 'running' | 'member' | 'api'> & { facts: Facts; admin: EtcdAdmin },
 ): DaemonApi {
+  const served = { trees: files.trees.served };
   return new DaemonApi({
     ...memberAccess(config, registry, admin),
     units: registry.units,
+    ...served,
     members: registry.members,
     membersOn: async (machine) => membersOn(await registry.members.locate(), machine, facts.id),
     inspector: openInspector({ manager: config.agent.manager, env }),

@@ -1,5 +1,5 @@
 import { ReconcileLoop } from '@muster/core';
-import { isSpareCopy } from '@muster/core/files';
+import { FilesMismatchError, isSpareCopy } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { Announcer } from './announcer.ts';
 import type { TreeNote, TreeParts } from './tree-parts.ts';
@@ -148,7 +148,7 @@ export class Janitor {
       this.#removals.set(digest, ended);
       return true;
     };
-    // The store may have waited for a long transfer, so everything is read again.
+    // The store may have waited for other work, so everything is read again.
     const mayRemove = async (): Promise<boolean> =>
       (await this.#unused([digest])).length > 0 && this.#announcer.pause(withdraw, ended);
     try {
@@ -174,6 +174,9 @@ export class Janitor {
     const digest = (await store.list()).find(isDue);
     try {
       if (digest !== undefined) await store.verify(digest, signal);
+    } catch (error) {
+      // The store has marked such a tree as damaged, which begins its repair.
+      if (!(error instanceof FilesMismatchError) && !signal.aborted) throw error;
     } finally {
       // A tree that cannot be read must not keep the others from their turn.
       if (digest !== undefined && !signal.aborted) {

@@ -71,18 +71,12 @@ export class Replicator {
   }
 
   async #readStore(): Promise<void> {
-    const { store, log, observer } = this.#parts;
+    const { store, observer } = this.#parts;
     const whole = new Set(await store.list());
     if ([...this.#whole].some((digest) => !whole.has(digest))) this.#installed = null;
     this.#whole = whole;
     const damaged = await store.damaged();
-    for (const tree of damaged.filter((digest) => !this.#damaged.has(digest))) {
-      log.warn(
-        { tree },
-        'a file of this tree is damaged; the tree is withdrawn until it is repaired',
-      );
-      observer?.failed('damaged');
-    }
+    for (const digest of damaged) if (!this.#damaged.has(digest)) observer?.failed('damaged');
     this.#damaged = new Set(damaged);
   }
 

@@ -1,5 +1,6 @@
 import type { Clock, Log } from '@muster/core';
 import type { CopyRegistry, Digest, Manifest, Selection, TreeStore } from '@muster/core/files';
+import type { TreeObserver } from '../telemetry/tree-metrics.ts';
 
 /** The calls to another machine. If it sends enough streams already, the error has the code `busy`. */
 export interface TreePeer {
@@ -29,14 +30,6 @@ export interface TreeNote {
 }
 
 export type TreeNotes = Readonly<Record<Digest, TreeNote>>;
-
-export interface TreeObserver {
-  /** Counts the bytes of streams, as they travel. */
-  readonly transferred: (direction: 'fetched' | 'sent', bytes: number) => void;
-  readonly failed: (reason: 'holder' | 'unavailable' | 'no-space' | 'damaged') => void;
-  /** @param bytes - the sum of the sizes of those trees that have a record */
-  readonly stored: (trees: number, bytes: number) => void;
-}
 
 /** Everything that `MachineTrees` works with. */
 export interface TreeParts {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { AgentRegistry, AssignmentStore } from '@muster/core';
 import { treesNamedIn } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
-import { errorCode } from '../runtime/error-code.ts';
+import { unlessCode } from '../runtime/error-code.ts';
 
 /** See `TreesInUse.assigned`. */
 export async function assignedTrees(
@@ -26,7 +26,9 @@ export function treesAtPaths(text: string): Digest[] {
 
 /** See `TreesInUse.installed`. @param directory - where the agent writes unit files */
 export async function installedTrees(directory: string): Promise<Digest[]> {
-  const entries = await readdir(directory, { withFileTypes: true }).catch(unless(['ENOENT'], []));
+  const entries = await readdir(directory, { withFileTypes: true }).catch(
+    unlessCode(['ENOENT'], []),
+  );
   const names = entries.filter((entry) => entry.isFile()).map(({ name }) => name);
   return findIn(
     names.map((name) => join(directory, name)),
@@ -57,15 +59,8 @@ export async function mountedTrees(proc = '/proc'): Promise<Digest[]> {
 async function findIn(paths: readonly string[], expected: readonly string[]): Promise<Digest[]> {
   const found = new Set<Digest>();
   for (const path of paths) {
-    const text = await readFile(path, 'latin1').catch(unless(expected, ''));
+    const text = await readFile(path, 'latin1').catch(unlessCode(expected, ''));
     for (const digest of treesAtPaths(text)) found.add(digest);
   }
   return [...found];
-}
-
-function unless<T>(codes: readonly string[], value: T): (error: unknown) => T {
-  return (error) => {
-    if (codes.includes(errorCode(error))) return value;
-    throw error;
-  };
 }

@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
+import { architectureName } from './architecture.ts';
 import { defaultRouteInterface, parseMachineId, readFacts } from './facts.ts';
 
 const header =
@@ -57,6 +58,7 @@ onMachine('this machine', () => {
       hostname: readFileSync('/proc/sys/kernel/hostname', 'utf8').trim(),
       address: facts.address,
       version: '0.0.0-unbundled',
+      architecture: architectureName(),
     });
     const own = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
     const addresses: (string | null)[] = own.map(({ address }) => address);
@@ -66,4 +68,15 @@ onMachine('this machine', () => {
   test('has the configured address, if there is one', async () => {
     await expect(readFacts('192.0.2.7')).resolves.toMatchObject({ address: '192.0.2.7' });
   });
+});
+
+test.each([
+  ['x86_64', 'x86-64'],
+  ['i686', 'x86'],
+  ['aarch64', 'arm64'],
+  ['armv7l', 'arm'],
+  ['ppc64le', 'ppc64-le'],
+  ['riscv64', 'riscv64'],
+])('systemd calls the architecture %s %s', (kernel, name) => {
+  expect(architectureName(kernel)).toBe(name);
 });

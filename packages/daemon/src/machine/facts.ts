@@ -1,12 +1,15 @@
 import { hostname, networkInterfaces } from 'node:os';
 import type { Machine } from '@muster/core';
 import { readFileIfPresent } from '../state-files/atomic-file.ts';
+import { architectureName } from './architecture.ts';
 import { readBootId } from './boot-id.ts';
 import { FactsError } from './facts-error.ts';
 import { version } from '../runtime/version.ts';
 
 /** The properties that musterd reads from the system, without configuration and metadata. */
-export type Facts = Pick<Machine, 'id' | 'bootId' | 'hostname' | 'address' | 'version'>;
+export type Facts = Pick<Machine, 'id' | 'bootId' | 'hostname' | 'address' | 'version'> & {
+  readonly architecture: string;
+};
 
 /**
  * @param configuredAddress - has precedence over the address of the default route; null if not set
@@ -19,6 +22,7 @@ export async function readFacts(configuredAddress: string | null): Promise<Facts
     hostname: hostname(),
     address: await readAddress(configuredAddress),
     version,
+    architecture: architectureName(),
   };
 }
 

@@ -6,6 +6,7 @@ import { isPermissionDenied } from '@muster/registry';
 import type { Roster } from '@muster/registry';
 import { serverName } from '@muster/trust';
 import { readApiTls } from '../config/tls-files.ts';
+import { removeStore } from '../files/store-files.ts';
 import { tlsPaths, urlOf } from '../config/membership.ts';
 import type { Membership } from '../config/membership.ts';
 import { isOwnAddress } from '../config/own-address.ts';
@@ -57,6 +58,7 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
   await removeUnits(setup);
   const problem = await removeNames(config);
   if (problem !== null) setup.note(`warning: ${problem}; remove the lines with names in .muster`);
+  await removeStore(config.state);
   step('removing the certificates');
   if (leaving === 'released' && (await etcd.token()) !== null) await removeState(setup, 'etcd');
   else await etcd.setAside();

@@ -5,8 +5,11 @@ import type { RegistryObserver } from '@muster/registry';
 import type { PlanCounts, SchedulerObserver } from '@muster/scheduler';
 import type { BusObserver } from '@muster/systemd';
 import { Registry } from 'prom-client';
+import { apiMetrics } from './api-metrics.ts';
 import { MetricFactory } from './metric-factory.ts';
 import { addProcessMetrics } from './process-metrics.ts';
+import { treeMetrics } from './tree-metrics.ts';
+import type { TreeObserver } from './tree-metrics.ts';
 import { version } from '../runtime/version.ts';
 
 /** Values that are read only when the metrics are requested. */
@@ -38,6 +41,7 @@ export interface Metrics {
   readonly agent: AgentObserver;
   readonly scheduler: SchedulerObserver;
   readonly api: ApiObserver;
+  readonly trees: TreeObserver;
   /** @param waiting - the number of changed keys that need a restart */
   readonly reloaded: (result: 'applied' | 'refused', waiting: number) => void;
   readonly setHostsProblem: (hasProblem: boolean) => void;
@@ -78,6 +82,7 @@ export function createMetrics(clock: Clock): Metrics {
     registry: registryMetrics(factory),
     ...systemdMetrics(factory, () => sources.agent !== null),
     api: apiMetrics(factory),
+    trees: treeMetrics(factory),
     reloaded: reloadMetrics(factory),
     setSources: (more) => void Object.assign(sources, more),
   };
@@ -339,40 +344,6 @@ function systemdMetrics(
     },
     jobEnded: ({ type, result }) => jobs.inc({ type, result }),
   };
-}
-
-function apiMetrics(factory: MetricFactory): ApiObserver {
-  const requests = factory.counter(
-    'muster_api_requests_total',
-    'Requests that were answered, by route, method and class of status.',
-    ['route', 'method', 'status'],
-  );
-  const durations = factory.seconds(
-    'muster_api_request_duration_seconds',
-    'How long it took until an answer was complete.',
-    ['route', 'method'],
-  );
-  const open = factory.gauge(
-    'muster_api_open_requests',
-    'Requests that are being answered; a stream is one for as long as it is open.',
-    ['route'],
-  );
-  return {
-    request: ({ method, route }) => {
-      const began = performance.now();
-      open.inc({ route });
-      return (status) => {
-        open.dec({ route });
-        durations.observe({ route, method }, (performance.now() - began) / 1000);
-        requests.inc({ route, method, status: statusClass(status) });
-      };
-    },
-  };
-}
-
-/** Returns a class such as `2xx`, or `gone` if the client did not wait for the answer. */
-function statusClass(status: number | null): string {
-  return status === null ? 'gone' : `${Math.floor(status / 100)}xx`;
 }
 
 function reloadMetrics(factory: MetricFactory): Metrics['reloaded'] {

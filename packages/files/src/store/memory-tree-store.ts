@@ -106,7 +106,8 @@ export class MemoryTreeStore implements TreeStore {
   }
 
   async verify(digest: Digest): Promise<void> {
-    for (const file of filesOf(this.#get(digest))) this.#check(file);
+    const [rotten] = filesOf(this.#get(digest)).filter((file) => !this.#check(file));
+    if (rotten !== undefined) throw mismatch(rotten);
   }
 
   async damaged(): Promise<readonly Digest[]> {
@@ -114,7 +115,7 @@ export class MemoryTreeStore implements TreeStore {
   }
 
   remove(digest: Digest, mayRemove: () => Promise<boolean>): Promise<boolean> {
-    const work = Promise.allSettled([this.#removal, ...this.#adding.keys()]).then(async () => {
+    const work = this.#removal.then(async () => {
       const manifest = this.#trees.get(digest);
       if (manifest === undefined) return true;
       if (!(await mayRemove())) return false;
@@ -163,6 +164,7 @@ export class MemoryTreeStore implements TreeStore {
         progress?.(manifest.bytes - lackingBytes());
       }
     }
+    await this.#removal;
     signal.throwIfAborted();
     const absent = filesOf(manifest).find(({ sha256 }) => !this.#objects.has(sha256));
     if (absent !== undefined) throw mismatch(absent);

@@ -1,0 +1,32 @@
+import { readdir, rm, rmdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { unlessCode } from '../runtime/error-code.ts';
+import { isRecord, StateFile } from '../state-files/state-file.ts';
+import type { TreeNotes } from './tree-parts.ts';
+
+export function storeDirectory(state: string): string {
+  return join(state, 'files');
+}
+
+/** Removes the store and its notes. musterd must not run, nor any unit. */
+export async function removeStore(state: string): Promise<void> {
+  const directory = storeDirectory(state);
+  const names = await readdir(directory).catch(unlessCode(['ENOENT'], []));
+  for (const name of names) await rm(join(directory, name), { recursive: true, force: true });
+  // The directory may be a mount point, or a link to another disk.
+  await rmdir(directory).catch(unlessCode(['ENOENT', 'EBUSY', 'ENOTDIR'], undefined));
+  await rm(openTreeNotes(state).path, { force: true });
+}
+
+export function openTreeNotes(state: string): StateFile<TreeNotes> {
+  return new StateFile(join(state, 'files.json'), (value) => (areNotes(value) ? value : null));
+}
+
+function areNotes(value: unknown): value is TreeNotes {
+  return isRecord(value) && Object.values(value).every(isNote);
+}
+
+function isNote(note: unknown): boolean {
+  if (!isRecord(note) || typeof note['checkedAt'] !== 'number') return false;
+  return note['spareSince'] === null || typeof note['spareSince'] === 'number';
+}

@@ -1,0 +1,36 @@
+import type { ApiObserver } from '@muster/api';
+import type { MetricFactory } from './metric-factory.ts';
+
+export function apiMetrics(factory: MetricFactory): ApiObserver {
+  const requests = factory.counter(
+    'muster_api_requests_total',
+    'Requests that were answered, by route, method and class of status.',
+    ['route', 'method', 'status'],
+  );
+  const durations = factory.seconds(
+    'muster_api_request_duration_seconds',
+    'How long it took until an answer was complete.',
+    ['route', 'method'],
+  );
+  const open = factory.gauge(
+    'muster_api_open_requests',
+    'Requests that are being answered; a stream is one for as long as it is open.',
+    ['route'],
+  );
+  return {
+    request: ({ method, route }) => {
+      const began = performance.now();
+      open.inc({ route });
+      return (status) => {
+        open.dec({ route });
+        durations.observe({ route, method }, (performance.now() - began) / 1000);
+        requests.inc({ route, method, status: statusClass(status) });
+      };
+    },
+  };
+}
+
+/** Returns a class such as `2xx`, or `gone` if the client did not wait for the answer. */
+function statusClass(status: number | null): string {
+  return status === null ? 'gone' : `${Math.floor(status / 100)}xx`;
+}

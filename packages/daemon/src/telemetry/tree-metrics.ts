@@ -1,0 +1,41 @@
+import type { MetricFactory } from './metric-factory.ts';
+
+const directions = ['fetched', 'sent'] as const;
+const reasons = ['holder', 'unavailable', 'no-space', 'damaged'] as const;
+
+export interface TreeObserver {
+  /** Counts the bytes of streams, as they travel. */
+  readonly transferred: (direction: (typeof directions)[number], bytes: number) => void;
+  readonly failed: (reason: (typeof reasons)[number]) => void;
+  /** @param bytes - the sum of the sizes of those trees that have a record */
+  readonly stored: (trees: number, bytes: number) => void;
+}
+
+/** Creates the metrics of this machine's store of files. */
+export function treeMetrics(factory: MetricFactory): TreeObserver {
+  const transferred = factory.counter(
+    'muster_files_transferred_bytes_total',
+    'Compressed bytes of files that this machine has fetched or sent.',
+    ['direction'],
+  );
+  for (const direction of directions) transferred.inc({ direction }, 0);
+  const failures = factory.counter(
+    'muster_files_failures_total',
+    'Failures to fetch or keep a tree, by reason.',
+    ['reason'],
+  );
+  for (const reason of reasons) failures.inc({ reason }, 0);
+  const trees = factory.gauge('muster_files_stored_trees', 'Whole trees on this machine.');
+  const size = factory.gauge(
+    'muster_files_stored_bytes',
+    'The sum of the sizes of those that the cluster knows; shared files count for each tree.',
+  );
+  return {
+    transferred: (direction, bytes) => transferred.inc({ direction }, bytes),
+    failed: (reason) => failures.inc({ reason }),
+    stored: (count, bytes) => {
+      trees.set(count);
+      size.set(bytes);
+    },
+  };
+}
