@@ -13,6 +13,7 @@ export {
   treeLimits,
 } from './files/manifest.ts';
 export type { FileEntry, Manifest, ManifestEntry } from './files/manifest.ts';
+export { mountPointsIn } from './files/mount-points.ts';
 export { selectedFiles, selectFiles } from './files/selection.ts';
 export type { Selection } from './files/selection.ts';
 export { downloadKey, readSources } from './files/sources.ts';

@@ -18,14 +18,15 @@ export interface HostPath {
 interface Rule {
   /** The first group that matches is the path. */
   readonly pattern: RegExp;
-  /** Other relative texts are names here, as of a volume or of a credential. */
-  readonly needsDot?: true;
+  /** What begins a relative path, if other texts are names, as of a volume or of a credential. */
+  readonly relative?: RegExp;
   /** Only the last line counts. */
   readonly isSingle?: true;
 }
 
-const credential: Rule = { pattern: /^[^:]+:(.+)$/dg, needsDot: true };
-const volume: Rule = { pattern: /^"?([^:"]+):/dg, needsDot: true };
+const dots = /^\.\.?(?:\/|$)/;
+const credential: Rule = { pattern: /^[^:]+:(.+)$/dg, relative: /^\.\.?\// };
+const volume: Rule = { pattern: /^"?([^:"]+):/dg, relative: dots };
 const root: Rule = { pattern: /^(.+)$/dg, isSingle: true };
 
 const rules: ReadonlyMap<string, Rule> = new Map([
@@ -37,7 +38,7 @@ const rules: ReadonlyMap<string, Rule> = new Map([
   ['Container EnvironmentFile', { pattern: /"([^"]+)"|([^\s"\\]+)/dg }],
   ['Container Volume', volume],
   ['Pod Volume', volume],
-  ['Container Mount', { pattern: /(?:^"?|,)(?:source|src)=([^,"]+)/dg, needsDot: true }],
+  ['Container Mount', { pattern: /(?:^"?|,)(?:source|src)=([^,"]+)/dg, relative: dots }],
   ['Container Image', { pattern: /^"?oci(?:-archive)?:([^:"]+)/dg, isSingle: true }],
 ]);
 
@@ -52,7 +53,7 @@ export function hostPaths(file: UnitFile): HostPath[] {
     for (const match of value.matchAll(rule.pattern)) {
       const [start, end] = match.indices?.[1] ?? match.indices?.[2] ?? [0, 0];
       const path = value.slice(start, end);
-      const isRelative = rule.needsDot ? /^\.\.?(?:\/|$)/.test(path) : !/^[/%$]/.test(path);
+      const isRelative = (rule.relative ?? /^[^/%$]/).test(path);
       found.push({ key, path: { index, option: name, path, start, end, isRelative } });
     }
   }

@@ -74,6 +74,11 @@ export function readSources(file: UnitFile): ReadSources {
   return { sources: [...byPlace.values()], problems };
 }
 
+/** Names a source in its unit file. Lines for different architectures have the same name. */
+export function placeOf({ destination, source }: FileSource): string {
+  return destination ?? source;
+}
+
 /** Identifies what a URL gives without the URL, which may be signed anew or hold a token. */
 export function downloadKey({ sha256, unpack }: Pick<FileSource, 'sha256' | 'unpack'>): string {
   return createHash('sha256')

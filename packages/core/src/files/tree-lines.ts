@@ -1,6 +1,6 @@
 import type { Digest } from '../model/tree.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
-import { readSources } from './sources.ts';
+import { placeOf, readSources } from './sources.ts';
 import type { FileSource } from './sources.ts';
 
 /**
@@ -74,7 +74,6 @@ export function sourcesFor<T extends FileSource>(
   sources: readonly T[],
   architecture: string | undefined,
 ): T[] | null {
-  const placeOf = ({ destination, source }: T): string => destination ?? source;
   const chosen = [...new Set(sources.map(placeOf))].map((place) => {
     const lines = sources.filter((each) => placeOf(each) === place);
     return (

@@ -1,3 +1,6 @@
+import { hostPaths } from '../files/host-paths.ts';
+import { layoutOf } from '../files/mounts.ts';
+import { pathExpander } from '../files/paths.ts';
 import { quadletFileName, quadletSections, unsupportedQuadlet } from '../quadlet/file-names.ts';
 import type { QuadletUnitType } from '../quadlet/file-names.ts';
 import { splitArguments } from '../quadlet/images.ts';
@@ -91,13 +94,17 @@ function fileProblems(file: UnitFile, fileName: string): string[] {
   const missing = [...followNames(file, (name) => embedded.get(name))]
     .filter(([, part]) => part === undefined)
     .map(([name]) => name);
+  // Most relative paths are sources of files. The others would mean nothing on a machine.
+  const sources = new Set(
+    hostPaths(file).flatMap(({ path, isRelative }) => (isRelative ? path : [])),
+  );
   const relative = [
     ...mountSources(file)
-      .filter((path) => path.startsWith('.'))
+      .filter((path) => path.startsWith('.') && !sources.has(path))
       .map((path) => `the source ${path} of a Volume or Mount`),
     ...optionValues(file, 'Container', 'EnvironmentFile')
       .flatMap(splitArguments)
-      .filter((path) => !/^[/%]/.test(path))
+      .filter((path) => !/^[/%]/.test(path) && !sources.has(path))
       .map((path) => `EnvironmentFile=${path}`),
   ];
   return [
@@ -117,6 +124,7 @@ function imageWarnings(file: UnitFile, section: string): string[] {
   const given = unquote(lastOption(file, section, 'Image') ?? '');
   const named = splitFiles(file).embedded.get(given);
   const image = named === undefined ? given : unquote(lastOption(named, 'Image', 'Image') ?? '');
+  if (layoutOf(file, pathExpander(null)).paths.some(({ option }) => option === 'Image')) return [];
   if (image === '' || namedFiles(file).includes(image)) return [];
   if (/\$|%[^nNpi]/.test(image)) {
     return [

@@ -11,6 +11,7 @@ import { maxUnitFileBytes } from '../unit-file/size-limits.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
 import { quadletSections } from '../quadlet/file-names.ts';
 import { declaredTypes } from '../quadlet/stored-text.ts';
+import { checkFiles } from './check-files.ts';
 import { checkQuadlet } from './check-quadlet.ts';
 import { networkNameWarnings } from '../options/network-name.ts';
 import { dataWarnings } from '../options/sticky.ts';
@@ -28,6 +29,7 @@ export interface UnitFileCheck {
 export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
   const { problems, warnings, requirements } = parseRequirements(file, name);
   const quadlet = checkQuadlet(file, name, requirements);
+  const files = checkFiles(file, name);
   const install = readInstallSection(file, name, null);
   const systemdRefusals = requirements.needsQuadlet ? [] : missingSettings(file, name);
   return {
@@ -38,6 +40,7 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
       ...contentProblems(file, name),
       ...install.problems,
       ...quadlet.problems,
+      ...files.problems,
     ],
     warnings: [
       ...warnings,
@@ -47,6 +50,7 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
       ...networkNameWarnings(name, requirements.resources),
       ...dataWarnings(file, name, requirements),
       ...credentialWarnings(file, name),
+      ...files.warnings,
       ...foreignSections(file, name),
       ...(requirements.needsQuadlet ? quadlet.warnings : systemdRefusals),
     ],

@@ -1,3 +1,4 @@
+import { systemDirectories } from '../files/paths.ts';
 import { splitArguments } from '../quadlet/images.ts';
 import { commandMounts, quadletMounts } from '../quadlet/mounts.ts';
 import type { WritableMount } from '../quadlet/mounts.ts';
@@ -20,19 +21,6 @@ export function readSticky(
     warnings: isYes && isGlobal ? [`Sticky=${value} has no effect on a global unit`] : [],
   };
 }
-
-/** The directories that these specifiers stand for in the system's manager. */
-const directories: Readonly<Record<string, string>> = {
-  '%C': '/var/cache',
-  '%d': '/run/credentials',
-  '%E': '/etc',
-  '%h': '/root',
-  '%L': '/var/log',
-  '%S': '/var/lib',
-  '%T': '/tmp',
-  '%t': '/run',
-  '%V': '/var/tmp',
-};
 
 /** Paths that every machine has for itself, or whose content a unit can do without. */
 const withoutData = [
@@ -71,7 +59,7 @@ function serviceDirectories(file: UnitFile): WritableMount[] {
 
 function normalised(source: string, name: string): string {
   const expanded = source.replace(/%./g, (each) => {
-    return directories[each] ?? expandSpecifiers(each === '%I' ? '%i' : each, name);
+    return systemDirectories[each] ?? expandSpecifiers(each === '%I' ? '%i' : each, name);
   });
   const parts = expanded.split('/').filter((part) => part !== '' && part !== '.');
   return `${expanded.startsWith('/') ? '/' : ''}${parts.join('/')}`;

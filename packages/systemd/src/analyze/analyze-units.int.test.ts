@@ -92,3 +92,9 @@ test('without the program there are no findings and no files left', async () => 
   expect(await analyze({ 'a.service': 'Nope=1\n' }, '/no/systemd-analyze')).toEqual(new Map());
   expect(await readdir(directory)).toEqual([]);
 });
+
+test('what travels with a unit need not be here, and later lines keep their numbers', async () => {
+  const paths = 'EnvironmentFile=-a.env\nLoadCredential=a:../a\nRootDirectory=./root';
+  const text = `[Service]\nExecStart=/opt/shop/web\n${paths}\nNope=1\n[X-Fleet]\nFiles=a:/opt/shop\n`;
+  expect((await analyze({ 'a.service': text })).get('a.service')).toEqual([at(6, /Nope/)]);
+});

@@ -14,6 +14,7 @@ import {
   withServiceNames,
 } from '@muster/core';
 import type { SystemdFinding } from '@muster/core';
+import { hostPaths } from '@muster/core/files';
 
 export interface AnalyzeOptions {
   /** The value of `PATH`, for finding `systemd-analyze`. */
@@ -93,7 +94,7 @@ async function analyzeOnce(
   try {
     const paths = [...files.keys()].map((unit) => join(own, unit));
     await Promise.all(
-      [...files].map(([unit, text]) => writeFile(join(own, unit), asService(text))),
+      [...files].map(([unit, text]) => writeFile(join(own, unit), asService(withFullPaths(text)))),
     );
     const output = await run(program, ['verify', '--man=no', ...paths], { path, limitMs, own });
     const found = [...readSystemdFindings(output, files.keys())].map(
@@ -125,6 +126,19 @@ function withoutNeedlessRefusal(
     ({ line, value }) => unknown.test(value) && lines.has(line + value.split('\n').length - 1),
   );
   return isUncertain || checkUnitFile(file, unit).systemdRefusals.length > 0 ? others : findings;
+}
+
+/** Replaces relative host paths, as the agent will. All lines keep their numbers. */
+function withFullPaths(text: string): string {
+  if (parseIfValid(text) === null) return text;
+  const lines = text.split('\n');
+  for (const option of locateOptions(text)) {
+    const [found] = hostPaths({ options: [option] });
+    const { section, name, value, line } = option;
+    if (found?.isRelative === true && section === 'Service' && !value.includes('\n'))
+      lines[line - 1] = `${name}=${value.slice(0, found.start)}/files${value.slice(found.end)}`;
+  }
+  return lines.join('\n');
 }
 
 /** Hides podman's sections of a Quadlet file from systemd. All lines keep their numbers. */

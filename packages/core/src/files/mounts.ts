@@ -1,0 +1,195 @@
+import { splitArguments } from '../quadlet/images.ts';
+import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
+import { lastOption, optionValues } from '../unit-file/parser.ts';
+import type { UnitFile } from '../unit-file/parser.ts';
+import { hostPaths } from './host-paths.ts';
+import type { HostPath } from './host-paths.ts';
+import { pathBelow } from './paths.ts';
+import type { ExpandPath } from './paths.ts';
+import { placeOf, readSources } from './sources.ts';
+
+/** A file or folder of a source. */
+export interface TreePath {
+  /** As from `placeOf`. */
+  readonly place: string;
+  /** '' for the top of the tree. */
+  readonly inside: string;
+}
+
+/** Something that systemd or podman puts into the file system that a unit sees. */
+export interface Mount {
+  /** The line that asks for it, as `Option=value`. null: it comes without a line. */
+  readonly line: string | null;
+  /** The expanded path in the unit's view. */
+  readonly target: string;
+  /**
+   * What is mounted. `directory`: the host's folder of the same name, as with `StateDirectory=`.
+   * `link`: systemd makes a link instead of a mount.
+   */
+  readonly what: TreePath | 'folder' | 'file' | 'directory' | 'link';
+  /** Only for a line `Files=`: the destination as it is written. */
+  readonly destination?: string;
+}
+
+/** Where a unit file puts its trees. It is the same for all architectures. */
+export interface Layout {
+  readonly mounts: readonly Mount[];
+  /** The host paths that lead into trees. */
+  readonly paths: readonly (HostPath & TreePath)[];
+  /** That one of them which is the unit's `RootDirectory=` or `RootImage=`. */
+  readonly root: (HostPath & TreePath) | null;
+  /** Finds the tree in which an absolute path would lie for the unit. */
+  readonly locate: (path: string) => TreePath | null;
+  readonly expand: ExpandPath;
+}
+
+const directoryOptions = {
+  RuntimeDirectory: '%t',
+  StateDirectory: '%S',
+  CacheDirectory: '%C',
+  LogsDirectory: '%L',
+  ConfigurationDirectory: '%E',
+};
+
+export function layoutOf(file: UnitFile, expand: ExpandPath): Layout {
+  const sources = new Map(readSources(file).sources.map((each) => [placeOf(each), each]));
+  const destinations = [...sources.values()].flatMap(({ index, destination }) => {
+    if (destination === null) return [];
+    const what = { place: destination, inside: '' };
+    return { line: lineAt(file, index), target: expand(destination), what, destination };
+  });
+  const locate = (written: string): TreePath | null => {
+    const path = expand(written);
+    const found = nearest(destinations, path);
+    return found && { ...found.what, inside: pathBelow(found.target, path) ?? '' };
+  };
+  const paths = hostPaths(file).flatMap((each) => {
+    const own = sources.has(each.path) ? { place: each.path, inside: '' } : null;
+    const found = each.isRelative ? own : locate(each.path);
+    return found === null ? [] : { ...each, ...found };
+  });
+  if (quadletTypeIn(file) !== null) {
+    const mounts = [...destinations, ...containerMounts(file, paths, expand)];
+    return { mounts, paths, root: null, locate, expand };
+  }
+  const root = paths.find(({ option }) => option.startsWith('Root')) ?? null;
+  const mounts = [
+    // The destination that brings the root is not mounted inside of it again.
+    ...destinations.filter(({ destination }) => destination !== root?.place),
+    ...serviceMounts(file, expand),
+  ];
+  if (root?.option === 'RootDirectory') {
+    mounts.push({ line: lineAt(file, root.index), target: '/', what: root });
+    mounts.push(...implied('folder', ['/proc', '/sys', '/dev', '/run']));
+  }
+  if (root !== null && nearest(mounts.filter(isInsideRoot), '/etc/hosts') === null)
+    mounts.push(...implied('file', ['/etc/hosts']));
+  return { mounts, paths, root, locate, expand };
+}
+
+/** Returns the mount in which the mount point of another one lies. null: it is on the host. */
+export function mountAround({ mounts }: Layout, { target }: Mount): Mount | null {
+  const others = mounts.filter((each) => each.target !== target);
+  return nearest(others, target);
+}
+
+export function lineAt({ options }: UnitFile, index: number): string {
+  return `${options[index]?.name}=${options[index]?.value}`;
+}
+
+/** Returns each word of a list in `[Service]`, with its line. */
+export function serviceWords(file: UnitFile, option: string): { line: string; word: string }[] {
+  return optionValues(file, 'Service', option).flatMap((value) =>
+    splitArguments(value).map((word) => ({ line: `${option}=${value}`, word })),
+  );
+}
+
+/** Returns the last value of a boolean in `[Service]`. null: there is none, or it is another word. */
+export function serviceSwitch(file: UnitFile, option: string): boolean | null {
+  const value = lastOption(file, 'Service', option) ?? '';
+  if (/^(?:1|yes|y|true|t|on)$/i.test(value)) return true;
+  return /^(?:0|no|n|false|f|off)$/i.test(value) ? false : null;
+}
+
+function isInsideRoot({ target }: Mount): boolean {
+  return target !== '/';
+}
+
+function nearest<T extends Mount>(mounts: readonly T[], path: string): T | null {
+  const above = mounts.filter(({ target }) => pathBelow(target, path) !== null);
+  return above.sort((a, b) => b.target.length - a.target.length)[0] ?? null;
+}
+
+function implied(what: Mount['what'], targets: readonly string[]): Mount[] {
+  return targets.map((target) => ({ line: null, target, what }));
+}
+
+function serviceMounts(file: UnitFile, expand: ExpandPath): Mount[] {
+  const read = (option: string, toMounts: (parts: string[]) => [string, Mount['what']][]) =>
+    serviceWords(file, option).flatMap(({ line, word }) =>
+      toMounts(word.replace(/^-/, '').split(':')).map(([path, what]) => {
+        return { line, target: expand(path), what };
+      }),
+    );
+  const hasPrivateTmp = ['PrivateTmp', 'DynamicUser'].some(
+    (option) =>
+      lastOption(file, 'Service', option) !== null && serviceSwitch(file, option) !== false,
+  );
+  return [
+    ...['BindPaths', 'BindReadOnlyPaths'].flatMap((option) =>
+      read(option, ([from = '', to]) => [[to || from, likelyKind(from)]]),
+    ),
+    ...read('TemporaryFileSystem', ([path = '']) => [[path, 'folder']]),
+    ...read('MountImages', ([, path = '']) => [[path, 'folder']]),
+    ...Object.entries(directoryOptions).flatMap(([option, top]) =>
+      read(option, ([name, link]) => {
+        const directory: [string, Mount['what']] = [`${top}/${name}`, 'directory'];
+        return link ? [directory, [`${top}/${link}`, 'link']] : [directory];
+      }),
+    ),
+    ...implied('folder', hasPrivateTmp ? ['/tmp', '/var/tmp'] : []),
+  ];
+}
+
+function containerMounts(file: UnitFile, paths: Layout['paths'], expand: ExpandPath): Mount[] {
+  const emptied = new Set<string>();
+  const mounts = [...file.options.entries()].reverse().flatMap(([index, option]): Mount[] => {
+    const { section, name } = option;
+    if (section !== 'Container' && section !== 'Pod') return [];
+    if (option.value === '') emptied.add(name);
+    const found = emptied.has(name) ? null : containerMount(name, unquote(option.value));
+    if (found === null) return [];
+    const what = paths.find((each) => each.index === index) ?? found.what;
+    return [{ line: lineAt(file, index), target: expand(found.target), what }];
+  });
+  const ofPodman = ['/etc/hosts', '/etc/hostname', '/etc/resolv.conf', '/run/.containerenv'];
+  return [...mounts.reverse(), ...implied('file', ofPodman)];
+}
+
+function containerMount(option: string, value: string): Omit<Mount, 'line'> | null {
+  const [first = '', second] = value.split(':');
+  const field = (names: string): string | undefined =>
+    new RegExp(`(?:^|,)(?:${names})=([^,]*)`).exec(value)?.[1];
+  if (option === 'Tmpfs') return { target: first, what: 'folder' };
+  if (option === 'Volume')
+    return { target: second ?? first, what: second === undefined ? 'folder' : likelyKind(first) };
+  if (option === 'Mount') {
+    const from = field('source|src') ?? '';
+    return { target: field('target|dst|destination|dest') ?? from, what: likelyKind(from) };
+  }
+  if (option !== 'Secret' || field('type') === 'env') return null;
+  const target = field('target') ?? value.replace(/,.*/, '');
+  return { target: target.startsWith('/') ? target : `/run/secrets/${target}`, what: 'file' };
+}
+
+/**
+ * Only the machine knows whether its path is a file. A wrong guess makes the start fail, and is
+ * corrected by creating the mount point in the source.
+ */
+function likelyKind(path: string): 'file' | 'folder' {
+  const isFile =
+    /^[/%].*[^/]\.(?!d$)[a-z]+$/i.test(path) ||
+    /^\/etc\/(?:group|hostname|hosts|localtime|machine-id|passwd|timezone)$/.test(path) ||
+    /^(?:%d|%t\/credstore|\/run\/credstore)\/|\/s?bin\/.|socket$/.test(path);
+  return isFile ? 'file' : 'folder';
+}

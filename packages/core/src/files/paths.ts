@@ -1,0 +1,73 @@
+import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
+
+/** The directories that these specifiers stand for in the system's manager. */
+export const systemDirectories: Readonly<Record<string, string>> = {
+  '%C': '/var/cache',
+  '%d': '/run/credentials',
+  '%E': '/etc',
+  '%h': '/root',
+  '%L': '/var/log',
+  '%S': '/var/lib',
+  '%T': '/tmp',
+  '%t': '/run',
+  '%V': '/var/tmp',
+};
+
+/** Gives a path of a unit file the form in which it can be compared with others. */
+export type ExpandPath = (path: string) => string;
+
+/**
+ * The result has no `.`, `..` or empty parts. `%%` and specifiers that are not known stay in it.
+ * @param unit - null: the specifiers of the name are not known
+ */
+export function pathExpander(unit: string | null, directories = systemDirectories): ExpandPath {
+  const valueOf = (specifier: string): string =>
+    (specifier === '%d' ? undefined : directories[specifier])?.replaceAll('%', '%%') ??
+    (unit === null || specifier === '%%' ? specifier : partOfName(specifier, unit));
+  return (path) => {
+    const expanded = path.replace(/%./g, valueOf);
+    const parts: string[] = [];
+    for (const part of expanded.split('/')) {
+      if (part === '..') parts.pop();
+      else if (part !== '' && part !== '.') parts.push(part);
+    }
+    return `${expanded.startsWith('/') ? '/' : ''}${parts.join('/')}`;
+  };
+}
+
+/** @see systemd.unit(5) */
+function partOfName(specifier: string, unit: string): string {
+  const { prefix, instance } = parseUnitName(unit);
+  const last = prefix.slice(prefix.lastIndexOf('-') + 1);
+  const parts: Readonly<Record<string, string>> = {
+    '%I': unescapedName(instance ?? ''),
+    '%P': unescapedName(prefix),
+    '%j': last,
+    '%J': unescapedName(last),
+    '%f': `/${unescapedName(instance ?? prefix)}`,
+  };
+  return parts[specifier] ?? expandSpecifiers(specifier, unit);
+}
+
+/** Undoes systemd's escapes in a part of a unit's name. The result is for a unit file. */
+export function unescapedName(name: string): string {
+  return name
+    .replaceAll('-', '/')
+    .replace(/\\x([0-7][0-9a-f])/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)))
+    .replaceAll('%', '%%');
+}
+
+export function hasSpecifier(path: string): boolean {
+  return path.replaceAll('%%', '').includes('%');
+}
+
+/** Returns the rest of a path at or below `top`, '' for `top` itself. null: it lies elsewhere. */
+export function pathBelow(top: string, path: string): string | null {
+  if (path === top) return '';
+  const prefix = top === '/' ? top : `${top}/`;
+  return path.startsWith(prefix) ? path.slice(prefix.length) : null;
+}
+
+export function joinPaths(...parts: readonly string[]): string {
+  return parts.filter((part) => part !== '').join('/');
+}

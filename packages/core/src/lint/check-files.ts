@@ -1,0 +1,159 @@
+import { layoutOf, lineAt, mountAround, serviceSwitch, serviceWords } from '../files/mounts.ts';
+import type { Layout, Mount } from '../files/mounts.ts';
+import { hasSpecifier, pathBelow, pathExpander } from '../files/paths.ts';
+import { readSources } from '../files/sources.ts';
+import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
+import { firstFewSentences } from '../text/first-few.ts';
+import { lastOption, optionValues } from '../unit-file/parser.ts';
+import type { UnitFile } from '../unit-file/parser.ts';
+import { templateOf } from '../unit-file/unit-name.ts';
+
+/** Where musterd has its files, unless a machine is configured otherwise. */
+const ownDirectories = ['/var/lib/muster', '/run/muster', '/etc/muster', '/run/credstore'];
+
+/**
+ * Checks `Files=` and relative host paths. It does not look at `[X-Files]`, which a text may lack.
+ * Each sentence begins with its line.
+ */
+export function checkFiles(
+  file: UnitFile,
+  name: string,
+): { problems: string[]; warnings: string[] } {
+  const { sources, problems } = readSources(file);
+  if (sources.length === 0) return { problems: few(problems), warnings: [] };
+  const type = quadletTypeIn(file);
+  const takesFiles = name.endsWith('.service') && (type === null || type === 'container');
+  const misplaced = sources
+    .filter(({ destination }) => !takesFiles && destination !== null)
+    .map(({ index }) => `${lineAt(file, index)} works only in services and containers`);
+  const layout = layoutOf(file, pathExpander(null));
+  const ofType = type === null ? rootProblems(file, layout) : volumeProblems(file, layout);
+  return {
+    problems: few([
+      ...problems,
+      ...misplaced,
+      ...ofType,
+      ...layoutProblems(file, layout, ownDirectories),
+    ]),
+    // The template has these warnings, so that they are not repeated for each instance.
+    warnings: type === null && templateOf(name) === null ? few(serviceWarnings(file, layout)) : [],
+  };
+}
+
+/**
+ * Finds what would hide something, or write into the store. The agent asks again, because it knows
+ * the values of specifiers and the directories of its musterd.
+ */
+export function layoutProblems(
+  file: UnitFile,
+  layout: Layout,
+  directories: readonly string[],
+): string[] {
+  return [
+    ...layout.mounts.flatMap(
+      (mount) =>
+        hidingProblem(mount, directories) ??
+        collision(mount, layout) ??
+        mountPointProblem(mount, layout) ??
+        [],
+    ),
+    ...writeProblems(file, layout),
+  ];
+}
+
+function few(sentences: readonly string[]): string[] {
+  return firstFewSentences([...new Set(sentences)], (sentence) => sentence);
+}
+
+function hidingProblem(mount: Mount, directories: readonly string[]): string | null {
+  const { line, target, destination } = mount;
+  if (destination === undefined) return null;
+  const hidden = ['/etc/hosts', ...directories].find((path) => pathBelow(target, path) !== null);
+  if (hidden !== undefined) return `${line} would hide ${hidden}: choose another destination`;
+  const own = directories.find((path) => pathBelow(path, target) !== null);
+  return own === undefined ? null : `${line} lies in muster's ${own}: choose another destination`;
+}
+
+function collision(mount: Mount, { mounts }: Layout): string | null {
+  const other = mounts.find((each) => each.target === mount.target && each.line !== null);
+  if (mount.line === null || other === undefined || other === mount) return null;
+  if (typeof mount.what !== 'object' && typeof other.what !== 'object') return null;
+  return `${mount.line} and ${other.line} are both mounted at ${mount.target}: remove or move one of them`;
+}
+
+function mountPointProblem(mount: Mount, layout: Layout): string | null {
+  const around = mountAround(layout, mount);
+  if (typeof around?.what !== 'object') return null;
+  if (mount.what === 'link')
+    return `${mount.line} would make a link in the read-only ${around.what.place}: put the link into its source`;
+  const rest = pathBelow(around.target, mount.target) ?? '';
+  if (!hasSpecifier(rest) && !hasSpecifier(around.what.inside)) return null;
+  return `${mount.line} needs a mount point in the read-only ${around.what.place}, which cannot depend on a specifier: write the path without one, or mount a temporary file system above it`;
+}
+
+function writeProblems(file: UnitFile, layout: Layout): string[] {
+  const opened = ['ReadWritePaths', 'ReadWriteDirectories']
+    .flatMap((option) => serviceWords(file, option))
+    .flatMap(({ line, word }) => {
+      const target = layout.expand(word.replace(/^[-+]+/, ''));
+      const { what } =
+        layout.mounts.find((each) => each.target === target) ??
+        mountAround(layout, { line, target, what: 'folder' }) ??
+        {};
+      // Without `+`, systemd does not look for the path in the unit's root.
+      if (typeof what !== 'object' || (what === layout.root && !/^-?\+/.test(word))) return [];
+      return `${line} would make ${what.place} writable, which units share: keep data in StateDirectory=, or mount a folder there with BindPaths=`;
+    });
+  const bound = ['BindPaths', 'BindReadOnlyPaths']
+    .flatMap((option) => serviceWords(file, option))
+    .flatMap(({ line, word }) => {
+      const from = layout.locate(word.replace(/^-|:.*/g, ''));
+      if (from === null) return [];
+      return `${line} takes a path of the host, where ${from.place} is empty: mount a folder from elsewhere, or add a line Files=`;
+    });
+  return [...opened, ...bound];
+}
+
+function rootProblems(file: UnitFile, { root }: Layout): string[] {
+  if (root === null || serviceSwitch(file, 'MountAPIVFS') !== false) return [];
+  const line = lineAt(file, root.index);
+  return [`${line} is read-only, so it needs a /run of its own: remove MountAPIVFS=no`];
+}
+
+function volumeProblems(file: UnitFile, { paths }: Layout): string[] {
+  return paths.flatMap(({ index, option }) => {
+    if (option !== 'Volume' && option !== 'Mount') return [];
+    const value = unquote(file.options[index]?.value ?? '');
+    const words = (option === 'Mount' ? value : (value.split(':')[2] ?? '')).split(',');
+    const has = (names: string): boolean =>
+      words.some((word) => new RegExp(`^(?:${names})(?:=true)?$`).test(word));
+    const line = lineAt(file, index);
+    if (has('U|chown')) return `${line} would change the owner of files that units share: remove U`;
+    if (has('ro|readonly') && !has('rw')) return [];
+    return `${line} has to be read-only, because its files travel with the unit: add ro, or keep data in a named volume or at a full path`;
+  });
+}
+
+function serviceWarnings(file: UnitFile, { mounts, root }: Layout): string[] {
+  const destinations = mounts.filter(({ destination }) => destination !== undefined);
+  const mounting = optionValues(file, 'Service', 'ExecStartPre').filter(
+    (command) =>
+      destinations.length > 0 && /(?:^[-@:+!]*|[\s/;&"'])mount(?:\.\w+)?\s/.test(command),
+  );
+  const hidden = destinations.filter(
+    ({ target }) =>
+      serviceSwitch(file, 'ProtectHome') === true && /^\/(?:home|root|run\/user)\//.test(target),
+  );
+  const command = lastOption(file, 'Service', 'ExecStart') ?? '';
+  const isUnconfined = root?.option === 'RootDirectory' && /^[-@:]*\+/.test(command);
+  return [
+    ...mounting.map(
+      (each) =>
+        `ExecStartPre=${each} mounts something that ExecStart= will not see, because Files= gives each command its own mounts: use a mount unit`,
+    ),
+    ...hidden.map(({ line }) => `${line} is hidden by ProtectHome=yes: write ProtectHome=tmpfs`),
+    ...(isUnconfined
+      ? [`ExecStart=${command} can write into ${root.place}, which units share: remove the "+"`]
+      : []),
+  ];
+}
