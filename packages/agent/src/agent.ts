@@ -143,8 +143,8 @@ export class Agent {
       this.#loop.kick();
     };
     this.#preparations = new Preparations(this.#providers, unsettle);
-    this.leaving = new Leaving(options, unsettle);
     this.#health = new UnitHealth(options, unsettle);
+    this.leaving = new Leaving(options, this.#health, unsettle);
     this.#publisher = new Publisher(options, this.#health);
     this.#healing = new Healing(log);
     this.#comparison = new FileComparison(log);

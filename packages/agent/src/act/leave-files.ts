@@ -71,6 +71,11 @@ export class LeaveFiles {
   }
 }
 
+/** Returns false if the file certainly lets no stop wait. It does not parse the file. */
+export function mayHaveDrain(text: string): boolean {
+  return /^(?:Check|DrainSec)=/m.test(text);
+}
+
 /** Returns the hash of the file with which the unit runs, and then that of the assigned one. */
 function hashesOf({ checkpoint, assignment }: UnitInput): string[] {
   const hashes = [checkpoint?.runsWith ?? checkpoint?.hash, assignment?.hash];

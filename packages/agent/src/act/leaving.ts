@@ -1,18 +1,24 @@
+import { isActive } from '@muster/core';
 import type { AgentRegistry, Clock, Log } from '@muster/core';
 import type { SortedTasks } from '../decide/hold-back.ts';
-import { clientsGoneAt, endsUnit, planLeave } from '../decide/leave.ts';
+import { clientsGoneAt, endsUnit, planLeave, unknownStanding } from '../decide/leave.ts';
 import type { DrainingCopy, LeavePlan } from '../decide/leave.ts';
 import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { Checkpoints } from './checkpoints.ts';
-import { LeaveFiles } from './leave-files.ts';
+import { LeaveFiles, mayHaveDrain } from './leave-files.ts';
 import type { OwnAddresses } from './own-addresses.ts';
 
 export interface LeavingOptions {
   /** Absent: no stop waits for clients. */
   readonly addresses?: OwnAddresses;
-  readonly registry: Pick<AgentRegistry, 'unitFiles'>;
+  readonly registry: Pick<AgentRegistry, 'unitFiles' | 'snapshot'>;
   readonly clock: Clock;
   readonly log: Log;
+}
+
+interface RunningFiles {
+  /** Returns the text of the file with which the unit runs, from memory. null: it is not known. */
+  textOf(input: UnitInput): string | null;
 }
 
 interface Pass {
@@ -31,10 +37,11 @@ const firstPassMs = 10_000;
  */
 export class Leaving {
   readonly #options: LeavingOptions;
+  readonly #running: RunningFiles;
   readonly #onChange: () => void;
   readonly #files: LeaveFiles;
-  /** As in the last pass. null: there was none. */
-  #serving: ReadonlySet<string> | null = null;
+  /** null: there was no pass yet. */
+  #last: Pass | null = null;
   /** Boot-clock ms at which the machine may go down. null: it stays up. */
   #downAt: number | null = null;
   /** Ends the wait for the next deadline. null: no copy waits. */
@@ -43,8 +50,9 @@ export class Leaving {
   #hasRecorded = false;
 
   /** @param onChange - called when a pass is due */
-  constructor(options: LeavingOptions, onChange: () => void) {
+  constructor(options: LeavingOptions, running: RunningFiles, onChange: () => void) {
     this.#options = options;
+    this.#running = running;
     this.#onChange = onChange;
     this.#files = new LeaveFiles(options.log);
   }
@@ -72,8 +80,11 @@ export class Leaving {
   mayGoDown(): boolean {
     const now = this.#options.clock.monotonic();
     if (this.#downAt === null) {
-      const hasClients = [...(this.#serving ?? [])].some((unit) => this.#hasClients(unit, now));
-      this.#downAt = hasClients || this.#serving === null ? now + firstPassMs : now;
+      const last = this.#last;
+      const mayWait = (input: UnitInput): boolean =>
+        last?.serving.has(input.unit) === true &&
+        (this.#hasClients(input.unit, now) || this.#mayDrain(input));
+      this.#downAt = last === null || last.inputs.some(mayWait) ? now + firstPassMs : now;
       this.#onChange();
     }
     return now >= this.#downAt;
@@ -88,7 +99,7 @@ export class Leaving {
   /** Moves the ready tasks that have to wait for clients to the waiting ones. */
   async sort(sorted: SortedTasks, pass: Pass): Promise<SortedTasks> {
     const goesDown = this.#downAt !== null;
-    this.#serving = pass.serving;
+    this.#last = pass;
     this.#options.addresses?.follow(pass.serving);
     const { leaving, held, waitsEnd } = await this.#plan(sorted.ready, pass, goesDown);
     await this.#record(leaving, pass);
@@ -103,38 +114,71 @@ export class Leaving {
     };
   }
 
-  /** Reads no file unless something ends while a copy has clients, and then as few as it can. */
-  async #plan(
-    tasks: readonly UnitTask[],
-    { inputs, serving }: Pass,
-    goesDown: boolean,
-  ): Promise<LeavePlan> {
+  /**
+   * The watch of the addresses may be behind that of the assignments, as after an outage of etcd.
+   * So a copy counts as the only one that is up only if the addresses are as new as the order.
+   */
+  async #plan(tasks: readonly UnitTask[], pass: Pass, goesDown: boolean): Promise<LeavePlan> {
     const { addresses, registry, clock } = this.#options;
-    const copies = new Map<string, DrainingCopy>();
+    const { inputs, serving } = pass;
     this.#files.keepOnly(inputs);
-    if (addresses !== undefined && (goesDown || tasks.some(endsUnit))) {
-      const used = inputs.filter(
-        ({ unit, checkpoint }) =>
-          checkpoint?.leavesUntil !== undefined || this.#hasClients(unit, clock.monotonic()),
-      );
-      await this.#files.read(used, registry);
-      for (const input of used) {
-        const { unit } = input;
-        const drainMs = this.#files.drainMs(input);
-        const isServing = serving.has(unit);
-        if (drainMs !== null) copies.set(unit, { drainMs, isServing, ...addresses.standing(unit) });
-      }
-    }
-    const bound = copies.size === 0 ? [] : inputs;
+    const isEnding = goesDown || tasks.some(endsUnit);
+    const drains = isEnding ? await this.#readDrains(tasks, inputs) : new Map<string, number>();
+    const bound = drains.size === 0 ? [] : inputs;
     await this.#files.read(bound, registry);
     const bonds = bound.flatMap((input) => this.#files.bonds(input));
-    return planLeave(tasks, inputs, { now: clock.monotonic(), goesDown, copies, bonds });
+    const standing = (unit: string) => addresses?.standing(unit) ?? unknownStanding;
+    const planWith = (doubted: readonly string[]): LeavePlan => {
+      const copies = new Map<string, DrainingCopy>();
+      for (const [unit, drainMs] of drains) {
+        const known = doubted.includes(unit) ? unknownStanding : standing(unit);
+        copies.set(unit, { drainMs, isServing: serving.has(unit), ...known });
+      }
+      return planLeave(tasks, inputs, { now: clock.monotonic(), goesDown, copies, bonds });
+    };
+    const alone = [...drains.keys()].filter((unit) => !standing(unit).isOtherUp);
+    const cautious = planWith(alone);
+    if (!alone.some((unit) => cautious.leaving.has(unit))) return cautious;
+    return (await addresses?.isAsNewAs(registry.snapshot().revision)) ? planWith([]) : cautious;
+  }
+
+  /** Returns unit → `DrainSec=` for the copies that may have to wait. It reads as few files as it can. */
+  async #readDrains(
+    tasks: readonly UnitTask[],
+    inputs: readonly UnitInput[],
+  ): Promise<ReadonlyMap<string, number>> {
+    const { addresses, registry, clock } = this.#options;
+    if (addresses === undefined) return new Map();
+    const getsDrain = new Set(
+      tasks.filter(({ text = '' }) => mayHaveDrain(text)).map(({ unit }) => unit),
+    );
+    const used = inputs.filter(
+      (input) =>
+        input.checkpoint?.leavesUntil !== undefined ||
+        this.#hasClients(input.unit, clock.monotonic()) ||
+        (isActive(input.loaded) && (getsDrain.has(input.unit) || this.#mayDrain(input))),
+    );
+    await this.#files.read(used, registry);
+    return new Map(
+      used.flatMap((input) => {
+        const drainMs = this.#files.drainMs(input);
+        return drainMs === null ? [] : [[input.unit, drainMs]];
+      }),
+    );
+  }
+
+  /** Tells without a read whether the running file may let a stop wait. */
+  #mayDrain(input: UnitInput): boolean {
+    const { addresses } = this.#options;
+    if (addresses === undefined) return false;
+    const text = this.#running.textOf(input);
+    return text === null ? addresses.hasAddress(input.unit) : mayHaveDrain(text);
   }
 
   #hasClients(unit: string, now: number): boolean {
     const standing = this.#options.addresses?.standing(unit);
     if (standing === undefined) return false;
-    return clientsGoneAt({ isServing: this.#serving?.has(unit) === true, ...standing }) > now;
+    return clientsGoneAt({ isServing: this.#last?.serving.has(unit) === true, ...standing }) > now;
   }
 
   async #record(leaving: LeavePlan['leaving'], { inputs, checkpoints }: Pass): Promise<void> {

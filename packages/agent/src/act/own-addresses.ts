@@ -1,5 +1,6 @@
 import { MusterError, networkNames } from '@muster/core';
-import type { Address, Clock, Unsubscribe, WatchedRecords } from '@muster/core';
+import type { Address, Clock, Revision, Unsubscribe, WatchedRecords } from '@muster/core';
+import { unknownStanding } from '../decide/leave.ts';
 import type { Standing } from '../decide/leave.ts';
 
 type Records = ReadonlyMap<string, Address>;
@@ -33,6 +34,21 @@ export class OwnAddresses {
     return this.#records()?.get(`${unit}/${this.#machine}`)?.isUp === true;
   }
 
+  /** Returns whether the copy has an address, up or not. false if that is not known. */
+  hasAddress(unit: string): boolean {
+    return this.#records()?.has(`${unit}/${this.#machine}`) === true;
+  }
+
+  /** Returns whether the records are at least as new as this revision. It may have to ask etcd. */
+  async isAsNewAs(revision: Revision): Promise<boolean> {
+    try {
+      return await this.#watched.isCompleteTo(revision);
+    } catch (error) {
+      if (error instanceof MusterError) return false;
+      throw error;
+    }
+  }
+
   /** Follows the listed ones of these units from now on, and forgets all units that are not given. */
   follow(serving: ReadonlySet<string>): void {
     for (const unit of this.#outSince.keys()) if (!serving.has(unit)) this.#outSince.delete(unit);
@@ -40,10 +56,10 @@ export class OwnAddresses {
     for (const unit of serving) if (this.isListed(unit)) this.#note(unit);
   }
 
-  /** While the records are unknown, the copy may have clients, and they may have another copy. */
+  /** The answer is as old as the records: see `isAsNewAs`. */
   standing(unit: string): Omit<Standing, 'isServing'> {
     const records = this.#records();
-    if (records === null) return { outSince: null, isOtherUp: true };
+    if (records === null) return unknownStanding;
     const up = records.size === 0 ? [] : (this.#up(records).get(sharedName(unit)) ?? []);
     const isOtherUp = up.some((other) => other.unit !== unit || other.machine !== this.#machine);
     return { outSince: isOtherUp ? this.#note(unit) : null, isOtherUp };

@@ -70,6 +70,11 @@ export class UnitHealth {
     return isActive(input.loaded) && this.#files.isMissing(input);
   }
 
+  /** Returns the file with which a service runs. null: it is not known, or the unit is no service. */
+  textOf(input: UnitInput): string | null {
+    return this.#files.get(input)?.text ?? null;
+  }
+
   hasCheck(input: UnitInput): boolean {
     return this.#files.get(input)?.checked != null;
   }
@@ -164,7 +169,7 @@ export class UnitHealth {
   async #findCrashes(input: UnitInput, note: RunNote, look: Look): Promise<Crash[]> {
     const { systemd } = this.#options;
     const { unit, checkpoint, loaded } = input;
-    const text = this.#files.get(input)?.text ?? null;
+    const text = this.textOf(input);
     const isLaunched = checkpoint?.desiredState === 'launched' && checkpoint.pending === null;
     if (!isLaunched || input.assignment?.isLeaving === true) return [];
     if (text === null || factsOf(unit, text).isOneshot) return [];

@@ -14,6 +14,9 @@ export interface Standing {
   readonly isOtherUp: boolean;
 }
 
+/** While the names are not known, a copy may have clients, and they may have another copy. */
+export const unknownStanding: Omit<Standing, 'isServing'> = { outSince: null, isOtherUp: true };
+
 /** A copy that clients get time to leave before it is stopped. */
 export interface DrainingCopy extends Standing {
   readonly drainMs: number;

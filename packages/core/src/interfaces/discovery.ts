@@ -19,6 +19,12 @@ export interface WatchedRecords<T> {
   snapshot(): WatchedSnapshot<T>;
   /** Calls back after the first read, and when a record or the trust in the store has changed. */
   onChange(listener: () => void): Unsubscribe;
+  /**
+   * Returns whether the copy has every change up to this revision. Unless the watch has shown that
+   * already, it costs one read, for which etcd sorts all records of the kind.
+   * @throws {StoreUnavailableError}
+   */
+  isCompleteTo(revision: Revision): Promise<boolean>;
 }
 
 export interface CredentialWrite {

@@ -1,4 +1,5 @@
 import { countRestart, nameTable } from '@muster/core';
+import type { MemoryStore, Watch } from '@muster/registry';
 import { MemoryCluster } from '../in-memory.ts';
 import type { MemoryMachine } from '../in-memory.ts';
 
@@ -17,8 +18,13 @@ let jobsBefore: number;
 
 afterEach(() => cluster.stop());
 
-async function launch(text: string, instances = 2): Promise<void> {
+async function launch(
+  text: string,
+  instances = 2,
+  prepare?: (store: MemoryStore) => void,
+): Promise<void> {
   cluster = new MemoryCluster(3);
+  prepare?.(cluster.store);
   await cluster.start();
   await cluster.setCredential('key', 'one');
   for (let i = 1; i <= instances; i += 1) await cluster.write(`web@${i}.service`, text);
@@ -204,6 +210,67 @@ test('a lost lease ends a unit with OnPartition=stop in the middle of its wait',
   expect(await machine.up()).toEqual([]);
 });
 
+describe('if the watch of the names has not seen the other copy come up', () => {
+  const watches: { readonly owner: string; readonly watch: Watch }[] = [];
+  const ownWatch = (): Watch | undefined =>
+    watches.findLast(({ owner }) => owner === machine.id)?.watch;
+  const catchUp = (): void => ownWatch()?.resume();
+
+  function noteWatches(store: MemoryStore): void {
+    const connect = store.connect.bind(store);
+    store.connect = (owner) => {
+      const connection = connect(owner);
+      const watch: typeof connection.watch = (ranges, listener) => {
+        const opened = connection.watch(ranges, listener);
+        if (JSON.stringify(ranges).includes('/address/')) watches.push({ owner, watch: opened });
+        return opened;
+      };
+      return { ...connection, watch };
+    };
+  }
+
+  async function fallBehind(text: string): Promise<void> {
+    await launch(text, 1, noteWatches);
+    ownWatch()?.pause();
+    await cluster.write('web@2.service', text);
+    await begin();
+  }
+
+  test.each([
+    ['a restart', draining, restart],
+    ['a destroy', draining, () => cluster.destroy(unit)],
+    ['the first file with DrainSec=', named, () => cluster.write(unit, withVersion(draining))],
+  ])('the copy waits for its clients before %s', async (_, text, order) => {
+    await fallBehind(text);
+    const seconds = await secondsOut(async () => {
+      await order();
+      catchUp();
+    });
+    expect(seconds).toBeGreaterThanOrEqual(6);
+  });
+
+  test('the copy waits for its clients before a reboot', async () => {
+    await fallBehind(draining);
+    const cordoned = { cordon: { origin: { by: 'test' } } };
+    await machine.registry.units.writeMaintenance(machine.id, cordoned, 0);
+    await pass(0.1);
+    expect(machine.agent?.leaving.mayGoDown()).toBe(false);
+    await pass(1);
+    expect(machine.agent?.leaving.mayGoDown()).toBe(false);
+    catchUp();
+    await pass(4);
+    expect([isListed(), machine.agent?.leaving.mayGoDown()]).toEqual([false, false]);
+    await pass(4);
+    expect(machine.agent?.leaving.mayGoDown()).toBe(true);
+  });
+
+  test('a copy without DrainSec= does not wait for the watch', async () => {
+    await fallBehind(named);
+    await restart();
+    expect(jobs()).toEqual([`restart ${unit}`]);
+  });
+});
+
 describe('with a check', () => {
   const checked = (health: string): string =>
     `${named.replace('[X-', `Environment=HEALTH=${health}\n[X-`)}Check=/up\n`;
@@ -291,6 +358,13 @@ describe('before a reboot', () => {
     machine.agent?.leaving.staysUp();
     await pass(2);
     expect([isListed(), jobs()]).toEqual([true, []]);
+  });
+
+  test('the only copy that is up stays in its name, and does not wait', async () => {
+    await launch(draining, 1);
+    machine.agent?.leaving.mayGoDown();
+    await pass(0.5);
+    expect([isListed(), machine.agent?.leaving.mayGoDown()]).toEqual([true, true]);
   });
 
   test('a machine whose systemd does not answer goes down all the same', async () => {

@@ -72,6 +72,7 @@ describe('projects, checks and reboots', () => {
     ['an added instance with Rollback=no keeps its file in a drain', 993],
     ['a copy that returns does not claim its restart for a check again', 3234],
     ['a run that has not passed is not listed for the one before', 3476],
+    ['a stop waits for clients although the watch of the names is behind', 3646],
     ['a copy that is rolled back is not restarted for its check', 4310],
   ])('%s', async (_, seed) => {
     expect((await simulate({ ...options, minutes: 0.75, seed })).violation).toBeNull();

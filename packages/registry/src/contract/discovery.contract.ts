@@ -62,6 +62,15 @@ export function describeDiscoveryContract(name: string, make: () => Promise<Stor
       expect([...view.changed().addresses]).toEqual([unit]);
     });
 
+    test('the addresses are complete up to a revision that has changed only other keys', async () => {
+      const leadership = await lead();
+      await leadership.writeAddresses([{ unit, put: [addressOn('a')], remove: [] }]);
+      await addresses(1);
+      const revision = (await set({}))?.modRevision ?? Infinity;
+      expect(await b.addresses.isCompleteTo(revision)).toBe(true);
+      expect(await b.addresses.isCompleteTo(revision + 1000)).toBe(false);
+    });
+
     test('a replaced leader, a damaged record and a wiped store take no address away', async () => {
       const leadership = await lead();
       await leadership.writeAddresses([{ unit, put: [addressOn('a')], remove: [] }]);

@@ -5,6 +5,7 @@ import { parseAddress, parseCredential } from '../records/discovery-codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { parseKeepers, parseTree } from '../records/tree-codec.ts';
 import { oneKey } from '../store/store.ts';
+import type { KeyRange } from '../store/store.ts';
 import type { Change } from '../view/diff.ts';
 import { Informer } from '../view/informer.ts';
 import type { InformerOptions } from '../view/informer.ts';
@@ -28,11 +29,11 @@ export class DiscoveryView {
   readonly #credentials = new RecordSet<Credential>();
   readonly #keepers = new RecordSet<Keepers>();
   readonly #trees = new RecordSet<Tree>();
-  readonly addresses = this.#expose(this.#addresses);
-  readonly credentials = this.#expose(this.#credentials);
+  readonly addresses = this.#expose(this.#addresses, (keys) => keys.range('address'));
+  readonly credentials = this.#expose(this.#credentials, (keys) => keys.range('credential'));
   /** It has one record at most. */
-  readonly keepers = this.#expose(this.#keepers);
-  readonly trees = this.#expose(this.#trees);
+  readonly keepers = this.#expose(this.#keepers, (keys) => oneKey(keys.keepers));
+  readonly trees = this.#expose(this.#trees, (keys) => keys.range('tree'));
   readonly #options: DiscoveryViewOptions;
   readonly #informer: Informer;
   #mayStart = true;
@@ -69,7 +70,7 @@ export class DiscoveryView {
     return this.#informer.close();
   }
 
-  #expose<T>(set: RecordSet<T>): WatchedRecords<T> {
+  #expose<T>(set: RecordSet<T>, rangeIn: (keys: Keys) => KeyRange): WatchedRecords<T> {
     return {
       snapshot: () => {
         this.#start();
@@ -82,6 +83,10 @@ export class DiscoveryView {
       onChange: (listener) => {
         this.#start();
         return set.listeners.add(listener);
+      },
+      isCompleteTo: (revision) => {
+        this.#start();
+        return this.#informer.isCompleteTo(rangeIn(this.#options.keys), revision);
       },
     };
   }

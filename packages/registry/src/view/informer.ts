@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { backoffMs, Listeners, StoreUnavailableError, StoreUntrustedError } from '@muster/core';
 import type { Clock, Log, Revision } from '@muster/core';
 import type { ConnectivityTracker } from '../store/connectivity.ts';
@@ -14,7 +15,14 @@ import {
   revisionAt,
 } from '../store/store.ts';
 import type { KeyEvent, KeyRange, Page, Store } from '../store/store.ts';
-import { digestOf, digestOfPage, isSameDigest, isSilent, updateLag } from './watch-lag.ts';
+import {
+  digestOf,
+  digestOfPage,
+  getNewest,
+  isSameDigest,
+  isSilent,
+  updateLag,
+} from './watch-lag.ts';
 import type { WatchLag } from './watch-lag.ts';
 
 export interface InformerOptions {
@@ -66,9 +74,7 @@ export class Informer {
   readonly #entries = new Map<string, Revisions>();
   readonly #changed = new Listeners();
   readonly #closing = new AbortController();
-  /**
-   * For each range, the first revision that has not been delivered. Empty before the first read.
-   */
+  /** For each range, the first revision that is not delivered yet. Empty before the first read. */
   #next: Revision[] = [];
   #revision: Revision = 0;
   #mustRead = true;
@@ -110,9 +116,18 @@ export class Informer {
     return this.#next.length === 0 ? 0 : Math.min(...this.#next) - 1;
   }
 
-  /**
-   * Boot-clock ms since which the watch has been open without interruption. null: it is not open.
-   */
+  /** Whether one range is complete up to `revision`. It asks the store if that is not known. */
+  async isCompleteTo(range: KeyRange, revision: Revision): Promise<boolean> {
+    const { store, ranges } = this.#options;
+    const index = ranges.findIndex((each) => isDeepStrictEqual(each, range));
+    if ((this.#next[index] ?? Infinity) <= revision) {
+      const answer = await store.txn({ success: [getNewest(range)] });
+      this.#isCurrent(index, answer.gets[0], answer.revision);
+    }
+    return (this.#next[index] ?? 0) > revision;
+  }
+
+  /** Boot-clock ms since which the watch has been open without a break. null: it is not open. */
   get syncedSince(): number | null {
     return this.#syncedSince;
   }
@@ -139,7 +154,7 @@ export class Informer {
    * @throws {StoreUnavailableError} on timeout, or when closed
    */
   async atLeast(revision: Revision, timeoutMs: number): Promise<void> {
-    const isThere = (): boolean => this.#isAt(revision);
+    const isThere = (): boolean => this.#revision > 0 && this.#revision >= revision;
     if (await this.#waitUntil(isThere, timeoutMs / 2)) return;
     // If the revision changed only keys outside of these ranges, the watch does not report it. A
     // new read does.
@@ -172,10 +187,6 @@ export class Informer {
     await sleepUntilAborted(this.#options.clock, timeoutMs, [done.signal, this.#closing.signal]);
     unsubscribe();
     return isTrue();
-  }
-
-  #isAt(revision: Revision): boolean {
-    return this.#revision > 0 && this.#revision >= revision;
   }
 
   async #run(signal: AbortSignal): Promise<void> {
@@ -340,8 +351,7 @@ export class Informer {
   async #checkForMissed(): Promise<void> {
     const { store, ranges, clock, log } = this.#options;
     try {
-      const newest = ranges.map((range) => get(range, { limit: 1, newestFirst: true }));
-      const { gets, revision } = await store.txn({ success: newest });
+      const { gets, revision } = await store.txn({ success: ranges.map(getNewest) });
       const late = ranges.flatMap((_, i) => (this.#isCurrent(i, gets[i], revision) ? [] : [i]));
       if (late.length === 0) return;
       const before = [...this.#next];

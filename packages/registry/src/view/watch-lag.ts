@@ -1,6 +1,6 @@
 import type { Revision } from '@muster/core';
-import { isInRange } from '../store/store.ts';
-import type { KeyRange, Page, StoredKey } from '../store/store.ts';
+import { get, isInRange } from '../store/store.ts';
+import type { Get, KeyRange, Page, StoredKey } from '../store/store.ts';
 
 /** The store has reported a revision that the watch has not reached yet. */
 export interface WatchLag {
@@ -64,7 +64,11 @@ export function digestOf(
   return { count, newest };
 }
 
-/** @param page - the newest key of the range */
+export function getNewest(range: KeyRange): Get {
+  return get(range, { limit: 1, newestFirst: true });
+}
+
+/** @param page - the answer to `getNewest` */
 export function digestOfPage({ count, keys: [newest] }: Page): Digest {
   return { count, newest: newest?.modRevision ?? 0 };
 }

@@ -110,8 +110,7 @@ export class NameChecker {
   /** Whether another copy with the same name has been listed as up all the time since `at`. */
   #isOtherUp(machine: string, unit: string, at: number): boolean {
     const { world, faults } = this.#options;
-    const lastFault = Math.max(faults.lastFaultAt(machine), faults.lastFaultAt('store'));
-    const knownAt = lastFault > at - silenceMs ? at - 60_000 : at;
+    const knownAt = faults.lastFaultAt(machine) > at - silenceMs ? at - 60_000 : at;
     return [...world.changes.listings].some(([key, { isUp, since }]) => {
       const isSibling = changeNameOf(split(key).name) === changeNameOf(unit);
       return isSibling && key !== `${machine}/${unit}` && isUp && since < knownAt;
