@@ -188,9 +188,10 @@ export class Applier {
       (t) => t.job === 'stop' || (t.job === 'restart' && !failed.has(t.unit)),
     );
     if (ending.length > 0) await state.beforeStops?.(ending.map(({ unit }) => unit));
+    const runs = await this.#runsBefore(ending.filter(({ job }) => job === 'restart'));
     // Read only now, because the lease may have been lost and regained during the steps before.
     const fenced = await this.#options.systemd.fenced();
-    await each((task) => this.#job(task, state, fenced));
+    await each((task) => this.#job(task, state, fenced, runs.get(task.unit)));
     const stops = tasks.filter(({ job, unit }) => job === 'stop' && isIncomplete.has(unit));
     // Without the checkpoint of the task, because its other steps are not done yet.
     await Promise.all(
@@ -279,16 +280,31 @@ export class Applier {
     await Promise.all(toReload.map((task) => attempt(task, () => reloading)));
   }
 
+  /** Returns unit → `after` of its checkpoint. Without it, a crash can only repeat the restart. */
+  async #runsBefore(restarts: readonly UnitTask[]): Promise<ReadonlyMap<string, string>> {
+    const { systemd, log } = this.#options;
+    const units = restarts.map(({ unit }) => unit);
+    if (units.length === 0) return new Map();
+    try {
+      const runs = await systemd.runs(await systemd.findUnits(units));
+      return new Map(units.map((unit) => [unit, runs.get(unit)?.invocationId ?? '']));
+    } catch (err) {
+      log.debug({ err }, 'cannot read the runs of the units that are to be restarted');
+      return new Map();
+    }
+  }
+
   async #job(
     task: UnitTask,
     state: AgentState,
     fenced: ReadonlyMap<string, number>,
+    runBefore?: string,
   ): Promise<void> {
     if (task.remove) return;
     const { checkpoints } = state;
     if (task.job !== null) {
       if (!task.isHealing) checkpoints.noteOrder(task.unit, task.job);
-      const before = checkpointBefore(checkpoints.get(task.unit), task);
+      const before = checkpointBefore(checkpoints.get(task.unit), task, runBefore);
       if (before !== null)
         await (task.job === 'stop' ? checkpoints.keep(before) : checkpoints.save(before));
       state.awaited.set(task.unit, {

@@ -7,7 +7,8 @@ import { byName } from './pass-inputs.ts';
 /**
  * Reads the units again that are to be started and seem to be up. The list of all units can be too
  * old to show that a unit is stopping, and the request would then be lost. For the same reason
- * it reads the present run of units whose unhealthy run is to be restarted.
+ * it reads the present run of units whose unhealthy run is to be restarted, or whose restart is
+ * pending.
  */
 export async function recheckStarts(
   all: readonly UnitInput[],
@@ -26,7 +27,9 @@ async function withRuns(
   inputs: readonly UnitInput[],
   systemd: Pick<Systemd, 'runs'>,
 ): Promise<readonly UnitInput[]> {
-  const named = inputs.filter(isCheckRestartOpen).flatMap(({ loaded }) => loaded ?? []);
+  const named = inputs
+    .filter((input) => isCheckRestartOpen(input) || input.checkpoint?.pending === 'restart')
+    .flatMap(({ loaded }) => loaded ?? []);
   if (named.length === 0) return inputs;
   const runs = await systemd.runs(named);
   return inputs.map((input) => {

@@ -5,15 +5,20 @@ import type { UnitTask } from './unit-task.ts';
 /**
  * Returns the checkpoint to save before a job is requested. After a crash, the next musterd sees
  * from it that the job may have been requested.
+ * @param after - see `UnitCheckpoint.begins`
  */
 export function checkpointBefore(
   previous: UnitCheckpoint | null,
   task: UnitTask,
+  after?: string,
 ): UnitCheckpoint | null {
   if (task.job === null || task.checkpoint === null) return previous;
   const { hash, restarts, credentialRevision, providedRevision } = task.checkpoint;
   const begins = { hash, restarts, ...credentialRevisions(credentialRevision, providedRevision) };
-  const pending = { pending: task.job, begins };
+  const pending = {
+    pending: task.job,
+    begins: after === undefined ? begins : { ...begins, after },
+  };
   if (previous !== null && previous.incarnation === task.checkpoint.incarnation)
     return { ...previous, ...pending };
   // The empty hash makes systemd read the unit file again after a crash.

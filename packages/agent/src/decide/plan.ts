@@ -3,6 +3,7 @@ import type { Assignment, UnitCheckpoint } from '@muster/core';
 import { credentialRevisions, needsNewCredentials } from './new-credentials.ts';
 import { isEnding, isUp } from './is-up.ts';
 import { awaitsLeader, jobForRun, nextMark } from './once.ts';
+import { pendingRestart } from './pending-restart.ts';
 import { planReleased, planRemoval, recordOnly } from './plan-ends.ts';
 import { isCheckRestartOpen, isStartRequested } from './requested-start.ts';
 import { isSameCheckpoint } from './same-checkpoint.ts';
@@ -45,6 +46,7 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
     assignment.desiredState === 'launched'
       ? requestForLaunched(input, assignment, facts)
       : requestForLoaded(input, assignment);
+  if (requested === null) return null;
   const isBound = assignment.onPartition === 'stop';
   const mayStart = !facts.isStopping && (facts.isHeld || !isBound);
   if (startsUnit(requested.job) && !mayStart) return null;
@@ -96,11 +98,12 @@ const request = (job: JobType | null, reason: string): RunRequest => ({
 const newCredentials = request('restart', 'new credentials');
 const noJob = request(null, 'assignment recorded');
 
+/** null: nothing is done or recorded until a job of systemd has gone further. */
 function requestForLaunched(
   input: UnitInput,
   assignment: Assignment,
   facts: MachineFacts,
-): RunRequest {
+): RunRequest | null {
   const { checkpoint, loaded } = input;
   if (assignment.run !== undefined) {
     const job = jobForRun(input, assignment, facts);
@@ -114,7 +117,7 @@ function requestForLaunched(
     waitsForRestart(loaded?.subState ?? '') && isStartRequested(assignment, checkpoint);
   if (checkpoint.pending === 'start' && isRunning && !isStartDuringWait)
     return requestForAdopted(input, checkpoint, assignment);
-  if (checkpoint.pending === 'restart') return request('restart', 'a restart was pending');
+  if (checkpoint.pending === 'restart') return requestAfterRestart(input, checkpoint, assignment);
   const isStopRequested = checkpoint.pending === 'stop' || checkpoint.desiredState === 'loaded';
   // The stop waits for another unit in systemd's queue. A start would only cancel it.
   if (isStopRequested && isRunning && loaded?.job === 'stop') {
@@ -166,7 +169,20 @@ function isOutdated({ assignment, equivalentHashes = [] }: UnitInput, hash: stri
   return hash !== assignment?.hash && !equivalentHashes.includes(hash);
 }
 
-/** The pending start has worked. The assignment may have changed since it was requested. */
+function requestAfterRestart(
+  input: UnitInput,
+  checkpoint: UnitCheckpoint,
+  assignment: Assignment,
+): RunRequest | null {
+  const progress = pendingRestart(input);
+  const isUnhealthy = isCheckRestartOpen(input) && input.invocationId === assignment.restartOf;
+  if (progress === 'due' || (progress === 'done' && isUnhealthy))
+    return request('restart', 'a restart was pending');
+  const next = requestForAdopted(input, checkpoint, assignment);
+  return progress === 'queued' && next.job === null ? null : next;
+}
+
+/** The pending start or restart has worked. The assignment may have changed since it was requested. */
 function requestForAdopted(
   input: UnitInput,
   { incarnation, begins }: UnitCheckpoint,
@@ -185,7 +201,8 @@ function requestForAdopted(
   return request(null, 'adopted: it had been started');
 }
 
-function requestForLoaded({ checkpoint, loaded }: UnitInput, assignment: Assignment): RunRequest {
+function requestForLoaded(input: UnitInput, assignment: Assignment): RunRequest | null {
+  const { checkpoint, loaded } = input;
   if (checkpoint === null) return request(null, 'loaded here');
   const wasLaunched = checkpoint.desiredState === 'launched' || checkpoint.pending !== null;
   const isSame = checkpoint.incarnation === assignment.incarnation;
@@ -202,7 +219,11 @@ function requestForLoaded({ checkpoint, loaded }: UnitInput, assignment: Assignm
   // Any run belongs to the destroyed unit, even if a timer or a person started it.
   if (!isSame) return request('stop', 'destroyed and submitted again');
   if (isStopRequested) return request('stop', 'stop requested');
-  return hasOldCredentials ? newCredentials : noJob;
+  if (!hasOldCredentials) return noJob;
+  const progress = pendingRestart(input);
+  if (progress === 'due' || needsNewCredentials(assignment, checkpoint.begins ?? {}, loaded))
+    return newCredentials;
+  return progress === 'queued' ? null : noJob;
 }
 
 /** Returns whether the unit was taken away and assigned again while the agent could not see it. */
@@ -259,6 +280,8 @@ function checkpointAfter({
   const { checkpoint, loaded } = input;
   const runsOn = assignment.desiredState === 'loaded' && job === null && isUp(loaded);
   const running = runsOn ? (checkpoint?.runsWith ?? checkpoint?.hash) : undefined;
+  const isRestarted = job === null && pendingRestart(input) === 'done';
+  const provided = isRestarted ? checkpoint?.begins : checkpoint;
   return {
     unit: input.unit,
     bootId: facts.bootId,
@@ -269,13 +292,16 @@ function checkpointAfter({
     restarts: assignment.restarts,
     pending: null,
     wasStarted:
-      startsUnit(job) || checkpoint?.pending === 'start' || (checkpoint?.wasStarted ?? false),
-    jobResult: job === null ? (checkpoint?.jobResult ?? null) : null,
+      startsUnit(job) ||
+      isRestarted ||
+      checkpoint?.pending === 'start' ||
+      (checkpoint?.wasStarted ?? false),
+    jobResult: job === null && !isRestarted ? (checkpoint?.jobResult ?? null) : null,
     ...(running === undefined || running === assignment.hash ? {} : { runsWith: running }),
     ...(assignment.starts === undefined ? {} : { starts: assignment.starts }),
     ...(assignment.createRevision === undefined ? {} : { stay: assignment.createRevision }),
     ...(assignment.restartOf === undefined ? {} : { restartOf: assignment.restartOf }),
     ...(assignment.run == null ? {} : { run: assignment.run.id }),
-    ...credentialRevisions(assignment.credentialRevision, checkpoint?.providedRevision),
+    ...credentialRevisions(assignment.credentialRevision, provided?.providedRevision),
   };
 }

@@ -22,7 +22,7 @@ export interface UnitInput {
   readonly loaded: LoadedUnit | null;
   /** Only for a job with `Once=yes`: its mark, read after `loaded`. null: it has none. */
   readonly mark?: RunMark | null;
-  /** The id of the present run. It is read only while `isCheckRestartOpen`. */
+  /** The id of the present run. It is read only for a pending restart, or `isCheckRestartOpen`. */
   readonly invocationId?: string | null;
   /** Older unit files from which the assigned one differs in nothing that needs a restart. */
   readonly equivalentHashes?: readonly string[];

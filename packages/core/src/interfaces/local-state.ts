@@ -122,7 +122,10 @@ export interface UnitCheckpoint {
   readonly begins?: Pick<
     UnitCheckpoint,
     'hash' | 'restarts' | 'credentialRevision' | 'providedRevision'
-  >;
+  > & {
+    /** For a restart: the invocation id of the run before it. '': there was none. Absent if not known. */
+    readonly after?: string;
+  };
   /** As in the assignment. */
   readonly restartOf?: string;
   /**

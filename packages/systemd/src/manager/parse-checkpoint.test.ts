@@ -7,3 +7,9 @@ test('the revisions of credentials outlive musterd, so that the next one restart
   const saved = checkpoint('a.service', { ...revisions, pending: 'start', begins });
   expect(parseCheckpoint(JSON.stringify(saved))).toEqual({ type: 'parsed', record: saved });
 });
+
+test.each(['', '0123abcd'])('the run before a pending restart outlives musterd: %j', (after) => {
+  const begins = { hash: 'h', restarts: 0, after };
+  const saved = checkpoint('a.service', { pending: 'restart', begins });
+  expect(parseCheckpoint(JSON.stringify(saved))).toEqual({ type: 'parsed', record: saved });
+});

@@ -17,6 +17,7 @@ export function parseCheckpoint(text: string): Parsed<UnitCheckpoint> {
     ...f.optionalPart('begins', (begins) => ({
       hash: begins.text('hash'),
       restarts: begins.count('restarts'),
+      ...begins.optionalTexts('after'),
       ...begins.optionalCounts('credentialRevision', 'providedRevision'),
     })),
     wasStarted: f.flag('wasStarted'),
