@@ -31,6 +31,7 @@ import type { AssignmentReader, OfflineStart } from './outages/offline-start.ts'
 import type { AgentObserver } from './act/observer.ts';
 import { byName, isSame, UnitInputs } from './act/pass-inputs.ts';
 import type { PassInputs } from './act/pass-inputs.ts';
+import { probingWithFiles } from './prepare/placed-unit.ts';
 import { Preparations } from './prepare/preparations.ts';
 import type { Provider } from './prepare/provider.ts';
 import { providersOf } from './prepare/providers.ts';
@@ -143,7 +144,7 @@ export class Agent {
       this.#loop.kick();
     };
     this.#preparations = new Preparations(this.#providers, unsettle);
-    this.#health = new UnitHealth(options, unsettle);
+    this.#health = new UnitHealth(probingWithFiles(options), unsettle);
     this.leaving = new Leaving(options, this.#health, unsettle);
     this.#publisher = new Publisher(options, this.#health);
     this.#healing = new Healing(log);
@@ -160,7 +161,7 @@ export class Agent {
       this.leaving.watch(),
       offlineStart?.onChange(() => this.#loop.kick()),
       ...this.#providers.map((provider) =>
-        provider.keeper?.onChange(() => {
+        provider.onChange?.(() => {
           if (this.#preparations.forgetFailures(provider)) this.#applier.retryNow();
         }),
       ),
@@ -260,7 +261,7 @@ export class Agent {
     await this.#healing.read(inputs, source.reader);
     if (source.isHeld()) await this.#comparison.read(inputs, source.reader);
     const isBusy = this.#inputs.hasNewAssignments;
-    const wasPulling = this.#preparations.pulling().size > 0;
+    const wasDownloading = this.#preparations.downloads().size > 0;
     const readable = source.isHeld() ? source.reader : null;
     const events = { ...this.#events(snapshot, ended, checkpoints), isBusy, texts: readable };
     const isAllPublished = await this.#publisher.publish(inputs, events);
@@ -293,7 +294,7 @@ export class Agent {
     const isIdle =
       isAllPublished &&
       tasks.length === 0 &&
-      !wasPulling &&
+      !wasDownloading &&
       this.leaving.isIdle() &&
       present.every((input) => this.#comparison.compare(input) !== null) &&
       this.#jobs.awaited.size === 0 &&
@@ -329,7 +330,7 @@ export class Agent {
       isBusy: false,
       isPartial: false,
       problems: this.#applier.problems,
-      pulling: this.#preparations.pulling(),
+      downloads: this.#preparations.downloads(),
       unwritten: checkpoints.unwritten,
       awaited: this.#jobs.awaited,
       unreadable: new Set(snapshot.unreadable),

@@ -13,10 +13,25 @@ export {
   treeLimits,
 } from './files/manifest.ts';
 export type { FileEntry, Manifest, ManifestEntry } from './files/manifest.ts';
-export { mountPointsIn } from './files/mount-points.ts';
+export {
+  byPath,
+  kindInTree,
+  missingMountPoints,
+  mountPointsIn,
+  resolveInTree,
+} from './files/mount-points.ts';
+export type { Entries } from './files/mount-points.ts';
+export { layoutOf, lineAt, mountAround } from './files/mounts.ts';
+export type { Layout } from './files/mounts.ts';
+export { hasSpecifier, pathBelow, pathExpander, unescapedName } from './files/paths.ts';
+export { needsHostsFile, placeFiles, storedImageRepository } from './files/place-files.ts';
+export type { StoredImage } from './files/place-files.ts';
+export { layoutProblems } from './lint/check-files.ts';
+export { downloadPhrase } from './model/unit-state.ts';
+export type { Download } from './model/unit-state.ts';
 export { selectedFiles, selectFiles } from './files/selection.ts';
 export type { Selection } from './files/selection.ts';
-export { downloadKey, readSources } from './files/sources.ts';
+export { downloadKey, placeOf, readSources } from './files/sources.ts';
 export type { FileSource } from './files/sources.ts';
 export {
   boundSources,
@@ -24,13 +39,20 @@ export {
   isTreeOption,
   mayHaveTrees,
   readTreeLine,
+  placesOfTrees,
   sourcesFor,
   treeOption,
   treesNamedIn,
   writtenTree,
 } from './files/tree-lines.ts';
 export type { BoundSource } from './files/tree-lines.ts';
-export type { AddOptions, FileStream, TreeStore, TreeSupply } from './interfaces/tree-store.ts';
+export type {
+  AddOptions,
+  FileStream,
+  TreeStore,
+  TreeSupply,
+  UnitHost,
+} from './interfaces/tree-store.ts';
 export type { Digest, Keepers, Tree, TreeCopy, TreeSize } from './model/tree.ts';
 export { isSpareCopy } from './files/spare-copy.ts';
 export type { TreeStanding } from './files/spare-copy.ts';

@@ -2,13 +2,14 @@ import { join } from 'node:path';
 import { Agent, OwnAddresses } from '@muster/agent';
 import type { OfflineStart } from '@muster/agent';
 import type { MachineFacts, Registry } from '@muster/registry';
-import { FileCheckpointStore, openSystemd, Podman } from '@muster/systemd';
+import { FileCheckpointStore, localUnitHost, openSystemd, Podman } from '@muster/systemd';
 import { leaveCluster, untilClientsLeft, untilMayEnd } from './leave-cluster.ts';
 import type { Config } from './config/config-model.ts';
 import { createCredentialKeeper } from './credentials/create-keeper.ts';
 import type { DaemonLog } from './telemetry/log.ts';
 import { MachineEnvironment } from './machine/env-file-updater.ts';
 import { readBootId } from './machine/boot-id.ts';
+import { rootHostsOf } from './names/write-names.ts';
 import type { Metrics } from './telemetry/metrics.ts';
 import { OutageLog } from './telemetry/outage-log.ts';
 import type { Admission } from './presence/admission.ts';
@@ -110,11 +111,17 @@ export function createAgent(
     clock,
     log: agentLog,
   });
-  const supply = { trees: files.trees };
   const agent = new Agent({
     containers,
+    unitHost: localUnitHost({
+      manager,
+      env,
+      ownDirectories: [config.state, config.runtime],
+      hostsFile: rootHostsOf(config),
+      namesFile: () => running.config.machine.hosts,
+    }),
     prober,
-    ...supply,
+    trees: files.trees,
     credentials: createCredentialKeeper({ config, env, clock, log: agentLog }, registry),
     addresses: new OwnAddresses(machine.id, registry.addresses, clock),
     registry: retirement.agentRegistry(),

@@ -2,7 +2,7 @@ import { hostsLines } from '@muster/core';
 import type { MachineFacts, Registry } from '@muster/registry';
 import type { DaemonParts } from './daemon-parts.ts';
 import { HostsKeeper } from './names/hosts-keeper.ts';
-import { podmanRunOf } from './names/write-names.ts';
+import { podmanRunOf, rootHostsOf } from './names/write-names.ts';
 import type { RunningConfig } from './reload/reload.ts';
 import type { Metrics } from './telemetry/metrics.ts';
 
@@ -18,6 +18,7 @@ export function createNames(
   const keeper = new HostsKeeper({
     path: () => running.config.machine.hosts,
     run: podmanRunOf(running.config),
+    rootHosts: rootHostsOf(running.config),
     lines: () => hostsLines(registry.addresses.snapshot().records.values()),
     onProblem: (problem) => {
       metrics.setHostsProblem(problem !== null);

@@ -9,6 +9,7 @@ export { MemoryCheckpointStore } from './fake/memory-checkpoint-store.ts';
 export { FileCheckpointStore } from './manager/checkpoint-store.ts';
 export { BusHostSystem } from './host/host-system.ts';
 export type { HostSystem, Inhibitor } from './host/host-system.ts';
+export { localUnitHost } from './host/local-unit-host.ts';
 export { podmanVersionReader } from './podman/generator.ts';
 export { ContainerHealth } from './podman/container-health.ts';
 export { Podman } from './podman/podman.ts';

@@ -1,9 +1,7 @@
 import {
   backoffMs,
-  CredentialNotSetError,
   HostUnitError,
   isJobDone,
-  messageOf,
   MusterError,
   StoreUnavailableError,
   SystemdUnavailableError,
@@ -14,6 +12,7 @@ import { logTasks } from './log-tasks.ts';
 import type { AgentObserver } from './observer.ts';
 import { checkpointBefore } from '../decide/checkpoint-before.ts';
 import type { JobType, UnitTask } from '../decide/unit-task.ts';
+import { problemOf } from '../decide/states.ts';
 import type { Problem } from '../decide/states.ts';
 import type { SortedTasks } from '../decide/hold-back.ts';
 
@@ -368,12 +367,7 @@ export class Applier {
       error instanceof SystemdUnavailableError || error instanceof StoreUnavailableError;
     // An outage is not a problem of the unit.
     if (!isOutage) {
-      const text = messageOf(error);
-      const details =
-        error instanceof CredentialNotSetError
-          ? { code: error.code, credential: error.credential }
-          : undefined;
-      this.#problems.set(task.unit, { text, details, revision: task.revision });
+      this.#problems.set(task.unit, problemOf(error, task.revision));
     }
     log.warn(
       { err: error, unit: task.unit, reason: task.reason, delayMs },

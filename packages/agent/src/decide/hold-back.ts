@@ -1,4 +1,5 @@
 import { CredentialNotSetError, StoreUnavailableError } from '@muster/core';
+import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
 import { isUp } from './is-up.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';
 import { readDependencies } from './unit-options.ts';
@@ -119,6 +120,8 @@ function onlyResume(task: UnitTask): UnitTask {
 function withOutcome(error: Error, { loaded, fileHash }: UnitInput): Error {
   if (error instanceof StoreUnavailableError || fileHash === null || !isUp(loaded)) return error;
   const message = `${error.message}. It runs on as it was`;
+  if (error instanceof FilesNoSpaceError) return new FilesNoSpaceError(message);
+  if (error instanceof FilesUnavailableError) return new FilesUnavailableError(message);
   return error instanceof CredentialNotSetError
     ? new CredentialNotSetError(error.credential, message)
     : new Error(message);

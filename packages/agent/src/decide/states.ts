@@ -1,5 +1,7 @@
-import { conditionNotMet, waitsForRestart } from '@muster/core';
+import { conditionNotMet, CredentialNotSetError, messageOf, waitsForRestart } from '@muster/core';
 import type { ProblemDetails, ProcessExit, StateReport, UnitRun } from '@muster/core';
+import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
+import type { Download } from '@muster/core/files';
 import { isUp } from './is-up.ts';
 import { withRun } from './once.ts';
 import type { UnitInput } from './unit-task.ts';
@@ -15,6 +17,15 @@ export interface Problem {
   readonly isUnstopped?: true;
 }
 
+/** Returns the problem of an assignment whose task has failed with this error. */
+export function problemOf(error: unknown, revision: number): Problem {
+  const problem = { text: messageOf(error), revision };
+  if (error instanceof CredentialNotSetError)
+    return { ...problem, details: { code: error.code, credential: error.credential } };
+  const isOfFiles = error instanceof FilesUnavailableError || error instanceof FilesNoSpaceError;
+  return isOfFiles ? { ...problem, details: { code: error.code } } : problem;
+}
+
 /** Everything that a state is derived from, besides the unit's input. */
 export interface Evidence {
   readonly bootId: string;
@@ -28,8 +39,7 @@ export interface Evidence {
    * Why the unit's checkpoint could not be written, although the task was carried out. Else null.
    */
   readonly unwritten: string | null;
-  /** As in `UnitState`. */
-  readonly pulling?: string | undefined;
+  readonly download?: Download | undefined;
   /** The unit has a job that has not ended yet. */
   readonly awaitsJob: boolean;
   /** As in `UnitState`. null: the unit is not flapping. */
@@ -41,7 +51,7 @@ export interface Evidence {
 /** Derives the state to publish for one unit. Pure. */
 export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
   const { unit, assignment, checkpoint, fileHash, loaded } = input;
-  const { previous, run, pulling } = evidence;
+  const { previous, run, download } = evidence;
   const activeState = loaded?.activeState ?? 'inactive';
   const invocationId = run === null ? (previous?.invocationId ?? null) : run.invocationId;
   const problemDetails = evidence.problem?.details;
@@ -65,7 +75,7 @@ export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
     ...(exit === null ? {} : { exit }),
     ...(flaps ? { flapping: evidence.flapping } : {}),
     // Further attempts after a failure are not reported, because each would cost two writes.
-    ...(pulling === undefined || evidence.problem !== null ? {} : { pulling }),
+    ...(evidence.problem === null ? download : {}),
   };
   return withRun(report, input);
 }
@@ -157,13 +167,21 @@ export function sameReport(a: StateReport, b: StateReport): boolean {
     (a.flapping === undefined) === (b.flapping === undefined) &&
     a.mark?.run === b.mark?.run &&
     a.mark?.stage === b.mark?.stage &&
-    a.pulling === b.pulling &&
+    sameDownload(a, b) &&
     a.problem === b.problem &&
     a.since === b.since &&
     a.bootId === b.bootId &&
     a.invocationId === b.invocationId &&
     a.hash === b.hash &&
     a.answers === b.answers
+  );
+}
+
+export function sameDownload(a: Download, b: Download): boolean {
+  return (
+    a.pulling === b.pulling &&
+    a.fetching?.path === b.fetching?.path &&
+    a.fetching?.bytes === b.fetching?.bytes
   );
 }
 

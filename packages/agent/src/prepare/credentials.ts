@@ -8,6 +8,7 @@ import type { Provider } from './provider.ts';
 export function credentialProvider(keeper: CredentialKeeper): Provider {
   return {
     keeper,
+    onChange: (listener) => keeper.onChange(listener),
     expires: true,
     mayBeNeeded: mayNameCredentials,
     need: ({ unit, job, checkpoint, isHealing }, { text, isRunning }) => {

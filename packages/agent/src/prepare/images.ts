@@ -9,9 +9,10 @@ export function imageProvider(containers: Containers): Provider {
     need: ({ unit, write }, { text }) => {
       if (!unit.endsWith('.service') || quadletTypeIn(parseUnitFile(text)) === null) return null;
       return async (attempt) => {
-        const source = { unit, hash: attempt.hash, text: attempt.text };
+        const { hash, storedImage, progress, signal } = attempt;
+        const source = { unit, hash, text: attempt.text, storedImage };
         if (write !== null) attempt.text = attempt.generated ??= await containers.generate(source);
-        await containers.provideImages(source, attempt.progress, attempt.signal);
+        await containers.provideImages(source, (pulling) => progress({ pulling }), signal);
       };
     },
   };

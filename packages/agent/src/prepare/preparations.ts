@@ -1,11 +1,12 @@
 import { getsNoFile } from '@muster/core';
 import type { AgentRegistry, Revision } from '@muster/core';
+import type { Download } from '@muster/core/files';
 import { isUp } from '../decide/is-up.ts';
 import { holdBack } from '../decide/hold-back.ts';
 import type { Obstacle, SortedTasks } from '../decide/hold-back.ts';
 import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { Attempt, Provide, Provider } from './provider.ts';
-import { hashToPrepare, TaskTexts } from './task-texts.ts';
+import { hashToPrepare, hashToStart, TaskTexts } from './task-texts.ts';
 
 interface Need {
   readonly provider: Provider;
@@ -21,7 +22,7 @@ interface Preparation extends Attempt {
   readonly canceled: AbortController;
   /** `reported`: the applier knows of the failure. When it allows, the next attempt begins. */
   state: 'running' | 'ready' | 'failed' | 'reported';
-  pulling: string | null;
+  download: Download | null;
   /** Why this attempt has failed or, while it runs, the one before it. */
   error: Error | null;
 }
@@ -47,10 +48,12 @@ export class Preparations {
     return this.#all.size === 0;
   }
 
-  /** Returns unit → the image that it waits for. */
-  pulling(): ReadonlyMap<string, string> {
+  /** Returns unit → the image or the files that it waits for. */
+  downloads(): ReadonlyMap<string, Download> {
     return new Map(
-      [...this.#all].flatMap(([unit, { pulling }]) => (pulling === null ? [] : [[unit, pulling]])),
+      [...this.#all].flatMap(([unit, { download }]) =>
+        download === null ? [] : [[unit, download]],
+      ),
     );
   }
 
@@ -82,24 +85,26 @@ export class Preparations {
       const { unit, write } = task;
       const hash = hashToPrepare(task) ?? '';
       const text = texts.get(hash);
-      if (text === undefined) {
-        const hasCredentials = hash !== '' && task.checkpoint?.credentialRevision !== undefined;
-        if ((write !== null || task.job === 'restart' || hasCredentials) && outage !== null)
-          obstacles.set(unit, { error: outage, isNew: true });
+      const hasCredentials = task.checkpoint?.credentialRevision !== undefined;
+      const needsText = write !== null || task.job === 'restart' || (hash !== '' && hasCredentials);
+      if (text === undefined && needsText && outage !== null) {
+        obstacles.set(unit, { error: outage, isNew: true });
         return task;
       }
       const isRunning = isUp(inputs.get(unit)?.loaded ?? null);
-      const needs = this.#providers.flatMap((provider) => {
-        const provide = provider.mayBeNeeded(text) && provider.need(task, { text, isRunning });
-        return provide ? { provider, provide } : [];
-      });
+      const needs = this.#needsOf(task, text, isRunning);
+      if (text === undefined && needs.length === 0) return task;
       const assignment = inputs.get(unit)?.assignment ?? null;
       const fileless =
         assignment !== null && getsNoFile(assignment)
           ? { ...task, write: null, reload: false }
           : null;
-      if (needs.length === 0) return fileless ?? { text, ...task };
-      const preparation = this.#attemptFor(task, { hash, text }, needs);
+      if (needs.length === 0) return fileless ?? { text: text ?? '', ...task };
+      const preparation = this.#attemptFor(
+        task,
+        { hash: hashToStart(task) ?? '', text: text ?? '' },
+        needs,
+      );
       const { state, error } = preparation;
       if (state === 'ready') return fileless ?? withProvided(task, preparation, isRunning);
       obstacles.set(unit, { error, isNew: state === 'failed' });
@@ -114,20 +119,32 @@ export class Preparations {
     return holdBack(completed, obstacles, inputs, texts);
   }
 
+  /** @param text - undefined: it was not read, as for healing, or etcd does not have it */
+  #needsOf(task: UnitTask, text: string | undefined, isRunning: boolean): Need[] {
+    const startsWritten = task.write === null && hashToStart(task) !== null;
+    return this.#providers.flatMap((provider) => {
+      const provide =
+        text === undefined
+          ? startsWritten && provider.needForWritten?.(task)
+          : provider.mayBeNeeded(text) && provider.need(task, { text, isRunning });
+      return provide ? { provider, provide } : [];
+    });
+  }
+
   /** A pull goes on while its unit has no task for a time, as when the lease is lost. */
   #forgetNeedless(tasks: readonly UnitTask[], inputs: ReadonlyMap<string, UnitInput>): void {
     const byUnit = new Map(tasks.map((task) => [task.unit, task]));
-    for (const [unit, { hash, state, canceled, pulling }] of this.#all) {
+    for (const [unit, { hash, state, canceled, download }] of this.#all) {
       const assignment = inputs.get(unit)?.assignment;
       const task = byUnit.get(unit);
       const isNeeded =
         task === undefined
           ? state !== 'ready' && assignment?.hash === hash && assignment.role !== 'released'
-          : hashToPrepare(task) === hash;
+          : hashToStart(task) === hash;
       if (isNeeded) continue;
       canceled.abort();
       this.#all.delete(unit);
-      if (pulling !== null) this.#onChange();
+      if (download !== null) this.#onChange();
     }
   }
 
@@ -148,7 +165,8 @@ export class Preparations {
     const canceled = new AbortController();
     const attempt: Preparation = {
       signal: canceled.signal,
-      progress: (pulling) => update({ pulling }),
+      progress: (download) => update({ download }),
+      storedImage: null,
       generated: known?.generated ?? null,
       providedRevision: 0,
       needs,
@@ -156,15 +174,15 @@ export class Preparations {
       writes: write !== null,
       canceled,
       state: 'running',
-      pulling: null,
+      download: null,
       error: known?.error ?? null,
       ...file,
     };
     provideAll(attempt).then(
-      () => update({ state: 'ready', pulling: null, error: null }),
+      () => update({ state: 'ready', download: null, error: null }),
       (cause: unknown) => {
         const error = cause instanceof Error ? cause : new Error(String(cause));
-        update({ state: 'failed', pulling: null, error });
+        update({ state: 'failed', download: null, error });
       },
     );
     this.#all.set(unit, attempt);

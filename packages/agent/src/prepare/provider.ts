@@ -1,4 +1,5 @@
-import type { Revision, Unsubscribe } from '@muster/core';
+import type { QuadletSource, Revision, Unsubscribe } from '@muster/core';
+import type { Download } from '@muster/core/files';
 import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
 
 /** Gets one kind of thing that units need before they start. providers.ts lists all of them. */
@@ -10,15 +11,17 @@ export interface Provider {
     task: UnitTask,
     unit: { readonly text: string; readonly isRunning: boolean },
   ): Provide | null;
+  /** Like `need`, for a start of the unit file that is on disk, whose stored text was not read. */
+  needForWritten?(task: UnitTask): Provide | null;
   /** The result gets old. It is provided for each revision of a task, and again after later work. */
   readonly expires?: true;
   /** Keeps the results current, and removes those that no unit needs. The agent runs it. */
   readonly keeper?: {
     run(signal: AbortSignal): Promise<void>;
     setUnits(units: readonly UnitInput[]): void;
-    /** After a call of the listener, units whose preparation has failed are tried again at once. */
-    onChange(listener: () => void): Unsubscribe;
   };
+  /** After a call of the listener, units whose preparation has failed are tried again at once. */
+  onChange?(listener: () => void): Unsubscribe | undefined;
 }
 
 /** It may be repeated, and changes nothing that runs. The message of an error is for the user. */
@@ -29,10 +32,12 @@ export interface Attempt {
   readonly hash: string;
   /** Aborts when the unit no longer needs the result. */
   readonly signal: AbortSignal;
-  /** Publishes the name of the download that the unit waits for. */
-  readonly progress: (pulling: string) => void;
+  /** Publishes the download that the unit waits for. */
+  readonly progress: (download: Download) => void;
   /** The unit file to write. It begins as the stored one. */
   text: string;
+  /** As in `QuadletSource`. */
+  storedImage: Required<QuadletSource>['storedImage'];
   /** The output of a generator. Later attempts for the same file get it too. */
   generated: string | null;
   /** As in `UnitCheckpoint`. */

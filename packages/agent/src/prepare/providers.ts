@@ -1,20 +1,25 @@
-import type { Containers } from '@muster/core';
+import type { Clock, Containers } from '@muster/core';
 import type { CredentialKeeper } from '../credentials/credential-keeper.ts';
 import { credentialProvider } from './credentials.ts';
+import { fileProvider } from './files.ts';
+import type { FileOptions } from './placed-unit.ts';
 import { imageProvider } from './images.ts';
 import type { Provider } from './provider.ts';
 
-export interface ProviderOptions {
+export interface ProviderOptions extends FileOptions {
+  readonly clock: Clock;
   /** Absent: the agent must not get units of Quadlet files. */
   readonly containers?: Containers | undefined;
   /** Absent: credentials are left to systemd. */
   readonly credentials?: CredentialKeeper | undefined;
 }
 
-/** Lists the providers in the order in which they work. A pull may need a credential. */
-export function providersOf({ credentials, containers }: ProviderOptions): readonly Provider[] {
+/** Lists the providers in the order in which they work. A pull may need a credential, or files. */
+export function providersOf(options: ProviderOptions): readonly Provider[] {
+  const { credentials, containers } = options;
   return [
     credentials && credentialProvider(credentials),
+    fileProvider(options),
     containers && imageProvider(containers),
   ].filter((provider) => provider !== undefined);
 }

@@ -8,6 +8,11 @@ export function hashToPrepare({ write, job, checkpoint, isHealing }: UnitTask): 
   return write ?? (starts ? (checkpoint?.hash ?? null) : null);
 }
 
+/** Like `hashToPrepare`, but also for healing. */
+export function hashToStart(task: UnitTask): string | null {
+  return hashToPrepare({ ...task, isHealing: false });
+}
+
 /** The unit files of the open tasks. A task that waits does not read etcd in each pass. */
 export class TaskTexts {
   /** hash → text */

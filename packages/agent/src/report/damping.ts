@@ -1,5 +1,6 @@
 import { drainingSubState, isServing } from '@muster/core';
 import type { StateReport } from '@muster/core';
+import { sameDownload } from '../decide/states.ts';
 
 /** The state of a unit that etcd has, and how many more writes the unit may cause. */
 export interface PublishedState {
@@ -82,7 +83,7 @@ function isAwaited(published: StateReport, report: StateReport): boolean {
     published.answers !== report.answers ||
     published.hash !== report.hash ||
     (published.subState === drainingSubState) !== (report.subState === drainingSubState) ||
-    published.pulling !== report.pulling ||
+    !sameDownload(published, report) ||
     published.problem !== report.problem ||
     (published.flapping === undefined) !== (report.flapping === undefined) ||
     (report.activeState === 'failed' && published.activeState !== 'failed') ||

@@ -1,5 +1,6 @@
 import { isActive, waitsForRestart } from '@muster/core';
 import type { Clock, Log, StateReport, Systemd, UnitRun } from '@muster/core';
+import type { Download } from '@muster/core/files';
 import type { AwaitedJob } from '../act/applier.ts';
 import type { Health, HealthEvents, UnitHealth } from '../checks/unit-health.ts';
 import { flapping, isCounterDue, noFlaps, recordCounter, recordRestarts } from './flaps.ts';
@@ -17,8 +18,8 @@ export interface PassEvents extends HealthEvents {
   /** The inputs are only some of the units. The states of the others stay as they are. */
   readonly isPartial: boolean;
   readonly problems: ReadonlyMap<string, Problem>;
-  /** unit → the image that it waits for */
-  readonly pulling: ReadonlyMap<string, string>;
+  /** unit → the image or the files that it waits for */
+  readonly downloads: ReadonlyMap<string, Download>;
   /** Units whose checkpoint could not be written, and why. */
   readonly unwritten: ReadonlyMap<string, string>;
   readonly awaited: ReadonlyMap<string, AwaitedJob>;
@@ -96,7 +97,9 @@ export class ObservedStates {
     await this.#countRestarts(inputs, { runs, events, now });
     const { awaited, problems, unwritten } = events;
     const eventful = new Set(
-      [awaited, problems, unwritten, events.pulling, this.#flaps].flatMap((map) => [...map.keys()]),
+      [awaited, problems, unwritten, events.downloads, this.#flaps].flatMap((map) => [
+        ...map.keys(),
+      ]),
     );
     const states = events.isPartial ? this.#states : new Map<string, Observed>();
     for (const input of inputs) {
@@ -113,14 +116,14 @@ export class ObservedStates {
       // The agent has not handled this unit yet, so there is nothing to report. A released
       // assignment is different: the leader waits to hear that no copy runs here.
       const isNew = checkpoint === null && before === null && !events.problems.has(unit);
-      const pulling = events.pulling.get(unit);
-      if (isNew && pulling === undefined && input.assignment?.role !== 'released') continue;
+      const download = events.downloads.get(unit);
+      if (isNew && download === undefined && input.assignment?.role !== 'released') continue;
       const derived = deriveState(input, {
         bootId: this.#bootId,
         now: this.#clock.now(),
         run: runs.get(unit) ?? null,
         problem: events.problems.get(unit) ?? null,
-        pulling,
+        download,
         unwritten: events.unwritten.get(unit) ?? null,
         // A job that an earlier musterd has requested may still be queued.
         awaitsJob:

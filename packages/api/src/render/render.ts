@@ -197,6 +197,7 @@ function renderState(
     ...(state.check === undefined ? {} : { check: state.check }),
     ...(state.crash === undefined ? {} : { crash: state.crash }),
     ...(state.pulling === undefined ? {} : { pulling: state.pulling }),
+    ...(state.fetching === undefined ? {} : { fetching: state.fetching }),
     problem,
     ...(state.problemDetails === undefined ? {} : { problemDetails: state.problemDetails }),
     failure: failurePhrase(state, failures),

@@ -12,6 +12,7 @@ import {
   waitsForTurn,
 } from '@muster/core';
 import type { Assignment, Machine, UnitState } from '@muster/core';
+import { downloadPhrase } from '@muster/core/files';
 import type { WaitRequest } from '@muster/protocol';
 import { doesAnswer, holders } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
@@ -173,7 +174,8 @@ function onMachine(
   }
   if (!isUpToDate) return pending('the scheduler has not seen the change yet');
   const state = states.get(assignment.machine);
-  if (state?.pulling !== undefined) return pending(`pulling ${state.pulling} on ${state.machine}`);
+  const download = downloadPhrase(state);
+  if (download !== null) return pending(`${download} on ${assignment.machine}`);
   if (state?.subState === drainingSubState) return waitsForClients(state.machine);
   if (!doesAnswer(state, assignment)) {
     return pending(`${assignment.machine} has not carried it out yet`);

@@ -66,6 +66,12 @@ export function treesNamedIn(text: string): Digest[] {
   return [...new Set(text.match(/(?<=^Tree=sha256:)[0-9a-f]{64}/gm))];
 }
 
+/** Returns the name of the source and the digest of each line `Tree=`, also of a written file. */
+export function placesOfTrees(text: string): [place: string, digest: Digest][] {
+  const lines = text.matchAll(/^Tree=sha256:([0-9a-f]{64}):(.*?)(?::arch=[\w-]+)?$/gm);
+  return [...lines].map(([, digest = '', place = '']) => [place, digest]);
+}
+
 /**
  * Returns the source of each destination on a machine. A line for its architecture wins over one for
  * all machines. null: a destination has neither.

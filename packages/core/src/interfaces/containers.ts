@@ -1,8 +1,14 @@
-/** The stored text of a unit that was written as a Quadlet file. */
+import type { StoredImage } from '../files/place-files.ts';
+import type { Digest } from '../model/tree.ts';
+
+/** The text of a unit that was written as a Quadlet file. Its paths of files lead to the store. */
 export interface QuadletSource {
   readonly unit: string;
   readonly hash: string;
   readonly text: string;
+  /** The image that the unit brings along. Such an image stays while `isKept` is true of its tree. */
+  readonly storedImage?:
+    (StoredImage & { readonly isKept: (tree: Digest) => Promise<boolean> }) | null;
 }
 
 /**

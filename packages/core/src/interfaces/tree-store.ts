@@ -62,6 +62,27 @@ export interface TreeStore {
   close(): Promise<void>;
 }
 
+/** What the agent has to know of its machine to give units their files. */
+export interface UnitHost {
+  readonly isUserManager: boolean;
+  /** The values of the specifiers that do not depend on the unit, such as `%S`. */
+  readonly specifiers: Readonly<Record<string, string>>;
+  /** The directories of this musterd, which no destination may hide. */
+  readonly ownDirectories: readonly string[];
+  /** A copy of `/etc/hosts` that is changed in place, so that a bind mount of it stays current. */
+  readonly hostsFile: string;
+  /** Creates `hostsFile` if it is missing. */
+  provideHostsFile(): void;
+  /** Says what is at a path, or whether systemd can create it. `obstacle` is a clause for people. */
+  look(path: string): Promise<'folder' | 'file' | 'creatable' | { readonly obstacle: string }>;
+  /** Whether the path is, or would be, on a file system that is mounted `noexec`. */
+  isNoexec(path: string): boolean;
+  /** Returns the unit file as muster has written it. null: there is none. */
+  writtenText(unit: string): string | null;
+  /** Returns a text that `Systemd.writeFile` accepts with the hash of the stored one. */
+  markAdapted(text: string, storedHash: string): string;
+}
+
 /** Gets trees for the units of this machine. */
 export interface TreeSupply {
   /** This machine's, in systemd's names. */

@@ -1,3 +1,4 @@
+import { formatBytes } from '../text/quantities.ts';
 import type { CheckState, Crash } from './check-state.ts';
 import type { ProcessExit } from './exit-status.ts';
 import type { RunMark } from './run.ts';
@@ -47,6 +48,15 @@ export interface UnitState {
   readonly mark?: RunMark;
   /** The image that has to be pulled before the agent carries out the assignment. */
   readonly pulling?: string;
+  /**
+   * The files that have to be fetched before that. `path` is their destination, or a relative host
+   * path. The numbers may be a few seconds old.
+   */
+  readonly fetching?: {
+    readonly path: string;
+    readonly bytes: number;
+    readonly totalBytes: number;
+  };
   /** One sentence: why muster refused or failed to carry out the assignment. null if it did not. */
   readonly problem: string | null;
   /** Absent if there is no problem, or it has no code. */
@@ -70,10 +80,21 @@ export interface UnitState {
 /**
  * An agent's problem in the form that programs read. Only the problems that a program has to tell
  * apart have a code. `credential-not-set`: the unit is not started until `credential` is set.
+ * `files-unavailable`: no machine gave its files. `files-no-space`: they do not fit on the disk.
  */
-export interface ProblemDetails {
-  readonly code: 'credential-not-set';
-  readonly credential: string;
+export type ProblemDetails =
+  | { readonly code: 'credential-not-set'; readonly credential: string }
+  | { readonly code: 'files-unavailable' | 'files-no-space' };
+
+/** What a unit waits for, if anything. At most one field is there. */
+export type Download = Pick<UnitState, 'pulling' | 'fetching'>;
+
+/** Returns `pulling IMAGE` or `fetching /opt/shop (12M of 31M)`. null: the unit waits for neither. */
+export function downloadPhrase(state: Download | null | undefined): string | null {
+  if (state?.pulling !== undefined) return `pulling ${state.pulling}`;
+  if (state?.fetching === undefined) return null;
+  const { path, bytes, totalBytes } = state.fetching;
+  return `fetching ${path} (${formatBytes(bytes)} of ${formatBytes(totalBytes)})`;
 }
 
 /**

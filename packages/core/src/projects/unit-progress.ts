@@ -4,7 +4,7 @@ import { hasCountersOf } from '../model/restart-counters.ts';
 import { failedRunPhrase, isJobDone } from '../model/run.ts';
 import { waitsForTurn } from '../model/rolling.ts';
 import type { Unit } from '../model/unit.ts';
-import { drainingSubState } from '../model/unit-state.ts';
+import { downloadPhrase, drainingSubState } from '../model/unit-state.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
 import { outcomeOf } from '../status/condition.ts';
@@ -63,13 +63,14 @@ export function presentProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProg
   return progress('done', copies.map(({ machine }) => machine).sort());
 }
 
-/** Says what keeps the home of an heir from having its images and credentials. null: it has them. */
+/** Says what keeps the home of an heir from having its files, images and credentials. null: it has them. */
 export function heirPreparation(snapshot: ClusterSnapshot, unit: Unit): UnitProgress | null {
   const home = snapshot.homes.get(unit.name)?.machine ?? '';
   const copy = snapshot.assignments.get(unit.name)?.get(home);
   if (copy === undefined || !hasAgent(snapshot, home)) return progress('unplaced', []);
   const state = snapshot.states.get(unit.name)?.get(home);
-  if (state?.pulling !== undefined) return progress('changing', [home], `pulling ${state.pulling}`);
+  const download = downloadPhrase(state);
+  if (download !== null) return progress('changing', [home], download);
   const isCurrent =
     copy.role === 'successor' &&
     copy.hash === unit.hash &&
@@ -83,7 +84,7 @@ export function heirPreparation(snapshot: ClusterSnapshot, unit: Unit): UnitProg
 export function assignedProgress(snapshot: ClusterSnapshot, copy: Assignment): UnitProgress {
   const here = [copy.machine];
   const state = snapshot.states.get(copy.unit)?.get(copy.machine);
-  const isAtWork = state?.pulling !== undefined || state?.subState === drainingSubState;
+  const isAtWork = downloadPhrase(state) !== null || state?.subState === drainingSubState;
   if (isAtWork || !isAnswer(snapshot, state, copy))
     return progress('changing', here, workPhrase(state));
   const facts = storedFacts(snapshot, copy.unit, copy.hash);
@@ -154,10 +155,10 @@ function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
 
 /** Says what a machine does that has not carried out an assignment yet. */
 function workPhrase(state: UnitState | undefined): string {
-  if (state?.pulling !== undefined) return `pulling ${state.pulling}`;
-  return state?.subState === drainingSubState
-    ? 'its clients are leaving'
-    : 'its machine is at work';
+  const isDraining = state?.subState === drainingSubState;
+  return (
+    downloadPhrase(state) ?? (isDraining ? 'its clients are leaving' : 'its machine is at work')
+  );
 }
 
 function progress(

@@ -9,6 +9,7 @@ export interface HostsKeeperOptions {
   readonly path: () => string | null;
   /** As in `writeNames`. */
   readonly run: string | null;
+  readonly rootHosts?: string;
   /** @throws {MusterError} while the names of the cluster are not known */
   readonly lines: () => readonly string[];
   /** Called when a problem begins, changes, or ends (null). */
@@ -65,7 +66,7 @@ export class HostsKeeper {
   }
 
   async #pass(signal: AbortSignal): Promise<void> {
-    const { clock, run } = this.#options;
+    const { clock, run, rootHosts } = this.#options;
     const file = await this.#configuredFile();
     const lines = file === null ? null : await this.#wantedLines(file);
     const before = this.#watches;
@@ -73,7 +74,7 @@ export class HostsKeeper {
     this.#watches = watches;
     const watch = lines?.length === 0 && file?.needsRelease !== true ? undefined : watches.add;
     const isWanted = file !== null && lines !== null;
-    const problem = isWanted ? await writeNames({ file, run }, lines, watch) : null;
+    const problem = isWanted ? await writeNames({ file, run, rootHosts }, lines, watch) : null;
     before?.close();
     this.#report(problem);
     this.#loop.setResync(this.#pauseMs());
@@ -88,13 +89,14 @@ export class HostsKeeper {
 
   /** Lines in a file that is no longer configured would go stale, so they are removed. */
   async #configuredFile(): Promise<HostsFile | null> {
-    const { clock, log, run } = this.#options;
+    const { clock, log, run, rootHosts } = this.#options;
     const path = this.#options.path();
     const file = this.#file;
     if (clock.monotonic() - this.#activeAt >= releaseMs) await file?.release();
     if (path === file?.path) return file;
     if (file !== null) {
-      const problem = await writeNames({ file, run: path === null ? run : null }, []);
+      const copies = path === null ? { run, rootHosts } : { run: null };
+      const problem = await writeNames({ file, ...copies }, []);
       if (problem !== null) log.warn({ problem }, 'names stay in the former hosts file');
       await file.release();
     }

@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { messageOf } from '@muster/core';
 import type { Config } from '../config/config-model.ts';
 import { findContainerHosts, ifGone } from './container-hosts.ts';
@@ -11,10 +12,11 @@ const attempts = 5;
  * Sets musterd's lines in the hosts file and in podman's copies. A file that fails does not hold up
  * the others.
  * @param run - the directory below which podman has its copies; null: they are left alone
+ * @param rootHosts - see `rootHostsOf`
  * @returns the first problem, as a phrase for people; null: there is none
  */
 export async function writeNames(
-  { file, run }: { file: HostsFile; run: string | null },
+  { file, run, rootHosts }: { file: HostsFile; run: string | null; rootHosts?: string | undefined },
   lines: readonly string[],
   watch?: Watch,
 ): Promise<string | null> {
@@ -30,6 +32,10 @@ export async function writeNames(
   // A cluster without names has no problem with a file that musterd cannot use.
   if (lines.length > 0 || file.needsRelease || (await file.lines()).length > 0)
     await attempt(file.path, () => file.update(lines, watch));
+  if (rootHosts !== undefined)
+    await attempt(rootHosts, () =>
+      writeInPlace(rootHosts, lines).catch((error) => ifGone(error, true)),
+    );
   if (run !== null) {
     await attempt('the hosts files of containers', async () => {
       for (const path of await findContainerHosts(run, watch))
@@ -49,6 +55,11 @@ export async function removeNames(config: Config): Promise<string | null> {
   const problem = await writeNames({ file, run: podmanRunOf(config) }, []);
   await file.release();
   return problem;
+}
+
+/** Returns the hosts file of units whose root is a tree. The agent creates it for the first of them. */
+export function rootHostsOf({ runtime }: Config): string {
+  return join(runtime, 'hosts');
 }
 
 /** Only the musterd that is in charge of the machine changes the files of its containers. */

@@ -158,14 +158,30 @@ export const stateAnswer = Type.Object(
     check: Type.Optional(check),
     crash: Type.Optional(crash),
     pulling: Type.Optional(Type.String({ description: 'The image that the unit waits for.' })),
+    fetching: Type.Optional(
+      Type.Object(
+        {
+          path: Type.String({ description: 'Their destination, or a relative path.' }),
+          bytes: count(),
+          totalBytes: count(),
+        },
+        { description: 'The files that the unit waits for.' },
+      ),
+    ),
     problem: nullable(Type.String(), {
       description: 'Why muster could not carry out the assignment. null: it could.',
     }),
     problemDetails: Type.Optional(
       Type.Object(
         {
-          code: words(['credential-not-set'], { description: 'Later versions may add codes.' }),
-          credential: Type.String({ description: 'The credential that the unit waits for.' }),
+          code: words(['credential-not-set', 'files-unavailable', 'files-no-space'], {
+            description: 'Later versions may add codes.',
+          }),
+          credential: Type.Optional(
+            Type.String({
+              description: 'With `credential-not-set`: the one that the unit waits for.',
+            }),
+          ),
         },
         { description: '`problem` for programs. Absent if the problem has no code.' },
       ),

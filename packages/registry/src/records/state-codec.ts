@@ -14,6 +14,7 @@ export function encodeState(s: StateReport): string {
     exit: s.exit,
     flapping: s.flapping,
     pulling: s.pulling,
+    fetching: s.fetching,
     check: s.check,
     crash: s.crash,
     mark: s.mark,
@@ -49,6 +50,11 @@ export function parseState(
     ...f.optionalPart('exit', readExit),
     ...readFlapping(f.optionalCount('flapping')),
     ...f.optionalTexts('pulling'),
+    ...f.optionalPart('fetching', (each) => ({
+      path: each.text('path'),
+      bytes: each.count('bytes'),
+      totalBytes: each.count('totalBytes'),
+    })),
     ...f.optionalPart('mark', (m) => ({ run: m.count('run'), stage: m.oneOf('stage', runStages) })),
     ...f.optionalPart('check', readCheckState),
     ...f.optionalPart('crash', readCrash),
@@ -67,9 +73,11 @@ function readFlapping(flapping: number | undefined): Pick<UnitState, 'flapping'>
 function readProblemDetails(f: Fields): Pick<UnitState, 'problemDetails'> {
   const problem = f.textOrNull('problem');
   if (problem === null) return {};
-  const code = 'credential-not-set';
   const details = f.optionalObject('problemDetails');
-  if (details !== undefined && details.text('code') !== code) return {};
+  const code = details?.text('code') ?? 'credential-not-set';
+  if (code === 'files-unavailable' || code === 'files-no-space')
+    return { problemDetails: { code } };
+  if (code !== 'credential-not-set') return {};
   const credential = details?.text('credential') ?? /^(\S+) is not set: /.exec(problem)?.[1];
   return credential === undefined ? {} : { problemDetails: { code, credential } };
 }

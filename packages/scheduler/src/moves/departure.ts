@@ -1,5 +1,6 @@
 import { activityOf, isActive, isHolder, summarizeRefusals, updateGroupOf } from '@muster/core';
 import type { MoveOrder } from '@muster/core';
+import { downloadPhrase } from '@muster/core/files';
 import { evictionReason, rejectionReason } from '../constraints/filter.ts';
 import { missingResources } from '../constraints/resources.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
@@ -208,9 +209,10 @@ function standingOf(
   }
   if (holder.isPaused === true) return { type: 'down' };
   const state = presentState(model, name, host.id);
-  if (state?.pulling !== undefined) {
+  const download = downloadPhrase(state);
+  if (state !== null && download !== null) {
     if (activityOf(state) === 'stopped') return { type: 'down' };
-    return { type: 'waits', reason: `${name} is pulling ${state.pulling}` };
+    return { type: 'waits', reason: `${name} is ${download}` };
   }
   if (state === null || state.answers < holder.modRevision) {
     return { type: 'waits', reason: `${name} is being changed or moved` };

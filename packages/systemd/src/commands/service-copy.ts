@@ -1,5 +1,6 @@
 import { lastOption, parseUnitName } from '@muster/core';
 import type { UnitFile, UnitOption } from '@muster/core';
+import { unescapedName } from '@muster/core/files';
 
 /** A service of which a copy is made, and what systemd has chosen for it. */
 export interface Original {
@@ -88,17 +89,10 @@ function withNamesOf(unit: string, value: string): string {
     '%n': `${stem}.service`,
     '%N': stem,
     '%p': prefix,
-    '%P': unescaped(prefix),
+    '%P': unescapedName(prefix),
     '%j': last,
-    '%J': unescaped(last),
-    '%f': instance === null ? `/${unescaped(prefix)}` : '%f',
+    '%J': unescapedName(last),
+    '%f': instance === null ? `/${unescapedName(prefix)}` : '%f',
   };
   return value.replace(/%./g, (specifier) => names[specifier] ?? specifier);
-}
-
-function unescaped(name: string): string {
-  return name
-    .replaceAll('-', '/')
-    .replace(/\\x([0-7][0-9a-f])/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)))
-    .replaceAll('%', '%%');
 }

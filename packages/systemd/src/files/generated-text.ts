@@ -8,9 +8,16 @@ export function markGenerated(service: string, sourceHash: string): string {
   return `# Generated from a Quadlet file. sha1=${sha1(sourceHash + service)}\n${service}`;
 }
 
-/** Returns whether the text has this hash, or was generated from the text that has it. */
+/** Like `markGenerated`, for a service whose paths of files lead to the store of this machine. */
+export function markAdapted(service: string, sourceHash: string): string {
+  return `# Adapted to the files on this machine. sha1=${sha1(sourceHash + service)}\n${service}`;
+}
+
+/** Returns whether the text has this hash, or was made of the text that has it. */
 export function matchesHash(text: string, hash: string): boolean {
-  return sha1(text) === hash || markGenerated(text.slice(text.indexOf('\n') + 1), hash) === text;
+  if (sha1(text) === hash) return true;
+  const service = text.slice(text.indexOf('\n') + 1);
+  return markGenerated(service, hash) === text || markAdapted(service, hash) === text;
 }
 
 function sha1(text: string): string {

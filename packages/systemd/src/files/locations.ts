@@ -41,6 +41,31 @@ export function namesOfThisMachine(): MachineNames {
   return { hostname: hostname(), machineId };
 }
 
+/** Returns the values of the specifiers that paths have, and that do not depend on the unit. */
+export function machineSpecifiers(of: {
+  readonly manager: ManagerKind;
+  readonly env: Environment;
+}): Record<string, string> {
+  const { manager, env } = of;
+  const home = env['HOME'] ?? '/root';
+  const isUser = manager === 'user';
+  const state = env['XDG_STATE_HOME'] ?? `${home}/.local/state`;
+  const { hostname, machineId } = namesOfThisMachine();
+  return {
+    '%h': home,
+    '%t': defaultRuntimeDirectory(manager, env),
+    '%C': isUser ? (env['XDG_CACHE_HOME'] ?? `${home}/.cache`) : '/var/cache',
+    '%E': isUser ? (env['XDG_CONFIG_HOME'] ?? `${home}/.config`) : '/etc',
+    '%L': isUser ? `${state}/log` : '/var/log',
+    '%S': isUser ? state : '/var/lib',
+    '%T': '/tmp',
+    '%V': '/var/tmp',
+    '%U': String(process.getuid?.()),
+    '%H': hostname,
+    '%m': machineId,
+  };
+}
+
 function runtimeDirectory(env: Environment): string {
   const directory = env['XDG_RUNTIME_DIR'];
   if (directory !== undefined && directory !== '') return directory;

@@ -38,7 +38,8 @@ interface FileState {
 /**
  * muster's own unit files, in one directory of systemd's load path. The first line marks a file as
  * muster's and contains the SHA-1 of the original text. The text follows, with the lines that
- * muster adds. For a Quadlet file, the generated service takes the place of the text.
+ * muster adds. For a Quadlet file, the generated service takes the place of the text, and so
+ * does the adapted text of a unit with files.
  */
 export class UnitFiles {
   readonly directory: string;

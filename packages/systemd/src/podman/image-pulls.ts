@@ -99,7 +99,7 @@ function runArguments(service: string, image: NeededImage, log: string): string[
 }
 
 /** Returns podman's error without the steps that only repeat the name of the image. */
-function failureReason(errorOutput: string): string {
+export function failureReason(errorOutput: string): string {
   return errorOutput
     .slice(Math.max(0, errorOutput.search(/^Error: /m)))
     .replace(/^Error: /, '')

@@ -2,11 +2,12 @@ import { join } from 'node:path';
 import { generatorPaths, neededImages, parseUnitFile } from '@muster/core';
 import type { Containers, NeededImage, QuadletSource } from '@muster/core';
 import { Semaphore } from '../dbus/semaphore.ts';
-import { defaultRuntimeDirectory, namesOfThisMachine } from '../files/locations.ts';
+import { machineSpecifiers } from '../files/locations.ts';
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { generateService } from './generator.ts';
 import { ImagePulls } from './image-pulls.ts';
 import { PodmanError, runCommand } from './run-command.ts';
+import { StoredImages } from './stored-images.ts';
 
 interface PodmanOptions {
   readonly manager: ManagerKind;
@@ -24,12 +25,14 @@ export class Podman implements Containers {
   /** Short commands run one after the other, so that many new units do not crowd out musterd. */
   readonly #turns = new Semaphore({ maxPermits: 1 });
   readonly #pulls: ImagePulls;
+  readonly #stored: StoredImages;
   /** Open questions whether an image is there. All units with that image share the answer. */
   readonly #questions = new Map<string, Promise<boolean>>();
 
   constructor(options: PodmanOptions) {
     const { signal } = this.#closed;
     this.#options = options;
+    this.#stored = new StoredImages({ env: options.env, signal });
     this.#pulls = new ImagePulls({
       ...options,
       directory: join(options.directory, 'pulls'),
@@ -45,12 +48,20 @@ export class Podman implements Containers {
   }
 
   async provideImages(
-    { unit, text }: QuadletSource,
+    { unit, text, storedImage }: QuadletSource,
     onPull: (image: string) => void,
     signal: AbortSignal,
   ): Promise<void> {
-    for (const image of neededImages(parseUnitFile(text), unit, specifiersOf(this.#options))) {
+    // systemd expands no specifiers in the transient service of a pull.
+    const specifiers = machineSpecifiers(this.#options);
+    for (const image of neededImages(parseUnitFile(text), unit, specifiers)) {
       const { source, policy } = image;
+      if (source === storedImage?.name) {
+        if (await this.#has(image)) continue;
+        onPull(source);
+        await this.#stored.load(storedImage, image.globalArgs);
+        continue;
+      }
       if (policy !== 'always' && policy !== 'newer' && (await this.#has(image))) continue;
       if (policy === 'never') {
         throw new PodmanError(
@@ -84,20 +95,4 @@ export class Podman implements Containers {
     this.#questions.set(key, answer);
     return answer;
   }
-}
-
-/** systemd expands no specifiers in a transient service. These are the ones that paths have. */
-function specifiersOf({ manager, env }: PodmanOptions): Record<string, string> {
-  const home = env['HOME'] ?? '/root';
-  const isUser = manager === 'user';
-  const { hostname, machineId } = namesOfThisMachine();
-  return {
-    '%h': home,
-    '%t': defaultRuntimeDirectory(manager, env),
-    '%E': isUser ? (env['XDG_CONFIG_HOME'] ?? `${home}/.config`) : '/etc',
-    '%S': isUser ? (env['XDG_STATE_HOME'] ?? `${home}/.local/state`) : '/var/lib',
-    '%U': String(process.getuid?.()),
-    '%H': hostname,
-    '%m': machineId,
-  };
 }

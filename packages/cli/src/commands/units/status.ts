@@ -8,6 +8,7 @@ import {
   isActive,
   parseUnitName,
 } from '@muster/core';
+import { downloadPhrase } from '@muster/core/files';
 import type { FailuresBody, UnitBody, UnitDetailBody, UnitStateBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { causeLines } from '../../output/cause-lines.ts';
@@ -190,13 +191,14 @@ async function showGroup(
 function clusterNotes(unit: UnitDetailBody | null, machine: string): string[] {
   if (unit === null) return [];
   const state = unit.states.find((each) => each.machine === machine);
+  const download = downloadPhrase(state);
   const flapping = state?.flapping ?? null;
   const heldBack = unit.assignments.find((each) => each.machine === machine)?.heldBack;
   return [
     ...reservationNotes(unit.file, unit.name),
     ...(state === undefined ? [] : runNotes(state)),
     ...(state === undefined ? [] : endNotes(state)),
-    ...(state?.pulling === undefined ? [] : [`pulling ${state.pulling}`]),
+    ...(download === null ? [] : [download]),
     ...(state?.problem == null ? [] : [state.problem]),
     ...(flapping === null ? [] : [`flapping, restarted ${flapping} times in 10 min`]),
     ...(unit.failures === null ? [] : [failureNote(unit.failures)]),

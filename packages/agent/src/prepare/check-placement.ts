@@ -1,0 +1,106 @@
+import { InvalidInputError, lastOption, quadletTypeIn } from '@muster/core';
+import {
+  byPath,
+  hasSpecifier,
+  kindInTree,
+  layoutProblems,
+  lineAt,
+  missingMountPoints,
+  mountAround,
+  resolveInTree,
+} from '@muster/core/files';
+import type { Entries, Manifest, UnitHost } from '@muster/core/files';
+import type { PlacedUnit } from './placed-unit.ts';
+
+/**
+ * Finds what would make the start fail, or write into the store, while the old version still runs.
+ * @param manifests - by the names of the sources
+ * @throws with a sentence for the user
+ */
+export async function checkPlacement(
+  placed: PlacedUnit,
+  manifests: ReadonlyMap<string, Manifest>,
+  host: UnitHost | undefined,
+): Promise<void> {
+  const { file, layout } = placed;
+  // A tree can have 200,000 entries, and most units need only the first.
+  const known = new Map<string, Entries>();
+  const entriesAt = (place: string): Entries => {
+    const entries = known.get(place) ?? byPath(manifests.get(place)?.entries ?? []);
+    known.set(place, entries);
+    return entries;
+  };
+  const problem =
+    layoutProblems(file, layout, host?.ownDirectories ?? [])[0] ??
+    hostPathProblems(placed, entriesAt)[0] ??
+    mountPointProblems(placed, entriesAt)[0] ??
+    (host && (await destinationProblems(placed, manifests, host))[0]);
+  if (problem !== undefined) throw new InvalidInputError(problem);
+}
+
+function hostPathProblems(
+  { file, layout }: PlacedUnit,
+  entriesAt: (place: string) => Entries,
+): string[] {
+  return layout.paths.flatMap((path) => {
+    const { option, place, inside, index } = path;
+    const line = lineAt(file, index);
+    const entries = entriesAt(place);
+    if (resolveInTree(entries, '', inside.replaceAll('%%', '%')) === null)
+      return `${line} follows a link out of ${place}: name what the link leads to`;
+    const kind = kindInTree(entries, path);
+    // systemd can do without a credential that has a default.
+    const mayLack = line.startsWith(`${option}=-`) || option.startsWith('LoadCredential');
+    if (kind === null) {
+      const isOpen = mayLack || hasSpecifier(inside) || /[*?[$]/.test(inside);
+      return isOpen ? [] : `${line} names ${inside}, which is not among the files of ${place}`;
+    }
+    const needed = neededKinds[option] ?? kind;
+    return kind === needed ? [] : `${line} needs a ${needed}, but names a ${kind}`;
+  });
+}
+
+const neededKinds: Readonly<Record<string, string>> = {
+  EnvironmentFile: 'file',
+  RootDirectory: 'folder',
+  RootImage: 'file',
+};
+
+/** musterctl has added all of them, unless this machine gives a specifier another value. */
+function mountPointProblems(
+  { layout, digests }: PlacedUnit,
+  entriesAt: (place: string) => Entries,
+): string[] {
+  return [...digests.keys()].flatMap((place) => {
+    const missing = missingMountPoints(layout, place, entriesAt).at(-1);
+    if (missing === undefined) return [];
+    return `${place} lacks the mount point ${missing.path}: create it in its source`;
+  });
+}
+
+async function destinationProblems(
+  { file, layout }: PlacedUnit,
+  manifests: ReadonlyMap<string, Manifest>,
+  host: UnitHost,
+): Promise<string[]> {
+  const last = (option: string): string | null => lastOption(file, 'Service', option);
+  if (quadletTypeIn(file) !== null || layout.root !== null || last('RootImage') !== null) return [];
+  const root = last('RootDirectory') ?? '';
+  const problems: string[] = [];
+  for (const mount of layout.mounts) {
+    const { destination, target } = mount;
+    const isOnHost = (mountAround(layout, mount)?.what ?? 'directory') === 'directory';
+    const expanded = layout.expand(root + target);
+    if (destination === undefined || !isOnHost || hasSpecifier(expanded)) continue;
+    const path = expanded.replaceAll('%%', '%');
+    const kind = manifests.get(destination)?.entries[0]?.type;
+    const found = await host.look(path);
+    if (found === 'creatable' || found === kind) continue;
+    problems.push(
+      typeof found === 'string'
+        ? `${path} is a ${found} on this machine, but Files= brings a ${kind}: choose another destination`
+        : `cannot create ${path} for Files=, because ${found.obstacle}: create it, or choose another destination`,
+    );
+  }
+  return problems;
+}

@@ -1,0 +1,79 @@
+import { messageOf, quadletTypeIn } from '@muster/core';
+import type { Clock } from '@muster/core';
+import {
+  FilesNoSpaceError,
+  FilesUnavailableError,
+  mayHaveTrees,
+  needsHostsFile,
+  placesOfTrees,
+  treesNamedIn,
+} from '@muster/core/files';
+import type { Digest, Manifest, TreeSupply } from '@muster/core/files';
+import { checkPlacement } from './check-placement.ts';
+import { placeUnit } from './placed-unit.ts';
+import type { FileOptions } from './placed-unit.ts';
+import type { Attempt, Provider } from './provider.ts';
+
+/** Each report of progress is a write to etcd. */
+const reportEveryMs = 3_000;
+
+/** Gets the trees of a unit, and points its text to them. */
+export function fileProvider(options: FileOptions & { readonly clock: Clock }): Provider {
+  const { trees, unitHost: host, clock } = options;
+  return {
+    expires: true,
+    onChange: (listener) => trees?.onChange(listener),
+    mayBeNeeded: mayHaveTrees,
+    need: ({ unit }, { text }) => {
+      if (treesNamedIn(text).length === 0) return null;
+      return async (attempt) => {
+        const placed = placeUnit(unit, text, options);
+        const manifests = await fetchAll(placed.digests, attempt, { trees, clock });
+        await checkPlacement(placed, manifests, host);
+        if (needsHostsFile(placed.layout)) host?.provideHostsFile();
+        // This runs again after a pull, when the text is that of the generated service.
+        if (attempt.text !== text) return;
+        const isFinal = host !== undefined && quadletTypeIn(placed.file) === null;
+        attempt.text = isFinal ? host.markAdapted(placed.text, attempt.hash) : placed.text;
+        const isKept = async (digest: Digest): Promise<boolean> =>
+          trees === undefined || (await host?.look(trees.pathOf(digest))) !== 'creatable';
+        attempt.storedImage = placed.image && { ...placed.image, isKept };
+      };
+    },
+    needForWritten: ({ unit }) => {
+      const text = host?.writtenText(unit) ?? '';
+      // The file also names the trees of other architectures, and that of an image.
+      const used = placesOfTrees(text).filter(
+        ([, digest]) => trees !== undefined && text.includes(trees.pathOf(digest)),
+      );
+      if (used.length === 0) return null;
+      return async (attempt) => void (await fetchAll(new Map(used), attempt, { trees, clock }));
+    },
+  };
+}
+
+/** Returns the manifests by the names of the sources. */
+async function fetchAll(
+  digests: ReadonlyMap<string, Digest>,
+  { progress, signal }: Attempt,
+  { trees, clock }: { readonly trees: TreeSupply | undefined; readonly clock: Clock },
+): Promise<Map<string, Manifest>> {
+  const manifests = new Map<string, Manifest>();
+  let reportedAt = -Infinity;
+  for (const [path, digest] of digests) {
+    const report = (bytes: number, totalBytes: number): void => {
+      const now = clock.monotonic();
+      if (bytes >= totalBytes || now - reportedAt < reportEveryMs || manifests.has(path)) return;
+      reportedAt = now;
+      progress({ fetching: { path, bytes, totalBytes } });
+    };
+    try {
+      if (trees !== undefined) manifests.set(path, await trees.provide(digest, report, signal));
+    } catch (cause) {
+      const Failure =
+        cause instanceof FilesNoSpaceError ? FilesNoSpaceError : FilesUnavailableError;
+      throw new Failure(`cannot fetch ${path}: ${messageOf(cause)}`);
+    }
+  }
+  return manifests;
+}

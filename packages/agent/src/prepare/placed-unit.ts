@@ -1,0 +1,93 @@
+import { InvalidInputError, messageOf, parseUnitFile, serializeUnitFile } from '@muster/core';
+import type { Prober, UnitFile } from '@muster/core';
+import {
+  boundSources,
+  FilesUnavailableError,
+  layoutOf,
+  pathExpander,
+  placeFiles,
+  placeOf,
+  sourcesFor,
+  treesNamedIn,
+} from '@muster/core/files';
+import type { Digest, Layout, StoredImage, TreeSupply, UnitHost } from '@muster/core/files';
+
+export interface FileOptions {
+  /** Absent: units with files get a problem, and are not started. */
+  readonly trees?: TreeSupply | undefined;
+  /** Absent: destinations are not checked, and the system's manager is assumed. */
+  readonly unitHost?: UnitHost | undefined;
+}
+
+/** A unit with files, as this machine runs it. */
+export interface PlacedUnit {
+  /** The stored file. */
+  readonly file: UnitFile;
+  readonly layout: Layout;
+  /** The name of each source, as from `placeOf` → its tree for this architecture. */
+  readonly digests: ReadonlyMap<string, Digest>;
+  /** The text with the paths of the store. */
+  readonly text: string;
+  readonly image: StoredImage | null;
+}
+
+/** Needs none of the trees. @throws with a sentence for the user */
+export function placeUnit(
+  unit: string,
+  text: string,
+  { trees, unitHost }: FileOptions,
+): PlacedUnit {
+  if (trees === undefined) throw new FilesUnavailableError('this musterd has no store for files');
+  const file = parseUnitFile(text);
+  const bound = boundSources(file);
+  if (bound === null)
+    throw new InvalidInputError('its section [X-Files] does not fit its sources: submit it again');
+  const sources = sourcesFor(bound, trees.architecture);
+  if (sources === null) throw new InvalidInputError(`it has no Files= for ${trees.architecture}`);
+  const digests = new Map(sources.map((source) => [placeOf(source), source.digest]));
+  const layout = layoutOf(file, pathExpander(unit, unitHost?.specifiers));
+  const placed = placeFiles(file, layout, {
+    unit,
+    treeAt: (place) => {
+      const digest = digests.get(place) ?? '';
+      return { digest, path: plainPath(trees.pathOf(digest)) };
+    },
+    isUserManager: unitHost?.isUserManager ?? false,
+    isNoexec: sources.some(({ digest }) => unitHost?.isNoexec(trees.pathOf(digest))),
+    hostsFile: unitHost?.hostsFile ?? '/etc/hosts',
+  });
+  return { file, layout, digests, text: serializeUnitFile(placed.file), image: placed.image };
+}
+
+/** The options that get the path have no common way to quote it. */
+function plainPath(path: string): string {
+  if (!/[\s"'\\:,$*?[]/.test(path)) return path;
+  throw new InvalidInputError(
+    `a unit file cannot name ${path}: give musterd a state directory without spaces or punctuation`,
+  );
+}
+
+/** Returns the options with a prober whose commands see the files of the version that they check. */
+export function probingWithFiles<T extends FileOptions & { readonly prober: Prober }>(
+  options: T,
+): T {
+  const { prober } = options;
+  const texts = new WeakMap<AbortSignal, { stored: string; placed: string }>();
+  const placing: Prober = {
+    probe: async (request, signal) => {
+      const { unit, text: stored, probe } = request;
+      if (probe.type !== 'exec' || treesNamedIn(stored).length === 0)
+        return prober.probe(request, signal);
+      let known = texts.get(signal);
+      try {
+        if (known?.stored !== stored)
+          known = { stored, placed: placeUnit(unit, stored, options).text };
+      } catch (error) {
+        return { type: 'void', reason: messageOf(error) };
+      }
+      texts.set(signal, known);
+      return prober.probe({ ...request, text: known.placed }, signal);
+    },
+  };
+  return { ...options, prober: placing };
+}

@@ -1,0 +1,147 @@
+import { createHash } from 'node:crypto';
+import type { Digest } from '../model/tree.ts';
+import { quadletTypeIn } from '../quadlet/stored-text.ts';
+import { lastOption } from '../unit-file/parser.ts';
+import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
+import { expandSpecifiers } from '../unit-file/unit-name.ts';
+import { serviceSwitch } from './mounts.ts';
+import type { Layout, TreePath } from './mounts.ts';
+import { joinPaths } from './paths.ts';
+
+/** An image in the store. podman cannot look up such a source, so the image gets a name. */
+export interface StoredImage {
+  /** `oci:PATH` or `oci-archive:PATH`, perhaps with a reference. */
+  readonly source: string;
+  /** Its tag begins with the digest of the tree. */
+  readonly name: string;
+}
+
+export const storedImageRepository = 'localhost/muster-files';
+
+/** What a machine contributes to the text of a unit with files. */
+export interface Placement {
+  readonly unit: string;
+  /** Returns the tree of a source, and its path in the store. */
+  readonly treeAt: (place: string) => { readonly digest: Digest; readonly path: string };
+  readonly isUserManager: boolean;
+  /** The store is mounted `noexec`. */
+  readonly isNoexec: boolean;
+  /** The file that becomes `/etc/hosts` of a root. */
+  readonly hostsFile: string;
+}
+
+/** Returns the file that systemd or podman's generator gets in place of the stored one. Pure. */
+export function placeFiles(
+  file: UnitFile,
+  layout: Layout,
+  placement: Placement,
+): { file: UnitFile; image: StoredImage | null } {
+  const options = [...file.options];
+  let image: StoredImage | null = null;
+  // From the end, so that the positions of other paths in the same line stay right.
+  for (const found of layout.paths.toReversed()) {
+    const option = options[found.index];
+    if (option === undefined) continue;
+    const [before, after] = [option.value.slice(0, found.start), option.value.slice(found.end)];
+    let value = withSharedLabel(option.name, before + storePath(found, placement) + after);
+    if (option.name === 'Image') {
+      const reference = expandSpecifiers(after.replace('"', ''), placement.unit);
+      image = storedImage(before.replace('"', ''), found, reference, placement);
+      value = image.name;
+    }
+    options[found.index] = { ...option, value };
+  }
+  const isContainer = quadletTypeIn(file) !== null;
+  const lines = isContainer
+    ? containerLines(layout, placement, image !== null)
+    : serviceLines(file, layout, placement);
+  const section = isContainer ? 'Container' : 'Service';
+  const added = lines.map(([name, value]): UnitOption => ({ section, name, value }));
+  return { file: { options: [...options, ...added] }, image };
+}
+
+type Line = readonly [option: string, value: string];
+
+function storePath({ place, inside }: TreePath, { treeAt }: Placement): string {
+  return joinPaths(treeAt(place).path.replaceAll('%', '%%'), inside);
+}
+
+/** A private SELinux label would take the files from all other containers that share them. */
+function withSharedLabel(option: string, value: string): string {
+  if (option !== 'Volume' && option !== 'Mount') return value;
+  return value
+    .replace(/(?<=[:,])Z(?=[,"]|$)/g, 'z')
+    .replace(/\brelabel=private\b/g, 'relabel=shared');
+}
+
+function storedImage(
+  transport: string,
+  { place, inside }: TreePath,
+  reference: string,
+  { treeAt }: Placement,
+): StoredImage {
+  const { digest, path } = treeAt(place);
+  // One tree can have several images.
+  const part = createHash('sha256').update(`${inside} ${reference}`).digest('hex').slice(0, 12);
+  return {
+    source: transport + joinPaths(path, inside.replaceAll('%%', '%')) + reference,
+    name: `${storedImageRepository}:${digest}${inside + reference === '' ? '' : `-${part}`}`,
+  };
+}
+
+function destinationsOf({ mounts }: Layout, placement: Placement): { from: string; to: string }[] {
+  return mounts.flatMap(({ what, destination }) =>
+    typeof what === 'object' && destination !== undefined
+      ? { from: storePath(what, placement), to: destination }
+      : [],
+  );
+}
+
+function containerLines(layout: Layout, placement: Placement, hasImage: boolean): Line[] {
+  const flags = placement.isNoexec ? 'ro,z,exec' : 'ro,z';
+  return [
+    ...destinationsOf(layout, placement).map(({ from, to }): Line => [
+      'Volume',
+      `${from}:${to}:${flags}`,
+    ]),
+    // No registry has the image, whatever `Pull=` says.
+    ...(hasImage ? [['PodmanArgs', '--pull=never'] as const] : []),
+  ];
+}
+
+function serviceLines(file: UnitFile, layout: Layout, placement: Placement): Line[] {
+  const destinations = destinationsOf(layout, placement);
+  const lines = destinations.map(({ from, to }): Line => ['BindReadOnlyPaths', `${from}:${to}`]);
+  lines.push(...rootLines(file, layout, placement));
+  if (lines.length === 0) return [];
+  const hasUsers = lastOption(file, 'Service', 'PrivateUsers') !== null;
+  if (placement.isUserManager && (!hasUsers || serviceSwitch(file, 'PrivateUsers') === false))
+    lines.push(['PrivateUsers', 'yes']);
+  if (placement.isNoexec) {
+    const paths = [...(layout.root === null ? [] : ['/']), ...destinations.map(({ to }) => to)];
+    lines.push(['ExecPaths', paths.map((path) => `+${path}`).join(' ')]);
+  }
+  return lines;
+}
+
+function rootLines(file: UnitFile, layout: Layout, { hostsFile }: Placement): Line[] {
+  const { root, mounts } = layout;
+  if (root === null) return [];
+  // `ProtectSystem=strict` would keep these two writable, in spite of `+/`.
+  const homes = ['/root', '/home'].filter((path) => !mounts.some(({ target }) => target === path));
+  const lines: Line[] = [['ReadOnlyPaths', ['+/', ...homes.map((path) => `-+${path}`)].join(' ')]];
+  if (needsHostsFile(layout))
+    lines.push(['BindReadOnlyPaths', `${hostsFile.replaceAll('%', '%%')}:/etc/hosts`]);
+  // Only with `/` in this spelling does systemd open an image read-only.
+  if (root.option === 'RootImage') lines.push(['ReadOnlyPaths', '/']);
+  if (root.option === 'RootImage' && lastOption(file, 'Service', 'RootImageOptions') === null)
+    lines.push(['RootImageOptions', 'ro']);
+  return lines;
+}
+
+/** Whether the unit has a root from the store, and brings no `/etc/hosts` into it itself. */
+export function needsHostsFile({ root, mounts }: Layout): boolean {
+  return (
+    root !== null && mounts.some(({ line, target }) => line === null && target === '/etc/hosts')
+  );
+}

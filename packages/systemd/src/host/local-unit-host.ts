@@ -1,0 +1,95 @@
+import { constants, existsSync, readFileSync, realpathSync } from 'node:fs';
+import { access, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { isNativeError } from 'node:util/types';
+import { pathBelow } from '@muster/core/files';
+import type { UnitHost } from '@muster/core/files';
+import { markAdapted } from '../files/generated-text.ts';
+import { defaultUnitDirectory, machineSpecifiers } from '../files/locations.ts';
+import type { Environment, ManagerKind } from '../files/locations.ts';
+import { replaceFile } from '../files/replace-file.ts';
+
+interface UnitHostOptions {
+  readonly manager: ManagerKind;
+  readonly env: Environment;
+  /** musterd's state and runtime directories. */
+  readonly ownDirectories: readonly string[];
+  /** As in `UnitHost`. musterd keeps the names in it current, once it exists. */
+  readonly hostsFile: string;
+  /** Returns the file that has the names now. null: there is none. */
+  readonly namesFile: () => string | null;
+}
+
+/** Opens this machine for the units that bring files. It reads nothing until it is asked. */
+export function localUnitHost(options: UnitHostOptions): UnitHost {
+  const { manager, env, ownDirectories, hostsFile, namesFile } = options;
+  return {
+    isUserManager: manager === 'user',
+    get specifiers() {
+      return machineSpecifiers(options);
+    },
+    ownDirectories,
+    hostsFile,
+    markAdapted,
+    isNoexec,
+    // musterd's own service may have a sandbox, in which everything is read-only.
+    look: (path) =>
+      look(manager === 'system' && existsSync('/proc/1/root/.') ? '/proc/1/root' : '', path),
+    writtenText: (unit) => readIfThere(join(defaultUnitDirectory(manager, env), unit)),
+    provideHostsFile: () => {
+      // This is synchronous, so that no change of the names comes between reading and writing.
+      if (existsSync(hostsFile)) return;
+      const paths = new Set(['/etc/hosts', namesFile() ?? '/etc/hosts']);
+      const text = [...paths].map((path) => readIfThere(path) ?? '').join('\n');
+      replaceFile(hostsFile, text, { temporary: `${hostsFile}.new`, mode: 0o644 });
+    },
+  };
+}
+
+const obstacles: Readonly<Record<string, string>> = {
+  EROFS: 'is on a read-only file system',
+  EACCES: 'belongs to another user',
+  EPERM: 'cannot be changed',
+};
+
+async function look(root: string, path: string): ReturnType<UnitHost['look']> {
+  for (let at = path; ; at = dirname(at)) {
+    try {
+      const isFolder = (await stat(root + at)).isDirectory();
+      if (at === path) return isFolder ? 'folder' : 'file';
+      if (!isFolder) return { obstacle: `${at} is a file` };
+      await access(root + at, constants.W_OK);
+      return 'creatable';
+    } catch (error) {
+      const code = codeOf(error);
+      if (obstacles[code] !== undefined) return { obstacle: `${at} ${obstacles[code]}` };
+      if ((code !== 'ENOENT' && code !== 'ENOTDIR') || at === dirname(at)) throw error;
+    }
+  }
+}
+
+/** @see proc_pid_mountinfo(5) */
+function isNoexec(path: string): boolean {
+  let existing = path;
+  while (!existsSync(existing)) existing = dirname(existing);
+  const real = realpathSync(existing);
+  const mounts = (readIfThere('/proc/self/mountinfo') ?? '')
+    .split('\n')
+    .map((line) => line.split(' ').slice(4, 6))
+    .filter(([point]) => point !== undefined && pathBelow(point, real) !== null)
+    .sort(([a = ''], [b = '']) => a.length - b.length);
+  return mounts.at(-1)?.[1]?.split(',').includes('noexec') ?? false;
+}
+
+function readIfThere(path: string): string | null {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch (error) {
+    if (codeOf(error) === 'ENOENT') return null;
+    throw error;
+  }
+}
+
+function codeOf(error: unknown): string {
+  return isNativeError(error) ? String(Reflect.get(error, 'code')) : '';
+}
