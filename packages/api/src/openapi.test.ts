@@ -51,7 +51,9 @@ test('events and errors have the types that the document describes', () => {
 });
 
 describe('docs/reference/api.md', () => {
-  const page = readFileSync(join(__dirname, '../../../docs/reference/api.md'), 'utf8');
+  const page = ['api.md', 'api-files.md']
+    .map((name) => readFileSync(join(__dirname, '../../../docs/reference', name), 'utf8'))
+    .join('');
 
   test('has each route, and no other', () => {
     const routes = Object.entries(operations).flatMap(([path, methods]) => {

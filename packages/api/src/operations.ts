@@ -5,6 +5,7 @@ import { changeOperations } from './changes/operations.ts';
 import { clusterOperations } from './cluster/operations.ts';
 import { credentialOperations } from './credentials/operations.ts';
 import { eventOperations } from './events/operations.ts';
+import { fileOperations } from './files/operations.ts';
 import { inspectOperations } from './inspect/operations.ts';
 import { machineOperations } from './machines/operations.ts';
 import { nameOperations } from './names/operations.ts';
@@ -26,5 +27,6 @@ export const operations = {
   ...updateOperations,
   ...nameOperations,
   ...credentialOperations,
+  ...fileOperations,
   ...eventOperations,
 };

@@ -28,10 +28,22 @@ const requests = [
 // These lists repeat the declarations on purpose: opening a route takes two changes.
 const forAdmins = requests.filter((line) => line !== forNobody);
 const forAnybody = ['POST /v1/join'];
-const forWorkers = [...forAnybody, 'POST /v1/renew', 'GET /v1/version', 'GET /v1/openapi.json'];
-const forServers = [...forWorkers, ...requests.filter((line) => line.startsWith('GET /v1/local/'))];
-const forReaders = [
+const forAllRoles = [...forAnybody, 'POST /v1/renew', 'GET /v1/version', 'GET /v1/openapi.json'];
+const forWorkers = [
+  ...forAllRoles,
+  'GET /v1/trees',
+  'GET /v1/trees/{digest}',
+  'GET /v1/trees/{digest}/manifest',
+  'POST /v1/trees/{digest}/missing',
+  'POST /v1/trees/{digest}/read',
+];
+const forServers = [
   ...forWorkers,
+  'PUT /v1/trees/{digest}',
+  ...requests.filter((line) => line.startsWith('GET /v1/local/')),
+];
+const forReaders = [
+  ...forAllRoles,
   'GET /metrics',
   'GET /v1/brake',
   'GET /v1/causes',
@@ -133,7 +145,13 @@ test('a worker changes nothing for anybody, and says where to go', async () => {
   expect(await allowed(worker.socket)).toEqual(reads);
   const kim = await cluster.enrol('admin', 'kim');
   const others = (await allowed(kim, worker)).filter((line) => !line.startsWith('GET'));
-  expect(others).toEqual(['POST /v1/plan', 'POST /v1/projects/{project}/plan', 'POST /v1/wait']);
+  expect(others).toEqual([
+    'POST /v1/plan',
+    'POST /v1/projects/{project}/plan',
+    'POST /v1/trees/{digest}/missing',
+    'POST /v1/trees/{digest}/read',
+    'POST /v1/wait',
+  ]);
   await expect(cluster.client(kim, worker).destroyUnits(['a.service'])).rejects.toThrow(
     'run it on a server, or use "musterctl login"',
   );

@@ -5,6 +5,7 @@ import { changeHandlers } from './changes/handlers.ts';
 import { clusterHandlers } from './cluster/handlers.ts';
 import { credentialHandlers } from './credentials/handlers.ts';
 import { eventHandlers } from './events/handlers.ts';
+import { fileHandlers } from './files/handlers.ts';
 import { inspectHandlers } from './inspect/handlers.ts';
 import { machineHandlers } from './machines/handlers.ts';
 import { nameHandlers } from './names/handlers.ts';
@@ -45,6 +46,7 @@ export function createRoutes(options: RoutesOptions): readonly Route[] {
     ...updateHandlers(options, options.access),
     ...nameHandlers(options),
     ...credentialHandlers(options),
+    ...fileHandlers(options),
     ...eventHandlers(options),
   };
   const routes = Object.entries(handlers).map(([path, methods]) => ({ path, methods }));

@@ -25,7 +25,7 @@ import { relayOver } from './relay.ts';
 import { maintenanceClient } from './maintenance-client.ts';
 import { projectClient } from './project-client.ts';
 import { UnreachableError } from './endpoint.ts';
-import { sendToAnyVersion } from './older-daemon.ts';
+import { sendGuarded, sendToAnyVersion } from './older-daemon.ts';
 import { readError, readJson, readSilentSince } from './read-answer.ts';
 import { streamOf } from './receive-answer.ts';
 import { createTransport, readLocally } from './transport.ts';
@@ -83,12 +83,13 @@ export function createApiClient(options: ApiClientOptions) {
   };
   const unitPath = (name: string): string => `/v1/units/${encodeURIComponent(name)}`;
   const calls = { json, longPoll };
+  const trees = treeClient(calls, { transport, timeoutMs, isPeer });
   return {
     ...accessClient(calls),
     ...discoveryClient(calls),
     ...maintenanceClient(calls),
-    ...projectClient(calls),
-    ...treeClient(calls, { transport, timeoutMs, isPeer }),
+    ...projectClient(calls, trees.trees),
+    ...trees,
     ...listClient(calls, false),
     /** Returns lists that ask only for changed rows when they are read again, one call at a time. */
     followLists: () => listClient(calls, true),
@@ -123,7 +124,11 @@ export function createApiClient(options: ApiClientOptions) {
     planUnits: (request: PlanRequest) => json<UnitsPlannedBody>('POST', '/v1/plan', request),
     /** Writes all units, or none of them if one is refused. */
     writeUnits: (requests: readonly UnitRequest[]) =>
-      sendToAnyVersion(requests, (units) => json<UnitsWrittenBody>('POST', '/v1/units', { units })),
+      sendToAnyVersion(requests, (units) => {
+        const write = (guard: object) =>
+          json<UnitsWrittenBody>('POST', '/v1/units', { units, ...guard });
+        return sendGuarded(units, write, trees.trees);
+      }),
     destroyUnits: (names: readonly string[]) =>
       json<UnitsDestroyedBody>('POST', '/v1/units/destroy', { names }),
     /** Yields lines as the server sends them. The last one is `end` or `error`. */

@@ -1,3 +1,4 @@
+import { mayHaveTrees } from '@muster/core/files';
 import type { UnitRequest } from '@muster/protocol';
 import { ApiError } from './api-error.ts';
 
@@ -18,6 +19,25 @@ export async function sendToAnyVersion<T>(
     const areValid = stops.every(({ desiredState }) => desiredState === 'loaded');
     if (!isInvalid || stops.length === 0 || !areValid) throw error;
     return send(units.map(withoutStop));
+  }
+}
+
+/**
+ * Sends a request that stores unit files. An older daemon would store one with `[X-Files]` unchecked,
+ * so the request then gets a key that such a daemon refuses.
+ * @param assertKnowsFiles - throws the better sentence if that was the reason for a refusal
+ */
+export async function sendGuarded<T>(
+  units: readonly { readonly file?: string }[],
+  send: (guard: { readonly bringsFiles?: true }) => Promise<T>,
+  assertKnowsFiles: () => Promise<unknown>,
+): Promise<T> {
+  if (!units.some(({ file }) => file !== undefined && mayHaveTrees(file))) return send({});
+  try {
+    return await send({ bringsFiles: true });
+  } catch (error) {
+    if (error instanceof ApiError && error.code === 'invalid-input') await assertKnowsFiles();
+    throw error;
   }
 }
 

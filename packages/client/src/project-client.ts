@@ -9,9 +9,10 @@ import type {
   RolloutBody,
 } from '@muster/protocol';
 import type { Calls } from './calls.ts';
+import { sendGuarded } from './older-daemon.ts';
 
 /** The part of `ApiClient` that applies directories of unit files. */
-export function projectClient({ json, longPoll }: Calls) {
+export function projectClient({ json, longPoll }: Calls, assertKnowsFiles: () => Promise<unknown>) {
   const path = (project: string): string => `/v1/projects/${encodeURIComponent(project)}`;
   return {
     /** Returns what an apply would do. Nothing is written. */
@@ -19,7 +20,12 @@ export function projectClient({ json, longPoll }: Calls) {
       json<ProjectPlanBody>('POST', `${path(project)}/plan`, request),
     /** Stores a new revision, unless there is nothing to do. Does not wait for its rollout. */
     applyProject: (project: string, request: ProjectRequest) =>
-      json<AppliedBody>('POST', `${path(project)}/revisions`, request),
+      sendGuarded(
+        request.units ?? [],
+        (guard) =>
+          json<AppliedBody>('POST', `${path(project)}/revisions`, { ...request, ...guard }),
+        assertKnowsFiles,
+      ),
     projects: () => json<ProjectsBody>('GET', '/v1/projects'),
     /** @param afterRevision - the answer is at least as new as this revision of etcd */
     rollout: (project: string, afterRevision = 0) =>

@@ -53,6 +53,7 @@ export type {
   TreeSupply,
   UnitHost,
 } from './interfaces/tree-store.ts';
+export type { TreeRegistry } from './interfaces/tree-registry.ts';
 export type { Digest, Keepers, Tree, TreeCopy, TreeSize } from './model/tree.ts';
 export { isSpareCopy } from './files/spare-copy.ts';
 export type { TreeStanding } from './files/spare-copy.ts';

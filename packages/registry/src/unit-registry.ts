@@ -22,6 +22,7 @@ import type {
   UpdateGroup,
 } from '@muster/core';
 import { StoreUnavailableError, templateOf } from '@muster/core';
+import type { TreeRegistry } from '@muster/core/files';
 import { encodeChange, parseChange } from './records/change-codec.ts';
 import { recordWrite, writeChanges } from './records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from './records/conditional-writes.ts';
@@ -36,6 +37,7 @@ import {
   parseUnit,
 } from './records/codec.ts';
 import { StoreCredentialRegistry } from './discovery/credential-registry.ts';
+import { StoreTreeRegistry } from './discovery/tree-registry.ts';
 import { homeOperation } from './records/discovery-codec.ts';
 import { parseState } from './records/state-codec.ts';
 import { encodeMaintenance } from './records/maintenance-codec.ts';
@@ -64,6 +66,7 @@ const maxDetailAttempts = 3;
 export class StoreUnitRegistry implements UnitRegistry {
   readonly history: History;
   readonly credentials: CredentialRegistry;
+  readonly trees: TreeRegistry;
   readonly #options: UnitRegistryOptions;
   readonly projects: ProjectRegistry = {
     modRevision: async (name) => {
@@ -84,6 +87,14 @@ export class StoreUnitRegistry implements UnitRegistry {
   constructor(options: UnitRegistryOptions) {
     this.#options = options;
     this.credentials = new StoreCredentialRegistry({ ...options, write: (one) => this.#one(one) });
+    this.trees = new StoreTreeRegistry({
+      keys: options.keys,
+      read: async (keys) => {
+        await options.identity.ensure();
+        return this.#read(keys);
+      },
+      write: (one) => this.#one(one),
+    });
     this.history = options.history;
   }
 

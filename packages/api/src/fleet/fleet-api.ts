@@ -38,7 +38,7 @@ import {
 import type { Row, UnitRow } from './rows.ts';
 import { isLowering } from './show-lowering.ts';
 import { heededChanges } from '../changes/heeded-changes.ts';
-import { assertOptionsHeeded } from '../http/assert-heeded.ts';
+import { admitText } from '../files/check-texts.ts';
 
 export interface FleetApiOptions extends LiveStateOptions {
   readonly self: { readonly machineId: string; readonly hostname: string };
@@ -243,8 +243,7 @@ export class FleetApi {
       });
       if (decision.type === 'refused') throw refusal(decision.status, decision.message);
       if (decision.write === null) return sendNothing(res, decision.status);
-      if (decision.write.set?.hash !== current?.unit.hash)
-        await assertOptionsHeeded(units, [decision.write]);
+      if (decision.write.set?.hash !== current?.unit.hash) await admitText(units, decision.write);
       const [outcome] = await units.write([decision.write]);
       if (outcome?.type === 'written') {
         if (isLowering(current?.unit ?? null, decision.write)) {

@@ -23,6 +23,8 @@ function newerOptions(files: readonly NewFile[]): NewerOption[] {
   for (const [name, text] of files) {
     const facts = factsOf(name, text);
     if (!phrases.has('sticky') && facts.isSticky) phrases.set('sticky', `${name} has Sticky=yes`);
+    if (!phrases.has('files') && facts.trees.length > 0)
+      phrases.set('files', `${name} brings files`);
     const option = phrases.has('checks') ? undefined : facts.checksOption;
     if (option !== undefined) phrases.set('checks', `${name} has ${option}=`);
   }

@@ -117,6 +117,7 @@ export function statusOf(error: unknown): { status: number; code: string } {
   const statuses: Readonly<Record<string, number>> = {
     'invalid-input': 400,
     'unit-file-syntax': 400,
+    'files-mismatch': 400,
     'not-found': 404,
     conflict: 409,
     compacted: 410,

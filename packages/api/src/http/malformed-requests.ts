@@ -3,6 +3,7 @@ import type { RequestListener, Server as HttpServer, ServerResponse } from 'node
 import type { Server as HttpsServer } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { ErrorBody } from '@muster/protocol';
+import { hasBinaryBody, isTransfer } from './transfer.ts';
 
 /**
  * Answers malformed HTTP requests with the same JSON errors as other failed requests. Node would
@@ -19,6 +20,8 @@ export function answerMalformedRequests(
   });
   server.on('clientError', (error: NodeJS.ErrnoException, socket: Duplex) => {
     const status = statusOf(error.code);
+    const req = responses.get(socket)?.req;
+    if (status === 408 && req !== undefined && isTransfer(req)) return;
     // The client would take a second response for a part of the first one.
     const canRespond = socket.writable && responses.get(socket)?.headersSent !== true;
     if (status === null || !canRespond) socket.destroy(error);
@@ -26,6 +29,10 @@ export function answerMalformedRequests(
   });
   server.on('connect', (_req, socket: Duplex) => {
     endWith(socket, 405, 'CONNECT is not supported here');
+  });
+  server.on('checkContinue', (req, res) => {
+    if (!hasBinaryBody(req)) res.writeContinue();
+    server.emit('request', req, res);
   });
   // Without this listener, Node refuses requests with an unknown `Expect` header.
   server.on('checkExpectation', handle);

@@ -7,10 +7,12 @@ import { HttpError } from './http-error.ts';
 export class StreamLimit {
   readonly #max: number;
   readonly #what: string;
+  readonly #code: string;
   #open = 0;
 
   /** @param what - the kind of stream for the error message, in the plural */
-  constructor(max: number, what: string) {
+  constructor(max: number, what: string, code = 'too-many-streams') {
+    this.#code = code;
     this.#max = max;
     this.#what = what;
   }
@@ -19,7 +21,7 @@ export class StreamLimit {
   async run(stream: () => Promise<void>): Promise<void> {
     if (this.#open >= this.#max) {
       const message = `this musterd already serves ${this.#max} ${this.#what}; try another one, or later`;
-      throw new HttpError(503, 'too-many-streams', message);
+      throw new HttpError(503, this.#code, message);
     }
     this.#open += 1;
     try {

@@ -6,6 +6,7 @@ import type {
   UnitRegistry,
 } from '@muster/core';
 import type { AppliedBody, ProjectPlanBody, ProjectRequest } from '@muster/protocol';
+import { holdTrees } from '../files/check-texts.ts';
 import { HttpError } from '../http/http-error.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { UnitFileReader } from '../units/check-requests.ts';
@@ -17,6 +18,7 @@ import type { Forecast } from './placements.ts';
 import { planWarnings } from './plan-warnings.ts';
 import { refusalsOf } from './refusals.ts';
 import { planId, unitChanges } from './unit-changes.ts';
+import { textsIn } from './wanted-units.ts';
 
 export interface ProjectWriter {
   readonly units: UnitRegistry;
@@ -104,7 +106,9 @@ export async function applyProject(
     const forecast = isPlanned ? last.forecast : forecastOf(writer.explainer, draft);
     assertAllowed(draft, forecast);
     const change = withSynced(draft, next.isNeeded ? switchOf(writer, draft, forecast) : null);
-    await units.projects.storeFiles(filesToStore(draft));
+    const files = filesToStore(draft);
+    await holdTrees(units, textsIn(draft.wanted.units, files));
+    await units.projects.storeFiles(files);
     const revision = change === null ? snapshot.revision : await units.projects.switchTo(change);
     const number = next.isNeeded ? next.number : project.revision;
     if (revision !== null) return { revision, project: name, number, hasChanges: next.isNeeded };

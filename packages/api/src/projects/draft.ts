@@ -7,11 +7,12 @@ import type {
   ProjectRevision,
 } from '@muster/core';
 import type { ProjectRequest } from '@muster/protocol';
+import { assertSourcesBound } from '../files/check-texts.ts';
 import { HttpError } from '../http/http-error.ts';
 import type { UnitFileReader } from '../units/check-requests.ts';
 import { nextRevision } from './next-revision.ts';
 import type { NextRevision } from './next-revision.ts';
-import { wantedUnits } from './wanted-units.ts';
+import { textsIn, wantedUnits } from './wanted-units.ts';
 import type { Wanted } from './wanted-units.ts';
 
 /** A revision that is not stored yet, with what the leader would write for it. */
@@ -47,6 +48,7 @@ export function draftRevision(
     throw new HttpError(409, 'stale-plan', `another sync of project ${name} was faster`);
   }
   const wanted = wantedUnits(snapshot, project, request, reader);
+  assertSourcesBound(snapshot, textsIn(wanted.units, wanted.files));
   const { adopt = false, reset = false } = request;
   const prune = request.prune === true || request.destroy === true;
   const next = nextRevision(snapshot, project, wanted.units, { prune, adopt, reset });

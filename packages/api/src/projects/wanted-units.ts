@@ -8,6 +8,7 @@ import {
 } from '@muster/core';
 import type { ClusterSnapshot, Project, ProjectRevision, WantedUnit } from '@muster/core';
 import type { ProjectRequest } from '@muster/protocol';
+import type { NewText } from '../files/check-texts.ts';
 import { HttpError, UnitsRefusedError } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
 import type { UnitFileReader } from '../units/check-requests.ts';
@@ -43,6 +44,14 @@ export function wantedUnits(
   if (project.revision === 0) throw noSuchProject(snapshot, project.name);
   if (undo === undefined) return { units: new Map(), files: new Map() };
   return restored(snapshot, earlierRevision(snapshot, project, undo));
+}
+
+/** Returns the units that have one of these files. */
+export function textsIn(units: Wanted['units'], files: Wanted['files']): NewText[] {
+  return [...units].flatMap(([name, { hash }]) => {
+    const file = files.get(hash);
+    return file === undefined ? [] : { name, hash, file };
+  });
 }
 
 export function noSuchProject({ projects }: ClusterSnapshot, name: string): NotFoundError {

@@ -51,7 +51,7 @@ export function answerFault(answer: SeenAnswer): string | null {
   const response = operation.responses[status];
   if (response === undefined) return `${name} is not in the document: ${text}`;
   if (response.content[contentType] === undefined) return `${name} is ${contentType}`;
-  if (contentType.startsWith('text/plain')) return null;
+  if (/^(?:text\/plain|application\/octet-stream)/.test(contentType)) return null;
   const pointer = [
     'paths',
     route,

@@ -13,6 +13,7 @@ import { splitTarget } from '../http/request-target.ts';
 import { createApiServer } from '../server.ts';
 import type { ApiServer, ApiServerOptions } from '../server.ts';
 import { answerFault } from './answer-schemas.ts';
+import { TestKeepers } from './keepers.ts';
 
 export const here = 'a'.repeat(32);
 
@@ -34,6 +35,8 @@ export interface Sent {
 /** An API server on a unix socket, for tests. Its cluster is in memory and has one machine. */
 export class ApiFixture {
   readonly cluster = new PlacedCluster();
+  /** After `keepers.pick(here)`, the server takes uploads. */
+  readonly keepers = new TestKeepers(this.cluster);
   readonly socketPath: string;
   /** The warnings and errors that the server has logged. */
   readonly warnings: { readonly fields: object; readonly message: string }[] = [];
@@ -86,6 +89,7 @@ export class ApiFixture {
       clock: realClock(),
       log: this.#log(),
       forward: createForwarder(null),
+      trees: this.keepers.storeOf(options.self?.machineId ?? here),
       ...options,
     });
     this.#servers.push(server);
@@ -94,6 +98,7 @@ export class ApiFixture {
 
   async close(): Promise<void> {
     await Promise.all(this.#servers.map((server) => server.close()));
+    await this.keepers.close();
     await this.cluster.close();
     rmSync(this.#dir, { recursive: true });
   }

@@ -13,7 +13,7 @@ import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import type { MachineHooks } from '../access/cluster-access.ts';
-import { clusterForwarder } from '../access/cluster-forwarder.ts';
+import { clusterForwarder, createPeers } from '../access/cluster-forwarder.ts';
 import type { ClientTls } from '../../../client/src/target.ts';
 import { joinCluster } from '../../../client/src/join-cluster.ts';
 import type { TlsMaterial } from '../http/forwarder.ts';
@@ -25,6 +25,7 @@ import {
   issueFirstServer,
 } from '../../../trust/src/certificates.ts';
 import { anyMachineName } from '../../../trust/src/names.ts';
+import { TestKeepers } from './keepers.ts';
 
 export const firstId = 'a'.repeat(32);
 
@@ -39,6 +40,7 @@ export interface Served {
 export class TrustedCluster {
   readonly placed = new PlacedCluster();
   readonly registry = openFakeRegistry(this.placed.store, { machineId: firstId });
+  readonly keepers = new TestKeepers(this.placed);
   readonly audit: object[] = [];
   /** The calls of the hooks that concern users of etcd. */
   readonly etcdCalls: string[] = [];
@@ -109,6 +111,8 @@ export class TrustedCluster {
       log: silentLog(),
       audit: (fields) => void this.audit.push(fields),
       forward: clusterForwarder(tls, access),
+      peers: createPeers(tls, access),
+      trees: this.keepers.storeOf(machineId),
       metrics: { contentType: 'text/plain', render: async () => '' },
     });
     const socket = path.join(this.#dir, `${this.#servers.push(server)}.sock`);
@@ -125,6 +129,7 @@ export class TrustedCluster {
 
   async close(): Promise<void> {
     await Promise.all(this.#servers.map((server) => server.close()));
+    await this.keepers.close();
     await this.registry.close();
     await this.placed.close();
     rmSync(this.#dir, { recursive: true });

@@ -3,6 +3,7 @@ import type { UnitRegistry } from '@muster/core';
 import type { UnitResultBody } from '@muster/protocol';
 import { supplyWarnings } from '../credentials/credential-uses.ts';
 import type { StoredUnit, UnitDecision } from './decide-unit-write.ts';
+import { checkSources, textsOf } from '../files/check-texts.ts';
 import { assertOptionsHeeded } from '../http/assert-heeded.ts';
 import { lostHomeWarnings } from './sticky-files.ts';
 import { unmatchedPeers } from './unmatched-peers.ts';
@@ -25,10 +26,9 @@ export async function checkInCluster(
   stored: ReadonlyMap<string, StoredUnit>,
 ): Promise<Warnings> {
   const writing = decisions.filter((decision) => decision.type === 'write');
-  await assertOptionsHeeded(
-    registry,
-    writing.filter(({ isNewContent }) => isNewContent).map(({ write }) => write),
-  );
+  const fresh = writing.filter(({ isNewContent }) => isNewContent).map(({ write }) => write);
+  await checkSources(registry, textsOf(fresh));
+  await assertOptionsHeeded(registry, fresh);
   await assertOnceWorks(registry, writing);
   const launched = writing
     .filter(({ wasLoaded }) => wasLoaded === true)

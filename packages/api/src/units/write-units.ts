@@ -4,6 +4,7 @@ import type { Origin, Unit, UnitRegistry, UnitWrite } from '@muster/core';
 import type { DestroyResultBody, UnitRequest, UnitResultBody } from '@muster/protocol';
 import { changeNotes } from '../changes/change-notes.ts';
 import { heededChanges } from '../changes/heeded-changes.ts';
+import { holdTrees, textsOf } from '../files/check-texts.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { needsPlacements, decideUnitWrite } from './decide-unit-write.ts';
 import type {
@@ -314,6 +315,8 @@ async function carryOut(
     } else results.set(decision.problem.name, conflictOf(decision.problem));
   }
   if (changing.length === 0) return results;
+  const fresh = changing.filter(({ isNewContent }) => isNewContent).map(({ write }) => write);
+  await holdTrees(registry, textsOf(fresh));
   const writing = changing.length > fewUnits ? inPlacementOrder(changing) : changing;
   const written = await registry.write(writing.map(({ write }) => write));
   writing.forEach((decision, i) => {

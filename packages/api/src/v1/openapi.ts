@@ -5,6 +5,7 @@ import { errorAnswer, errorCodes } from '@muster/protocol/schemas/error-codes';
 import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
 import { machineId, unitName } from '@muster/protocol/schemas/requests';
+import { treeDigest } from '@muster/protocol/schemas/tree-schemas';
 import { groupName } from '@muster/protocol/schemas/update-schemas';
 import type { Permission } from '../http/permission.ts';
 
@@ -14,6 +15,8 @@ interface Operation extends Permission {
   readonly query?: TObject;
   readonly headers?: TObject;
   readonly body?: TSchema;
+  /** Absent: JSON. */
+  readonly bodyType?: string;
   /** By status. For a stream, the schema of one line or event. */
   readonly answers: Readonly<Record<number, TSchema>>;
   /** Absent: JSON. */
@@ -39,6 +42,7 @@ const pathParameters: Readonly<Record<string, TSchema>> = {
   credential: credentialName,
   token: tokenId,
   holder: holderName,
+  digest: treeDigest,
 };
 
 const commonErrors = ['forbidden', 'internal', 'invalid-input', 'machine-refused'] as const;
@@ -71,7 +75,7 @@ export function buildOpenApi(operations: Operations, version: string): Json {
 
 function describeOperation(operation: Operation, path: string, components: Components): Json {
   const { summary, query, headers, body, answers, isLocal, errors = [] } = operation;
-  const { contentType = 'application/json', roles = [] } = operation;
+  const { contentType = 'application/json', bodyType = 'application/json', roles = [] } = operation;
   const names = [...path.matchAll(/\{(\w+)\}/g)].map(([, name = '']) => name);
   const inPath = Object.fromEntries(names.map((name) => [name, pathParameters[name]]));
   const codes = [
@@ -94,7 +98,7 @@ function describeOperation(operation: Operation, path: string, components: Compo
     ...(body === undefined
       ? {}
       : {
-          requestBody: { required: true, content: contentOf('application/json', body, components) },
+          requestBody: { required: true, content: contentOf(bodyType, body, components) },
         }),
     responses: {
       ...mapEntries(answers, (schema) => {

@@ -24,7 +24,7 @@ test.each<[string, Read, unknown, string]>([
     'a misspelt field',
     readUnitsRequest,
     { unit: [] },
-    'body has the unknown key "unit"; known are units',
+    'body has the unknown key "unit"; known are units, bringsFiles',
   ],
   [
     'a key in a part',

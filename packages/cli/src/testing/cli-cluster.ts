@@ -5,6 +5,7 @@ import path from 'node:path';
 import { createApiServer, createForwarder } from '@muster/api';
 import type { ApiServer } from '@muster/api';
 import type { Inspector } from '@muster/core';
+import { TestKeepers } from '../../../api/src/testing/keepers.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
@@ -46,6 +47,8 @@ export interface Ended {
  */
 export class CliCluster {
   readonly cluster = new PlacedCluster();
+  /** After `keepers.pick(m1)`, the cluster takes uploads. */
+  readonly keepers = new TestKeepers(this.cluster);
   readonly dir: string;
   /** The endpoint for --endpoint. */
   readonly socket: string;
@@ -89,6 +92,7 @@ export class CliCluster {
       clock,
       log,
       forward: createForwarder(null),
+      trees: this.keepers.storeOf(machineId),
     });
   }
 
@@ -102,6 +106,7 @@ export class CliCluster {
 
   async close(): Promise<void> {
     await this.server.close();
+    await this.keepers.close();
     await this.cluster.close();
     rmSync(this.dir, { recursive: true });
   }

@@ -1,6 +1,7 @@
 import type { CredentialRegistry } from './discovery.ts';
 import type { History } from './history.ts';
 import type { ProjectRegistry } from './projects.ts';
+import type { TreeRegistry } from './tree-registry.ts';
 import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { Assignment, PlacementFailures } from '../model/assignment.ts';
 import type { Change, ChangeWrite } from '../model/change.ts';
@@ -130,4 +131,5 @@ export interface UnitRegistry {
   readonly credentials: CredentialRegistry;
   readonly history: History;
   readonly projects: ProjectRegistry;
+  readonly trees: TreeRegistry;
 }

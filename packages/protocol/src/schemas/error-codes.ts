@@ -38,7 +38,7 @@ export const errorCodes = {
   'clock-skew': [409, 'The clock of the machine differs by more than 5 minutes.'],
   compacted: [410, 'These events are no longer kept. `oldest` says where to continue.'],
   'too-large': [413, 'The body is too large.'],
-  'content-type': [415, 'The body is not `application/json`.'],
+  'content-type': [415, 'The body is not `application/json`, or what the operation says.'],
   'too-many-attempts': [429, 'This address has sent ten wrong tokens within a minute.'],
   internal: [500, 'A bug in musterd. Its log has the details.'],
   'machine-unreachable': [502, 'The machine that has the answer does not respond.'],

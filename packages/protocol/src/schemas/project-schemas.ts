@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { desiredStates, projectNamePattern, restartOrders } from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
-import { unitName } from './requests.ts';
+import { bringsFiles, unitName } from './requests.ts';
 import { count, nullable, request, requestList, words } from './schema.ts';
 
 /** Requests and answers about projects: directories of unit files that are applied as a whole. */
@@ -48,6 +48,7 @@ export const projectRequest = request(
         subject: Type.String(),
       }),
     ),
+    bringsFiles,
     prune: flag('Destroys units of the project that are not among `units`.'),
     most: Type.Optional(
       count({ description: 'How many `prune` may destroy. Default: half of the project, or 2.' }),

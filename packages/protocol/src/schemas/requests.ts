@@ -95,7 +95,14 @@ export const namedUnitRequest = request(
   { title: 'NamedUnitRequest', description: 'The desired state of the unit in the path.' },
 );
 
-export const unitsRequest = request({ units: requestList(unitRequest) }, { title: 'UnitsRequest' });
+export const bringsFiles = Type.Optional(
+  Type.Boolean({ description: 'Has no effect. A musterd that does not know files refuses it.' }),
+);
+
+export const unitsRequest = request(
+  { units: requestList(unitRequest), bringsFiles },
+  { title: 'UnitsRequest' },
+);
 
 export const planRequest = request(
   {

@@ -100,6 +100,7 @@ export class PlacedCluster {
       history: units.history,
       projects: units.projects,
       credentials: units.credentials,
+      trees: units.trees,
       writeHomes: (homes) => units.writeHomes(homes),
     };
   }

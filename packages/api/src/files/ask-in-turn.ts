@@ -1,0 +1,85 @@
+import { ApiError, UnreachableError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import { messageOf } from '@muster/core';
+import type { Machine } from '@muster/core';
+import type { TreeStore } from '@muster/core/files';
+import { createPeers } from '../access/cluster-forwarder.ts';
+import type { ApiContext } from '../http/context.ts';
+import { HttpError } from '../http/http-error.ts';
+import { shownMachine } from './holders.ts';
+
+/** The same question for this machine's store, and for another machine. */
+export interface Question<T> {
+  readonly here: (store: TreeStore) => Promise<T>;
+  readonly there: (client: ApiClient) => Promise<T>;
+  /** Whether another machine may still be asked after a failure. Absent: always. */
+  readonly canRepeat?: () => boolean;
+}
+
+/** Refusals of another machine that mean the same to the client. Others are faults between the two. */
+const passedCodes: ReadonlySet<string> = new Set([
+  'busy',
+  'conflict',
+  'files-few-copies',
+  'files-mismatch',
+  'files-no-space',
+  'invalid-input',
+  'no-keeper',
+  'not-found',
+  'store-full',
+  'store-unavailable',
+  'store-untrusted',
+  'tree-missing',
+]);
+
+/**
+ * Asks one machine after the other, until one answers. Others are asked for their own store only, so
+ * a request is passed on once at most.
+ * @param none - is thrown if there is no machine to ask
+ * @throws the first refusal, or else that the first machine did not answer
+ */
+export async function askInTurn<T>(
+  context: ApiContext & { readonly signal: AbortSignal },
+  machines: readonly Machine[],
+  question: Question<T>,
+  none: unknown,
+): Promise<T> {
+  const { self, trees, signal } = context;
+  const failures: unknown[] = [];
+  for (const machine of machines) {
+    try {
+      if (machine.id !== self.machineId) return await askPeer(context, machine, question.there);
+      if (trees !== undefined) return await question.here(trees);
+    } catch (error) {
+      if (signal.aborted || question.canRepeat?.() === false) throw error;
+      failures.push(error);
+    }
+  }
+  const isSilence = (error: unknown): boolean =>
+    error instanceof HttpError && error.code === 'machine-unreachable';
+  throw failures.find((error) => !isSilence(error)) ?? failures[0] ?? none;
+}
+
+async function askPeer<T>(
+  { peers = createPeers(null) }: ApiContext,
+  machine: Machine,
+  ask: Question<T>['there'],
+): Promise<T> {
+  const name = `machine ${shownMachine(machine)}`;
+  if (machine.apiUrl === null) {
+    const message = `${name} has no TCP address: add one to its api.listen, or run this there`;
+    throw new HttpError(502, 'machine-unreachable', message);
+  }
+  const client = await peers(machine.id, machine.apiUrl);
+  try {
+    return await ask(client);
+  } catch (cause) {
+    if (cause instanceof ApiError && passedCodes.has(cause.code)) {
+      throw new HttpError(cause.status, cause.code, cause.message, { cause });
+    }
+    const what = cause instanceof UnreachableError ? 'does not answer' : 'has failed';
+    throw new HttpError(502, 'machine-unreachable', `${name} ${what}: ${messageOf(cause)}`, {
+      cause,
+    });
+  }
+}

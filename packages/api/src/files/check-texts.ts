@@ -1,0 +1,94 @@
+import { factsOf, parseIfValid } from '@muster/core';
+import type { ClusterSnapshot, UnitRegistry, UnitWrite } from '@muster/core';
+import { boundSources, filesSection, mayHaveTrees, readSources } from '@muster/core/files';
+import { assertOptionsHeeded } from '../http/assert-heeded.ts';
+import { UnitsRefusedError } from '../http/http-error.ts';
+import type { UnitProblem } from '../http/http-error.ts';
+
+/** A normalised text that a unit is to get. */
+export interface NewText {
+  readonly name: string;
+  readonly hash: string;
+  readonly file: string;
+}
+
+export function textsOf(writes: readonly UnitWrite[]): NewText[] {
+  return writes.flatMap(({ name, set }) => (set === null ? [] : { name, ...set }));
+}
+
+/**
+ * Refuses texts that ask for files and do not say which. The trees need not be there yet, so a dry
+ * run makes this check too. A text that is stored stays usable, although an older version stored it.
+ * @throws {UnitsRefusedError}
+ */
+export function assertSourcesBound({ files }: ClusterSnapshot, texts: readonly NewText[]): void {
+  refuseIfAny(unboundProblems(texts.filter(({ hash }) => !files.has(hash))));
+}
+
+/** Like `assertSourcesBound`. It reads the cluster only if a text has a problem. */
+export async function checkSources(units: UnitRegistry, texts: readonly NewText[]): Promise<void> {
+  if (unboundProblems(texts).length === 0) return;
+  assertSourcesBound((await units.cluster()).snapshot(), texts);
+}
+
+/**
+ * Keeps the trees of these texts from being removed. Whoever gives a unit or a revision a new text
+ * calls this first. It costs nothing for texts without trees.
+ * @throws {UnitsRefusedError} with the code `tree-missing`
+ */
+export async function holdTrees(units: UnitRegistry, texts: readonly NewText[]): Promise<void> {
+  const naming = texts.filter(({ file }) => mayHaveTrees(file));
+  if (naming.length === 0) return;
+  const missing = await units.trees.storeTexts(new Map(naming.map((t) => [t.hash, t.file])));
+  if (missing.length === 0) return;
+  refuseIfAny(
+    naming.flatMap(({ name, file }) => {
+      const digest = missing.find((each) => file.includes(each));
+      if (digest === undefined) return [];
+      const bound = factsOf(name, file).trees.find((each) => each.digest === digest);
+      const place = bound?.destination ?? bound?.source ?? digest;
+      const reason = `the cluster does not have the files for ${place}: musterctl has to send them first`;
+      return problem(name, { status: 409, code: 'tree-missing', reason });
+    }),
+  );
+}
+
+/** Makes all checks for a single write with a new text, which is to follow at once. */
+export async function admitText(units: UnitRegistry, write: UnitWrite): Promise<void> {
+  await checkSources(units, textsOf([write]));
+  await assertOptionsHeeded(units, [write]);
+  await holdTrees(units, textsOf([write]));
+}
+
+function unboundProblems(texts: readonly NewText[]): UnitProblem[] {
+  const reasons = new Map<string, string | null>();
+  return texts.flatMap(({ name, hash, file }) => {
+    if (!reasons.has(hash)) reasons.set(hash, whyUnbound(file));
+    const reason = reasons.get(hash) ?? null;
+    return reason === null ? [] : problem(name, { status: 400, code: 'unit-file', reason });
+  });
+}
+
+function whyUnbound(text: string): string | null {
+  // Most texts are plain services, and need not be parsed again.
+  const file = /^(?:Files=|\[(?:X-Files|Container|Pod)\]$)/m.test(text) ? parseIfValid(text) : null;
+  if (file === null || boundSources(file) !== null) return null;
+  if (mayHaveTrees(text)) {
+    return `[${filesSection}] does not have one Tree= for each source of files: remove that section, and let musterctl send the files`;
+  }
+  // Earlier versions left a relative path in [Service] to systemd, and older clients still may.
+  const source = readSources(file).sources.find(
+    ({ index }) => file.options[index]?.section !== 'Service',
+  );
+  const option = source && file.options[source.index];
+  if (option === undefined) return null;
+  return `${option.name}=${option.value} needs files that were not sent: this client is too old for that, use the musterctl of this cluster's version`;
+}
+
+function problem(name: string, why: Pick<UnitProblem, 'status' | 'code' | 'reason'>): UnitProblem {
+  return { name, ...why, message: `unit "${name}": ${why.reason}`, line: null };
+}
+
+function refuseIfAny([first, ...rest]: readonly UnitProblem[]): void {
+  if (first !== undefined) throw new UnitsRefusedError([first, ...rest]);
+}

@@ -1,0 +1,167 @@
+import { maxPackedManifestBytes, packManifest, unpackManifest } from '@muster/client';
+import { NotFoundError } from '@muster/core';
+import { selectedFiles, selectFiles, treeLimits } from '@muster/core/files';
+import type { Digest, Manifest, TreeStore } from '@muster/core/files';
+import { treeDigest, treeQuery, uploadQuery } from '@muster/protocol/schemas/tree-schemas';
+import { noteForAudit } from '../http/audit.ts';
+import type { ApiContext } from '../http/context.ts';
+import { sendJson } from '../http/exchange.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { HttpError } from '../http/http-error.ts';
+import type { HandlersOf } from '../http/router.ts';
+import { StreamLimit } from '../http/stream-limit.ts';
+import { Transfer } from '../http/transfer.ts';
+import { answersFrom } from '../lists/answer-list.ts';
+import { checkBody, checkQuery } from '../v1/check-body.ts';
+import { askInTurn } from './ask-in-turn.ts';
+import type { Question } from './ask-in-turn.ts';
+import { holdersOf, receiversOf } from './holders.ts';
+import { awaitKeepers, keepTree, noKeeper } from './keep-tree.ts';
+import type { fileOperations } from './operations.ts';
+import { renderTree, renderTrees } from './render-trees.ts';
+
+/** One request about the content of a tree. */
+interface TreeRequest extends ApiContext {
+  readonly exchange: Exchange;
+  readonly signal: AbortSignal;
+  readonly transfer: Transfer;
+  readonly digest: Digest;
+  /** It comes from a machine, and is answered from this machine's store alone. */
+  readonly isLocal: boolean;
+}
+
+const maxStreams = 4;
+/** What a manifest counts at most towards the memory for large bodies, so that any one fits. */
+const maxCountedBytes = 16 * 1024 ** 2;
+
+export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperations> {
+  const { list } = answersFrom(context);
+  const streams = new StreamLimit(maxStreams, 'streams of files', 'busy');
+  const transferring = (answer: (request: TreeRequest) => Promise<void>) => (exchange: Exchange) =>
+    Transfer.run(exchange, context.clock, (transfer) => {
+      const { caller, query, signal } = exchange;
+      const isMachine = caller.role === 'server' || caller.role === 'worker';
+      const isLocal = checkQuery(treeQuery, query).local === 'true' || isMachine;
+      const digest = readDigest(exchange);
+      return answer({ ...context, exchange, signal, transfer, digest, isLocal });
+    });
+  return {
+    '/v1/trees': { GET: list(renderTrees) },
+    '/v1/trees/{digest}': {
+      GET: list((snapshot, exchange) => renderTree(snapshot, readDigest(exchange))),
+      PUT: transferring(putTree),
+    },
+    '/v1/trees/{digest}/manifest': { GET: transferring(sendManifest) },
+    '/v1/trees/{digest}/missing': { POST: transferring(sendMissing) },
+    '/v1/trees/{digest}/read': { POST: transferring((request) => sendFiles(request, streams)) },
+  };
+}
+
+function readDigest({ params }: Exchange): Digest {
+  return checkBody(treeDigest, params['digest'], 'the digest');
+}
+
+async function putTree(request: TreeRequest): Promise<void> {
+  const { exchange, transfer, digest, signal, self } = request;
+  const downloads = checkQuery(uploadQuery, exchange.query).downloads?.split(',') ?? [];
+  // A client that has to wait for keepers, or is refused, has sent nothing yet.
+  const snapshot = request.isLocal ? null : await awaitKeepers(request);
+  const keepers = snapshot && receiversOf(snapshot, digest, self.machineId);
+  const length = (await transfer.take(4)).readUInt32BE();
+  assertFits(length);
+  const manifest = await readManifest(request, await transfer.take(length));
+  noteForAudit(exchange.req, { bytes: manifest.bytes, files: manifest.files });
+  const selection = await transfer.take(Math.ceil(manifest.entries.length / 8));
+  selectedFiles(manifest, selection);
+  let isUnread = true;
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    isUnread = false;
+    yield* transfer.rest();
+  }
+  const files = { selection, chunks: { [Symbol.asyncIterator]: chunks } };
+  const here = (store: TreeStore) => keepTree(request, store, { manifest, files, downloads });
+  const question: Question<object> = {
+    here,
+    there: (client) => client.putTree(manifest, files, { downloads, signal }),
+    canRepeat: () => isUnread,
+  };
+  const stored = await (keepers === null
+    ? here(ownStore(request))
+    : askInTurn(request, keepers, question, noKeeper(null)));
+  sendJson(exchange.res, 200, stored);
+}
+
+async function sendMissing(request: TreeRequest): Promise<void> {
+  const { transfer, digest, signal, self, units } = request;
+  const manifest = await readManifest(request, await transfer.takeUpTo(maxPackedManifestBytes + 1));
+  if (request.isLocal) return transfer.send([await ownStore(request).missing(manifest)]);
+  const keepers = receiversOf((await units.cluster()).snapshot(), digest, self.machineId);
+  // A plan works without keepers. Whichever the leader picks can take an upload of all files.
+  if (keepers.length === 0) return transfer.send([selectFiles(manifest, () => true)]);
+  const question: Question<Uint8Array> = {
+    here: (store) => store.missing(manifest),
+    there: (client) => client.missingFiles(manifest, signal),
+  };
+  return transfer.send([await askInTurn(request, keepers, question, noKeeper(null))]);
+}
+
+async function sendManifest(request: TreeRequest): Promise<void> {
+  const { transfer, digest, signal } = request;
+  const manifest = await askHolders(request, {
+    here: async (store) => (await store.manifest(digest)) ?? notHere(request),
+    there: (client) => client.treeManifest(digest, signal),
+  });
+  return transfer.send([await packManifest(manifest)]);
+}
+
+async function sendFiles(request: TreeRequest, streams: StreamLimit): Promise<void> {
+  const { exchange, transfer, digest, signal } = request;
+  // One byte more than any selection has makes a longer body one that does not fit.
+  const selection = await transfer.takeUpTo(Math.ceil(treeLimits.entries / 8) + 1);
+  return askHolders(request, {
+    here: (store) => streams.run(() => transfer.send(store.send(digest, selection))),
+    there: (client) => transfer.send(client.readTree(digest, selection, signal)),
+    canRepeat: () => !exchange.res.headersSent,
+  });
+}
+
+/** This machine's store comes first, and needs no etcd. */
+async function askHolders<T>(request: TreeRequest, question: Question<T>): Promise<T> {
+  const { trees, units, digest, self, isLocal } = request;
+  const hasIt = trees !== undefined && (await trees.list()).includes(digest);
+  if (isLocal) return hasIt ? question.here(trees) : notHere(request);
+  let failure: unknown = new NotFoundError(`no machine has the tree ${digest}`);
+  try {
+    if (hasIt) return await question.here(trees);
+  } catch (error) {
+    if (question.canRepeat?.() === false) throw error;
+    failure = error;
+  }
+  const holders = holdersOf((await units.cluster()).snapshot(), digest);
+  const others = holders.filter(({ id }) => id !== self.machineId);
+  return askInTurn(request, others, question, failure);
+}
+
+function notHere({ self, digest }: TreeRequest): never {
+  throw new NotFoundError(`machine ${self.machineId} does not have the tree ${digest}`);
+}
+
+function ownStore({ trees, self }: TreeRequest): TreeStore {
+  if (trees !== undefined) return trees;
+  throw new HttpError(503, 'no-keeper', `machine ${self.machineId} keeps no files`);
+}
+
+function readManifest({ exchange, digest }: TreeRequest, packed: Uint8Array): Promise<Manifest> {
+  assertFits(packed.length);
+  exchange.bodies.begin(exchange.res)(Math.min(packed.length, maxCountedBytes));
+  return unpackManifest(packed, digest);
+}
+
+function assertFits(length: number): void {
+  if (length <= maxPackedManifestBytes) return;
+  throw new HttpError(
+    413,
+    'too-large',
+    `the manifest has more than ${maxPackedManifestBytes} bytes`,
+  );
+}

@@ -1,0 +1,43 @@
+import type { ClusterSnapshot, Machine } from '@muster/core';
+import type { Digest } from '@muster/core/files';
+
+export function isKeeper({ keepers }: ClusterSnapshot, machine: string): boolean {
+  return keepers?.machines.includes(machine) ?? false;
+}
+
+export function hasTree({ treeCopies }: ClusterSnapshot, machine: string, digest: Digest): boolean {
+  return treeCopies.get(machine)?.has(digest) ?? false;
+}
+
+/** Sorted by id. */
+export function presentKeepers({ keepers, machines }: ClusterSnapshot): Machine[] {
+  return keepers?.machines.flatMap((id) => machines.get(id) ?? []) ?? [];
+}
+
+export function keepersWith(snapshot: ClusterSnapshot, digest: Digest): Machine[] {
+  return presentKeepers(snapshot).filter(({ id }) => hasTree(snapshot, id, digest));
+}
+
+/** Returns the present machines that have a tree, keepers first. */
+export function holdersOf(snapshot: ClusterSnapshot, digest: Digest): Machine[] {
+  const others = [...snapshot.treeCopies.keys()]
+    .filter((id) => hasTree(snapshot, id, digest) && !isKeeper(snapshot, id))
+    .sort()
+    .flatMap((id) => snapshot.machines.get(id) ?? []);
+  return [...keepersWith(snapshot, digest), ...others];
+}
+
+/**
+ * Returns the keepers in the order in which they are asked to take a tree. It is the same for the
+ * question what is missing and for the upload, so that both reach the same one.
+ */
+export function receiversOf(snapshot: ClusterSnapshot, digest: Digest, self: string): Machine[] {
+  const rank = ({ id, lacksRoomForTrees }: Machine): number =>
+    (hasTree(snapshot, id, digest) ? 0 : 4) + (lacksRoomForTrees ? 2 : 0) + (id === self ? 0 : 1);
+  return presentKeepers(snapshot).sort((a, b) => rank(a) - rank(b));
+}
+
+/** Names a machine in a message. */
+export function shownMachine({ id, hostname }: Machine): string {
+  return `${id} (${hostname})`;
+}

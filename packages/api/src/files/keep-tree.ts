@@ -1,0 +1,150 @@
+import { formatBytes } from '@muster/core';
+import type { ClusterSnapshot, ClusterView, Machine } from '@muster/core';
+import { FilesNoSpaceError } from '@muster/core/files';
+import type { Digest, FileStream, Manifest, Selection, TreeStore } from '@muster/core/files';
+import type { TreeStoredBody } from '@muster/protocol';
+import { assertHeeded } from '../http/assert-heeded.ts';
+import type { ApiContext } from '../http/context.ts';
+import { HttpError } from '../http/http-error.ts';
+import { hasTree, holdersOf, keepersWith, presentKeepers, shownMachine } from './holders.ts';
+
+export type Keeping = Pick<ApiContext, 'units' | 'clock' | 'self'> & {
+  readonly signal: AbortSignal;
+};
+
+export interface Upload {
+  readonly manifest: Manifest;
+  readonly files: FileStream;
+  readonly downloads: readonly string[];
+}
+
+const catchUpMs = 5000;
+/** A new leader picks the keepers within this time. */
+const pickingMs = 15_000;
+/** A keeper that says that it has no room may yet find some, by removing other trees. */
+const makingRoomMs = 15_000;
+/** The other keepers get a minute, and a second for each megabyte. They go on fetching after that. */
+const fetchingMs = (bytes: number): number => 60_000 + bytes / 1000;
+
+/**
+ * Adds a tree to this keeper's store, writes its record, and waits until it is safe. Each step can
+ * be repeated, so the same upload completes what a crash has left, and repairs a lost tree.
+ */
+export async function keepTree(
+  context: Keeping,
+  store: TreeStore,
+  upload: Upload,
+): Promise<TreeStoredBody> {
+  const { units, clock } = context;
+  const { digest, bytes, files } = upload.manifest;
+  await addTree(context, store, upload);
+  const record = { digest, bytes, files, isSafe: false, downloads: upload.downloads };
+  const begun = clock.monotonic();
+  let written = await units.trees.note(record);
+  for (;;) {
+    const view = await units.cluster();
+    const snapshot = await view.atLeast(written.modRevision, catchUpMs);
+    const copies = copiesOf(snapshot, digest);
+    const isFull = copies.count > 0 && copies.lacking.every((each) => each.lacksRoomForTrees);
+    const isLate = clock.monotonic() - begun >= (isFull ? makingRoomMs : fetchingMs(bytes));
+    // A tree that was safe before may be named in any case, so a single copy of it is a repair.
+    if (copies.areEnough || (isLate && written.isSafe && copies.count > 0)) {
+      const machines = holdersOf(snapshot, digest).length;
+      const warnings = copies.count > 1 ? [] : [onlyCopy(snapshot, digest)];
+      const { modRevision: revision } = await units.trees.note({ ...record, isSafe: true });
+      return { revision, digest, machines, warnings };
+    }
+    if (isLate) throw tooFewCopies(snapshot, copies, bytes);
+    // Without the record, the other keepers would not fetch.
+    if (snapshot.trees.has(digest)) await nextChange(context, view, snapshot);
+    else written = await units.trees.note(record);
+  }
+}
+
+/** Returns a snapshot with a keeper that is present. @throws {HttpError} if none comes */
+export async function awaitKeepers(context: Keeping): Promise<ClusterSnapshot> {
+  const { units, clock } = context;
+  const begun = clock.monotonic();
+  for (;;) {
+    const view = await units.cluster();
+    const snapshot = await view.atLeast(1, catchUpMs);
+    if (presentKeepers(snapshot).length > 0) return snapshot;
+    assertHeeded(snapshot, 'files');
+    if (clock.monotonic() - begun >= pickingMs) throw noKeeper(snapshot);
+    await nextChange(context, view, snapshot);
+  }
+}
+
+export function noKeeper(snapshot: ClusterSnapshot | null): HttpError {
+  const absent = snapshot?.keepers?.machines.filter((id) => !snapshot.machines.has(id)) ?? [];
+  const why =
+    absent.length > 0
+      ? `the machines that keep files are absent (${absent.join(', ')}): bring one back`
+      : 'no machine keeps files: that takes a machine that runs units, is a server if the cluster has servers, and has a TCP address in api.listen unless it is the only one';
+  return new HttpError(503, 'no-keeper', why);
+}
+
+async function addTree(
+  { self, signal }: Keeping,
+  store: TreeStore,
+  { manifest, files }: Upload,
+): Promise<void> {
+  const open = async (missing: Selection): Promise<FileStream> => {
+    if (missing.every((bits, i) => (bits & ~(files.selection[i] ?? 0)) === 0)) return files;
+    const message = 'the keeper lacks more files than were sent: send them again';
+    throw new HttpError(409, 'tree-missing', message);
+  };
+  try {
+    await store.add(manifest, open, { signal });
+  } catch (cause) {
+    if (!(cause instanceof FilesNoSpaceError)) throw cause;
+    const message = `machine ${self.machineId} (${self.hostname}) cannot keep the files: ${cause.message}`;
+    throw new HttpError(507, cause.code, message, { cause });
+  }
+}
+
+interface Copies {
+  /** Of keepers. Those of other machines do not count, because a worker may lie. */
+  readonly count: number;
+  readonly lacking: readonly Machine[];
+  readonly areEnough: boolean;
+}
+
+function copiesOf(snapshot: ClusterSnapshot, digest: Digest): Copies {
+  const count = keepersWith(snapshot, digest).length;
+  const lacking = presentKeepers(snapshot).filter(({ id }) => !hasTree(snapshot, id, digest));
+  return { count, lacking, areEnough: count >= 2 || (count === 1 && lacking.length === 0) };
+}
+
+function onlyCopy(snapshot: ClusterSnapshot, digest: Digest): string {
+  const names = keepersWith(snapshot, digest).map(shownMachine).join(', ');
+  return `only machine ${names} keeps the files; if its disk is lost, they have to be sent again`;
+}
+
+function tooFewCopies(snapshot: ClusterSnapshot, { lacking }: Copies, bytes: number): HttpError {
+  if (lacking.length === 0) return noKeeper(snapshot);
+  const reasons = lacking.map((machine) => {
+    const why = machine.lacksRoomForTrees
+      ? `has no room for ${formatBytes(bytes)}`
+      : 'has not fetched them, and the log of its musterd says why';
+    return `machine ${shownMachine(machine)} ${why}`;
+  });
+  const message = `the files have arrived, but not on two keepers: ${reasons.join('; ')}. Mend that and try again`;
+  return new HttpError(503, 'files-few-copies', message);
+}
+
+/** Resolves when the view has another snapshot, or after a second. */
+async function nextChange(
+  { clock, signal }: Keeping,
+  view: ClusterView,
+  seen: ClusterSnapshot,
+): Promise<void> {
+  const changed = new AbortController();
+  const unsubscribe = view.onChange(() => changed.abort());
+  try {
+    if (view.snapshot() === seen) await clock.sleep(1000, changed.signal);
+  } finally {
+    unsubscribe();
+  }
+  signal.throwIfAborted();
+}

@@ -1,0 +1,82 @@
+import { listQuery } from '@muster/protocol/schemas/queries';
+import * as schemas from '@muster/protocol/schemas/tree-schemas';
+import { binaryType } from '../http/transfer.ts';
+import type { Operations } from '../v1/openapi.ts';
+
+const machines = ['worker', 'server'] as const;
+const passedOn = ['machine-unreachable', 'no-keeper'] as const;
+
+export const fileOperations = {
+  '/v1/trees': {
+    GET: {
+      roles: machines,
+      summary: 'The trees of files, their keepers, and the units that use them.',
+      query: listQuery,
+      answers: { 200: schemas.treesAnswer },
+    },
+  },
+  '/v1/trees/{digest}': {
+    GET: {
+      roles: machines,
+      summary: 'One tree, and the machines that have it.',
+      query: listQuery,
+      answers: { 200: schemas.treeAnswer },
+      errors: ['not-found'],
+    },
+    PUT: {
+      // A server that is no keeper passes an admin's request on with its own certificate.
+      roles: ['server'],
+      summary: 'Stores a tree on a keeper, and answers when it is safe.',
+      query: schemas.uploadQuery,
+      body: schemas.uploadBytes,
+      bodyType: binaryType,
+      answers: { 200: schemas.treeStoredAnswer },
+      errors: [
+        ...passedOn,
+        'conflict',
+        'files-few-copies',
+        'files-mismatch',
+        'files-no-space',
+        'older-version',
+        'store-full',
+        'tree-missing',
+      ],
+    },
+  },
+  '/v1/trees/{digest}/manifest': {
+    GET: {
+      roles: machines,
+      summary: 'The list of the files, folders and links of a tree.',
+      query: schemas.treeQuery,
+      contentType: binaryType,
+      answers: { 200: schemas.manifestBytes },
+      errors: ['machine-unreachable', 'not-found'],
+    },
+  },
+  '/v1/trees/{digest}/missing': {
+    POST: {
+      roles: machines,
+      isReadOnly: true,
+      summary: 'The files of a manifest that an upload has to bring. Nothing is stored.',
+      query: schemas.treeQuery,
+      body: schemas.manifestBytes,
+      bodyType: binaryType,
+      contentType: binaryType,
+      answers: { 200: schemas.selectionBytes },
+      errors: passedOn,
+    },
+  },
+  '/v1/trees/{digest}/read': {
+    POST: {
+      roles: machines,
+      isReadOnly: true,
+      summary: 'The contents of selected files. A machine sends four such streams at most.',
+      query: schemas.treeQuery,
+      body: schemas.selectionBytes,
+      bodyType: binaryType,
+      contentType: binaryType,
+      answers: { 200: schemas.contentBytes },
+      errors: ['files-mismatch', 'machine-unreachable', 'not-found'],
+    },
+  },
+} as const satisfies Operations;

@@ -1,0 +1,91 @@
+import { randomBytes } from 'node:crypto';
+import { buffer } from 'node:stream/consumers';
+import { gunzipSync } from 'node:zlib';
+import type { ApiClient } from '@muster/client';
+import { selectFiles } from '@muster/core/files';
+import { until } from '../../../registry/src/testing/fixture.ts';
+import { createPeers } from '../access/cluster-forwarder.ts';
+import { TestTree } from '../testing/keepers.ts';
+import { first, second, third, useKeepingCluster } from '../testing/keeping-cluster.ts';
+import { firstId, TrustedCluster } from '../testing/trusted-cluster.ts';
+
+const shop = new TestTree({ web: 'program', 'shop.yaml': 'workers: 2' });
+
+async function readWeb(client: ApiClient): Promise<string> {
+  const selection = selectFiles(await client.treeManifest(shop.digest), (f) => f.path === 'web');
+  return gunzipSync(await buffer(client.readTree(shop.digest, selection))).toString();
+}
+
+describe('without certificates', () => {
+  const cluster = useKeepingCluster();
+  beforeEach(async () => {
+    await cluster().api.keepers.pick(first);
+    await shop.upload(cluster().at(first));
+  });
+
+  test('an admin reads at any machine, and a machine only from the one that it asks', async () => {
+    expect(await readWeb(cluster().at(third))).toBe('program');
+    expect(await readWeb(cluster().at(first, { isPeer: true }))).toBe('program');
+    await expect(readWeb(cluster().at(third, { isPeer: true }))).rejects.toMatchObject({
+      code: 'not-found',
+    });
+    expect(await cluster().at(first).tree('0'.repeat(64))).toBeNull();
+  });
+
+  test('the next holder is asked, and a request does not go round', async () => {
+    await cluster().api.keepers.copy(shop.digest, first, second);
+    await cluster().publish(first, { apiUrl: cluster().urls.get(third) ?? null });
+    expect(await readWeb(cluster().at(third))).toBe('program');
+  });
+
+  test('a selection that does not fit is refused', async () => {
+    const chunks = cluster().at(third).readTree(shop.digest, new Uint8Array(30_000));
+    await expect(buffer(chunks)).rejects.toMatchObject({ code: 'invalid-input' });
+  });
+
+  test('the fifth stream is refused, until clients that do not read are dropped', async () => {
+    const large = new TestTree({ noise: randomBytes(24 * 1024 ** 2) });
+    await large.upload(cluster().at(first));
+    const peer = cluster().at(first, { isPeer: true });
+    const selection = selectFiles(large.manifest, () => true);
+    const streams = [1, 2, 3, 4].map(() => peer.readTree(large.digest, selection));
+    for (const stream of streams) await stream.next();
+    await expect(readWeb(peer)).rejects.toMatchObject({ status: 503, code: 'busy' });
+    await cluster().hurry(
+      until('a free stream', async () => (await readWeb(peer).catch(() => '')) === 'program'),
+    );
+    for (const stream of streams) await stream.return(undefined);
+  });
+});
+
+describe('with certificates', () => {
+  let cluster: TrustedCluster;
+  beforeEach(async () => {
+    cluster = await TrustedCluster.open();
+  });
+  afterEach(() => cluster.close());
+
+  test('workers read from each other, and only from the machine that they mean', async () => {
+    const holder = await cluster.serve(second, 'worker', await cluster.enrol('worker', second));
+    await cluster.keepers.pick(firstId);
+    await shop.upload(cluster.root);
+    await cluster.keepers.copy(shop.digest, firstId, second);
+    const access = { role: 'worker', registry: cluster.registry.access } as const;
+    const peers = createPeers(await cluster.enrol('worker', third), access);
+    expect(await readWeb(await peers(second, holder.url))).toBe('program');
+    await expect(readWeb(await peers(firstId, holder.url))).rejects.toThrow('is not in the cert');
+    await expect(peers(second, `unix:${holder.socket}`)).rejects.toThrow('has no valid URL');
+    await cluster.root.revokeCertificates(second);
+    await expect(readWeb(await peers(second, holder.url))).rejects.toThrow('is revoked');
+  });
+
+  test('a server that is no keeper passes on an upload, and a worker a read', async () => {
+    const server = await cluster.serve(second, 'server', await cluster.enrol('server', second));
+    const worker = await cluster.serve(third, 'worker', await cluster.enrol('worker', third));
+    const kim = await cluster.enrol('admin', 'kim');
+    await cluster.keepers.pick(firstId);
+    await shop.upload(cluster.client(kim, server));
+    expect(await readWeb(cluster.client(kim, worker))).toBe('program');
+    await expect(readWeb(cluster.client(worker.tls, server))).rejects.toThrow('does not have');
+  });
+});

@@ -1,0 +1,224 @@
+import { randomBytes } from 'node:crypto';
+import { gzipSync } from 'node:zlib';
+import { createApiClient } from '@muster/client';
+import { selectedFiles, selectFiles } from '@muster/core/files';
+import { until } from '../../../registry/src/testing/fixture.ts';
+import { TestTree } from '../testing/keepers.ts';
+import { first, second, third, useKeepingCluster } from '../testing/keeping-cluster.ts';
+
+const cluster = useKeepingCluster();
+const shop = new TestTree({ web: 'program', 'shop.yaml': 'workers: 2' });
+const large = new TestTree({ noise: randomBytes(24 * 1024 ** 2) });
+const all = (tree: TestTree) => tree.stream(selectFiles(tree.manifest, () => true));
+const recorded = () =>
+  until('the record', async () => (await cluster().at(first).tree(shop.digest)) !== null);
+const nobodyListens = 'http://127.0.0.1:1';
+
+test('a single keeper is enough, with a warning, and equal files are not asked for again', async () => {
+  const { api, audit } = cluster();
+  await api.keepers.pick(first);
+  const client = cluster().at(first);
+  await client.missingFiles(shop.manifest);
+  expect([(await client.trees()).trees, audit]).toEqual([[], []]);
+  expect(await shop.upload(client)).toMatchObject({
+    machines: 1,
+    warnings: [expect.stringContaining(`only machine ${first} (host-aa)`)],
+  });
+  expect(audit).toMatchObject([{ request: `PUT /v1/trees/${shop.digest}`, files: 2, status: 200 }]);
+  const { manifest } = new TestTree({ web: 'program', 'shop.yaml': 'workers: 4' });
+  const missing = selectedFiles(manifest, await client.missingFiles(manifest));
+  expect(missing.map(({ path }) => path)).toEqual(['shop.yaml']);
+});
+
+test('a tree is safe when a second keeper has it, and other machines do not count', async () => {
+  const { keepers } = cluster().api;
+  await keepers.pick(first, third);
+  const upload = shop.upload(cluster().at(first));
+  await recorded();
+  await keepers.copy(shop.digest, first, second);
+  await expect(cluster().hurry(upload)).rejects.toMatchObject({
+    code: 'files-few-copies',
+    message: expect.stringContaining(`${third} (host-cc) has not fetched them`),
+  });
+  const client = cluster().at(second);
+  expect(await client.tree(shop.digest)).toMatchObject({ isSafe: false, needsUpload: true });
+  const again = shop.upload(client);
+  await keepers.copy(shop.digest, first, third);
+  expect(await again).toMatchObject({ machines: 3, warnings: [] });
+  await keepers.seen();
+  expect(await client.tree(shop.digest)).toMatchObject({
+    isSafe: true,
+    needsUpload: false,
+    holders: [
+      { machine: first, isKeeper: true, apiUrl: cluster().urls.get(first) },
+      { machine: third, isKeeper: true },
+      { machine: second, isKeeper: false },
+    ],
+  });
+});
+
+test('the wait outlasts the time limit of the client, and ends when the other keeper is gone', async () => {
+  const { api } = cluster();
+  await api.keepers.pick(first, second);
+  const upload = shop.upload(cluster().at(third, { timeoutMs: 1500 }));
+  await recorded();
+  const begun = performance.now();
+  await until('the limit to pass', () => performance.now() - begun > 2000);
+  await api.cluster.removeMachine(second);
+  expect((await upload).warnings).toHaveLength(1);
+});
+
+test('a keeper without room is named', async () => {
+  await cluster().api.keepers.pick(first, second);
+  await cluster().publish(second, { lacksRoomForTrees: true });
+  const upload = shop.upload(cluster().at(second));
+  await recorded();
+  await expect(cluster().hurry(upload)).rejects.toThrow(`${second} (host-bb) has no room`);
+});
+
+test('a record that is removed during the wait is written again', async () => {
+  const { keepers } = cluster().api;
+  await keepers.pick(first, second);
+  const upload = shop.upload(cluster().at(first));
+  await recorded();
+  await keepers.collect(shop.digest);
+  await recorded();
+  await keepers.copy(shop.digest, first, second);
+  expect((await upload).machines).toBe(2);
+});
+
+test('a lost tree needs an upload, which repairs it even if the second keeper is stuck', async () => {
+  const { keepers } = cluster().api;
+  const client = cluster().at(first);
+  await keepers.pick(first);
+  await shop.upload(client);
+  await keepers.lose(shop.digest);
+  await keepers.pick(first, second);
+  expect((await client.trees()).trees).toMatchObject([
+    { isSafe: true, needsUpload: true, machines: 0, keepers: [] },
+  ]);
+  const upload = shop.upload(client);
+  await until('a copy', async () => (await client.tree(shop.digest))?.holders.length === 1);
+  expect((await cluster().hurry(upload)).warnings).toHaveLength(1);
+  expect((await client.trees()).trees).toMatchObject([{ needsUpload: false, keepers: [first] }]);
+});
+
+test('uploads at the same time add up their downloads, of which the last 32 stay', async () => {
+  await cluster().api.keepers.pick(first);
+  const client = cluster().at(first);
+  const keys = Array.from({ length: 33 }, (_, i) => String(i).padStart(64, '0'));
+  const stored = async (): Promise<unknown> => {
+    await cluster().api.keepers.seen();
+    return (await client.tree(shop.digest))?.downloads.toSorted();
+  };
+  await shop.upload(client, keys.slice(0, 1));
+  await Promise.all([
+    shop.upload(client, keys.slice(1, 9)),
+    shop.upload(client, keys.slice(9, 32)),
+  ]);
+  expect(await stored()).toEqual(keys.slice(0, 32));
+  await shop.upload(client, keys.slice(32));
+  expect(await stored()).toEqual(keys.slice(1));
+});
+
+test('an upload waits for the leader to pick keepers, and says what it takes if there are none', async () => {
+  const client = cluster().at(first);
+  await expect(cluster().hurry(shop.upload(client))).rejects.toMatchObject({
+    code: 'no-keeper',
+    message: expect.stringContaining('TCP address'),
+  });
+  const upload = client.putTree(
+    shop.manifest,
+    shop.stream(await client.missingFiles(shop.manifest)),
+  );
+  await cluster().api.keepers.pick(second);
+  expect((await upload).machines).toBe(1);
+});
+
+test('a machine that is no keeper passes the upload on to the first one that answers', async () => {
+  const { keepers } = cluster().api;
+  await keepers.pick(first, second);
+  await cluster().publish(first, { apiUrl: nobodyListens });
+  const upload = shop.upload(cluster().at(third));
+  await recorded();
+  expect(await keepers.storeOf(third).list()).toEqual([]);
+  await keepers.copy(shop.digest, second, first);
+  expect((await upload).machines).toBe(2);
+  await cluster().publish(second, { apiUrl: null });
+  await expect(shop.upload(cluster().at(third))).rejects.toThrow('(host-aa) does not answer');
+});
+
+describe.each([
+  ['the keeper', first],
+  ['another machine', third],
+])('a refusal in the middle of a large body reaches the client through %s', (_, asked) => {
+  beforeEach(() => cluster().api.keepers.pick(first));
+  const put = (files = all(large)) => cluster().at(asked).putTree(large.manifest, files);
+
+  test('no room', async () => {
+    cluster().api.keepers.full.add(first);
+    await expect(put()).rejects.toMatchObject({ status: 507, code: 'files-no-space' });
+  });
+
+  test('too few files', async () => {
+    const selection = selectFiles(large.manifest, () => false);
+    await expect(put({ ...all(large), selection })).rejects.toMatchObject({ code: 'tree-missing' });
+  });
+
+  test('other bytes', async () => {
+    const other = new TestTree({ noise: Buffer.alloc(24 * 1024 ** 2) });
+    await expect(put(all(other))).rejects.toMatchObject({ code: 'files-mismatch' });
+    expect((await cluster().at(first).trees()).trees).toEqual([]);
+  });
+});
+
+test('a body larger than any in JSON arrives, also at the second endpoint of a list', async () => {
+  await cluster().api.keepers.pick(first);
+  const endpoint = `${nobodyListens},${cluster().urls.get(third)}`;
+  await createApiClient({ endpoint }).putTree(large.manifest, all(large));
+  expect(await cluster().api.keepers.storeOf(first).list()).toEqual([large.digest]);
+});
+
+test('a reader is refused before anything is read from the source', async () => {
+  const reader = createApiClient({ endpoint: await cluster().api.serveReaders() });
+  const chunks = { [Symbol.asyncIterator]: jest.fn() };
+  await expect(reader.putTree(shop.manifest, { ...all(shop), chunks })).rejects.toThrow(
+    'this socket is for readers',
+  );
+  expect(chunks[Symbol.asyncIterator]).not.toHaveBeenCalled();
+});
+
+test('an error of the source is thrown as it is, and nothing is stored', async () => {
+  await cluster().api.keepers.pick(first);
+  const failure = new Error('the source has changed');
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    yield gzipSync('workers').subarray(0, 12);
+    throw failure;
+  }
+  const client = cluster().at(third);
+  await expect(client.putTree(shop.manifest, { ...all(shop), chunks: chunks() })).rejects.toBe(
+    failure,
+  );
+  await until('the end of the request', () => cluster().audit.length > 0);
+  expect((await client.trees()).trees).toEqual([]);
+});
+
+test('a client that stops sending is dropped', async () => {
+  await cluster().api.keepers.pick(first);
+  const chunks = { [Symbol.asyncIterator]: () => ({ next: () => new Promise<never>(() => {}) }) };
+  const upload = cluster()
+    .at(first)
+    .putTree(shop.manifest, { ...all(shop), chunks });
+  await expect(cluster().hurry(upload)).rejects.toThrow('the connection was cut');
+});
+
+test.each([
+  ['is larger than 64M', gzipSync(Buffer.alloc(65 * 1024 ** 2))],
+  ['is not in gzip', Buffer.from('text')],
+  ['does not have the digest', gzipSync(large.manifest.encoded)],
+])('a manifest that %s is refused', async (sentence, body) => {
+  const headers = { 'content-type': 'application/octet-stream' };
+  const path = `/v1/trees/${shop.digest}/missing`;
+  const { status, text } = await cluster().api.request('POST', path, { body, headers });
+  expect([status, text]).toEqual([400, expect.stringContaining(sentence)]);
+});

@@ -1,0 +1,146 @@
+import type { IncomingMessage } from 'node:http';
+import { InvalidInputError } from '@muster/core';
+import type { Clock } from '@muster/core';
+import { sendStream } from './exchange.ts';
+import type { Exchange } from './exchange.ts';
+import { HttpError } from './http-error.ts';
+
+export const binaryType = 'application/octet-stream';
+
+const tickMs = 5000;
+/** A client that neither sends nor reads for this long is dropped. */
+const stallMs = 60_000;
+
+const transfers = new WeakSet<IncomingMessage>();
+
+/** Whether a request is exempt from the time limit for a whole request. */
+export function isTransfer(req: IncomingMessage): boolean {
+  return transfers.has(req);
+}
+
+/** Whether the handler asks for the body, so that a client that is refused sends none. */
+export function hasBinaryBody({ headers }: IncomingMessage): boolean {
+  return headers['content-type'] === binaryType;
+}
+
+/**
+ * A request whose body or answer may be of any size, and that may take any time. Until its answer
+ * begins, the client gets `102 Processing` every few seconds, so that it can tell a dead server.
+ */
+export class Transfer {
+  readonly #exchange: Exchange;
+  readonly #clock: Clock;
+  #body: AsyncIterator<unknown> | null = null;
+  #unread: Buffer = Buffer.alloc(0);
+  /** Since when the client is being waited for, in boot-clock ms; null: it is not. */
+  #waitingSince: number | null = null;
+
+  private constructor(exchange: Exchange, clock: Clock) {
+    this.#exchange = exchange;
+    this.#clock = clock;
+  }
+
+  static async run(
+    exchange: Exchange,
+    clock: Clock,
+    answer: (transfer: Transfer) => Promise<void>,
+  ): Promise<void> {
+    const transfer = new Transfer(exchange, clock);
+    const done = new AbortController();
+    transfers.add(exchange.req);
+    void transfer.#watch(done.signal);
+    try {
+      await answer(transfer);
+    } finally {
+      done.abort();
+      void transfer.#discardRest();
+    }
+  }
+
+  /** Reads exactly so many bytes of the body. @throws {InvalidInputError} if it has fewer */
+  async take(length: number): Promise<Buffer> {
+    const bytes = await this.takeUpTo(length);
+    if (bytes.length < length) throw new InvalidInputError('the body ends too early');
+    return bytes;
+  }
+
+  /** Reads so many bytes of the body, or all that is left of it. */
+  async takeUpTo(length: number): Promise<Buffer> {
+    const pieces: Buffer[] = [];
+    for (let left = length; left > 0;) {
+      const piece = await this.#next();
+      if (piece === null) break;
+      pieces.push(piece.subarray(0, left));
+      this.#unread = piece.subarray(left);
+      left -= piece.length;
+    }
+    return Buffer.concat(pieces);
+  }
+
+  /** Yields the rest of the body. */
+  async *rest(): AsyncGenerator<Uint8Array> {
+    for (let piece = await this.#next(); piece !== null; piece = await this.#next()) yield piece;
+  }
+
+  /** Answers with these bytes, no faster than the client reads them. */
+  send(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
+    const head = { status: 200, contentType: binaryType, follow: false };
+    return sendStream(this.#exchange, this.#timed(chunks), head);
+  }
+
+  async *#timed(
+    chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+  ): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      // A slow client takes a large chunk in parts, and is not stalled.
+      for (let at = 0; at < chunk.length; at += 256 * 1024) {
+        this.#waitingSince = this.#clock.monotonic();
+        yield chunk.subarray(at, at + 256 * 1024);
+        this.#waitingSince = null;
+      }
+    }
+  }
+
+  async #next(): Promise<Buffer | null> {
+    const unread = this.#unread;
+    this.#unread = unread.subarray(unread.length);
+    if (unread.length > 0) return unread;
+    this.#body ??= this.#openBody();
+    this.#waitingSince = this.#clock.monotonic();
+    try {
+      const { value } = await this.#body.next();
+      return Buffer.isBuffer(value) ? value : null;
+    } catch (cause) {
+      throw new InvalidInputError('the connection broke before the end of the body', { cause });
+    } finally {
+      this.#waitingSince = null;
+    }
+  }
+
+  #openBody(): AsyncIterator<unknown> {
+    const { req, res } = this.#exchange;
+    if (!hasBinaryBody(req)) {
+      throw new HttpError(415, 'content-type', `Content-Type must be ${binaryType}`);
+    }
+    if (req.headers.expect !== undefined && req.httpVersion === '1.1') res.writeContinue();
+    return req.iterator({ destroyOnReturn: false });
+  }
+
+  async #watch(signal: AbortSignal): Promise<void> {
+    const { req, res } = this.#exchange;
+    for (;;) {
+      await this.#clock.sleep(tickMs, signal);
+      if (signal.aborted) return;
+      const now = this.#clock.monotonic();
+      if (now - (this.#waitingSince ?? now) >= stallMs) return void res.destroy();
+      if (!res.headersSent && req.httpVersion === '1.1') res.writeProcessing();
+    }
+  }
+
+  /** A client that is still sending would otherwise get a broken connection, and not the answer. */
+  async #discardRest(): Promise<void> {
+    if (this.#body === null) return;
+    await this.#body.return?.().catch(() => undefined);
+    this.#exchange.req.resume();
+  }
+}

@@ -1,0 +1,120 @@
+import { ConflictError } from '@muster/core';
+import type { UnitWriteResult } from '@muster/core';
+import { treesNamedIn } from '@muster/core/files';
+import type { Digest, Tree, TreeRegistry } from '@muster/core/files';
+import { etcdLimits, recordWrite } from '../records/conditional-writes.ts';
+import type { ConditionalWrite } from '../records/conditional-writes.ts';
+import type { Keys } from '../records/keys.ts';
+import { encodeTree, parseTree } from '../records/tree-codec.ts';
+import { newNonce } from '../store/nonce.ts';
+import { put } from '../store/store.ts';
+import type { StoredKey } from '../store/store.ts';
+
+interface Options {
+  readonly keys: Keys;
+  readonly read: (keys: readonly string[]) => Promise<ReadonlyMap<string, StoredKey>>;
+  readonly write: (change: ConditionalWrite) => Promise<UnitWriteResult>;
+}
+
+interface Text {
+  readonly key: string;
+  readonly text: string;
+  readonly digests: readonly Digest[];
+}
+
+const maxDownloads = 32;
+/** Each conflict means that another writer has succeeded, so this many may write at once. */
+const maxAttempts = 50;
+
+export class StoreTreeRegistry implements TreeRegistry {
+  readonly #options: Options;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  async note(tree: Omit<Tree, 'modRevision'>): Promise<Tree> {
+    const { keys, read, write } = this.#options;
+    const key = keys.tree(tree.digest);
+    for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
+      const stored = (await read([key])).get(key);
+      const before = treeIn(tree.digest, stored);
+      const earlier = before?.downloads.filter((each) => !tree.downloads.includes(each)) ?? [];
+      const downloads = [...new Set([...earlier, ...tree.downloads])].slice(-maxDownloads);
+      const merged = { ...tree, isSafe: tree.isSafe || before?.isSafe === true, downloads };
+      const result = await write(recordWrite(key, stored?.modRevision ?? 0, merged, encodeTree));
+      if (result.type === 'written') return { ...merged, modRevision: result.revision };
+    }
+    throw contended();
+  }
+
+  async storeTexts(files: ReadonlyMap<string, string>): Promise<readonly Digest[]> {
+    const texts = [...files].map(([hash, text]) => {
+      return { key: this.#options.keys.file(hash), text, digests: treesNamedIn(text) };
+    });
+    const missing: Digest[] = [];
+    for (const group of inTransactions(texts)) missing.push(...(await this.#store(group)));
+    return [...new Set(missing)];
+  }
+
+  async #store(texts: readonly Text[]): Promise<readonly Digest[]> {
+    const { keys, read, write } = this.#options;
+    const digests = [...new Set(texts.flatMap((each) => each.digests))];
+    for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
+      const found = await read([
+        ...texts.map(({ key }) => key),
+        ...digests.map((each) => keys.tree(each)),
+      ]);
+      const trees = digests.flatMap((digest) => treeIn(digest, found.get(keys.tree(digest))) ?? []);
+      const safe = new Set(trees.filter(({ isSafe }) => isSafe).map(({ digest }) => digest));
+      if (safe.size < digests.length) return digests.filter((digest) => !safe.has(digest));
+      // A stored text keeps its trees by itself. So instances of one template do not contend.
+      const fresh = new Set(texts.flatMap((each) => (found.has(each.key) ? [] : each.digests)));
+      const held = trees.filter(({ digest }) => fresh.has(digest));
+      const nonce = newNonce();
+      const { type } = await write({
+        expect: new Map(trees.map((tree) => [keys.tree(tree.digest), tree.modRevision])),
+        ops: [
+          ...held.map((tree) => put(keys.tree(tree.digest), encodeTree(tree, nonce))),
+          ...texts.map(({ key, text }) => put(key, text)),
+        ],
+        nonce: held.length === 0 ? null : nonce,
+      });
+      if (type === 'written') return [];
+    }
+    throw contended();
+  }
+}
+
+/** A record that does not parse counts as none, so that the next upload replaces it. */
+function treeIn(digest: Digest, stored: StoredKey | undefined): Tree | null {
+  const parsed = stored === undefined ? null : parseTree(digest, stored);
+  return parsed?.type === 'parsed' ? parsed.record : null;
+}
+
+/** Groups texts so that each group fits into one transaction with the records of its trees. */
+function inTransactions(texts: readonly Text[]): Text[][] {
+  const groups: { texts: Text[]; keys: Set<string>; bytes: number }[] = [];
+  for (const each of texts) {
+    const bytes = Buffer.byteLength(each.text);
+    const keys = [each.key, ...each.digests];
+    let group = groups.at(-1);
+    // The other half of the bytes is for the records, and one compare is the fence.
+    if (
+      group === undefined ||
+      group.bytes + bytes > etcdLimits.maxBytes / 2 ||
+      new Set([...group.keys, ...keys]).size >= etcdLimits.maxOps
+    ) {
+      group = { texts: [], keys: new Set(), bytes: 0 };
+      groups.push(group);
+    }
+    group.texts.push(each);
+    group.bytes += bytes;
+    for (const key of keys) group.keys.add(key);
+  }
+  return groups.map((group) => group.texts);
+}
+
+function contended(): ConflictError {
+  return new ConflictError('others keep changing the records of these files, try again');
+}
