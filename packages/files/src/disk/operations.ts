@@ -75,6 +75,8 @@ export function operations(fs: typeof Fs, buffer: Uint8Array) {
 
   /** A file is replaced in one step, so that a running unit always finds one. */
   function replace(entry: Placement, spare: string): void {
+    // Another repair may have made the folder meanwhile.
+    if (entry.type !== 'file' && isInPlace(entry)) return;
     if (entry.type !== 'file' || statOf(entry.path)?.isDirectory() === true) {
       fs.rmSync(entry.path, { recursive: true, force: true });
       return create(entry);

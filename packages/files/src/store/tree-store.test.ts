@@ -119,3 +119,21 @@ test('a removed tree leaves its files until they are pruned', async () => {
   expect(readdirSync(inStore('objects'))).toHaveLength(1);
   expect(readdirSync(inStore('incoming'))).toEqual([]);
 });
+
+test('a path never has the size and second that it had with another content', async () => {
+  const store = stores.open();
+  const began = Math.floor(Date.now() / 1_000);
+  const [a, swapped] = [treeOf({ p: 'one', q: 'two' }), treeOf({ p: 'two', q: 'one' })];
+  const times: number[] = [];
+  for (const tree of [a, swapped, treeOf({ p: 'new' }), a]) {
+    await add(store, tree);
+    times.push(Math.floor(statSync(`${store.pathOf(tree.digest)}/p`).mtimeMs / 1_000));
+  }
+  expect([new Set(times).size, times[3]]).toEqual([3, times[0]]);
+  expect(times[0]).toBeGreaterThanOrEqual(began);
+});
+
+test('a digest cannot be a path', async () => {
+  const removal = stores.open().remove('../..', () => Promise.resolve(true));
+  await expect(removal).rejects.toThrow('"../.." is not a digest');
+});

@@ -129,7 +129,7 @@ class DiskTreeStore implements TreeStore {
       options.signal.throwIfAborted();
       if (!hasCode(error, 'ENOSPC', 'EDQUOT')) throw error;
       this.#adds.delete(add);
-      await this.prune(0);
+      await this.prune(0).catch((err: unknown) => this.#log.warn({ err }, 'cannot free files'));
       const message = `the disk of ${this.#layout.top} is full`;
       throw new FilesNoSpaceError(message, { cause: error });
     } finally {
@@ -155,18 +155,13 @@ class DiskTreeStore implements TreeStore {
   async verify(digest: Digest, signal: AbortSignal): Promise<void> {
     this.#parsed.delete(digest);
     const manifest = await this.manifest(digest);
-    const linked = linkSignals([signal, this.#closing.signal]);
-    try {
-      const survey = manifest === null ? null : await this.#trees.survey(manifest, linked.signal);
-      const [first] = survey?.wrong ?? [];
-      if (manifest !== null && first === undefined) return;
-      if (manifest !== null) await this.#condemn(survey?.rots ?? [], manifest);
+    if (manifest === null) {
       if ((await this.#trees.stateOf(digest)) === 'absent') throw notFound(digest);
-      if (first !== undefined) throw mismatchOf(first);
-      throw new FilesMismatchError(null, `the tree ${digest} is damaged`);
-    } finally {
-      linked.unlink();
+      return;
     }
+    const linked = linkSignals([signal, this.#closing.signal]);
+    const survey = await this.#trees.survey(manifest, linked.signal).finally(linked.unlink);
+    if (survey.wrong.length > 0) await this.#condemn(survey.rots, manifest);
   }
 
   async remove(digest: Digest, mayRemove: () => Promise<boolean>): Promise<boolean> {

@@ -112,3 +112,9 @@ function fileEntry(path: string, content: Buffer, isExecutable: boolean): Manife
   const sha256 = createHash('sha256').update(content).digest('hex');
   return { type: 'file', path, size: content.length, sha256, isExecutable };
 }
+
+export function gate(): { readonly opened: Promise<void>; readonly open: () => void } {
+  let open = ignore;
+  const opened = new Promise<void>((resolve) => (open = resolve));
+  return { opened, open };
+}

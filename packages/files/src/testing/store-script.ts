@@ -1,0 +1,30 @@
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+
+const imports = `import * as fs from 'node:fs';
+  import { openTreeStore } from '../index.ts';
+  import { add, digestAt, never, noise, silentLog, treeOf } from './test-store.ts';
+  const store = openTreeStore({ directory: process.argv[2], reserveBytes: () => 0, log: silentLog });`;
+
+/**
+ * Bundles and minifies a program, as musterd is built. Its argument is the directory of `store`.
+ * @param body - the statements of an async function, which may use `fs` and the helpers of the tests
+ * @returns the path of the program in `folder`
+ */
+export function storeScript(body: string, folder: string): string {
+  const script = join(folder, 'script.cjs');
+  // This runs the command, because the library starts a service that would keep jest from ending.
+  const esbuild = require.resolve('esbuild/bin/esbuild');
+  const args = [
+    '--bundle',
+    '--minify',
+    '--platform=node',
+    '--target=node20',
+    '--conditions=source',
+  ];
+  execFileSync(esbuild, [...args, '--log-level=warning', `--outfile=${script}`], {
+    cwd: __dirname,
+    input: `${imports} (async () => { ${body} })();`,
+  });
+  return script;
+}
