@@ -12,6 +12,7 @@ test('the default is the short run on the installed shape', () => {
     isAll: false,
     shape: 'installed',
     only: null,
+    parts: ['small', 'many', 'large'],
     against: null,
   });
 });
@@ -21,6 +22,8 @@ test.each([
   ['--only nothing', 'the cases that can run alone are apply, containers'],
   ['--only start --quick', 'has no quick form'],
   ['--only names --shape installed', 'boots machines of its own'],
+  ['--parts small', '--parts needs --only files'],
+  ['--only files --parts small,big', '--parts big: the parts are small, many, large'],
   ['--all --only drain', '--all does not go with --only'],
   ['--all --against dir', '--all does not go with --against'],
   ['--against dir --only drain', 'only the case start can run alone'],

@@ -9,6 +9,7 @@ const sharedCases = ['apply', 'drain', 'start'] as const;
 const ownCases = [
   'containers',
   'deploy',
+  'files',
   'join',
   'lost-server',
   'names',
@@ -16,7 +17,9 @@ const ownCases = [
   'sync',
 ] as const;
 const cases = [...sharedCases, ...ownCases].toSorted();
+const filesParts = ['small', 'many', 'large'] as const;
 
+export type FilesPart = (typeof filesParts)[number];
 export type SharedCase = (typeof sharedCases)[number];
 export type OwnCase = (typeof ownCases)[number];
 
@@ -28,11 +31,13 @@ export interface Arguments {
   readonly shape: Shape;
   /** Only this case is measured, and the results are not saved; null: there is no such limit. */
   readonly only: SharedCase | OwnCase | null;
+  /** What the case `files` measures. */
+  readonly parts: readonly FilesPart[];
   /** A directory with another build, which is measured in turn with this one. */
   readonly against: string | null;
 }
 
-export const usage = `npm run bench -- [--quick] [--all] [--shape SHAPE] [--only CASE] [--against DIR]
+export const usage = `npm run bench -- [--quick] [--all] [--shape SHAPE] [--only CASE] [--parts LIST] [--against DIR]
 
 How fast muster is and what it costs in a lab, with systemd alone measured in the same run. Needs
 root. Without options, it measures starts, a cluster at rest and failover in at most 10 minutes.
@@ -42,7 +47,9 @@ root. Without options, it measures starts, a cluster at rest and failover in at 
   --shape SHAPE  installed: three servers and two workers with the .deb (default);
                  own-etcd: four machines, and an etcd beside them
   --only CASE    one of ${cases.join(', ')};
-                 deploy, lost-server and outage are long, and run only in this way
+                 deploy, files, lost-server and outage are long, and run only in this way
+  --parts LIST   of the case files, with commas: small (20,000 files), many (176,000 files),
+                 large (4 GiB); the default is all three, and with --quick small
   --against DIR  compares with the build in DIR, which scripts/build-release --deb makes
 
 The table replaces bench/results/latest.md, or all.md with --all. With --shape own-etcd, these names
@@ -61,6 +68,7 @@ export function readArguments(args: readonly string[]): Arguments {
       all: { type: 'boolean', default: false },
       shape: { type: 'string' },
       only: { type: 'string' },
+      parts: { type: 'string' },
       against: { type: 'string' },
     },
   });
@@ -82,7 +90,15 @@ export function readArguments(args: readonly string[]): Arguments {
     throw new Error(`--all does not go with ${only === null ? '--against' : '--only'}`);
   }
   if (against !== null) checkComparison(against, only, shape);
-  return { isQuick: values.quick, isAll: values.all, shape, only, against };
+  if (values.parts !== undefined && only !== 'files') throw new Error('--parts needs --only files');
+  const parts = (values.parts?.split(',') ?? (values.quick ? ['small'] : filesParts)).map(partOf);
+  return { isQuick: values.quick, isAll: values.all, shape, only, parts, against };
+}
+
+function partOf(word: string): FilesPart {
+  const part = filesParts.find((name) => name === word);
+  if (part !== undefined) return part;
+  throw new Error(`--parts ${word}: the parts are ${filesParts.join(', ')}`);
 }
 
 function checkComparison(against: string, only: string | null, shape: Shape): void {

@@ -36,7 +36,7 @@ async function compareBuilds(other: string, options: Arguments): Promise<void> {
 async function measure(options: Arguments, add: AddRows): Promise<string> {
   const { shape, only, isAll, isQuick } = options;
   if (hasOwnMachines(only)) {
-    await measureOwnCase(only, isQuick, add);
+    await measureOwnCase(only, options, add);
     return describeOwnCase(only);
   }
   const lab = new Lab('bench');
@@ -53,7 +53,7 @@ async function measure(options: Arguments, add: AddRows): Promise<string> {
   }
   if (!isAll) return subject;
   for (const name of casesOfAll) {
-    await measureOwnCase(name, isQuick, (...rows) =>
+    await measureOwnCase(name, options, (...rows) =>
       add(...rows.map((row) => ({ ...row, what: `${row.what} (own machines)` }))),
     );
   }

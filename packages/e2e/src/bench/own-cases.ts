@@ -1,7 +1,8 @@
 import { deployRows } from '../deploy/bench-rows.ts';
 import { Lab } from '../lab/lab.ts';
-import type { OwnCase } from './arguments.ts';
+import type { Arguments, OwnCase } from './arguments.ts';
 import { containerRows } from './containers.ts';
+import { fileRows } from './files/file-rows.ts';
 import { lostServerRows } from './lost-server.ts';
 import { nameOutageRows, nameRows } from './names.ts';
 import { step } from './progress.ts';
@@ -13,22 +14,27 @@ import { syncRows } from './sync.ts';
 /** The cases with machines of their own that `--all` has. The others are too long for it. */
 export const casesOfAll: readonly OwnCase[] = ['containers', 'join', 'names', 'sync'];
 
-const measures: Record<OwnCase, (lab: Lab, add: AddRows, isQuick: boolean) => Promise<void>> = {
+const measures: Record<OwnCase, (lab: Lab, add: AddRows, options: Arguments) => Promise<void>> = {
   containers: containerRows,
   deploy: deployRows,
+  files: (lab, add, { parts }) => fileRows(lab, add, parts),
   join: setupRows,
-  'lost-server': (lab, add, isQuick) => lostServerRows(lab, { rounds: isQuick ? 2 : 10, add }),
+  'lost-server': (lab, add, { isQuick }) => lostServerRows(lab, { rounds: isQuick ? 2 : 10, add }),
   names: nameRows,
   outage: nameOutageRows,
   sync: syncRows,
 };
 
 /** Measures a case that boots the machines that it needs, and removes them. */
-export async function measureOwnCase(name: OwnCase, isQuick: boolean, add: AddRows): Promise<void> {
+export async function measureOwnCase(
+  name: OwnCase,
+  options: Arguments,
+  add: AddRows,
+): Promise<void> {
   const lab = new Lab('bench');
   step(`the case ${name}, on machines of its own`);
   try {
-    await measures[name](lab, add, isQuick);
+    await measures[name](lab, add, options);
   } finally {
     await lab.down();
   }
@@ -36,7 +42,9 @@ export async function measureOwnCase(name: OwnCase, isQuick: boolean, add: AddRo
 
 /** Names the shape and the Node of a case. Without the .deb, machines have this system's Node. */
 export function describeOwnCase(name: OwnCase): string {
-  if (name === 'lost-server') return `shape installed, musterd on Node ${packagedNode()}`;
+  if (name === 'files' || name === 'lost-server') {
+    return `shape installed, musterd on Node ${packagedNode()}`;
+  }
   const shape = name === 'join' ? 'init and join without the .deb' : 'shape own-etcd';
   return `${shape}, musterd on Node ${process.version}`;
 }
