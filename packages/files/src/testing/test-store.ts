@@ -8,7 +8,7 @@ import type { FileStream, Manifest, ManifestEntry, Selection, TreeStore } from '
 import { openTreeStore, packFiles } from '../index.ts';
 
 /** Contents by path. A name that ends with `*` is executable, and a text `-> X` is a link. */
-export type Contents = Readonly<Record<string, string | Buffer>>;
+export type Contents = Readonly<Record<string, string | Uint8Array>>;
 
 export interface TestTree {
   readonly manifest: Manifest;
