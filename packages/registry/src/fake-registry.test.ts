@@ -1,6 +1,7 @@
 import { MemoryKnownStore, openFakeRegistry } from './fake-registry.ts';
 import { MemoryStore } from './memory/memory-store.ts';
 import { describeChangedContract } from './contract/changed.contract.ts';
+import { describeCopiesContract } from './contract/copies.contract.ts';
 import { describeHistoryContract } from './contract/history.contract.ts';
 import { describeHandOverContract } from './contract/hand-over.contract.ts';
 import { describeSystemContract } from './contract/system.contract.ts';
@@ -73,3 +74,4 @@ describeMaintenanceContract('the fake', makeFixture);
 describeHistoryContract('the fake', makeFixture);
 describeSystemContract('the fake', makeFixture);
 describeDiscoveryContract('the fake', makeFixture);
+describeCopiesContract('the fake', makeFixture);

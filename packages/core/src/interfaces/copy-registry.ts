@@ -31,8 +31,12 @@ export interface CopyRegistry {
   isRegistered(): boolean;
   /** Returns the other keepers, also those without a copy. */
   keepers(digest: Digest): Promise<readonly TreeSource[]>;
-  /** Returns some other machines with a copy. Each machine gets another choice of them. */
-  holders(digest: Digest, except: ReadonlySet<string>): Promise<readonly TreeSource[]>;
+  /**
+   * Yields the other machines that have a copy, from a few dozen machines at a time, so that the
+   * cost of a step does not grow with the cluster.
+   * @param from - the search goes once around all ids, and begins at this text
+   */
+  holders(digest: Digest, from: string): AsyncIterable<readonly TreeSource[]>;
   /**
    * Makes these the `copy/` keys of this machine, on its lease. Most calls that change nothing make
    * no request. Without a lease it does nothing. Calls must not overlap with each other or `withdraw`.

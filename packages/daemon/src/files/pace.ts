@@ -61,7 +61,8 @@ export class PaceWatch {
   }
 
   async #tick(clock: Clock): Promise<void> {
-    while (this.#leftMs > 0) {
+    // A tick may come just after the time has begun anew, so one more is allowed.
+    while (this.#leftMs >= 0) {
       await clock.sleep(tickMs, this.signal);
       if (this.signal.aborted) return;
       if (this.#isWaiting) this.#leftMs -= tickMs;

@@ -64,7 +64,8 @@ export class Replicator {
     for (const [digest, { tree, isWaiting, stop }] of this.#attempts) {
       // The API writes the record again when somebody has sent the tree.
       const isSentAgain = isWaiting && trees.get(digest)?.modRevision !== tree.modRevision;
-      if (!digests.has(digest) || isSentAgain) stop.abort();
+      const isEnding = !isWaiting && this.#whole.has(digest);
+      if ((!digests.has(digest) && !isEnding) || isSentAgain) stop.abort();
     }
     if (registry.isRegistered()) this.#begin(wanted, signal);
     await this.#checkRoom(lacking);

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { MusterError } from '@muster/core';
-import { FilesMismatchError, FilesUnavailableError } from '@muster/core/files';
+import { FilesMismatchError, FilesUnavailableError, treeLimits } from '@muster/core/files';
 import type { Digest, Manifest, Selection, TreeSource, TreeStore } from '@muster/core/files';
 import { PaceWatch } from './pace.ts';
 import type { Pace } from './pace.ts';
@@ -35,6 +35,7 @@ export class TreeFetch {
   readonly #signal: AbortSignal;
   readonly #failed = new Set<string>();
   readonly #slow = new Set<string>();
+  #keepers: readonly TreeSource[] = [];
   #manifest: Manifest | null = null;
 
   constructor(parts: FetchParts, digest: Digest, progress: Progress, signal: AbortSignal) {
@@ -54,49 +55,53 @@ export class TreeFetch {
     let progressAt = clock.monotonic();
     for (let round = 0; ; round += 1) {
       let waitMs = 0;
-      for await (const { source, isKeeper } of this.#sources(round)) {
+      for await (const source of this.#sources(round, () => waitMs > 0)) {
         if (source.hasCopy && !seen.has(source.machine)) progressAt = clock.monotonic();
         if (source.hasCopy) seen.add(source.machine);
         const result = await this.#ask(source, usualPace);
         if (typeof result === 'object') return result;
+        const isKeeper = this.#keepers.includes(source);
         if (result === 'busy') waitMs = Math.max(waitMs, patienceMs[isKeeper ? 'keeper' : 'other']);
         else if (source.hasCopy) this.#failed.add(source.machine);
       }
       if (clock.monotonic() - progressAt >= waitMs) return this.#askSlowKeepers();
-      const spread = 0.5 + shuffleKey(machine, round) / 2;
+      const spread = 0.5 + Number.parseInt(shuffleKey(machine, round).slice(0, 2), 16) / 512;
       await clock.sleep(Math.min(pauseMs.max, pauseMs.first * (round + 1)) * spread, this.#signal);
       this.#signal.throwIfAborted();
     }
   }
 
-  /** Once somebody was busy, the keepers come last, so that new holders take their share. */
-  async *#sources(round: number): AsyncGenerator<{ source: TreeSource; isKeeper: boolean }> {
+  /**
+   * Yields the machines to ask in one round. After a round in which somebody was busy, a sample of
+   * other holders comes before the keepers, so that each new holder takes its share. The whole cluster
+   * is searched only if nobody is busy.
+   */
+  async *#sources(round: number, isAnyBusy: () => boolean): AsyncGenerator<TreeSource> {
     const { registry, machine } = this.#parts;
-    const order = (sources: readonly TreeSource[], isKeeper: boolean) =>
+    const key = (source: TreeSource): string => shuffleKey(machine, round, source.machine);
+    const order = (sources: readonly TreeSource[]): TreeSource[] =>
       sources
         .filter((source) => !this.#failed.has(source.machine))
-        .map((source) => ({ source, isKeeper, key: shuffleKey(machine, round, source.machine) }))
-        .toSorted((a, b) => a.key - b.key);
-    const keepers = order(await registry.keepers(this.#digest).catch(unavailable), true);
-    const withCopy = keepers.filter(({ source }) => source.hasCopy);
-    if (round === 0) yield* withCopy;
-    const asked = new Set([...this.#failed, ...keepers.map(({ source }) => source.machine)]);
-    for (let isOver = false; !isOver;) {
-      const others = await registry.holders(this.#digest, asked).catch(unavailable);
-      yield* order(others, false);
-      for (const other of others) asked.add(other.machine);
-      isOver = others.length === 0 || others.some((other) => !this.#failed.has(other.machine));
+        .toSorted((a, b) => (key(a) < key(b) ? -1 : 1));
+    try {
+      const keepers = (this.#keepers = await registry.keepers(this.#digest));
+      const withCopy = order(keepers.filter(({ hasCopy }) => hasCopy));
+      // The keeper that has taken an upload may write the tree's record before its copy.
+      const later = [...(round > 0 ? withCopy : []), ...order(keepers.filter((k) => !k.hasCopy))];
+      if (round === 0) yield* withCopy;
+      for await (const holders of registry.holders(this.#digest, shuffleKey(machine, round))) {
+        yield* order(holders.filter((each) => !keepers.some((k) => k.machine === each.machine)));
+        yield* later.splice(0);
+        if (isAnyBusy()) return;
+      }
+    } catch (cause) {
+      if (!(cause instanceof MusterError)) throw cause;
+      throw new FilesUnavailableError('etcd does not say which machines have it', { cause });
     }
-    if (round > 0) yield* withCopy;
-    // The keeper that has taken an upload may write the tree's record before its copy.
-    yield* keepers.filter(({ source }) => !source.hasCopy);
   }
 
   async #askSlowKeepers(): Promise<Manifest> {
-    const { registry } = this.#parts;
-    const keepers =
-      this.#slow.size > 0 ? await registry.keepers(this.#digest).catch(unavailable) : [];
-    for (const keeper of keepers.filter(({ machine }) => this.#slow.has(machine))) {
+    for (const keeper of this.#keepers.filter(({ machine }) => this.#slow.has(machine))) {
       const result = await this.#ask(keeper, lastPace);
       if (typeof result === 'object') return result;
     }
@@ -140,10 +145,18 @@ export class TreeFetch {
     }
   }
 
-  async #readManifest(peer: TreePeer, watch: PaceWatch): Promise<Manifest> {
-    const record = this.#parts.registry.snapshot().trees.get(this.#digest);
+  #readManifest(peer: TreePeer, watch: PaceWatch): Promise<Manifest> {
     const call = peer.treeManifest(this.#digest, watch.signal);
-    return watch.answer(call, (record?.files ?? 0) * manifestMsPerFile);
+    return watch.answer(call, this.#countFiles() * manifestMsPerFile);
+  }
+
+  #countFiles(): number {
+    try {
+      return this.#parts.registry.snapshot().trees.get(this.#digest)?.files ?? 0;
+    } catch {
+      // The watch has not read the records yet, so the tree may have any size.
+      return treeLimits.entries;
+    }
   }
 
   /** A stream of gzip can go on for ever without any content. */
@@ -166,12 +179,7 @@ export class TreeFetch {
   }
 }
 
-function unavailable(cause: unknown): never {
-  if (!(cause instanceof MusterError)) throw cause;
-  throw new FilesUnavailableError('etcd does not say which machines have it', { cause });
-}
-
-/** Returns a number from 0 to 1 that looks random, and is the same in each run of a simulation. */
-function shuffleKey(...parts: readonly (string | number)[]): number {
-  return createHash('sha256').update(parts.join()).digest().readUInt32BE() / 2 ** 32;
+/** Returns hex digits that look random, and are the same in each run of a simulation. */
+function shuffleKey(...parts: readonly (string | number)[]): string {
+  return createHash('sha256').update(parts.join()).digest('hex');
 }

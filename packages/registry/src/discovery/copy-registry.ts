@@ -18,7 +18,7 @@ interface CopyRegistryOptions extends StoreContext {
 
 const keysPerTxn = 100;
 const pageSize = 1000;
-const holdersWanted = 8;
+const machinesPerStep = 32;
 /** A write that was given up may arrive late, so the keys are compared with the disk this often. */
 const recheckMs = 5 * 60_000;
 
@@ -54,32 +54,32 @@ export class StoreCopyRegistry implements CopyRegistry {
   }
 
   async keepers(digest: Digest): Promise<readonly TreeSource[]> {
-    return this.#sources(this.snapshot().keepers, digest);
+    // The watch may not have begun when the first unit asks for its files.
+    const [stored] = await this.#read([this.#options.keys.keepers]);
+    const parsed = stored === undefined ? null : parseKeepers(stored);
+    return this.#sources(parsed?.type === 'parsed' ? parsed.record.machines : [], digest);
   }
 
-  /** Ids are random, so a search that begins at this machine's id spreads the machines' requests. */
-  async holders(digest: Digest, except: ReadonlySet<string>): Promise<readonly TreeSource[]> {
-    const { keys, machineId } = this.#options;
-    const all = keys.range('copy');
-    const own = keys.range('copy', machineId).key;
-    const found: TreeSource[] = [];
+  async *holders(digest: Digest, from: string): AsyncGenerator<readonly TreeSource[]> {
+    const { keys } = this.#options;
+    const [all, middle] = [keys.range('machine'), keys.machine(from)];
+    const machines: string[] = [];
+    const take = async (): Promise<TreeSource[]> => {
+      const sources = await this.#sources(machines.splice(0, machinesPerStep), digest);
+      return sources.filter(({ hasCopy }) => hasCopy);
+    };
     for (const range of [
-      { key: own, end: all.end },
-      { key: all.key, end: own },
+      { key: middle, end: all.end },
+      { key: all.key, end: middle },
     ]) {
-      for await (const page of this.#pages(range)) {
-        const machines = page.flatMap(({ key }) => {
-          const path = keys.path(key);
-          const isHolder = path.type === 'copy' && path.digest === digest;
-          return isHolder && !except.has(path.machine) ? [path.machine] : [];
-        });
-        for (const part of inParts(machines, holdersWanted)) {
-          found.push(...(await this.#sources(part, digest)).filter(({ hasCopy }) => hasCopy));
-          if (found.length >= holdersWanted) return found;
+      for await (const page of this.#pages(range, machinesPerStep)) {
+        for (const path of page.map(({ key }) => keys.path(key))) {
+          if (path.type === 'machine') machines.push(path.machine);
         }
+        if (machines.length >= machinesPerStep) yield await take();
       }
     }
-    return found;
+    yield await take();
   }
 
   async announce(digests: readonly Digest[]): Promise<void> {
@@ -191,9 +191,9 @@ export class StoreCopyRegistry implements CopyRegistry {
     return pages.map((page) => page.keys[0]);
   }
 
-  async *#pages(range: KeyRange): AsyncGenerator<readonly StoredKey[]> {
+  async *#pages(range: KeyRange, limit = pageSize): AsyncGenerator<readonly StoredKey[]> {
     for (let key = range.key; ;) {
-      const [page] = await this.#get([{ key, end: range.end }]);
+      const [page] = await this.#get([{ key, end: range.end }], limit);
       const last = page?.keys.at(-1);
       if (page === undefined || last === undefined) return;
       yield page.keys;
@@ -203,10 +203,10 @@ export class StoreCopyRegistry implements CopyRegistry {
   }
 
   /** A store that was wiped must not answer that a record is gone. */
-  async #get(ranges: readonly KeyRange[]): Promise<readonly Page[]> {
+  async #get(ranges: readonly KeyRange[], limit = 0): Promise<readonly Page[]> {
     const { store, identity } = this.#options;
     await identity.ensure();
-    const success = ranges.map((range) => get(range, { limit: pageSize }));
+    const success = ranges.map((range) => get(range, { limit }));
     const { succeeded, gets } = await store.txn({ compare: [identity.fence()], success });
     if (succeeded) return gets;
     await identity.verify();
