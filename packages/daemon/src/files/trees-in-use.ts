@@ -21,7 +21,7 @@ export async function assignedTrees(
 
 /** Returns the trees to whose path in a store a text points. */
 export function treesAtPaths(text: string): Digest[] {
-  return [...new Set(text.match(/(?<=\/trees\/)[0-9a-f]{64}/g))];
+  return [...new Set(text.match(/(?<=\/)[0-9a-f]{64}(?=\/tree)/g))];
 }
 
 /** See `TreesInUse.installed`. @param directory - where the agent writes unit files */

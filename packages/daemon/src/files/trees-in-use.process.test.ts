@@ -1,0 +1,139 @@
+import { spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Assignment } from '@muster/core';
+import { makeManifest, selectedFiles } from '@muster/core/files';
+import type { TreeStore } from '@muster/core/files';
+import { VirtualClock } from '@muster/core/testing';
+import { openTreeStore, packFiles } from '@muster/files';
+import { MemoryAssignmentStore, MemoryStore, openFakeRegistry } from '@muster/registry';
+import { Announcer } from './announcer.ts';
+import { Janitor } from './janitor.ts';
+import { openTreeNotes, removeStore, storeDirectory } from './store-files.ts';
+import { assignedTrees, installedTrees, mountedTrees } from './trees-in-use.ts';
+
+const ignore = (): void => undefined;
+const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
+const [one, two] = ['1'.repeat(64), '2'.repeat(64)];
+let state: string;
+
+beforeEach(() => {
+  state = fs.mkdtempSync(join(tmpdir(), 'muster-trees-'));
+});
+afterEach(() => fs.rmSync(state, { recursive: true }));
+
+/** Adds a folder with one file, and returns its digest. */
+async function add(store: TreeStore, text: string): Promise<string> {
+  const sha256 = createHash('sha256').update(text).digest('hex');
+  const file = { type: 'file', path: 'a', size: text.length, sha256, isExecutable: false } as const;
+  const manifest = makeManifest([{ type: 'folder', path: '' }, file]);
+  await store.add(
+    manifest,
+    async (selection) => {
+      const chunks = packFiles(selectedFiles(manifest, selection), () => [Buffer.from(text)]);
+      return { selection, chunks };
+    },
+    new AbortController(),
+  );
+  return manifest.digest;
+}
+
+test('a tree stays on the disk while a process has it mounted, or a unit file names it', async () => {
+  const clock = new VirtualClock();
+  const store = openTreeStore({ directory: storeDirectory(state), reserveBytes: () => 0, log });
+  const [mounted, named] = [await add(store, state), await add(store, 'named')];
+  await add(store, 'spare');
+  const [units, destination] = [join(state, 'units'), join(state, 'opt')];
+  for (const folder of [units, destination]) fs.mkdirSync(folder);
+  fs.writeFileSync(join(units, 'a.service'), `EnvironmentFile=${store.pathOf(named)}/a\n`);
+  const registry = openFakeRegistry(new MemoryStore(), { machineId: 'm', clock });
+  registry.copies.onChange(ignore);
+  const parts = {
+    machine: 'm',
+    architecture: 'x86-64',
+    store,
+    registry: registry.copies,
+    peers: () => Promise.reject(new Error('there is no other machine')),
+    inUse: {
+      assigned: () => assignedTrees(registry.agent, new MemoryAssignmentStore()),
+      installed: () => installedTrees(units),
+      mounted: mountedTrees,
+    },
+    notes: openTreeNotes(state),
+    roomBytes: async () => 0,
+    onRoom: ignore,
+    clock,
+    log,
+  };
+  const janitor = new Janitor(parts, new Announcer(parts, ignore));
+  await clock.advance(120_000);
+  // The mount exists only in the namespace of this process, as that of a unit does.
+  const unshare = ['--mount', ...(process.getuid?.() === 0 ? [] : ['--map-root-user'])];
+  const script = 'mount --bind "$0" "$1"; echo mounted; read line; cat "$1/a"';
+  const unit = spawn('unshare', [
+    ...unshare,
+    'sh',
+    '-ec',
+    script,
+    store.pathOf(mounted),
+    destination,
+  ]);
+  try {
+    await once(unit.stdout, 'data');
+    await janitor.makeRoom();
+    expect(await store.list()).toEqual([mounted, named].toSorted());
+    const [read, closed] = [once(unit.stdout, 'data'), once(unit, 'close')];
+    unit.stdin.end('\n');
+    expect(String(await read)).toBe(state);
+    await closed;
+    await janitor.makeRoom();
+    expect(await store.list()).toEqual([named]);
+    expect(Object.keys((await openTreeNotes(state).load()) ?? {})).toEqual([named]);
+  } finally {
+    unit.kill();
+    await Promise.all([store.close(), registry.close()]);
+  }
+  await removeStore(state);
+  await removeStore(state);
+  expect(fs.readdirSync(state)).toEqual(['opt', 'units']);
+});
+
+test('a process that has ended is skipped, but one that cannot be read is no answer', async () => {
+  await expect(mountedTrees(state)).rejects.toThrow('shows no processes');
+  for (const pid of ['1', '2']) fs.mkdirSync(join(state, pid));
+  const line = `51 40 8:3 /trees/${one}/tree /opt/shop ro,relatime - ext4 /dev/sda3 rw\n`;
+  fs.writeFileSync(join(state, '2/mountinfo'), line);
+  expect(await mountedTrees(state)).toEqual([one]);
+  fs.mkdirSync(join(state, '1/mountinfo'));
+  await expect(mountedTrees(state)).rejects.toMatchObject({ code: 'EISDIR' });
+});
+
+test('assignments count in etcd and on the disk, and one that cannot be read is no answer', async () => {
+  const textOf = (digest: string): string => `[X-Files]\nTree=sha256:${digest}:/opt/shop\n`;
+  const assignment: Assignment = {
+    unit: 'a.service',
+    machine: 'm',
+    hash: 'new',
+    desiredState: 'launched',
+    restarts: 0,
+    incarnation: 1,
+    role: 'successor',
+    reason: '',
+    modRevision: 1,
+  };
+  const onDisk = new MemoryAssignmentStore();
+  await onDisk.save({ assignments: [], files: new Map([['old', textOf(two)]]) });
+  const [files, unreadable] = [new Map([['new', textOf(one)]]), new Array<string>()];
+  const registry = {
+    snapshot: () => ({ revision: 1, assignments: [assignment], settings: null, unreadable }),
+    unitFiles: async () => files,
+  };
+  expect(await assignedTrees(registry, onDisk)).toEqual([one, two]);
+  files.clear();
+  await expect(assignedTrees(registry, onDisk)).rejects.toThrow('the file of a.service');
+  unreadable.push('b.service');
+  await expect(assignedTrees(registry, onDisk)).rejects.toThrow('b.service does not parse');
+});
