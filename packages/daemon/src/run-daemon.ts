@@ -237,11 +237,10 @@ function openApi(
     files,
   }: Omit<Daemon, 'running' | 'member' | 'api'> & { facts: Facts; admin: EtcdAdmin },
 ): DaemonApi {
-  const served = { trees: files.trees.served };
   return new DaemonApi({
     ...memberAccess(config, registry, admin),
     units: registry.units,
-    ...served,
+    trees: files.trees.served,
     members: registry.members,
     membersOn: async (machine) => membersOn(await registry.members.locate(), machine, facts.id),
     inspector: openInspector({ manager: config.agent.manager, env }),

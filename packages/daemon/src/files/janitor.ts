@@ -1,5 +1,5 @@
 import { ReconcileLoop } from '@muster/core';
-import { FilesMismatchError, isSpareCopy } from '@muster/core/files';
+import { isSpareCopy } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { Announcer } from './announcer.ts';
 import type { TreeNote, TreeParts } from './tree-parts.ts';
@@ -87,7 +87,7 @@ export class Janitor {
 
   /** Removes the trees that have been spare for this long. Surveys do not overlap. */
   #survey(spareMs: number): Promise<void> {
-    const result = this.#turn.then(() => this.#removeSpare(spareMs).finally(() => this.#save()));
+    const result = this.#turn.then(() => this.#removeSpare(spareMs)).then(() => this.#save());
     this.#turn = result.catch(() => undefined);
     return result;
   }
@@ -175,8 +175,7 @@ export class Janitor {
     try {
       if (digest !== undefined) await store.verify(digest, signal);
     } catch (error) {
-      // The store has marked such a tree as damaged, which begins its repair.
-      if (!(error instanceof FilesMismatchError) && !signal.aborted) throw error;
+      if (!signal.aborted) throw error;
     } finally {
       // A tree that cannot be read must not keep the others from their turn.
       if (digest !== undefined && !signal.aborted) {

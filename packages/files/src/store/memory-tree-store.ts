@@ -106,8 +106,7 @@ export class MemoryTreeStore implements TreeStore {
   }
 
   async verify(digest: Digest): Promise<void> {
-    const [rotten] = filesOf(this.#get(digest)).filter((file) => !this.#check(file));
-    if (rotten !== undefined) throw mismatch(rotten);
+    for (const file of filesOf(this.#get(digest))) this.#check(file);
   }
 
   async damaged(): Promise<readonly Digest[]> {
