@@ -26,7 +26,7 @@ export type { Layout } from './files/mounts.ts';
 export { hasSpecifier, pathBelow, pathExpander, unescapedName } from './files/paths.ts';
 export { needsHostsFile, placeFiles, storedImageRepository } from './files/place-files.ts';
 export type { StoredImage } from './files/place-files.ts';
-export { layoutProblems } from './lint/check-files.ts';
+export { checkFiles, layoutProblems } from './lint/check-files.ts';
 export { downloadPhrase } from './model/unit-state.ts';
 export type { Download } from './model/unit-state.ts';
 export { selectedFiles, selectFiles } from './files/selection.ts';

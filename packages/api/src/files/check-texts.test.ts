@@ -65,6 +65,10 @@ describe.each(ways)('through %s', (_, store) => {
 
   test.each([
     ['this client is too old', unbound],
+    ['this client is too old', '[Container]\nImage=a.example/b:1\nVolume=./conf:/etc/x:ro\n'],
+    ['is not SOURCE:DESTINATION', `${service}[X-Fleet]\nFiles=anything\n`],
+    ['has a specifier', '[Container]\nImage=a.example/b:1\nVolume=./%p:/etc/x:ro\n'],
+    ['would hide /etc/hosts', shop.unitFile().replaceAll(':/opt/shop', ':/etc')],
     ['does not have one Tree=', shop.unitFile().replace('dist:/opt/shop', 'dist:/opt/other')],
   ])('a text is refused because %s', async (sentence, file) => {
     await shop.upload(client);
@@ -97,7 +101,9 @@ test('plans take trees that are not there yet, but no text without them', async 
 
 test.each([
   unbound,
-  `${service}EnvironmentFile=-%i.env\n`,
+  `${service}[X-Fleet]\nFiles=anything\n`,
+  `${service}[X-Fleet]\nFiles=dist:/etc\n`,
+  `${service}EnvironmentFile=-x-%i.env\n`,
 ])('a text that an older version has stored stays usable: %j', async (text) => {
   const parsed = parseUnitFile(text);
   const [hash, file] = [hashUnitFile(parsed), serializeUnitFile(parsed)];
@@ -125,6 +131,18 @@ test('many writers share trees, and a request may name more than fit into a tran
   });
   await Promise.all([client.writeUnits(units), ...others]);
   expect(await api.cluster.unitNames()).toHaveLength(220);
+});
+
+test('an undo brings back an earlier tree, and is refused if its record is gone', async () => {
+  await shop.upload(client);
+  await client.applyProject('shop', { units: [unitOf(shop.unitFile())] });
+  await client.applyProject('shop', { units: [unitOf(service)] });
+  await api.keepers.collect(shop.digest);
+  await expect(client.applyProject('shop', { undo: 1 })).rejects.toMatchObject({
+    code: 'tree-missing',
+  });
+  await shop.upload(client);
+  expect(await client.applyProject('shop', { undo: 1 })).toMatchObject({ number: 3 });
 });
 
 test('the list says which units use a tree, and a template stands for its instances', async () => {

@@ -1,6 +1,15 @@
-import { factsOf, parseIfValid } from '@muster/core';
-import type { ClusterSnapshot, UnitRegistry, UnitWrite } from '@muster/core';
-import { boundSources, filesSection, mayHaveTrees, readSources } from '@muster/core/files';
+import { checkUnitFile, factsOf, parseIfValid } from '@muster/core';
+import type { ClusterSnapshot, UnitFile, UnitRegistry, UnitWrite } from '@muster/core';
+import {
+  boundSources,
+  checkFiles,
+  filesSection,
+  hostPaths,
+  lineAt,
+  mayHaveTrees,
+  placeOf,
+  readSources,
+} from '@muster/core/files';
 import { assertOptionsHeeded } from '../http/assert-heeded.ts';
 import { UnitsRefusedError } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
@@ -14,6 +23,19 @@ export interface NewText {
 
 export function textsOf(writes: readonly UnitWrite[]): NewText[] {
   return writes.flatMap(({ name, set }) => (set === null ? [] : { name, ...set }));
+}
+
+/**
+ * Like `checkUnitFile`. A text without `[X-Files]` brings no files, and an older version may have
+ * stored it. So what is wrong with its sources only gives warnings; `assertSourcesBound` decides.
+ */
+export function checkText(file: UnitFile, name: string): ReturnType<typeof checkUnitFile> {
+  const check = checkUnitFile(file, name);
+  if (check.problems.length === 0) return check;
+  if (file.options.some(({ section }) => section === filesSection)) return check;
+  const ofSources = checkFiles(file, name).problems;
+  const problems = check.problems.filter((each) => !ofSources.includes(each));
+  return { ...check, problems, warnings: [...check.warnings, ...ofSources] };
 }
 
 /**
@@ -46,7 +68,7 @@ export async function holdTrees(units: UnitRegistry, texts: readonly NewText[]):
       const digest = missing.find((each) => file.includes(each));
       if (digest === undefined) return [];
       const bound = factsOf(name, file).trees.find((each) => each.digest === digest);
-      const place = bound?.destination ?? bound?.source ?? digest;
+      const place = bound === undefined ? digest : placeOf(bound);
       const reason = `the cluster does not have the files for ${place}: musterctl has to send them first`;
       return problem(name, { status: 409, code: 'tree-missing', reason });
     }),
@@ -63,26 +85,31 @@ export async function admitText(units: UnitRegistry, write: UnitWrite): Promise<
 function unboundProblems(texts: readonly NewText[]): UnitProblem[] {
   const reasons = new Map<string, string | null>();
   return texts.flatMap(({ name, hash, file }) => {
-    if (!reasons.has(hash)) reasons.set(hash, whyUnbound(file));
+    if (!reasons.has(hash)) reasons.set(hash, whyUnbound(name, file));
     const reason = reasons.get(hash) ?? null;
     return reason === null ? [] : problem(name, { status: 400, code: 'unit-file', reason });
   });
 }
 
-function whyUnbound(text: string): string | null {
+function whyUnbound(name: string, text: string): string | null {
   // Most texts are plain services, and need not be parsed again.
   const file = /^(?:Files=|\[(?:X-Files|Container|Pod)\]$)/m.test(text) ? parseIfValid(text) : null;
-  if (file === null || boundSources(file) !== null) return null;
+  if (file === null) return null;
   if (mayHaveTrees(text)) {
+    if (boundSources(file) !== null) return null;
     return `[${filesSection}] does not have one Tree= for each source of files: remove that section, and let musterctl send the files`;
   }
   // Earlier versions left a relative path in [Service] to systemd, and older clients still may.
-  const source = readSources(file).sources.find(
-    ({ index }) => file.options[index]?.section !== 'Service',
-  );
-  const option = source && file.options[source.index];
-  if (option === undefined) return null;
-  return `${option.name}=${option.value} needs files that were not sent: this client is too old for that, use the musterctl of this cluster's version`;
+  const counts = ({ index }: { index: number }): boolean =>
+    file.options[index]?.section !== 'Service';
+  const asks =
+    file.options.some((option) => option.section === 'X-Fleet' && option.name === 'Files') ||
+    hostPaths(file).some((path) => path.isRelative && counts(path));
+  if (!asks) return null;
+  const [fault] = checkFiles(file, name).problems;
+  const source = readSources(file).sources.find(counts);
+  if (fault !== undefined || source === undefined) return fault ?? null;
+  return `${lineAt(file, source.index)} needs files that were not sent: this client is too old for that, so use a musterctl of the cluster's version`;
 }
 
 function problem(name: string, why: Pick<UnitProblem, 'status' | 'code' | 'reason'>): UnitProblem {

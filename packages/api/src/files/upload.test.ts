@@ -1,7 +1,9 @@
 import { randomBytes } from 'node:crypto';
+import { connect } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { createApiClient } from '@muster/client';
 import { selectedFiles, selectFiles } from '@muster/core/files';
+import type { FileStream } from '@muster/core/files';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { TestTree } from '../testing/keepers.ts';
 import { first, second, third, useKeepingCluster } from '../testing/keeping-cluster.ts';
@@ -153,11 +155,22 @@ describe.each([
   ['another machine', third],
 ])('a refusal in the middle of a large body reaches the client through %s', (_, asked) => {
   beforeEach(() => cluster().api.keepers.pick(first));
-  const put = (files = all(large)) => cluster().at(asked).putTree(large.manifest, files);
+  const put = (files: FileStream) => cluster().at(asked).putTree(large.manifest, files);
 
   test('no room', async () => {
     cluster().api.keepers.full.add(first);
-    await expect(put()).rejects.toMatchObject({ status: 507, code: 'files-no-space' });
+    const piece = Buffer.alloc(65_536);
+    let isClosed = false;
+    async function* endless(): AsyncGenerator<Uint8Array> {
+      try {
+        for (;;) yield piece;
+      } finally {
+        isClosed = true;
+      }
+    }
+    const refused = put({ ...all(large), chunks: endless() });
+    await expect(refused).rejects.toMatchObject({ status: 507, code: 'files-no-space' });
+    await until('the source to be closed', () => isClosed);
   });
 
   test('too few files', async () => {
@@ -177,6 +190,17 @@ test('a body larger than any in JSON arrives, also at the second endpoint of a l
   const endpoint = `${nobodyListens},${cluster().urls.get(third)}`;
   await createApiClient({ endpoint }).putTree(large.manifest, all(large));
   expect(await cluster().api.keepers.storeOf(first).list()).toEqual([large.digest]);
+});
+
+test('connections of a tunnel are used again, also after a refusal', async () => {
+  const { keepers, socketPath } = cluster().api;
+  await keepers.pick(first);
+  const dialer = { via: 'through a tunnel', dial: () => connect(socketPath) };
+  const client = createApiClient({ endpoint: 'unix:/far/away', dialer });
+  keepers.full.add(first);
+  await expect(client.putTree(large.manifest, all(large))).rejects.toThrow('cannot keep');
+  keepers.full.clear();
+  for (const tree of [shop, large, shop]) expect((await tree.upload(client)).machines).toBe(1);
 });
 
 test('a reader is refused before anything is read from the source', async () => {

@@ -1,5 +1,4 @@
 import {
-  checkUnitFile,
   checkUnitName,
   desiredStates,
   hashUnitFile,
@@ -9,6 +8,7 @@ import {
 } from '@muster/core';
 import type { Change, Origin, Unit, UnitFile, UnitWrite } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
+import { checkText } from '../files/check-texts.ts';
 import { fileFailure } from '../changes/failed-file.ts';
 import { decideUnitWrite } from '../units/decide-unit-write.ts';
 import type { StoredUnit, UnitContent, CheckedRequest } from '../units/decide-unit-write.ts';
@@ -59,7 +59,7 @@ export function readPut(name: string, body: PutBody): Put | PutRefusal {
   if (body.options.length === 0) return { name, content: null, contentProblem: null, desiredState };
   const file: UnitFile = { options: body.options };
   const content = { hash: hashUnitFile(file), text: serializeUnitFile(file) };
-  const [contentProblem = null] = checkUnitFile(file, name).problems;
+  const [contentProblem = null] = checkText(file, name).problems;
   return { name, content, contentProblem, desiredState };
 }
 

@@ -1,5 +1,4 @@
 import {
-  checkUnitFile,
   factsOf,
   hashUnitFile,
   OptionTotal,
@@ -11,6 +10,7 @@ import {
 } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 import type { UnitRequest } from '@muster/protocol';
+import { checkText } from '../files/check-texts.ts';
 import type { UnitContent, CheckedRequest } from './decide-unit-write.ts';
 import { HttpError } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
@@ -143,7 +143,7 @@ function checkContent(name: string, parsed: Parsed | UnitFileSyntaxError): Check
     return { problems, warnings: [], systemdRefusals: [], isGlobal: false };
   }
   const { file, content } = parsed;
-  const { problems, ...rest } = checkUnitFile(file, name);
+  const { problems, ...rest } = checkText(file, name);
   return {
     problems: problems.map((problem) => ({
       name,

@@ -1,0 +1,40 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { json } from 'node:stream/consumers';
+import { createApiClient } from './client.ts';
+import type { ApiClient } from './client.ts';
+
+const plain = '[Service]\nExecStart=/opt/shop/web\n';
+const withFiles = `${plain}[X-Files]\nTree=sha256:${'0'.repeat(64)}:/opt/shop\n`;
+
+/** Like a musterd from before files, it refuses unknown keys and paths, and stores any text. */
+const older = createServer((req, res) => {
+  const refuse = (status: number, code: string): void =>
+    void res.writeHead(status).end(JSON.stringify({ error: { code, message: code } }));
+  if (req.url?.startsWith('/v1/trees') === true) return refuse(404, 'no-such-path');
+  void json(req).then((body) =>
+    Object.keys(Object(body)).join() === 'units' ? res.end('{}') : refuse(400, 'invalid-input'),
+  );
+});
+let client: ApiClient;
+beforeAll(async () => {
+  await once(older.listen(0, '127.0.0.1'), 'listening');
+  client = createApiClient({ endpoint: `http://127.0.0.1:${Object(older.address()).port}` });
+});
+afterAll(() => void older.close());
+
+const unitsOf = (file: string) => [{ name: 'web.service', file, desiredState: 'loaded' as const }];
+const tooOld = { code: 'older-version', message: expect.stringContaining('too old to keep files') };
+
+test.each([
+  ['units', (file: string) => client.writeUnits(unitsOf(file))],
+  ['a project', (file: string) => client.applyProject('shop', { units: unitsOf(file) })],
+])('an older musterd stores %s, unless they bring files', async (_, store) => {
+  expect(await store(plain)).toEqual({});
+  await expect(store(withFiles)).rejects.toMatchObject(tooOld);
+});
+
+test('an older musterd does not seem to have no trees', async () => {
+  await expect(client.tree('0'.repeat(64))).rejects.toMatchObject(tooOld);
+  await expect(client.treeManifest('0'.repeat(64))).rejects.toMatchObject(tooOld);
+});

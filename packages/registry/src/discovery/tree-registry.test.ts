@@ -1,0 +1,44 @@
+import { keysOf } from '../records/keys.ts';
+import { PlacedCluster } from '../testing/placed-cluster.ts';
+import { writeChanges } from '../records/conditional-writes.ts';
+import { get, oneKey, remove } from '../store/store.ts';
+import { StoreTreeRegistry } from './tree-registry.ts';
+
+const keys = keysOf('/muster');
+const digest = 'd'.repeat(64);
+const tree = { digest, bytes: 1, files: 1, isSafe: true, downloads: [] };
+const texts = new Map([['hash', `[X-Files]\nTree=sha256:${digest}:/opt/shop\n`]]);
+
+let cluster: PlacedCluster;
+beforeEach(() => {
+  cluster = new PlacedCluster();
+});
+afterEach(() => cluster.close());
+
+test('a text is not stored if its tree is removed between the read and the write', async () => {
+  await cluster.units.trees.note(tree);
+  const store = cluster.store.connect('test');
+  const registry = new StoreTreeRegistry({
+    keys,
+    read: async (wanted) => {
+      const { gets } = await store.txn({ success: wanted.map((key) => get(oneKey(key))) });
+      await store.txn({ success: [remove(keys.tree(digest))] });
+      return new Map(gets.flatMap((page) => page.keys.map((stored) => [stored.key, stored])));
+    },
+    write: async (change) => {
+      const fence = { target: 'mod', key: '/none', equals: 0 } as const;
+      const [outcome] = await writeChanges({ store, fence, auditKey: '', changes: [change] });
+      return outcome?.type === 'written' ? outcome : { type: 'conflict' };
+    },
+  });
+  expect(await registry.storeTexts(texts)).toEqual([digest]);
+  expect([await cluster.fileHashes(), cluster.store.value(keys.tree(digest))]).toEqual([[], null]);
+});
+
+test('an upload replaces a record that does not parse, and a later one leaves it safe', async () => {
+  cluster.store.put(keys.tree(digest), 'damaged');
+  expect(await cluster.units.trees.storeTexts(texts)).toEqual([digest]);
+  await cluster.units.trees.note(tree);
+  await cluster.units.trees.note({ ...tree, isSafe: false });
+  expect(await cluster.units.trees.storeTexts(texts)).toEqual([]);
+});
