@@ -7,7 +7,7 @@ import { HttpError } from './http-error.ts';
 
 export const binaryType = 'application/octet-stream';
 
-const tickMs = 5000;
+const tickMs = 2000;
 /** A client that neither sends nor reads for this long is dropped. */
 const stallMs = 60_000;
 
