@@ -14,6 +14,7 @@ import type { Registry } from '@muster/registry';
 import { FakeProber, FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
 import { MemoryCredentialFiles } from './memory-credential-files.ts';
 import { runMusterd } from './memory-musterd.ts';
+import type { MusterdParts } from './memory-musterd.ts';
 import type { FakeContainers } from '@muster/systemd';
 
 const log = {
@@ -32,6 +33,8 @@ export class MemoryMachine {
   readonly prober: FakeProber;
   /** The machine's podman, from the next start of musterd on. */
   containers: FakeContainers | undefined;
+  /** Where its units get their files, from the next start of musterd on. */
+  files: Pick<MusterdParts, 'trees' | 'unitHost'> = {};
   /** That of the latest musterd. */
   agent: Agent | undefined;
   readonly credentials = new MemoryCredentialFiles();
@@ -87,6 +90,7 @@ export class MemoryMachine {
         systemd: this.systemd,
         prober: this.prober,
         containers: this.containers,
+        ...this.files,
         credentialFiles: this.credentials,
         checkpoints: this.#checkpoints,
         leaseStore: this.#leaseStore,

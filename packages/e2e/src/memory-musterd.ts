@@ -22,6 +22,7 @@ import type {
   Prober,
   Systemd,
 } from '@muster/core';
+import type { TreeSupply, UnitHost } from '@muster/core/files';
 import type { Registry } from '@muster/registry';
 import { Scheduler } from '@muster/scheduler';
 import type { SchedulerObserver } from '@muster/scheduler';
@@ -38,6 +39,9 @@ export interface MusterdParts {
   readonly prober: Prober;
   /** Absent: the machine has no podman. */
   readonly containers?: Containers | undefined;
+  /** Absent: units with files are not started. */
+  readonly trees?: TreeSupply | undefined;
+  readonly unitHost?: UnitHost | undefined;
   /** Absent: units start without credentials. */
   readonly credentialFiles?: CredentialFiles;
   readonly checkpoints: CheckpointStore;
@@ -85,6 +89,8 @@ export async function runMusterd(parts: MusterdParts, signal: AbortSignal): Prom
     systemd,
     prober: parts.prober,
     containers: parts.containers,
+    trees: parts.trees,
+    unitHost: parts.unitHost,
     credentials: credentialsOf(parts),
     addresses: new OwnAddresses(parts.machine.id, registry.addresses, clock),
     checkpoints,

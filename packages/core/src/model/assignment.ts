@@ -5,7 +5,7 @@ import type { DesiredState, Revision } from './unit.ts';
  * What a machine may do with a unit that is assigned to it:
  * - `holder`: it runs the unit.
  * - `successor`: the unit is about to move here, or to take over the data of another one. The
- *   machine loads it, and so pulls its image.
+ *   machine loads it, and so gets its image and files.
  * - `released`: another machine takes the unit over. A copy that runs here may run on, but the
  *   agent never starts it again.
  */

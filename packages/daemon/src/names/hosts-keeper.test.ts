@@ -26,6 +26,7 @@ function start(lines: string[] | null, text = local): void {
   keeper = new HostsKeeper({
     path: () => state.path,
     run: root,
+    rootHosts: join(root, 'copy'),
     lines: () => {
       state.reads += 1;
       if (state.lines === null) throw new StoreUnavailableError('etcd is away');
@@ -60,6 +61,17 @@ async function until<T>(read: () => T, expected: T): Promise<void> {
 
 const untilFile = (path: string, text: string): Promise<void> =>
   until(() => fs.readFileSync(path, 'utf8'), text);
+
+test('the copy for roots is not created, but changed in place once it is there', async () => {
+  start([db]);
+  await untilFile(hosts, `${local}${db}\n`);
+  const copy = join(root, 'copy');
+  fs.copyFileSync(hosts, copy, fs.constants.COPYFILE_EXCL);
+  const { ino } = fs.statSync(copy);
+  change({ lines: [moved] });
+  await untilFile(copy, `${local}${moved}\n`);
+  expect([fs.statSync(copy).ino, state.problem]).toEqual([ino, null]);
+});
 
 test('the lines are back after somebody has rewritten or replaced the file', async () => {
   start([db], `${local}${db}\n`);

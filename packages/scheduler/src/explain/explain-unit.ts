@@ -136,7 +136,11 @@ export function storedPlaces(
     if (leaving !== null) return { machine, verdict: 'leaves', reason: leaving };
     const isAbsent = model.absent.has(machine);
     if (role === 'successor')
-      return { machine, verdict: 'takes', reason: `${stored.reason}: it gets the image first` };
+      return {
+        machine,
+        verdict: 'takes',
+        reason: `${stored.reason}: it gets image and files first`,
+      };
     if (role === 'released') {
       const reason = `${stored.reason}: a copy runs on until it is up elsewhere`;
       return { machine, verdict: 'released', reason };

@@ -7,8 +7,8 @@ import type { MoveProgress } from '../placement/plan.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 
 /**
- * Has the next machine of a `stop-first` move pull its images while the old copies still run. It
- * gets the containers with the role `successor`, which loads them and starts nothing.
+ * Has the next machine of a `stop-first` move get images and files while the old copies still run.
+ * It gets these units with the role `successor`, which loads them and starts nothing.
  * @param names - the units of the move that are still on their old machine
  * @returns null: the machine is ready, or has nothing to prepare
  */
@@ -18,14 +18,15 @@ export function prepareSuccessors(
   names: readonly string[],
 ): MoveProgress | null {
   const { model } = plan;
-  const containers = names.filter((name) => {
-    return (plan.renewing.get(name) ?? model.specs.get(name))?.requirements.needsQuadlet === true;
+  const toPrepare = names.filter((name) => {
+    const needs = (plan.renewing.get(name) ?? model.specs.get(name))?.requirements;
+    return needs?.needsQuadlet === true || needs?.files !== undefined;
   });
-  if (move.order !== 'stop-first' || containers.length === 0) return null;
+  if (move.order !== 'stop-first' || toPrepare.length === 0) return null;
   if (isCalledOff(model, move)) return { type: 'void' };
   if (!isWorthWaiting(model, move)) return null;
   let isReady = true;
-  for (const name of containers) {
+  for (const name of toPrepare) {
     const state = isSuccessor(model, name, move.to) ? answeringState(model, name, move.to) : null;
     if (state?.problem != null) {
       return {
@@ -37,7 +38,7 @@ export function prepareSuccessors(
     isReady &&= state !== null;
   }
   if (isReady) return null;
-  for (const name of containers) plan.successors.set(name, move);
+  for (const name of toPrepare) plan.successors.set(name, move);
   return { type: 'moves' };
 }
 
@@ -49,8 +50,8 @@ export function keepSuccessors(plan: PlanState, move: StartedMove, { type }: Mov
 }
 
 /**
- * Has the home of an heir get its images and credentials while the old unit still runs. The rollout
- * destroys that unit only when the machine has answered.
+ * Has the home of an heir get its files, images and credentials while the old unit still runs. The
+ * rollout destroys that unit only when the machine has answered.
  */
 export function prepareHeir({ model, successors, renewing }: PlanState, name: string): void {
   const { snapshot, hosts, pending, specs } = model;

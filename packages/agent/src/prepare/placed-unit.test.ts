@@ -1,0 +1,128 @@
+import { parseUnitFile, serializeUnitFile } from '@muster/core';
+import { makeManifest, placeOf, readSources, treeOption } from '@muster/core/files';
+import type { TreeSupply, UnitHost } from '@muster/core/files';
+import { checkPlacement } from './check-placement.ts';
+import { placeUnit } from './placed-unit.ts';
+
+const manifest = makeManifest([
+  { type: 'folder', path: '' },
+  { type: 'file', path: 'a.env', size: 1, sha256: 'a'.repeat(64), isExecutable: false },
+  { type: 'link', path: 'etc', target: '/etc' },
+  { type: 'link', path: 'here', target: '.' },
+  { type: 'link', path: 'up', target: 'here/..' },
+]);
+
+/** The tree of the first source is at /s/0, and so on. */
+const trees: TreeSupply = {
+  architecture: 'x86-64',
+  pathOf: (digest) => `/s/${digest[0]}`,
+  provide: async () => manifest,
+  onChange: () => () => undefined,
+};
+
+const host: UnitHost = {
+  isUserManager: false,
+  specifiers: { '%S': '/var/lib' },
+  ownDirectories: ['/data/muster'],
+  hostsFile: '/run/hosts',
+  provideHostsFile: () => undefined,
+  look: async () => 'creatable',
+  isNoexec: () => false,
+  writtenText: () => null,
+  markAdapted: (text) => text,
+};
+
+function place(text: string, changes: Partial<UnitHost> = {}) {
+  const file = parseUnitFile(text);
+  const lines = readSources(file).sources.map((source, i) =>
+    treeOption({ ...source, digest: String(i).repeat(64) }),
+  );
+  const stored = serializeUnitFile({ options: [...file.options, ...lines] });
+  return placeUnit('web@shop.service', stored, { trees, unitHost: { ...host, ...changes } });
+}
+
+const shop = '\n[X-Fleet]\nFiles=dist:/opt/shop';
+const firstSection = ({ text }: { text: string }): string[] =>
+  text.split('\n\n')[0]?.split('\n').slice(1) ?? [];
+const bound = 'BindReadOnlyPaths=/s/0:/opt/shop';
+
+test.each([
+  ['EnvironmentFile=-/opt/shop/%i.env', 'EnvironmentFile=-/s/0/shop.env'],
+  ['EnvironmentFile=/opt/%i//x/../a%%.env', 'EnvironmentFile=/s/0/a%%.env'],
+  ['EnvironmentFile=/opt/shop/../../etc/a', 'EnvironmentFile=/opt/shop/../../etc/a'],
+  ['EnvironmentFile=/opt/shopping', 'EnvironmentFile=/opt/shopping'],
+  ['EnvironmentFile=../a.env', 'EnvironmentFile=/s/1'],
+  ['LoadCredential=a:/opt/shop/a', 'LoadCredential=a:/s/0/a'],
+  ['BindReadOnlyPaths=', 'BindReadOnlyPaths='],
+])('in a service, %s becomes %s', (line, placed) => {
+  expect(firstSection(place(`[Service]\n${line}${shop}`))).toEqual([placed, bound]);
+});
+
+test.each([
+  ['Volume=./conf:/x:Z,ro', 'Volume=/s/1:/x:z,ro'],
+  ['Volume=/srv:/x:Z', 'Volume=/srv:/x:Z'],
+  ['Mount=relabel=private,src=/opt/shop/a,dst=/a,ro', 'Mount=relabel=shared,src=/s/0/a,dst=/a,ro'],
+  ['EnvironmentFile=a.env /etc/b /opt/shop/c', 'EnvironmentFile=/s/1 /etc/b /s/0/c'],
+])('in a container, %s becomes %s', (line, placed) => {
+  const lines = firstSection(place(`[Container]\n${line}${shop}`));
+  expect(lines).toEqual([placed, 'Volume=/s/0:/opt/shop:ro,z']);
+});
+
+test('an image is named after its tree, and two in one tree differ', () => {
+  const own = place('[Container]\nImage=oci:./image');
+  const name = `localhost/muster-files:${'0'.repeat(64)}`;
+  expect(own.image).toEqual({ source: 'oci:/s/0', name });
+  expect(firstSection(own)).toEqual([`Image=${name}`, 'PodmanArgs=--pull=never']);
+  const [a, b] = ['a', '%i'].map(
+    (tag) => place(`[Container]\nImage=oci-archive:/opt/shop/x:${tag}${shop}`).image,
+  );
+  expect([a?.source, b?.source]).toEqual(['oci-archive:/s/0/x:a', 'oci-archive:/s/0/x:shop']);
+  expect(new Set([name, a?.name, b?.name]).size).toBe(3);
+});
+
+test('a root is read-only and has the names, and its own destination is not mounted in it', () => {
+  expect(firstSection(place(`[Service]\nRootImage=/opt/shop/a.raw${shop}`))).toEqual([
+    'RootImage=/s/0/a.raw',
+    'ReadOnlyPaths=+/ -+/root -+/home',
+    'BindReadOnlyPaths=/run/hosts:/etc/hosts',
+    'ReadOnlyPaths=/',
+    'RootImageOptions=ro',
+  ]);
+  expect(place('[Service]\nRootDirectory=./r\nBindPaths=/etc').text).not.toContain('/run/hosts');
+});
+
+test("a user's systemd, noexec and the architecture decide what is added", () => {
+  const text = `[Service]\nPrivateUsers=no${shop}\nFiles=b:/opt/shop:arch=x86-64\nFiles=c:/opt/shop:arch=arm64`;
+  expect(firstSection(place(text, { isUserManager: true, isNoexec: () => true }))).toEqual([
+    'PrivateUsers=no',
+    'BindReadOnlyPaths=/s/1:/opt/shop',
+    'PrivateUsers=yes',
+    'ExecPaths=+/opt/shop',
+  ]);
+  expect(() => place(`[X-Fleet]\nFiles=c:/a:arch=arm64`)).toThrow('no Files= for x86-64');
+});
+
+const check = (lines: string): Promise<void> => {
+  const placed = place(`[Service]\n${lines}${shop}`);
+  const all = readSources(placed.file).sources.map((each) => [placeOf(each), manifest] as const);
+  return checkPlacement(placed, new Map(all), host);
+};
+
+test.each([
+  ['EnvironmentFile=/opt/shop/b.env', 'names b.env, which is not among the files of /opt/shop'],
+  ['EnvironmentFile=-/opt/shop/etc/shadow', 'follows a link out of /opt/shop'],
+  ['LoadCredential=a:/opt/shop/up/manifest', 'follows a link out of /opt/shop'],
+  ['EnvironmentFile=./folder', 'needs a file, but names a folder'],
+  ['TemporaryFileSystem=/opt/%i/tmp', '/opt/shop lacks the mount point tmp'],
+  ['ReadWritePaths=/opt/%i', 'would make /opt/shop writable'],
+  ['[X-Fleet]\nFiles=a:/data', 'would hide /data/muster'],
+])('the machine refuses %j', async (lines, why) => {
+  await expect(check(lines)).rejects.toThrow(why);
+});
+
+test('the machine accepts optional files, patterns and links that stay inside', async () => {
+  const lines = ['-/opt/shop/b', '/opt/shop/*.env', '/opt/shop/here/a.env'];
+  await expect(
+    check(lines.map((each) => `EnvironmentFile=${each}`).join('\n')),
+  ).resolves.toBeUndefined();
+});
