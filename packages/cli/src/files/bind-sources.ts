@@ -1,4 +1,5 @@
-import { quadletTypeIn } from '@muster/core';
+import { ApiError } from '@muster/client';
+import { quadletTypeIn, templateOf } from '@muster/core';
 import { hostPaths, readSources, treeOption, writtenTree } from '@muster/core/files';
 import type { Digest, FileSource } from '@muster/core/files';
 import type { PlacedOption } from '../directory/merge-options.ts';
@@ -19,6 +20,12 @@ interface PlacedFile {
   readonly options: readonly PlacedOption[];
 }
 
+interface PlacedSource {
+  readonly source: FileSource;
+  /** The line that names it. */
+  readonly option: PlacedOption;
+}
+
 /** Stands for a tree that was not read, in a text that is checked but never stored. */
 const unknownDigest = '0'.repeat(64);
 
@@ -35,18 +42,12 @@ export class SourceBinder {
   }
 
   /** Returns the lines of `[X-Files]`, each with the place of the line that names its source. */
-  async linesFor(file: PlacedFile): Promise<PlacedOption[]> {
+  async linesFor(unit: string, file: PlacedFile): Promise<PlacedOption[]> {
     const sources = readSources(file).sources.flatMap((source) => {
       const option = file.options[source.index];
       return option === undefined ? [] : [{ source, option }];
     });
-    if (sources.every(({ source, option }) => this.#isIgnored(file, source, option))) {
-      for (const { source, option } of sources) {
-        const text = `${source.source} does not exist, so it is not brought along, and systemd ignores this line`;
-        this.#findings.warn(option, text);
-      }
-      return [];
-    }
+    if (await this.#isLeftToSystemd(unit, file, sources)) return [];
     this.#refuseAmbiguous(file);
     const lines: PlacedOption[] = [];
     for (const { source, option } of sources) {
@@ -60,13 +61,46 @@ export class SourceBinder {
     return lines;
   }
 
-  /** A plain service with a relative path that leads nowhere was always accepted. */
-  #isIgnored(file: PlacedFile, source: FileSource, { path }: PlacedOption): boolean {
-    if (!/^(?:EnvironmentFile|LoadCredential)/.test(source.option)) return false;
-    if (quadletTypeIn(file) !== null || writtenTree(file, source) !== null) return false;
+  /**
+   * Earlier versions accepted a plain service with a relative path, which systemd then ignored. If
+   * its files cannot be brought along, it stays as it was, with a warning. A unit that has been
+   * getting its files does not lose them in this way.
+   */
+  async #isLeftToSystemd(
+    unit: string,
+    file: PlacedFile,
+    sources: readonly PlacedSource[],
+  ): Promise<boolean> {
+    const wasIgnored = ({ source }: PlacedSource): boolean =>
+      /^(?:EnvironmentFile|LoadCredential)/.test(source.option) &&
+      writtenTree(file, source) === null;
+    if (quadletTypeIn(file) !== null || !sources.every(wasIgnored)) return false;
+    const stored = await this.#reader.storedTrees().catch((error: unknown) => {
+      if (error instanceof ApiError && error.code === 'older-version') return null;
+      throw error;
+    });
+    const family = templateOf(unit) ?? unit;
+    const users = stored?.flatMap(({ usedBy }) => usedBy) ?? [];
+    const hasFiles = users.some(
+      (user) =>
+        (templateOf(user.unit) ?? user.unit) === family &&
+        sources.some(({ source }) => source.source === user.destination),
+    );
+    const missing = sources.filter((each) => this.#isMissing(each));
+    const cause = missing.length === sources.length ? missing[0] : missing.find(isRequired);
+    if (stored !== null && (hasFiles || cause === undefined)) return false;
+    for (const each of sources) {
+      const absent = (missing.includes(each) ? each : cause)?.source.source;
+      const why = stored === null ? 'musterd is too old for files' : `${absent} does not exist`;
+      this.#findings.warn(each.option, `${why}, so nothing is brought along for this line, and systemd ignores it`);
+    }
+    return true;
+  }
+
+  #isMissing({ source, option }: PlacedSource): boolean {
     try {
       const { origin } = this.#reader;
-      origin.find(origin.folderOf(path), source.source);
+      origin.find(origin.folderOf(option.path), source.source);
       return false;
     } catch (error) {
       if (error instanceof SourceError) return error instanceof MissingSourceError;
@@ -99,8 +133,7 @@ export class SourceBinder {
       if (!(error instanceof MissingSourceError)) throw error;
       const written = writtenTree(file, source);
       if (written !== null) return this.#useWritten(written, source, option);
-      const isOptional = source.option === 'EnvironmentFile' && option.value.startsWith('-');
-      if (!isOptional) throw error;
+      if (isRequired({ source, option })) throw error;
       return this.#use(await reader.emptyFile(source.source));
     }
   }
@@ -122,4 +155,9 @@ export class SourceBinder {
     this.#findings.addTree(tree);
     return tree.manifest.digest;
   }
+}
+
+/** With a `-` before its path, an environment file may be missing. */
+function isRequired({ source, option }: PlacedSource): boolean {
+  return source.option !== 'EnvironmentFile' || !option.value.startsWith('-');
 }

@@ -40,16 +40,16 @@ export class FileBinder {
   }
 
   async unit(unit: DirectoryUnit): Promise<DirectoryUnit> {
-    const options = this.#bound.get(unit.options) ?? (await this.#bind(unit.options));
+    const options = this.#bound.get(unit.options) ?? (await this.#bind(unit.name, unit.options));
     this.#bound.set(unit.options, options);
     if (options === unit.options) return unit;
     return { ...unit, options, text: unit.text === null ? null : serializeUnitFile({ options }) };
   }
 
   /** The lines of the text keep their numbers. One with wrong syntax is left to other checks. */
-  async text(path: string, text: string): Promise<string> {
+  async text(unit: string, path: string, text: string): Promise<string> {
     const before = placedOptions(path, text);
-    const after = await this.#bind(before);
+    const after = await this.#bind(unit, before);
     if (after === before) return text;
     const lines = text.split('\n');
     for (const { line, value } of before.filter(isTreeOption))
@@ -64,7 +64,7 @@ export class FileBinder {
     return this.#trees;
   }
 
-  async #bind(options: Options): Promise<Options> {
+  async #bind(unit: string, options: Options): Promise<Options> {
     const own = options.filter((option) => !isTreeOption(option));
     if (readSources({ options }).sources.length === 0)
       return own.length === options.length ? options : own;
@@ -73,7 +73,7 @@ export class FileBinder {
       refuse: (place, message) => note(this.#problems, place, message),
       warn: (place, message) => note(this.#warnings, place, message),
     });
-    return mergeOptions([own, await this.#binder.linesFor({ options })]);
+    return mergeOptions([own, await this.#binder.linesFor(unit, { options })]);
   }
 
   #addTree(tree: LocalTree): void {

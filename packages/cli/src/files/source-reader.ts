@@ -60,7 +60,7 @@ export class SourceReader {
     }
     const { path, listing } = this.origin.find(folder, source.source);
     // An older musterd is refused before anything large is read.
-    await this.#storedTrees();
+    await this.storedTrees();
     const key = JSON.stringify([path, source.sha256, source.unpack]);
     return this.#once(key, (warn) => this.#readPath(source, listing, warn));
   }
@@ -80,7 +80,7 @@ export class SourceReader {
   /** Returns a tree of which a keeper has a copy, and else null. */
   async storedTree(digest: Digest, label: string): Promise<LocalTree | null> {
     const { connect, signal } = this.#options;
-    const record = (await this.#storedTrees()).find((each) => each.digest === digest);
+    const record = (await this.storedTrees()).find((each) => each.digest === digest);
     if (connect === null || record === undefined || record.keepers.length === 0) return null;
     const client = connect();
     const manifest = await client.treeManifest(digest, signal);
@@ -92,7 +92,8 @@ export class SourceReader {
     return { manifest, label, read };
   }
 
-  async #storedTrees(): Promise<TreesBody['trees']> {
+  /** @throws {ApiError} `older-version` */
+  async storedTrees(): Promise<TreesBody['trees']> {
     const { connect } = this.#options;
     return connect === null ? [] : (await (this.#stored ??= connect().trees())).trees;
   }
@@ -134,7 +135,7 @@ export class SourceReader {
 
   async #readUrl(source: FileSource, warn: Warn): Promise<LocalTree> {
     const [label, key] = [labelOf(source), downloadKey(source)];
-    const known = (await this.#storedTrees()).find(
+    const known = (await this.storedTrees()).find(
       ({ downloads, keepers }) => downloads.includes(key) && keepers.length > 0,
     );
     const stored = known === undefined ? null : await this.storedTree(known.digest, label);

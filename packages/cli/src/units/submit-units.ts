@@ -239,9 +239,9 @@ async function readTexts(
   const binder = new FileBinder({ terminal, connect, isProject: false });
   const texts = new Map<UnitSource, string>();
   for (const source of sources) {
-    const { path, merged } = source;
+    const { name, path, merged } = source;
     if (path === null) continue;
-    if (merged === undefined) texts.set(source, await binder.text(path, readUnitFile(path)));
+    if (merged === undefined) texts.set(source, await binder.text(name, path, readUnitFile(path)));
     else texts.set(source, serializeUnitFile(await binder.unit(merged)));
   }
   return { texts, trees: binder.finish() };

@@ -129,7 +129,7 @@ async function verifySources(
     const key = merged?.options ?? source.file;
     const content =
       contents.get(key) ??
-      (merged === undefined ? await readContent(source.file, binder) : serializeUnitFile(merged));
+      (merged === undefined ? await readContent(source, binder) : serializeUnitFile(merged));
     contents.set(key, content);
     read.push({ ...source, merged, content });
   }
@@ -203,9 +203,9 @@ async function askSystemd(
 }
 
 /** Returns the text of a file, or the reason why it cannot be read. */
-async function readContent(file: string, binder: FileBinder): Promise<string | Finding> {
+async function readContent({ name, file }: VerifiedSource, binder: FileBinder): Promise<string | Finding> {
   try {
-    return await binder.text(file, readUnitFile(file));
+    return await binder.text(name, file, readUnitFile(file));
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     const { cause } = error;

@@ -1,0 +1,286 @@
+// needs: git
+import { execFileSync, spawnSync } from 'node:child_process';
+import { chmodSync, existsSync, linkSync, mkdirSync, mkdtempSync, readFileSync } from 'node:fs';
+import { rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { gzipSync } from 'node:zlib';
+import fc from 'fast-check';
+import { Header } from 'tar/header';
+import type { HeaderData } from 'tar/header';
+import { commitOrigin } from '../sync/commit-listing.ts';
+import { Git } from '../sync/git.ts';
+import { fetchCommit, readHead } from '../sync/source.ts';
+import { namesIn, quietTerminal, readSource } from '../testing/read-source.ts';
+import { writeFiles } from '../testing/write-files.ts';
+import { archiveListing } from './archive-listing.ts';
+import type { Origin } from './listing.ts';
+import { SourceError } from './local-tree.ts';
+import type { LocalTree } from './local-tree.ts';
+import { Progress } from './progress.ts';
+import { Spool } from './spool.ts';
+
+let root: string;
+beforeEach(() => {
+  root = mkdtempSync(path.join(tmpdir(), 'muster-archives-'));
+});
+afterEach(() => rmSync(root, { recursive: true }));
+
+const at = (name: string): string => path.join(root, name);
+const run = (command: string, ...args: string[]): Buffer =>
+  execFileSync(command, args, { cwd: root, env: { PATH: process.env['PATH'] }, stdio: 'pipe' });
+
+function clear(...names: string[]): void {
+  for (const name of names) {
+    rmSync(at(name), { recursive: true, force: true });
+    mkdirSync(at(name));
+  }
+}
+
+function unpack(archive: Uint8Array, folder = ''): Promise<LocalTree> {
+  writeFileSync(at('a.tar'), archive);
+  return readSource(root, 'a.tar', { unpack: folder });
+}
+
+type Member = HeaderData & { readonly content?: string };
+
+function headerOf(data: HeaderData): Buffer {
+  const block = Buffer.alloc(512);
+  new Header({ type: 'File', mode: 0o644, size: 0, mtime: new Date(1e12), ...data }).encode(block);
+  return block;
+}
+
+function archiveOf(...members: Member[]): Buffer {
+  const blocks = members.flatMap(({ content = '', ...data }) => {
+    const body = Buffer.alloc(Math.ceil(Buffer.byteLength(content) / 512) * 512);
+    return [headerOf({ size: body.write(content), ...data }), body];
+  });
+  return Buffer.concat([...blocks, Buffer.alloc(1024)]);
+}
+
+async function commitOf(folder: string): Promise<Origin> {
+  const git = ['-C', folder, '-c', 'user.name=test', '-c', 'user.email=test@example.org'];
+  for (const args of [['init'], ['add', '-A'], ['commit', '-m', 'files']]) run('git', ...git, ...args);
+  clear('bare');
+  const reader = new Git(at('bare'), new AbortController().signal);
+  const source = { url: at(folder) };
+  const { tree } = await fetchCommit(reader, source, await readHead(reader, source));
+  return commitOrigin(tree, reader);
+}
+
+async function contentsOf({ manifest, read }: LocalTree): Promise<string[]> {
+  const contents = [];
+  for (const entry of manifest.entries.filter((each) => each.type === 'file')) {
+    const pieces = [];
+    for await (const piece of read(entry)) pieces.push(piece);
+    contents.push(Buffer.concat(pieces).toString('hex'));
+  }
+  return contents;
+}
+
+const names = fc.constantFrom('a', 'b.log', 'ü ö', '-x', 'c\\d', '"', '😀', 'é'.repeat(110), 'a.b');
+const generatedFile = fc.record({
+  folders: fc.array(names, { maxLength: 3 }),
+  kind: fc.constantFrom('file', 'program', 'link', 'hard link'),
+  name: names,
+  content: fc.oneof(
+    fc.uint8Array({ maxLength: 40 }),
+    fc.constantFrom(511, 512, 513, 70_000).map((size) => Buffer.alloc(size, 0x80)),
+  ),
+});
+
+test('a disk, a commit and the archives of GNU tar and git give the same tree', async () => {
+  const formats = fc.constantFrom('gnu', 'pax', 'oldgnu');
+  const files = fc.array(generatedFile, { maxLength: 12 });
+  const property = fc.asyncProperty(files, formats, fc.boolean(), async (all, format, hasRules) => {
+    clear('repo');
+    writeFiles(at('repo/dist'), { first: 'x', ...(hasRules && { '.musterignore': '*.log\n' }) });
+    for (const [i, { folders, kind, name, content }] of all.entries()) {
+      const file = path.join(at('repo/dist'), ...folders, `${i}${name}`);
+      mkdirSync(path.dirname(file), { recursive: true });
+      if (kind === 'link') symlinkSync(name, file);
+      else if (kind === 'hard link') linkSync(at('repo/dist/first'), file);
+      else writeFileSync(file, content, { mode: kind === 'program' ? 0o755 : 0o644 });
+    }
+    const onDisk = await readSource(root, 'repo/dist');
+    const origin = await commitOf('repo');
+    for (const tree of [
+      await readSource('.', 'dist', { origin }),
+      await unpack(run('tar', '-c', `--format=${format}`, '-C', 'repo/dist', '.')),
+      await unpack(run('tar', '-cz', `--format=${format}`, '-C', 'repo', 'dist'), 'dist'),
+      await unpack(run('git', '-C', 'repo', 'archive', 'HEAD'), 'dist'),
+    ]) {
+      expect(tree.manifest.entries).toEqual(onDisk.manifest.entries);
+      expect(await contentsOf(tree)).toEqual(await contentsOf(onDisk));
+    }
+  });
+  await fc.assert(property, { numRuns: 15 });
+}, 120_000);
+
+/** Returns whether the archive was accepted, in which case GNU tar has to see the same files. */
+async function isReadLikeGnuTar(archive: Uint8Array): Promise<boolean> {
+  const tree = await unpack(archive).catch((error: unknown) => {
+    if (error instanceof SourceError) return null;
+    throw error;
+  });
+  if (tree === null) return false;
+  clear('out');
+  const options = ['--no-same-owner', '--same-permissions', '--warning=none'];
+  spawnSync('tar', ['-xf', at('a.tar'), '-C', at('out'), ...options]);
+  run('chmod', '-R', 'u+rwX', '--', 'out');
+  const unpacked = await readSource(root, 'out');
+  // chmod has given the owner the right to execute whatever others may execute.
+  const plain = ({ manifest }: LocalTree) => manifest.entries.map((each) => ({ ...each, isExecutable: false }));
+  expect(plain(tree)).toEqual(plain(unpacked));
+  return true;
+}
+
+const memberName = fc.constantFrom('a', './a', 'b', 'a/b', 'a//b/', 'b/./c', 'c/d/e', '.', 'd', 'e');
+const generatedMember = fc.oneof(
+  { weight: 4, arbitrary: fc.record({ path: memberName, content: fc.string() }) },
+  fc.record({ path: memberName, type: fc.constant('Directory' as const) }),
+  fc.record({
+    path: memberName,
+    type: fc.constantFrom('Link' as const, 'SymbolicLink' as const),
+    linkpath: memberName,
+  }),
+);
+
+test('generated archives are refused, or read as GNU tar reads them', async () => {
+  let accepted = 0;
+  const members = fc.array(generatedMember, { minLength: 1, maxLength: 5 });
+  const property = fc.asyncProperty(members, async (all) => {
+    if (await isReadLikeGnuTar(archiveOf(...all))) accepted += 1;
+  });
+  await fc.assert(property, { numRuns: 200 });
+  expect(accepted).toBeGreaterThan(40);
+}, 120_000);
+
+test('mutated archives are refused, or read as GNU tar reads them', async () => {
+  writeFiles(at('dist'), { a: 'one', 'b/c': 'x'.repeat(600), ['é'.repeat(70)]: 'two', l: '-> a' });
+  const fixed = ['--sort=name', '--mtime=@1', '--owner=0', '--group=0', '-b', '1', '-C', 'dist'];
+  const originals = [
+    run('tar', '-c', '--format=gnu', ...fixed, '.'),
+    run('tar', '-c', '--pax-option=delete=atime,delete=ctime', '--format=pax', ...fixed, '.'),
+  ];
+  const mutation = fc.record({
+    format: fc.nat(1),
+    how: fc.constantFrom('byte', 'field', 'field', 'cut', 'drop', 'zero', 'repeat'),
+    block: fc.nat(),
+    // These are the places of the name, the mode, the size, the type, the target and the prefix.
+    offset: fc.oneof(fc.nat(40), fc.constantFrom(104, 131, 133, 134, 156, 156, 157, 345), fc.nat(511)),
+    value: fc.oneof(fc.constantFrom(...Buffer.from('01257LKxgS/.\0\n')), fc.nat(255)),
+    isZipped: fc.boolean(),
+  });
+  let accepted = 0;
+  const property = fc.asyncProperty(mutation, async ({ how, offset, value, ...rest }) => {
+    const original = originals[rest.format] ?? Buffer.alloc(512);
+    const start = (rest.block % (original.length / 512)) * 512;
+    const [before, after] = [original.subarray(0, start), original.subarray(start + 512)];
+    const block = Buffer.from(original.subarray(start, start + 512));
+    const changed = Buffer.from(block).fill(value, offset, offset + 1);
+    if (how === 'field') {
+      const sum = changed.fill(' ', 148, 156).reduce((total, byte) => total + byte, 0);
+      changed.write(`${sum.toString(8).padStart(6, '0')}\0`, 148);
+    }
+    const middle = { drop: [], zero: [Buffer.alloc(512)], repeat: [block, block] }[how as string];
+    const archive =
+      how === 'cut'
+        ? original.subarray(0, start + offset)
+        : Buffer.concat([before, ...(middle ?? [changed]), after]);
+    if (await isReadLikeGnuTar(rest.isZipped ? gzipSync(archive) : archive)) accepted += 1;
+  });
+  await fc.assert(property, { numRuns: 300 });
+  expect(accepted).toBeGreaterThan(30);
+}, 120_000);
+
+test('later entries win, hard links keep their content, and parents are implied', async () => {
+  const tree = await unpack(
+    archiveOf(
+      { path: 'other/x', content: 'old', mode: 0o755 },
+      { path: './app/bin/web', type: 'Link', linkpath: './other/x' },
+      { path: 'other/x', content: 'new' },
+      { path: 'app/conf', content: '1' },
+      { path: 'app/conf', content: '2' },
+      { path: 'app/dev/null', type: 'CharacterDevice' },
+      { path: 'application/y', content: '' },
+    ),
+    'app',
+  );
+  expect(namesIn(tree)).toEqual(['bin/', 'bin/web*', 'conf', 'dev/']);
+  expect(await contentsOf(tree)).toEqual(['6f6c64', '32']);
+});
+
+const file: Member = { path: 'a', content: 'x' };
+const whole = archiveOf(file, { path: 'b', content: 'y' });
+
+test.each<[string, Uint8Array]>([
+  ['has the name ../escaped, which leads outside', archiveOf({ path: '../escaped' })],
+  ['has the name /a, which leads outside', archiveOf({ path: '/a' })],
+  ['has the name ../b, which', archiveOf({ path: 'a', type: 'Link', linkpath: '../b' })],
+  [
+    'has l/escaped below l, which is not a folder',
+    archiveOf({ path: 'l', type: 'SymbolicLink', linkpath: '..' }, { path: 'l/escaped' }),
+  ],
+  ['has a both as a folder and as', archiveOf({ path: 'a/b' }, file)],
+  ['a hard link to b, which is no file', archiveOf({ path: 'a', type: 'Link', linkpath: 'b' })],
+  ['a.tar/disk is a device', archiveOf(file, { path: 'disk', type: 'BlockDevice' })],
+  ['a kind of entry that is not', archiveOf(file, { path: 'b', type: 'ContinuationFile' })],
+  ['has more than 16G', Buffer.concat([headerOf({ path: 'a', size: 17 * 1024 ** 3 }), whole])],
+  ['is damaged or cut off', whole.subarray(0, 1024)],
+  ['is damaged or cut off', gzipSync(whole).subarray(0, -4)],
+  ['is damaged or cut off', Buffer.concat([whole.subarray(0, 1024), Buffer.alloc(512), whole])],
+  ['is not a tar archive', Buffer.from('<html>'.repeat(200))],
+  ['is not a tar archive', Buffer.alloc(0)],
+  ['is packed with zip', Buffer.from('PK\x03\x04 and more')],
+  ['is packed with gzip twice', gzipSync(gzipSync(whole))],
+  ['a.tar has no files', Buffer.alloc(1024)],
+  ['into the .musterignore inside a.tar', archiveOf({ path: '.env' })],
+])('refuses with "%s"', async (sentence, archive) => {
+  await expect(unpack(archive)).rejects.toThrow(sentence);
+  expect([at('escaped'), at('../escaped')].filter((each) => existsSync(each))).toEqual([]);
+});
+
+test('a folder that the archive lacks is refused with those that it has', async () => {
+  await expect(unpack(archiveOf({ path: 'shop-1.2/web' }), 'shop')).rejects.toThrow(
+    'a.tar has no folder shop: its top has shop-1.2',
+  );
+});
+
+test.each([['--format=gnu'], ['--sparse-version=0.0'], ['--sparse-version=1.0']])(
+  'a sparse file is refused with %s',
+  async (option) => {
+    writeFiles(at('dist'), { holes: '' });
+    truncateSync(at('dist/holes'), 1024 ** 2);
+    const archive = run('tar', '-cS', '--format=pax', option, '-C', 'dist', '.');
+    await expect(unpack(archive)).rejects.toThrow('a.tar has a sparse file: unpack it yourself');
+  },
+);
+
+test('a long name is right wherever the pieces of the archive end', async () => {
+  const name = Array<string>(4).fill('é'.repeat(101)).join('/');
+  writeFiles(at('dist'), { [name]: '' });
+  const archive = run('tar', '-c', '-C', 'dist', name);
+  const pieces = Array.from({ length: archive.length / 64 }, (_, i) =>
+    archive.subarray(i * 64, i * 64 + 64),
+  );
+  const options = { label: 'a', folder: '', spool: new Spool(), progress: new Progress(quietTerminal) };
+  const listing = await archiveListing(pieces, { kind: 'archive', ...options });
+  expect([...listing.list(() => false)].at(-1)?.path).toBe(name);
+});
+
+test('a commit refuses submodules and what is outside of it', async () => {
+  writeFiles(at('repo'), { 'dist/web': 'x', 'dist/lib/a': '', out: '-> /etc', link: '-> dist/web' });
+  chmodSync(at('repo/dist/web'), 0o755);
+  await commitOf('repo/dist/lib');
+  const origin = await commitOf('repo');
+  const read = (source: string) => readSource('.', source, { origin });
+  await expect(read('dist')).rejects.toThrow('dist/lib is a submodule, which is not fetched');
+  await expect(read('dist/lib/a')).rejects.toThrow('dist/lib is a submodule');
+  await expect(read('built')).rejects.toThrow('built is not in the commit');
+  for (const source of ['out', '../repo', root])
+    await expect(read(source)).rejects.toThrow(`${source} is outside of the git repository`);
+  const link = await read('link');
+  expect(link.manifest).toEqual((await readSource(root, 'repo/link')).manifest);
+  expect(await contentsOf(link)).toEqual([readFileSync(at('repo/dist/web'), 'hex')]);
+});

@@ -1,0 +1,42 @@
+import type { FileSource, Manifest } from '@muster/core/files';
+import type { Origin } from '../files/listing.ts';
+import type { LocalTree } from '../files/local-tree.ts';
+import { SourceReader } from '../files/source-reader.ts';
+import type { Terminal } from '../output/terminal.ts';
+
+export const quietTerminal: Terminal = {
+  print: () => {},
+  printError: () => {},
+  write: async () => {},
+  progress: () => {},
+  isLive: false,
+  canPrompt: false,
+  hasColour: false,
+  openScreen: () => null,
+};
+
+type Options = Partial<Pick<FileSource, 'sha256' | 'unpack'>> & {
+  readonly origin?: Origin;
+  readonly isProject?: boolean;
+};
+
+/** Reads a source as `verify` would for a unit file in `folder`. */
+export async function readSource(
+  folder: string,
+  source: string,
+  { sha256 = null, unpack = null, isProject = false, ...rest }: Options = {},
+): Promise<LocalTree> {
+  const reader = new SourceReader({ terminal: quietTerminal, connect: null, isProject, ...rest });
+  const line = { index: 0, option: 'Files', destination: '/opt/x', architecture: null };
+  const read = await reader.read({ ...line, source, isUrl: false, sha256, unpack }, folder);
+  if (read === null) throw new Error(`${source} was not read`);
+  return read.tree;
+}
+
+/** Lists a tree like `ls -F`, without its top. */
+export function namesIn({ manifest }: { readonly manifest: Manifest }): string[] {
+  return manifest.entries.slice(1).map((entry) => {
+    if (entry.type === 'link') return `${entry.path} -> ${entry.target}`;
+    return entry.path + (entry.type === 'folder' ? '/' : entry.isExecutable ? '*' : '');
+  });
+}
