@@ -8,6 +8,7 @@ export interface Commit {
   readonly subject: string;
 }
 
+const dirtyMark = '-dirty';
 const gitLimitMs = 5_000;
 const maxSubjectLength = 200;
 
@@ -28,12 +29,26 @@ export async function readCommit(paths: readonly string[]): Promise<Commit | nul
   // git status fails if one of the directories is outside of the repository.
   const isDirty = status === null || status.split('\0').some(isChange);
   return {
-    id: isDirty ? `${id}-dirty` : id,
+    id: isDirty ? id + dirtyMark : id,
     subject: subject
       .slice(0, maxSubjectLength)
       .replace(/[\p{Cc}\p{Surrogate}]/gu, ' ')
       .trim(),
   };
+}
+
+/**
+ * Marks a commit as dirty if the sources of units differ from it. Files that git ignores do not
+ * count, because they are built.
+ */
+export async function withSources(
+  commit: Commit,
+  directory: string,
+  sources: readonly string[],
+): Promise<Commit> {
+  if (sources.length === 0 || commit.id.endsWith(dirtyMark)) return commit;
+  const status = await git(directory, ['status', '--porcelain', '-unormal', '--', ...sources]);
+  return status === '' ? commit : { ...commit, id: commit.id + dirtyMark };
 }
 
 /** A file that git ignores counts only if muster reads it. */

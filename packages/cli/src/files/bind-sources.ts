@@ -6,6 +6,8 @@ import type { PlacedOption } from '../directory/merge-options.ts';
 import type { Place } from '../directory/problems.ts';
 import { MissingSourceError, SourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
+import { keyWithMountPoints, MountPoints } from './mount-points.ts';
+import type { ReadTrees } from './mount-points.ts';
 import { SourceReader } from './source-reader.ts';
 import type { SourceOptions } from './source-reader.ts';
 
@@ -34,6 +36,7 @@ export class SourceBinder {
   readonly #reader: SourceReader;
   readonly #findings: Findings;
   readonly #hasCluster: boolean;
+  readonly #mountPoints = new MountPoints();
 
   constructor(options: SourceOptions, findings: Findings) {
     this.#reader = new SourceReader(options);
@@ -49,16 +52,39 @@ export class SourceBinder {
     });
     if (await this.#isLeftToSystemd(unit, file, sources)) return [];
     this.#refuseAmbiguous(file);
+    const trees = new Map<number, LocalTree | Digest>();
+    // A URL is known by its mount points too, and these depend on what the other sources are.
+    for (const each of sources.toSorted(
+      (a, b) => Number(a.source.isUrl) - Number(b.source.isUrl),
+    )) {
+      const tree = await this.#refusing(each, () => this.#treeOf(file, each, trees));
+      trees.set(each.source.index, tree);
+    }
     const lines: PlacedOption[] = [];
-    for (const { source, option } of sources) {
-      const digest = await this.#digestOf(file, source, option).catch((error: unknown) => {
-        if (!(error instanceof SourceError)) throw error;
-        for (const reason of error.reasons) this.#findings.refuse(option, reason);
-        return unknownDigest;
+    for (const each of sources) {
+      const { source, option } = each;
+      const tree = await this.#refusing(each, async () => {
+        const read = trees.get(source.index) ?? unknownDigest;
+        return typeof read === 'string' ? read : this.#mountPoints.add(read, file, source, trees);
       });
+      if (typeof tree !== 'string') this.#findings.addTree(tree);
+      const digest = typeof tree === 'string' ? tree : tree.manifest.digest;
       lines.push({ ...treeOption({ ...source, digest }), path: option.path, line: option.line });
     }
     return lines;
+  }
+
+  async #refusing(
+    { option }: PlacedSource,
+    read: () => Promise<LocalTree | Digest>,
+  ): Promise<LocalTree | Digest> {
+    try {
+      return await read();
+    } catch (error) {
+      if (!(error instanceof SourceError)) throw error;
+      for (const reason of error.reasons) this.#findings.refuse(option, reason);
+      return unknownDigest;
+    }
   }
 
   /**
@@ -92,7 +118,10 @@ export class SourceBinder {
     for (const each of sources) {
       const absent = (missing.includes(each) ? each : cause)?.source.source;
       const why = stored === null ? 'musterd is too old for files' : `${absent} does not exist`;
-      this.#findings.warn(each.option, `${why}, so nothing is brought along for this line, and systemd ignores it`);
+      this.#findings.warn(
+        each.option,
+        `${why}, so nothing is brought along for this line, and systemd ignores it`,
+      );
     }
     return true;
   }
@@ -123,23 +152,32 @@ export class SourceBinder {
     }
   }
 
-  async #digestOf(file: PlacedFile, source: FileSource, option: PlacedOption): Promise<Digest> {
+  /** Returns only a digest if the tree cannot be had without a cluster. */
+  async #treeOf(
+    file: PlacedFile,
+    placed: PlacedSource,
+    others: ReadTrees,
+  ): Promise<LocalTree | Digest> {
+    const { source, option } = placed;
     const reader = this.#reader;
     try {
-      const read = await reader.read(source, reader.origin.folderOf(option.path));
+      const read = source.isUrl
+        ? await reader.readUrl(source, keyWithMountPoints(file, source, others))
+        : await reader.readPath(source, reader.origin.folderOf(option.path));
       for (const text of read?.warnings ?? []) this.#findings.warn(option, text);
-      return read === null ? unknownDigest : this.#use(read.tree);
+      return read?.tree ?? unknownDigest;
     } catch (error) {
       if (!(error instanceof MissingSourceError)) throw error;
       const written = writtenTree(file, source);
-      if (written !== null) return this.#useWritten(written, source, option);
-      if (isRequired({ source, option })) throw error;
-      return this.#use(await reader.emptyFile(source.source));
+      if (written !== null) return this.#writtenTree(written, placed);
+      if (isRequired(placed)) throw error;
+      return reader.emptyFile(source.source);
     }
   }
 
   /** The output of `cat` names its trees. They count only where there is no source to read. */
-  async #useWritten(digest: Digest, { source }: FileSource, place: Place): Promise<Digest> {
+  async #writtenTree(digest: Digest, placed: PlacedSource): Promise<LocalTree | Digest> {
+    const { source } = placed.source;
     const named = `the tree ${digest.slice(0, 8)} that [X-Files] names`;
     const tree = await this.#reader.storedTree(digest, source);
     if (tree === null && this.#hasCluster) {
@@ -147,13 +185,8 @@ export class SourceBinder {
         `${source} does not exist, and the cluster does not have ${named}: put the files there`,
       );
     }
-    this.#findings.warn(place, `${source} does not exist, so ${named} is used`);
-    return tree === null ? digest : this.#use(tree);
-  }
-
-  #use(tree: LocalTree): Digest {
-    this.#findings.addTree(tree);
-    return tree.manifest.digest;
+    this.#findings.warn(placed.option, `${source} does not exist, so ${named} is used`);
+    return tree ?? digest;
   }
 }
 

@@ -8,6 +8,8 @@ export interface LocalTree {
   readonly read: ReadContent;
   /** The source as the unit file names it. A URL is without its query, which may hold a token. */
   readonly label: string;
+  /** Where the source is on the disk or in the commit. Absent for a URL. */
+  readonly path?: string;
   /** The keys under which the cluster remembers that a URL gave this tree. */
   readonly downloads?: readonly string[];
 }

@@ -163,7 +163,12 @@ test('sha256= is checked, and is for files', async () => {
 });
 
 test('the sources of a project stay inside its repository, also through links', async () => {
-  writeFiles(root, { 'repo/.git/config': '', 'repo/a': '', 'repo/out': '-> ../dist', 'dist/a': '' });
+  writeFiles(root, {
+    'repo/.git/config': '',
+    'repo/a': '',
+    'repo/out': '-> ../dist',
+    'dist/a': '',
+  });
   const inProject = (source: string) => readSource(at('repo'), source, { isProject: true });
   for (const source of ['../dist', 'out', '.git/config'])
     await expect(inProject(source)).rejects.toThrow(`${source} is outside of the git repository`);
@@ -209,7 +214,11 @@ test.each<[string, string, () => void]>([
   ['shrinks', 'a', () => truncateSync(at('dist/a'))],
   ['is added', 'new', () => writeFileSync(at('dist/new'), '')],
   ['is removed', 'a', () => rmSync(at('dist/a'))],
-  ['becomes a named pipe', 'a', () => execFileSync('sh', ['-c', 'rm a; mkfifo a'], { cwd: at('dist') })],
+  [
+    'becomes a named pipe',
+    'a',
+    () => execFileSync('sh', ['-c', 'rm a; mkfifo a'], { cwd: at('dist') }),
+  ],
 ])('a file that %s after the listing is noticed', async (_, name, change) => {
   writeFiles(at('dist'), { a: 'old', b: '' });
   const listing = diskListing(at('dist'));

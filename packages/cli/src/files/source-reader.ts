@@ -28,7 +28,7 @@ export interface SourceOptions {
 }
 
 /** A tree, and what the user should know about it. */
-export interface ReadSource {
+interface ReadSource {
   readonly tree: LocalTree;
   readonly warnings: readonly string[];
 }
@@ -49,20 +49,38 @@ export class SourceReader {
   }
 
   /**
-   * @param folder - where a relative path begins
-   * @returns null for a URL if there is no cluster
+   * Downloads a URL, unless the cluster has what it gives.
+   * @param key - under which the cluster may have the tree that is made of it
+   * @returns null if there is no cluster
    * @throws {SourceError}
    */
-  async read(source: FileSource, folder: string): Promise<ReadSource | null> {
-    if (source.isUrl) {
-      if (this.#options.connect === null) return null;
-      return this.#once(downloadKey(source), (warn) => this.#readUrl(source, warn));
-    }
+  async readUrl(source: FileSource, key: string): Promise<ReadSource | null> {
+    if (this.#options.connect === null) return null;
+    const stored = (await this.storedTrees()).filter(({ keepers }) => keepers.length > 0);
+    const plainKey = downloadKey(source);
+    const known =
+      stored.find(({ downloads }) => downloads.includes(key)) ??
+      stored.find(({ downloads }) => downloads.includes(plainKey));
+    const { tree, warnings } = await this.#once(known?.digest ?? plainKey, async (warn) => {
+      const found = known && (await this.storedTree(known.digest, labelOf(source)));
+      return found ?? this.#download(source, warn);
+    });
+    return { tree: { ...tree, downloads: [key] }, warnings };
+  }
+
+  /**
+   * @param folder - where a relative path begins
+   * @throws {SourceError}
+   */
+  async readPath(source: FileSource, folder: string): Promise<ReadSource> {
     const { path, listing } = this.origin.find(folder, source.source);
     // An older musterd is refused before anything large is read.
     await this.storedTrees();
     const key = JSON.stringify([path, source.sha256, source.unpack]);
-    return this.#once(key, (warn) => this.#readPath(source, listing, warn));
+    return this.#once(key, async (warn) => ({
+      ...(await this.#readListing(source, listing, warn)),
+      path,
+    }));
   }
 
   /** Returns an empty file, which stands for an optional one that is missing. */
@@ -109,7 +127,7 @@ export class SourceReader {
     return result;
   }
 
-  async #readPath(source: FileSource, listing: Listing, warn: Warn): Promise<LocalTree> {
+  async #readListing(source: FileSource, listing: Listing, warn: Warn): Promise<LocalTree> {
     const { source: label, sha256, unpack } = source;
     if (listing.fileName === null && (sha256 !== null || unpack !== null)) {
       const option = unpack === null ? 'sha256=' : 'unpack';
@@ -133,13 +151,8 @@ export class SourceReader {
     return readTree(unpacked, options);
   }
 
-  async #readUrl(source: FileSource, warn: Warn): Promise<LocalTree> {
-    const [label, key] = [labelOf(source), downloadKey(source)];
-    const known = (await this.storedTrees()).find(
-      ({ downloads, keepers }) => downloads.includes(key) && keepers.length > 0,
-    );
-    const stored = known === undefined ? null : await this.storedTree(known.digest, label);
-    if (stored !== null) return { ...stored, downloads: [key] };
+  async #download(source: FileSource, warn: Warn): Promise<LocalTree> {
+    const label = labelOf(source);
     const [progress, { signal }] = [this.#progress, this.#options];
     const file = await download(source.source, { label, progress, signal, spool: this.#spool });
     assertChecksum(source, file.sha256);
@@ -147,7 +160,7 @@ export class SourceReader {
       source.unpack === null
         ? downloadListing(file)
         : await this.#unpack(file.read(), { kind: 'download', label, folder: source.unpack });
-    return { ...(await readTree(listing, { label, warn, progress })), downloads: [key] };
+    return readTree(listing, { label, warn, progress });
   }
 
   async #unpack(
@@ -165,7 +178,7 @@ export class SourceReader {
 
 type Warn = (text: string) => void;
 
-export function labelOf({ source, isUrl }: FileSource): string {
+function labelOf({ source, isUrl }: FileSource): string {
   return isUrl ? source.replace(/[?#].*/, '') : source;
 }
 

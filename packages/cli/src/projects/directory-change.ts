@@ -3,7 +3,7 @@ import type { ProjectRequest } from '@muster/protocol';
 import { OperationError, UsageError } from '../args/errors.ts';
 import type { Context } from '../connection/context.ts';
 import { placeOfLine } from '../directory/merge-options.ts';
-import { readCommit } from '../directory/read-commit.ts';
+import { readCommit, withSources } from '../directory/read-commit.ts';
 import { readDirectories } from '../directory/read-directory.ts';
 import { FileBinder } from '../files/file-binder.ts';
 import type { SourceOptions } from '../files/source-reader.ts';
@@ -23,7 +23,14 @@ export async function directoryChange(
   options: PlanOptions,
 ): Promise<ProjectChange> {
   const [commit, directory] = await Promise.all([readCommit(paths), readDirectories(paths)]);
-  return changeOf(directory, commit, options, { terminal, connect });
+  const change = await changeOf(directory, commit, options, { terminal, connect });
+  if (commit === null || change.trees === undefined) return change;
+  const sources = [...change.trees.values()].flatMap(({ path }) => path ?? []);
+  const request = {
+    ...change.request,
+    commit: await withSources(commit, paths[0] ?? '.', sources),
+  };
+  return { ...change, request };
 }
 
 /** Also reads the sources that the units name. */

@@ -28,8 +28,7 @@ export async function readSource(
 ): Promise<LocalTree> {
   const reader = new SourceReader({ terminal: quietTerminal, connect: null, isProject, ...rest });
   const line = { index: 0, option: 'Files', destination: '/opt/x', architecture: null };
-  const read = await reader.read({ ...line, source, isUrl: false, sha256, unpack }, folder);
-  if (read === null) throw new Error(`${source} was not read`);
+  const read = await reader.readPath({ ...line, source, isUrl: false, sha256, unpack }, folder);
   return read.tree;
 }
 

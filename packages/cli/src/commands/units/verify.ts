@@ -203,7 +203,10 @@ async function askSystemd(
 }
 
 /** Returns the text of a file, or the reason why it cannot be read. */
-async function readContent({ name, file }: VerifiedSource, binder: FileBinder): Promise<string | Finding> {
+async function readContent(
+  { name, file }: VerifiedSource,
+  binder: FileBinder,
+): Promise<string | Finding> {
   try {
     return await binder.text(name, file, readUnitFile(file));
   } catch (error) {

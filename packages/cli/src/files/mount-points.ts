@@ -1,0 +1,60 @@
+import { hash } from 'node:crypto';
+import { InvalidInputError } from '@muster/core';
+import type { UnitFile } from '@muster/core';
+import { downloadKey, mountPointsIn } from '@muster/core/files';
+import type { Digest, FileSource, Manifest, ManifestEntry } from '@muster/core/files';
+import { SourceError } from './local-tree.ts';
+import type { LocalTree } from './local-tree.ts';
+import { manifestOf } from './read-tree.ts';
+
+/** The sources of one unit, by the positions of their lines. Of some only a digest is known. */
+export type ReadTrees = ReadonlyMap<number, LocalTree | Digest>;
+
+/** Adds to trees what systemd or podman would otherwise create in the store. */
+export class MountPoints {
+  /** Many units may need the same in one large tree. */
+  readonly #manifests = new Map<string, Manifest>();
+
+  /** @throws {SourceError} if something else is in the way */
+  add(tree: LocalTree, file: UnitFile, source: FileSource, trees: ReadTrees): LocalTree {
+    const added = pointsIn(file, source, (each) => entriesOf(each, trees));
+    if (added.length === 0) return tree;
+    const { digest, entries } = tree.manifest;
+    const key = JSON.stringify([digest, added]);
+    const manifest = this.#manifests.get(key) ?? manifestOf([...entries, ...added], tree.label);
+    this.#manifests.set(key, manifest);
+    return { ...tree, manifest, read: (each) => (each.size === 0 ? [] : tree.read(each)) };
+  }
+}
+
+/**
+ * Returns the key under which the cluster remembers the tree of a URL. Other mount points give
+ * another tree, so they give another key. Otherwise a digest would depend on other units.
+ * @throws {SourceError}
+ */
+export function keyWithMountPoints(file: UnitFile, source: FileSource, trees: ReadTrees): string {
+  const wanted = pointsIn(file, source, (each) =>
+    each.isUrl ? topOf(each) : entriesOf(each, trees),
+  );
+  const key = downloadKey(source);
+  return wanted.length === 0 ? key : hash('sha256', JSON.stringify([key, wanted]));
+}
+
+function pointsIn(...args: Parameters<typeof mountPointsIn>): ManifestEntry[] {
+  try {
+    return mountPointsIn(...args);
+  } catch (error) {
+    throw error instanceof InvalidInputError ? new SourceError(error.message) : error;
+  }
+}
+
+function entriesOf(source: FileSource, trees: ReadTrees): readonly ManifestEntry[] {
+  const tree = trees.get(source.index);
+  return typeof tree === 'object' ? tree.manifest.entries : topOf(source);
+}
+
+/** All that is known of a source that has not been read. */
+function topOf({ isUrl, unpack }: FileSource): ManifestEntry[] {
+  if (!isUrl || unpack !== null) return [{ type: 'folder', path: '' }];
+  return [{ type: 'file', path: '', size: 0, sha256: '', isExecutable: false }];
+}
