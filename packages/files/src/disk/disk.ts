@@ -24,8 +24,7 @@ type Result<K extends keyof Operations> = Awaited<ReturnType<Operations[K]>>;
 
 /**
  * Runs `operations` in a worker thread. Synchronous calls cost a third of what promises do, and
- * there they delay neither the event loop nor Node's pool of threads. The thread exists only while
- * there is work.
+ * there they do not delay the event loop. The thread exists only while there is work.
  */
 export class Disk {
   readonly #calls = new Map<number, (answer: Answer<never> | Error) => void>();

@@ -33,6 +33,7 @@ export function operations(fs: typeof Fs, buffer: Uint8Array) {
   /** etcd may share the disk, and its own syncs would wait behind gigabytes of unwritten data. */
   const syncEveryBytes = 32 * 1024 ** 2;
   const damageCodes = ['ENOENT', 'ENOTDIR', 'ELOOP', 'ENXIO', 'EIO', 'EBADMSG', 'EUCLEAN'];
+  let lastSync: Promise<unknown> = Promise.resolve();
 
   const hasCode = (error: unknown, codes: readonly string[]): boolean =>
     error instanceof Error && 'code' in error && codes.includes(String(error.code));
@@ -53,6 +54,40 @@ export function operations(fs: typeof Fs, buffer: Uint8Array) {
     } finally {
       fs.closeSync(fd);
     }
+  }
+
+  /**
+   * Lets `prepare` open files and choose those to sync. Syncs side by side share their trips to the
+   * disk, which takes a fraction of the time. They leave one of Node's four threads to musterd.
+   */
+  function withSync(
+    prepare: (open: (path: string, flags: number) => number, sync: (fd: number) => void) => void,
+  ): Promise<void> {
+    const result = lastSync.then(async () => {
+      const opened: number[] = [];
+      const unsynced: number[] = [];
+      const queue = unsynced.values();
+      const open = (path: string, flags: number): number => {
+        const fd = fs.openSync(path, flags | O_NOFOLLOW | O_NONBLOCK, 0o600);
+        opened.push(fd);
+        return fd;
+      };
+      const syncRest = async (): Promise<void> => {
+        for (const fd of queue) {
+          const error = await new Promise<Error | null>((resolve) => fs.fsync(fd, resolve));
+          if (error !== null) throw error;
+        }
+      };
+      try {
+        prepare(open, (fd) => unsynced.push(fd));
+        const results = await Promise.allSettled([syncRest(), syncRest(), syncRest()]);
+        for (const each of results) if (each.status === 'rejected') throw each.reason;
+      } finally {
+        for (const fd of opened) fs.closeSync(fd);
+      }
+    });
+    lastSync = result.catch(() => undefined);
+    return result;
   }
 
   const statOf = (path: string): Fs.Stats | undefined =>
@@ -142,21 +177,29 @@ export function operations(fs: typeof Fs, buffer: Uint8Array) {
       });
     },
 
-    write(parts: readonly WrittenPart[]): void {
-      let at = 0;
-      for (const { path, offset, length, finish } of parts) {
-        const from = buffer.subarray(at, (at += length));
-        withFile(path, offset === 0 ? O_WRONLY | O_CREAT | O_EXCL : O_WRONLY, (fd) => {
-          for (let done = 0; done < length;) {
-            done += fs.writeSync(fd, from, done, length - done, offset + done);
+    /** Each part belongs to another file. After a failure, none of them is left under its `path`. */
+    async write(parts: readonly WrittenPart[]): Promise<void> {
+      try {
+        await withSync((open, sync) => {
+          let at = 0;
+          for (const { path, offset, length, finish } of parts) {
+            const fd = open(path, offset === 0 ? O_WRONLY | O_CREAT | O_EXCL : O_WRONLY);
+            for (let done = 0; done < length;) {
+              done += fs.writeSync(fd, buffer, at + done, length - done, offset + done);
+            }
+            at += length;
+            if (finish !== undefined) {
+              fs.fchmodSync(fd, finish.mode);
+              fs.futimesSync(fd, finish.time, finish.time);
+            }
+            if (finish !== undefined || (offset % syncEveryBytes) + length >= syncEveryBytes)
+              sync(fd);
           }
-          if (finish !== undefined) {
-            fs.fchmodSync(fd, finish.mode);
-            fs.futimesSync(fd, finish.time, finish.time);
-            fs.fsyncSync(fd);
-          } else if ((offset % syncEveryBytes) + length >= syncEveryBytes) fs.fdatasyncSync(fd);
         });
-        if (finish !== undefined) fs.renameSync(path, finish.path);
+        for (const { path, finish } of parts) if (finish) fs.renameSync(path, finish.path);
+      } catch (error) {
+        for (const { path } of parts) fs.rmSync(path, { force: true });
+        throw error;
       }
     },
 
@@ -186,9 +229,8 @@ export function operations(fs: typeof Fs, buffer: Uint8Array) {
       }
     },
 
-    syncFolders(paths: readonly string[]): void {
-      for (const path of paths) withFile(path, O_RDONLY, fs.fsyncSync);
-    },
+    syncFolders: (paths: readonly string[]): Promise<void> =>
+      withSync((open, sync) => paths.forEach((path) => sync(open(path, O_RDONLY)))),
 
     /** Removes a file or a folder, and follows no link. */
     remove: (path: string): Promise<void> => removeTree(path, statOf(path)?.isDirectory() === true),

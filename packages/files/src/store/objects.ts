@@ -54,7 +54,7 @@ export class Objects {
     isKept: (file: FileEntry) => boolean,
     onWritten: (written: Need) => Promise<void>,
   ): Promise<void> {
-    const path = this.#layout.spare();
+    const spare = this.#layout.spare();
     let [index, offset, hash] = [0, 0, createHash('sha256')];
     /** Stores one batch from the beginning of `bytes`, and returns the rest. */
     const store = async (bytes: Uint8Array): Promise<Uint8Array> => {
@@ -76,6 +76,7 @@ export class Objects {
             if (isKept(file)) {
               buffer.set(piece, kept);
               kept += length;
+              const path = `${spare}.${index}`;
               parts.push({ path, offset, length, ...(isLast && { finish: this.#finish(file) }) });
             }
             if (isLast) [index, offset, hash] = [index + 1, 0, createHash('sha256')];
@@ -100,7 +101,7 @@ export class Objects {
       if (index < files.length) throw broken('it ends before its last file');
     } finally {
       this.#times.forgetBefore(Date.now() / 1_000);
-      await rm(path, { force: true });
+      await rm(`${spare}.${index}`, { force: true });
     }
   }
 
