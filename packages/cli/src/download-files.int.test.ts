@@ -2,7 +2,7 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import type { RequestListener } from 'node:http';
 import { createServer } from 'node:https';
 import type { Server } from 'node:https';
@@ -11,6 +11,7 @@ import path from 'node:path';
 import { treesNamedIn } from '@muster/core/files';
 import { makeTls } from '../../api/src/testing/make-tls.ts';
 import { m1, simple, useCliCluster } from './testing/cli-cluster.ts';
+import { Following } from './testing/following.ts';
 import { namesIn, readSource } from './testing/read-source.ts';
 import { writeFiles } from './testing/write-files.ts';
 import type { Files } from './testing/write-files.ts';
@@ -73,7 +74,8 @@ describe('a URL', () => {
 
   test('is downloaded only while the cluster lacks it, and never by verify', async () => {
     expect(await run('verify a.service')).toMatchObject(printing('can be submitted'));
-    expect(await run(submit)).toMatchObject(printing('Sent '));
+    copyFileSync(at('a.service'), at('b.service'));
+    expect(await run(`${submit} b.service`)).toMatchObject(printing('Sent '));
     const { digest } = await manifestOf('a');
     expect(digest).toBe((await readSource(current().dir, 'shop-1')).manifest.digest);
     name('/signed-anew', archive, ',unpack=shop-1');
@@ -135,6 +137,17 @@ describe('a URL', () => {
     );
     expect(await run(submit, { PATH: at('tmp') })).toMatchObject(ending(1, 'curl cannot be run'));
     expect(await stored().list()).toEqual([]);
+  });
+
+  test('shows its progress on a terminal, and ends at Ctrl-C', async () => {
+    answer = (_, response) => {
+      const timer = setInterval(() => response.write(Buffer.alloc(1024)), 20);
+      response.on('close', () => clearInterval(timer));
+    };
+    const running = new Following(current(), ['submit', at('a.service')], true, env);
+    await running.until(`Downloading ${base}/shop.tgz (`);
+    expect(await running.interrupt()).toBe(130);
+    expect(readdirSync(at('tmp'))).toEqual([]);
   });
 
   test('leaves no file behind if musterctl is killed', async () => {

@@ -52,6 +52,32 @@ test('files are sent after consent, once, and then only those that changed', asy
   const { out, err } = await run(`${apply} -o json`);
   expect(JSON.parse(out)).toMatchObject({ result: 'begun', plan: { bytesToSend: 1024 } });
   expect(err).toContain('Sent 1K.');
+  expect(proxy.calls.filter((call) => call.endsWith('/missing'))).toHaveLength(1);
+});
+
+test('a file that is in two trees travels once', async () => {
+  write({ 'units/web.service': `${web}Files=../dist/web:/opt/web\n` });
+  expect((await run(apply)).out).toMatch(/; 3K to send\nSent 3K\./);
+});
+
+test('files that go missing after the plan are sent too', async () => {
+  await run(apply);
+  const first = await digestOf('dist');
+  write({ 'dist/logo': 'z'.repeat(1024) });
+  proxy.before = async (call) => {
+    if (call !== upload) return;
+    proxy.before = () => {};
+    await current().keepers.lose(first);
+    await current().keepers.storeOf(m1).prune(0);
+  };
+  expect((await run(apply)).out).toMatch(/; 1K to send\nSent 3K\./);
+});
+
+test('a credential from a file gets a warning', async () => {
+  write({ 'a.service': `${simple}LoadCredential=word:./word\n`, word: 'x' });
+  expect(await run('verify a.service')).toMatchObject(
+    printing('a.service:3: warning: admins and all machines can read ./word'),
+  );
 });
 
 test('an undo needs no source', async () => {

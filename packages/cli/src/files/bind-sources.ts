@@ -68,6 +68,10 @@ export class SourceBinder {
         return typeof read === 'string' ? read : this.#mountPoints.add(read, file, source, trees);
       });
       if (typeof tree !== 'string') this.#findings.addTree(tree);
+      if (typeof tree !== 'string' && source.option === 'LoadCredential') {
+        const text = `admins and all machines can read ${source.source}: keep a secret in "musterctl credential"`;
+        this.#findings.warn(option, text);
+      }
       const digest = typeof tree === 'string' ? tree : tree.manifest.digest;
       lines.push({ ...treeOption({ ...source, digest }), path: option.path, line: option.line });
     }

@@ -243,3 +243,18 @@ test('an entry that cannot be read never counts as absent', async () => {
     execFileSync('rm', ['-r', at('dist')]);
   }
 });
+
+test('without a terminal, progress is a line every 10 s', () => {
+  jest.useFakeTimers();
+  try {
+    const lines: string[] = [];
+    const progress = new Progress({ ...quietTerminal, printError: (line) => lines.push(line) });
+    for (let second = 1; second <= 25; second += 1) {
+      jest.advanceTimersByTime(1000);
+      progress.show(`at ${second}`);
+    }
+    expect(lines).toEqual(['at 10', 'at 20']);
+  } finally {
+    jest.useRealTimers();
+  }
+});

@@ -1,8 +1,8 @@
 import { ApiError, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { formatBytes } from '@muster/core';
-import { FilesMismatchError, selectedFiles } from '@muster/core/files';
-import type { Digest } from '@muster/core/files';
+import { FilesMismatchError, selectedFiles, selectFiles } from '@muster/core/files';
+import type { Digest, FileEntry, Selection } from '@muster/core/files';
 import { packFiles } from '@muster/files';
 import type { TreeStoredBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
@@ -12,12 +12,17 @@ import { changedText, SourceError } from './local-tree.ts';
 import type { LocalTree, LocalTrees } from './local-tree.ts';
 import { Progress } from './progress.ts';
 
+/** For each tree, the files that the cluster lacks. */
+export type MissingFiles = ReadonlyMap<Digest, Selection>;
+
 export interface Sender {
   readonly terminal: Terminal;
   readonly client: ApiClient;
   /** Whether standard output is for people. If it is not, the result goes to standard error. */
   readonly isText: boolean;
   readonly signal?: AbortSignal;
+  /** What the plan has found. Asking again would make each manifest travel once more. */
+  readonly missing?: MissingFiles | undefined;
 }
 
 /** A removal has to cross each attempt to make it fail, so few are enough. */
@@ -38,20 +43,28 @@ export async function safeTrees(client: ApiClient): Promise<Map<Digest, readonly
   return new Map(safe.map(({ digest, downloads }) => [digest, downloads]));
 }
 
-/** Returns how many bytes of content would travel. Nothing is stored. */
-export async function bytesToSend(client: ApiClient, trees: LocalTrees): Promise<number> {
+/** Finds out what would travel. Nothing is stored. */
+export async function findMissing(
+  client: ApiClient,
+  trees: LocalTrees,
+): Promise<{ bytes: number; missing: MissingFiles }> {
   const sizes = new Map<string, number>();
+  const missing = new Map<Digest, Selection>();
   for (const { manifest } of await unsentTrees(client, trees)) {
-    // A reader may plan, but may not ask this. Then all files count.
-    const missing = await client.missingFiles(manifest).catch((error: unknown) => {
-      if (error instanceof ApiError && error.status === 403) return null;
+    const selection = await client.missingFiles(manifest).catch((error: unknown) => {
+      // A reader may plan, but may not ask this. Then all files count.
+      if (error instanceof ApiError && error.status === 403) return selectFiles(manifest, () => true);
       throw error;
     });
-    for (const entry of missing === null ? manifest.entries : selectedFiles(manifest, missing)) {
-      if (entry.type === 'file') sizes.set(`${entry.sha256} ${entry.isExecutable}`, entry.size);
-    }
+    missing.set(manifest.digest, selection);
+    for (const file of selectedFiles(manifest, selection)) sizes.set(contentOf(file), file.size);
   }
-  return [...sizes.values()].reduce((sum, size) => sum + size, 0);
+  return { bytes: [...sizes.values()].reduce((sum, size) => sum + size, 0), missing };
+}
+
+/** A store keeps files once for each of these. */
+function contentOf({ sha256, isExecutable }: FileEntry): string {
+  return `${sha256} ${isExecutable}`;
 }
 
 /** Sends what the cluster lacks, and then stores the texts that name it. */
@@ -62,7 +75,8 @@ export function sendThenStore<T>(
 ): Promise<T> {
   return whileMissing(async (isAgain) => {
     // The list of trees may be a moment behind the refusal.
-    await sendAll(sender, isAgain ? [...trees.values()] : await unsentTrees(sender.client, trees));
+    if (isAgain) await sendAll({ ...sender, missing: undefined }, [...trees.values()]);
+    else await sendAll(sender, await unsentTrees(sender.client, trees));
     return store();
   });
 }
@@ -84,13 +98,24 @@ function isTreeMissing(error: unknown): boolean {
 
 async function sendAll(sender: Sender, trees: readonly LocalTree[]): Promise<void> {
   if (trees.length === 0) return;
-  const { terminal, isText } = sender;
+  const { terminal, client, isText, missing, signal } = sender;
   const progress = new Progress(terminal);
   const results: Sent[] = [];
+  const contents = new Set<string>();
   try {
     for (const tree of trees) {
-      const sending = whileMissing(() => sendTree(sender, tree, progress));
-      results.push(await sending.catch((error: unknown) => explain(error, tree)));
+      const { manifest } = tree;
+      const planned = missing?.get(manifest.digest);
+      const isCurrent =
+        planned !== undefined &&
+        !selectedFiles(manifest, planned).some((file) => contents.has(contentOf(file)));
+      const sent = await whileMissing(async (isAgain) => {
+        const selection =
+          isCurrent && !isAgain ? planned : await client.missingFiles(manifest, signal);
+        return sendTree(sender, tree, selection, progress);
+      }).catch((error: unknown) => explain(error, tree));
+      results.push(sent);
+      for (const file of sent.files) contents.add(contentOf(file));
     }
   } finally {
     progress.close();
@@ -104,14 +129,14 @@ async function sendAll(sender: Sender, trees: readonly LocalTree[]): Promise<voi
     terminal.printError(printable(`warning: ${warning}`));
 }
 
-type Sent = TreeStoredBody & { readonly bytes: number };
+type Sent = TreeStoredBody & { readonly bytes: number; readonly files: readonly FileEntry[] };
 
 async function sendTree(
   { client, signal }: Sender,
   { manifest, read, label, downloads = [] }: LocalTree,
+  selection: Selection,
   progress: Progress,
 ): Promise<Sent> {
-  const selection = await client.missingFiles(manifest, signal);
   const files = selectedFiles(manifest, selection);
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
   let done = 0;
@@ -128,7 +153,7 @@ async function sendTree(
       yield* packFiles(files, read, (count) => (done = count));
     })();
     const stored = await client.putTree(manifest, { selection, chunks }, { downloads, signal });
-    return { ...stored, bytes };
+    return { ...stored, bytes, files };
   } finally {
     clearInterval(timer);
   }

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { existsSync, openSync, readSync, unlinkSync, writeSync } from 'node:fs';
+import { accessSync, constants, openSync, readSync, unlinkSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileProblem } from '../args/file-problem.ts';
@@ -44,7 +44,12 @@ export class Spool {
 
 /** /tmp is often kept in memory. */
 function folder(): string {
-  return process.env['TMPDIR'] === undefined && existsSync('/var/tmp') ? '/var/tmp' : tmpdir();
+  try {
+    accessSync('/var/tmp', constants.W_OK);
+    return process.env['TMPDIR'] === undefined ? '/var/tmp' : tmpdir();
+  } catch {
+    return tmpdir();
+  }
 }
 
 function openNameless(): number {

@@ -44,7 +44,7 @@ export async function applyProject(
   const { plan, project, terminal, programName } = apply;
   if (options.output === 'text') printPlan(terminal, planned, options);
   await assertAccepted(apply);
-  const sender = { terminal, client, isText: options.output === 'text' };
+  const sender = { terminal, client, missing: planned.missing, isText: options.output === 'text' };
   if (!plan.hasChanges) {
     // Trees that the cluster has lost are sent again. That changes no unit, so nobody is asked.
     await storeWithTrees(sender, change.trees, async () => {});

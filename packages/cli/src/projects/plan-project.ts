@@ -5,6 +5,7 @@ import { OperationError } from '../args/errors.ts';
 import { explainOldVersion } from '../connection/assert-current.ts';
 import { loadSending } from '../files/file-binder.ts';
 import type { LocalTrees } from '../files/local-tree.ts';
+import type { MissingFiles } from '../files/send-trees.ts';
 import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
@@ -25,6 +26,7 @@ export interface ProjectChange {
 
 export interface Planned {
   readonly plan: LocatedPlan;
+  readonly missing: MissingFiles;
   readonly machineOf: (id: string) => string;
 }
 
@@ -40,9 +42,11 @@ export async function fetchPlan(
     const local = trees ?? new Map();
     const described = await withFileChanges(located, request, { local, cluster: client });
     const isSent = trees !== undefined && located.refusals.length === 0;
-    const bytesToSend = isSent ? await (await loadSending()).bytesToSend(client, trees) : 0;
-    const plan = bytesToSend === 0 ? described : { ...described, bytesToSend };
-    return { plan, machineOf: machineLabels(await client.machines(), false) };
+    const { bytes, missing } = isSent
+      ? await (await loadSending()).findMissing(client, trees)
+      : { bytes: 0, missing: new Map() };
+    const plan = bytes === 0 ? described : { ...described, bytesToSend: bytes };
+    return { plan, missing, machineOf: machineLabels(await client.machines(), false) };
   } catch (error) {
     return explainRefusal(terminal, locator, error);
   } finally {

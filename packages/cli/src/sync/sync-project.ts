@@ -161,7 +161,8 @@ async function apply(
   }
   // Also without changes, the cluster has to note the hash: these units may be undone later.
   const store = () => client.applyProject(change.project, request);
-  await storeWithTrees(senderOf(sync), change.trees, store).catch((error: unknown) =>
+  const sender = { ...senderOf(sync), missing: planned.missing };
+  await storeWithTrees(sender, change.trees, store).catch((error: unknown) =>
     explainRefusal(terminal, change.locator, error),
   );
   return planned.plan;
