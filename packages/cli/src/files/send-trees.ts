@@ -53,7 +53,8 @@ export async function findMissing(
   for (const { manifest } of await unsentTrees(client, trees)) {
     const selection = await client.missingFiles(manifest).catch((error: unknown) => {
       // A reader may plan, but may not ask this. Then all files count.
-      if (error instanceof ApiError && error.status === 403) return selectFiles(manifest, () => true);
+      if (error instanceof ApiError && error.status === 403)
+        return selectFiles(manifest, () => true);
       throw error;
     });
     missing.set(manifest.digest, selection);

@@ -14,13 +14,23 @@ export class Following {
   err = '';
 
   /** @param isOnTerminal - use a pseudo-terminal, so that `out` contains both streams */
-  constructor(cli: CliCluster, args: readonly string[], isOnTerminal = false, variables: Record<string, string> = {}) {
+  constructor(
+    cli: CliCluster,
+    args: readonly string[],
+    isOnTerminal = false,
+    variables: Record<string, string> = {},
+  ) {
     const words = [process.execPath, cli.program('musterctl'), ...args];
     const typed = words.map((word) => `'${word}'`).join(' ');
     const command = isOnTerminal
       ? ['script', '--quiet', '--return', '--command', `exec ${typed}`, '/dev/null']
       : words;
-    const env = { PATH: process.env['PATH'], MUSTER_ENDPOINT: cli.socket, TERM: 'xterm', ...variables };
+    const env = {
+      PATH: process.env['PATH'],
+      MUSTER_ENDPOINT: cli.socket,
+      TERM: 'xterm',
+      ...variables,
+    };
     this.#isOnTerminal = isOnTerminal;
     this.#child = spawn(command[0] ?? '', command.slice(1), { env, stdio: 'pipe' });
     this.#child.stdout.on('data', (piece: Buffer) => (this.out += piece.toString()));
