@@ -4,7 +4,7 @@ export type { ApiClient, JournalOptions } from './client.ts';
 export { BadEndpointError, unreachable, UnreachableError } from './endpoint.ts';
 export type { Endpoint } from './endpoint.ts';
 export { joinCluster, renewCertificate, urlOfAddress, WrongClusterError } from './join-cluster.ts';
-export { maxPackedManifestBytes, packManifest, unpackManifest } from './packed-manifest.ts';
+export { maxPackedManifestBytes, packManifest, unpackManifest } from './tree-bodies.ts';
 export type { EventsQuery } from './read-events.ts';
 export { resumeEvents } from './resume-events.ts';
 export { timeAt } from './server-time.ts';

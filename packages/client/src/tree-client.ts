@@ -1,10 +1,7 @@
-import { InvalidInputError } from '@muster/core';
-import { selectedFiles } from '@muster/core/files';
 import type { Digest, FileStream, Manifest, Selection } from '@muster/core/files';
 import type { TreeBody, TreesBody, TreeStoredBody } from '@muster/protocol';
 import { ApiError, nullFor } from './api-error.ts';
 import type { Calls } from './calls.ts';
-import { maxPackedManifestBytes, packManifest, unpackManifest } from './packed-manifest.ts';
 import { readJson } from './read-answer.ts';
 import { streamOf } from './receive-answer.ts';
 import type { Call, TransportOptions } from './transport.ts';
@@ -21,8 +18,8 @@ interface TreeClientOptions {
   readonly isPeer: boolean;
 }
 
-/** More than any selection or answer in JSON needs. */
-const maxShortBytes = 1024 * 1024;
+/** Most commands of musterctl do not need this code, and start sooner without it. */
+const bodies = () => import('./tree-bodies.ts');
 
 /**
  * The part of `ApiClient` about the files that travel with units. If musterd is too old for them,
@@ -61,16 +58,14 @@ export function treeClient({ json }: Calls, { transport, timeoutMs, isPeer }: Tr
      */
     treeManifest: async (digest: Digest, signal?: AbortSignal): Promise<Manifest> => {
       const answer = stream({ method: 'GET', path: pathOf(digest, '/manifest'), signal });
-      return unpackManifest(await gather(answer, maxPackedManifestBytes), digest);
+      return (await bodies()).readManifest(answer, digest);
     },
     /** Returns the files that `putTree` has to bring. Nothing is stored. */
     missingFiles: async (manifest: Manifest, signal?: AbortSignal): Promise<Selection> => {
       const path = pathOf(manifest.digest, '/missing');
+      const { packManifest, readSelection } = await bodies();
       const upload = [await packManifest(manifest)];
-      const answer = stream({ method: 'POST', path, upload, signal });
-      const selection = new Uint8Array(await gather(answer, maxShortBytes));
-      selectedFiles(manifest, selection);
-      return selection;
+      return readSelection(stream({ method: 'POST', path, upload, signal }), manifest);
     },
     /**
      * Resolves when the tree is safe, however long that takes. An error of `chunks` is thrown as it is.
@@ -79,8 +74,9 @@ export function treeClient({ json }: Calls, { transport, timeoutMs, isPeer }: Tr
     putTree: async (manifest: Manifest, files: FileStream, options: PutOptions = {}) => {
       const { downloads, signal } = options;
       const path = pathOf(manifest.digest, '', downloads);
+      const { gather, packManifest, uploadOf } = await bodies();
       const upload = uploadOf(await packManifest(manifest), files);
-      const answer = await gather(stream({ method: 'PUT', path, upload, signal }), maxShortBytes);
+      const answer = await gather(stream({ method: 'PUT', path, upload, signal }));
       return readJson<TreeStoredBody>(transport, answer.toString());
     },
     /**
@@ -90,23 +86,4 @@ export function treeClient({ json }: Calls, { transport, timeoutMs, isPeer }: Tr
     readTree: (digest: Digest, selection: Selection, signal?: AbortSignal) =>
       stream({ method: 'POST', path: pathOf(digest, '/read'), upload: [selection], signal }),
   };
-}
-
-async function* uploadOf(manifest: Uint8Array, files: FileStream): AsyncGenerator<Uint8Array> {
-  const length = Buffer.alloc(4);
-  length.writeUInt32BE(manifest.length);
-  yield Buffer.concat([length, manifest, files.selection]);
-  yield* files.chunks;
-}
-
-/** The answer may come from a worker, which is not trusted with this machine's memory. */
-async function gather(answer: AsyncIterable<Uint8Array>, maxBytes: number): Promise<Buffer> {
-  const pieces: Uint8Array[] = [];
-  let size = 0;
-  for await (const piece of answer) {
-    size += piece.length;
-    if (size > maxBytes) throw new InvalidInputError(`the answer has more than ${maxBytes} bytes`);
-    pieces.push(piece);
-  }
-  return Buffer.concat(pieces);
 }
