@@ -29,15 +29,14 @@ export type { StoredImage } from './files/place-files.ts';
 export { checkFiles, layoutProblems } from './lint/check-files.ts';
 export { downloadPhrase } from './model/unit-state.ts';
 export type { Download } from './model/unit-state.ts';
+export { filesSection, mayHaveTrees } from './files/section.ts';
 export { selectedFiles, selectFiles } from './files/selection.ts';
 export type { Selection } from './files/selection.ts';
 export { downloadKey, placeOf, readSources } from './files/sources.ts';
 export type { FileSource } from './files/sources.ts';
 export {
   boundSources,
-  filesSection,
   isTreeOption,
-  mayHaveTrees,
   readTreeLine,
   placesOfTrees,
   sourcesFor,

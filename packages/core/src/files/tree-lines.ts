@@ -1,13 +1,8 @@
 import type { Digest } from '../model/tree.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
+import { filesSection, mayHaveTrees } from './section.ts';
 import { placeOf, readSources } from './sources.ts';
 import type { FileSource } from './sources.ts';
-
-/**
- * musterctl adds this section to the stored text, with one line `Tree=` for each source. So other
- * files give another text, and plans, rollouts and undo need to know nothing about them.
- */
-export const filesSection = 'X-Files';
 
 export interface BoundSource extends FileSource {
   readonly digest: Digest;
@@ -53,11 +48,6 @@ export function writtenTree(file: UnitFile, source: FileSource): Digest | null {
     if (digest !== undefined && treeOption({ ...source, digest }).value === value) return digest;
   }
   return null;
-}
-
-/** A quick test that saves parsing a normalised text. */
-export function mayHaveTrees(text: string): boolean {
-  return text.includes(`[${filesSection}]\n`);
 }
 
 /** Returns each tree that a normalised text names, for any architecture. These have to be kept. */

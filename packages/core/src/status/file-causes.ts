@@ -1,4 +1,4 @@
-import { mayHaveTrees } from '../files/tree-lines.ts';
+import { mayHaveTrees } from '../files/section.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Digest } from '../model/tree.ts';
 import { some } from '../text/first-few.ts';

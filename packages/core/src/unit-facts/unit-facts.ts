@@ -1,4 +1,5 @@
-import { boundSources, filesSection, mayHaveTrees } from '../files/tree-lines.ts';
+import { filesSection, mayHaveTrees } from '../files/section.ts';
+import { boundSources } from '../files/tree-lines.ts';
 import type { BoundSource } from '../files/tree-lines.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isTrigger, triggeredBy } from '../options/companions.ts';
