@@ -104,7 +104,7 @@ function suite(): void {
   test('a reload lasts until musterd is ready again, and the watchdog continues', async () => {
     const unit = 'reload.service';
     const watchdog = ['WatchdogSec=1s', 'WatchdogSignal=SIGKILL'];
-    const reload = 'ExecReload=/bin/kill -HUP $MAINPID';
+    const reload = 'ExecReload=/bin/sh -c "kill -HUP $MAINPID"';
     await start(unit, ['NotifyAccess=all', ...watchdog, reload]);
     await until(unit, { ActiveState: 'active', StatusText: 'machine 3d12 ready' });
     for (const _ of ['once', 'and again']) {
