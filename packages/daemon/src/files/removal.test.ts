@@ -117,10 +117,12 @@ describe('in the moment of the withdrawal', () => {
     ['a keeper is lost', () => k.stop().then(() => cluster.etcd.expireLease('k'))],
     ['a unit asks for the tree', () => w.provide(shop)],
   ])('%s, and the copy stays', async (_, act) => {
+    const onChange = jest.fn();
+    w.store.onChange(onChange);
     once(w, act);
     await cluster.survey(day);
     expect([w.store.has(shop.digest), cluster.holders(shop).at(-1)]).toEqual([true, 'w']);
-    expect(cluster.streams).toEqual([]);
+    expect(onChange).not.toHaveBeenCalled();
   });
 
   test('the tree is sent again, and the keeper still has it when it writes the record', async () => {
