@@ -9,7 +9,7 @@ export interface TreePeer {
 }
 
 /** Says which trees this machine needs. Each method throws if it cannot tell. */
-export interface TreesInUse {
+interface TreesInUse {
   /** Returns those that an assignment names, in etcd or on the disk, for any architecture. */
   assigned(): Promise<readonly Digest[]>;
   /** Returns those to which a unit file on this machine points. */
