@@ -104,7 +104,7 @@ describe('a unit that runs with files', () => {
   });
 
   test('is not restarted for [X-Fleet], nor by the next musterd', async () => {
-    await cluster.write('web.service', web(v1, 'Reschedule=no').replace('=dist', '=build'));
+    await cluster.write('web.service', web(v1, 'Reschedule=never').replace('=dist', '=build'));
     await cluster.machine(1).kill(1_000);
     cluster.machine(1).start();
     await cluster.clock.advance(40_000);
