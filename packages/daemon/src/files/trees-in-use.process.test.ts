@@ -13,7 +13,7 @@ import { MemoryAssignmentStore, MemoryStore, openFakeRegistry } from '@muster/re
 import { Announcer } from './announcer.ts';
 import { Janitor } from './janitor.ts';
 import { openTreeNotes, removeStore, storeDirectory } from './store-files.ts';
-import { assignedTrees, installedTrees, mountedTrees } from './trees-in-use.ts';
+import { assignedTrees, installedTrees, mountedTrees, treesAtPaths } from './trees-in-use.ts';
 
 const ignore = (): void => undefined;
 const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
@@ -136,4 +136,10 @@ test('assignments count in etcd and on the disk, and one that cannot be read is 
   await expect(assignedTrees(registry, onDisk)).rejects.toThrow('the file of a.service');
   unreadable.push('b.service');
   await expect(assignedTrees(registry, onDisk)).rejects.toThrow('b.service does not parse');
+});
+
+test('a container uses the trees of its image and its volumes', () => {
+  const [a, b] = ['a'.repeat(64), 'b'.repeat(64)];
+  const command = `podman run -v /files/trees/${a}/tree:/a localhost/muster-files:${b}-0123`;
+  expect(treesAtPaths(command)).toEqual([a, b]);
 });

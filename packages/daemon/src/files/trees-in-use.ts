@@ -1,7 +1,7 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { AgentRegistry, AssignmentStore } from '@muster/core';
-import { treesNamedIn } from '@muster/core/files';
+import { storedImageRepository, treesNamedIn } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import { unlessCode } from '../runtime/error-code.ts';
 
@@ -19,9 +19,14 @@ export async function assignedTrees(
   return [...texts.values(), ...cached].flatMap(treesNamedIn);
 }
 
-/** Returns the trees to whose path in a store a text points. */
+const treeInUse = new RegExp(
+  `(?<=/)[0-9a-f]{64}(?=/tree)|(?<=${storedImageRepository}:)[0-9a-f]{64}`,
+  'g',
+);
+
+/** Returns the trees to whose path in a store, or to whose image, a text points. */
 export function treesAtPaths(text: string): Digest[] {
-  return [...new Set(text.match(/(?<=\/)[0-9a-f]{64}(?=\/tree)/g))];
+  return [...new Set(text.match(treeInUse))];
 }
 
 /** See `TreesInUse.installed`. @param directory - where the agent writes unit files */

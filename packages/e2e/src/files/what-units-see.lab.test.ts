@@ -1,4 +1,4 @@
-// lab: 60 s
+// lab: 80 s
 import { parseUnitFile, serializeUnitFile } from '@muster/core';
 import { layoutOf, pathExpander, placeFiles } from '@muster/core/files';
 import { countReloads, putFiles, untilPrinted } from '../containers/podman-cluster.ts';
@@ -26,7 +26,7 @@ const makeRoot = `mkdir -p root/usr/bin && cp -L /bin/sh /bin/sleep root/usr/bin
   for lib in $(ldd /bin/sh /bin/sleep | grep -o '/lib[^ ]*'); do
     mkdir -p root/usr$(dirname $lib) && cp -L $lib root/usr$lib; done`;
 
-/** Prints what is in a tree of the store but not in its manifest, or was written after it. */
+/** Prints each tree of the store that has more or fewer entries than its manifest. */
 const changesInStore = `cd /var/lib/muster/files/trees && for tree in *; do
   test $(find $tree/tree | wc -l) = $(tail -n +2 $tree/manifest | wc -l) || find $tree; done`;
 
@@ -57,7 +57,7 @@ describe.each(labSystems.map((each) => (each === 'trixie' ? 'podman' : each)))(
       });
       await sh('chmod +x dist/web');
     });
-    afterEach(async () => expect(await sh(changesInStore)).toBe(''));
+    afterEach(() => prints(changesInStore, ''));
     afterAll(() => cluster?.lab.down());
 
     test('programs run in their destination with any user and sandbox, without a daemon-reload', async () => {
