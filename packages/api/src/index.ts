@@ -23,3 +23,5 @@ export { renderRollout } from './projects/render-projects.ts';
 export { renderUpdates } from './updates/render-updates.ts';
 export { writeReboot } from './updates/write-reboot.ts';
 export { writeUpdateGroup } from './updates/write-group.ts';
+export { receiversOf } from './files/holders.ts';
+export { keepTree } from './files/keep-tree.ts';

@@ -23,9 +23,9 @@ import type {
   Systemd,
 } from '@muster/core';
 import type { TreeSupply, UnitHost } from '@muster/core/files';
-import type { Registry } from '@muster/registry';
+import type { MachineFacts, Registry } from '@muster/registry';
 import { Scheduler } from '@muster/scheduler';
-import type { SchedulerObserver } from '@muster/scheduler';
+import type { SchedulerObserver, SchedulerOptions } from '@muster/scheduler';
 
 /** The default of `machine.ttl`. */
 const ttlSeconds = 8;
@@ -57,6 +57,10 @@ export interface MusterdParts {
   readonly onAgent?: (agent: Agent) => void;
   /** Lets a test change what the leader writes. */
   readonly alterCampaign?: (campaign: Campaign) => Campaign;
+  /** These three replace the defaults. */
+  readonly offlineMs?: number;
+  readonly scheduler?: Partial<SchedulerOptions>;
+  readonly facts?: Partial<MachineFacts>;
   readonly machine: {
     readonly id: string;
     readonly bootId: string;
@@ -80,7 +84,7 @@ export async function runMusterd(parts: MusterdParts, signal: AbortSignal): Prom
     assignments,
     clock,
     log,
-    afterMs: offlineMs,
+    afterMs: parts.offlineMs ?? offlineMs,
     barrier: offlineStartBarrier({ bootId, lease, refusedIn: duplicateMachine.bootId }),
   });
   const { systemd, checkpoints } = parts;
@@ -173,6 +177,7 @@ function schedulerOf(parts: MusterdParts): Scheduler {
     machineTtlMs: ttlSeconds * 1000,
     compactMs: null,
     ...(planChecked === undefined ? {} : { checkMs: 0, observer: observerOf(planChecked) }),
+    ...parts.scheduler,
   });
 }
 
@@ -187,8 +192,13 @@ function observerOf(planned: (isRight: boolean) => void): SchedulerObserver {
   };
 }
 
-function register({ registry, leaseStore, machine, containers }: MusterdParts): Promise<void> {
-  const facts = {
+function register(parts: MusterdParts): Promise<void> {
+  const { registry, leaseStore } = parts;
+  return registry.presence.register(factsOf(parts), { ttlSeconds, leaseStore });
+}
+
+export function factsOf({ machine, containers, facts }: MusterdParts): MachineFacts {
+  return {
     id: machine.id,
     bootId: machine.bootId,
     hostname: machine.id,
@@ -198,6 +208,6 @@ function register({ registry, leaseStore, machine, containers }: MusterdParts): 
     capacity: { cpus: 1, memoryBytes: 1 },
     version: 'test',
     ...(containers === undefined ? {} : { podman: 'test' }),
+    ...facts,
   };
-  return registry.presence.register(facts, { ttlSeconds, leaseStore });
 }

@@ -21,6 +21,8 @@ export interface Arguments {
   readonly jobs: number;
 }
 
+const usualMinutes: Partial<Record<Scenario, string>> = { changes: '0.75', files: '0.15' };
+
 export const usage = `npm run sim -- [--seeds N] [--first S] [--minutes M] [--faults KIND,… | --without KIND,…]
             [--scenario ${scenarios.join('|')}] [--shrink] [--trace] [--jobs J]
 
@@ -56,7 +58,7 @@ export function readArguments(args: readonly string[]): Arguments {
     seeds,
     scenario,
     first: count('--first', values.first),
-    minutes: minutes(values.minutes ?? (scenario === 'changes' ? '0.75' : '20')),
+    minutes: minutes(values.minutes ?? usualMinutes[scenario] ?? '20'),
     without: new Set(without),
     trace: values.trace,
     shrink: values.shrink,

@@ -154,7 +154,7 @@ async function changeInTurn(
 }
 
 /** Makes a request as the API does. @returns the result of the first unit */
-async function request(
+export async function request(
   units: UnitRegistry,
   ...wanted: Parameters<typeof writeUnits>[1]
 ): Promise<string> {

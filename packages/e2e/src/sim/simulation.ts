@@ -12,6 +12,7 @@ import { MoveChecker } from './checks/move-checker.ts';
 import type { Violation } from './checks/invariants.ts';
 import { sendRequest } from './client.ts';
 import { injectFault } from './faults/faults.ts';
+import { FilesSimulation } from './files/simulation.ts';
 import { LastRequests } from './checks/last-requests.ts';
 import { LossChecker } from './checks/loss-checker.ts';
 import type { Scene } from './scene.ts';
@@ -73,7 +74,8 @@ const rebootMs = 2_000;
 
 /** Runs one seed. The same seed, minutes and faults give the same trace. */
 export async function simulate(options: SimulationOptions): Promise<Outcome> {
-  const simulation = new Simulation(options);
+  const simulation =
+    options.scenario === 'files' ? new FilesSimulation(options) : new Simulation(options);
   return await simulation.run();
 }
 

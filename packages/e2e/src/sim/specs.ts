@@ -201,8 +201,17 @@ function drawAvailability(random: Random): Pick<Spec, 'maxUnavailable' | 'minRea
  * `lost-server` always has servers, and loses one machine after the other with calm in between.
  * `changes` is small and dense. It has a project with good and bad files, checks and reboots.
  * `projects` adds the same to `all`.
+ * `files` has its own units, faults and checkers, in the folder of that name.
  */
-export const scenarios = ['all', 'sticky', 'once', 'lost-server', 'changes', 'projects'] as const;
+export const scenarios = [
+  'all',
+  'sticky',
+  'once',
+  'lost-server',
+  'changes',
+  'projects',
+  'files',
+] as const;
 export type Scenario = (typeof scenarios)[number];
 
 /** The units of a run. `specs` has the contents that each unit can get, by name. */

@@ -44,6 +44,12 @@ export class MemoryTreeStore implements TreeStore {
     return this.#trees.has(digest);
   }
 
+  /** Whether the tree is listed, and has no rot that is still to be noticed. */
+  isWhole(digest: Digest): boolean {
+    if (!this.has(digest) || this.#damaged.has(digest)) return false;
+    return filesOf(this.#get(digest)).every(({ sha256 }) => !this.#objects.get(sha256)?.isRotten);
+  }
+
   roomBytes(): number {
     return [...this.#objects.values()].reduce((room, { size }) => room - size, this.capacity);
   }

@@ -64,6 +64,11 @@ export class FakeSystemd implements Systemd {
     return this.#units.get(name);
   }
 
+  /** The texts of muster's unit files, by name. */
+  get texts(): ReadonlyMap<string, string> {
+    return new Map([...this.#files].map(([name, { text }]) => [name, text]));
+  }
+
   /** Overrides the behaviour that the unit's file describes, from the unit's next start on. */
   script(unit: string, script: UnitScript): void {
     this.#units.script(unit, script);

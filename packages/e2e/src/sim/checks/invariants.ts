@@ -83,5 +83,16 @@ export const invariants = {
   V1: 'a revision was completed whose file was never up',
   /** In a settled cluster, the states in etcd are those on the machines. */
   S1: 'a state in the store differs from the machine',
+  /** A copy stays while a process, a unit file, a boot or the cluster needs it, and a record for an hour. */
+  T1: 'a tree was removed that is needed',
+  /** In the end, etcd has only the trees of texts, and a machine only those that it keeps or uses. */
+  T2: 'a tree is left that nothing needs',
+  T3: 'a unit was started without its tree',
+  T4: 'a running unit was stopped for files that its machine does not have',
+  T5: 'a stored text names a tree without a safe record',
+  /** If no copy has survived, the next upload repairs the tree. */
+  T6: 'the keepers do not end with every tree of which a copy has survived',
+  /** This also holds right after the loss of a keeper, and for a boot without etcd. */
+  T7: 'a unit does not run although its files can be had',
 } as const;
 export type Invariant = keyof typeof invariants;

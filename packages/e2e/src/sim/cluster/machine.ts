@@ -11,6 +11,7 @@ import type { MemoryStore, Registry } from '@muster/registry';
 import { FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
 import type { BootNotes } from '@muster/daemon';
 import { runMusterd } from '../../memory-musterd.ts';
+import type { MusterdParts } from '../../memory-musterd.ts';
 import { connect } from './connect.ts';
 import type { SimEtcd } from './etcd.ts';
 import { FlakyBus } from './flaky-bus.ts';
@@ -48,6 +49,8 @@ export interface SimMachineOptions {
   readonly prober: Prober;
   readonly observer: MachineObserver;
   readonly defect?: Defect | undefined;
+  /** Adds to the parts of each musterd. The signal aborts when that is to stop, or has died. */
+  readonly extend?: (parts: MusterdParts, process: SimProcess, ended: AbortSignal) => MusterdParts;
 }
 
 interface Running {
@@ -177,33 +180,31 @@ export class SimMachine {
       const machine = { id, bootId: this.bootId, isServer: etcd.isServer(id) };
       const reboot = () => process.call(() => Promise.resolve(rebootRequested(this)));
       const notes = this.#bootNotes;
-      const parts = { machine, registry, systemd, clients, notes, reboot, clock: ownClock, log };
-      void runSystemPart(parts, stop.signal);
+      const own = { machine, registry, systemd, clients, notes, reboot, clock: ownClock, log };
+      void runSystemPart(own, stop.signal);
     };
-    const done = runMusterd(
-      {
-        registry,
-        systemd,
-        prober: ofProcess(process, this.#options.prober),
-        onAgent,
-        checkpoints,
-        leaseStore: ofProcess(process, this.#leaseStore),
-        assignments: ofProcess(process, this.#assignments),
-        duplicateMachine: this.#duplicateMachine,
-        clock: ownClock,
-        log,
-        alterCampaign: (campaign) =>
-          defect === undefined ? campaign : withDefect(campaign, defect),
-        ...(planDiffered && { planChecked: (isRight) => void (isRight || planDiffered(this)) }),
-        machine: {
-          id,
-          bootId: this.bootId,
-          address: `10.0.0.${id.slice(1)}`,
-          metadata: this.#options.metadata,
-        },
+    const parts: MusterdParts = {
+      registry,
+      systemd,
+      prober: ofProcess(process, this.#options.prober),
+      onAgent,
+      checkpoints,
+      leaseStore: ofProcess(process, this.#leaseStore),
+      assignments: ofProcess(process, this.#assignments),
+      duplicateMachine: this.#duplicateMachine,
+      clock: ownClock,
+      log,
+      alterCampaign: (campaign) => (defect === undefined ? campaign : withDefect(campaign, defect)),
+      ...(planDiffered && { planChecked: (isRight) => void (isRight || planDiffered(this)) }),
+      machine: {
+        id,
+        bootId: this.bootId,
+        address: `10.0.0.${id.slice(1)}`,
+        metadata: this.#options.metadata,
       },
-      stop.signal,
-    );
+    };
+    const extended = this.#options.extend?.(parts, process, stop.signal) ?? parts;
+    const done = runMusterd(extended, stop.signal);
     this.#running = { process, registry, stop, done };
     say(id, `musterd starts as ${name} in boot ${this.#boot}`);
   }

@@ -1,0 +1,150 @@
+import type { Digest } from '@muster/core/files';
+import { treesAtPaths } from '@muster/daemon';
+import type { KeyEvent } from '@muster/registry';
+import type { Disk } from './disk.ts';
+import { shown, treesOf } from './releases.ts';
+import type { FilesScene } from './scene.ts';
+import { hourMs } from './skipping-clock.ts';
+
+/** A musterd may not know yet what has happened this recently. */
+const noticeMs = 250;
+
+/** What has happened since a copy was started, and may be a reason to stop it. */
+interface Run {
+  /** The texts that its machine was to run it with. */
+  readonly texts: Set<string>;
+  /** A user has destroyed the unit, or another machine has run it. */
+  mayEnd: boolean;
+}
+
+/** Checks T1, T3, T4 and T5 at the moment at which each could be broken. */
+export class TreeChecker {
+  readonly #scene: FilesScene;
+  /** By `machine/unit`. */
+  readonly #runs = new Map<string, Run>();
+  /** tree → when a text last named it, on the clock that skips */
+  readonly #namedAt = new Map<Digest, number>();
+  #named: ReadonlySet<Digest> = new Set();
+  /** machine → when a fault last emptied its store */
+  readonly #wipedAt = new Map<string, number>();
+  #keepersAt = 0;
+
+  constructor(scene: FilesScene) {
+    this.#scene = scene;
+  }
+
+  wiped({ id }: Disk): void {
+    this.#wipedAt.set(id, this.#scene.clock.monotonic());
+  }
+
+  committed(events: readonly KeyEvent[]): void {
+    const { records, clock, say } = this.#scene;
+    const keys = events.map((event) => records.apply(event));
+    for (const key of keys) {
+      const [kind = '', first = '', unit = ''] = key.split('/');
+      if (kind === 'keepers') this.#keepersAt = clock.monotonic();
+      if (kind === 'unit' && !records.isLaunched(first)) this.#mayEnd(first, null);
+      if (kind === 'assignment') {
+        const { text, isToRun } = records.order(first, unit);
+        if (isToRun) this.#runs.get(`${first}/${unit}`)?.texts.add(text);
+        const role = records.fields(key).role ?? 'withdrawn';
+        say('store', `${first}/${unit} ${role} ${treesOf(text).map(shown).join(' ')}`);
+      }
+      if (kind === 'tree' || kind === 'copy') {
+        const what = kind === 'tree' ? `record of ${shown(first)}` : `${first} ${shown(unit)}`;
+        say('store', `${what} is ${records.has(key) ? 'written' : 'removed'}`);
+      }
+    }
+    if (keys.some((key) => /^(?:file|tree)\//.test(key))) this.#checkRecords(keys);
+  }
+
+  /** A musterd has decided to remove a tree. */
+  removed(disk: Disk, digest: Digest): void {
+    const { report, count, records } = this.#scene;
+    count(
+      `copies removed ${records.has(`tree/${digest}`) ? 'from other machines than keepers' : 'after their record'}`,
+    );
+    const need = this.#needOf(disk, digest);
+    if (need !== null)
+      report('T1', [disk.id, shown(digest)], `${disk.id} removes ${shown(digest)}, but ${need}`);
+  }
+
+  ran(disk: Disk, unit: string, text: string): void {
+    const { report, count, records, disks, network } = this.#scene;
+    count(network.isStoreDown ? 'starts without etcd' : 'starts');
+    const { text: next } = records.order(disk.id, unit);
+    const isElsewhere = disks.some((each) => each !== disk && each.running(unit) !== null);
+    const mayEnd = !records.isLaunched(unit) || (isElsewhere && !isGlobal(text));
+    this.#runs.set(`${disk.id}/${unit}`, { texts: new Set([next]), mayEnd });
+    if (!isGlobal(text)) this.#mayEnd(unit, disk);
+    const bound = treesAtPaths(text);
+    const lacking = treesOf(text).find((each) => !bound.includes(each) || !this.#has(disk, each));
+    if (lacking !== undefined)
+      report('T3', [disk.id], `${disk.id} starts ${unit} without ${shown(lacking)}`);
+  }
+
+  /** The agent asks for a stop or a restart. */
+  stopping(disk: Disk, unit: string): void {
+    const { report, count } = this.#scene;
+    const text = disk.running(unit);
+    const run = this.#runs.get(`${disk.id}/${unit}`);
+    if (text === null || run === undefined || run.mayEnd) return;
+    count('stops for another release');
+    const others = [...run.texts].map(treesOf).filter((trees) => trees.length > 0);
+    const isReady = (trees: readonly Digest[]): boolean =>
+      trees.join() !== treesOf(text).join() && trees.every((each) => this.#has(disk, each));
+    if (others.some(isReady)) return;
+    const seen = `${disk.id} stops ${unit}, which runs nowhere else, and lacks the files of its next release`;
+    report('T4', [disk.id, unit], seen);
+  }
+
+  #has(disk: Disk, digest: Digest): boolean {
+    const wipedAt = this.#wipedAt.get(disk.id) ?? -Infinity;
+    return disk.store.has(digest) || this.#scene.clock.monotonic() - wipedAt < noticeMs;
+  }
+
+  #mayEnd(unit: string, except: Disk | null): void {
+    for (const disk of this.#scene.disks) {
+      const run = this.#runs.get(`${disk.id}/${unit}`);
+      if (run !== undefined && disk !== except) run.mayEnd = true;
+    }
+  }
+
+  #checkRecords(keys: readonly string[]): void {
+    const { records, days, report, count } = this.#scene;
+    for (const digest of this.#named) this.#namedAt.set(digest, days.monotonic());
+    this.#named = records.namedTrees();
+    for (const digest of this.#named) {
+      if (records.fields(`tree/${digest}`).isSafe === true) continue;
+      report('T5', [shown(digest)], `a stored text names ${shown(digest)}`);
+    }
+    for (const key of keys.filter((each) => each.startsWith('tree/') && !records.has(each))) {
+      const digest = key.slice('tree/'.length);
+      count('records of trees removed');
+      if (days.monotonic() - (this.#namedAt.get(digest) ?? -Infinity) >= hourMs) continue;
+      report('T1', [shown(digest)], `the record of ${shown(digest)} goes before its hour is over`);
+    }
+  }
+
+  #needOf(disk: Disk, digest: Digest): string | null {
+    const { records, disks, clock } = this.#scene;
+    const names = (texts: Iterable<string>): boolean =>
+      [...texts].flatMap(treesOf).includes(digest);
+    if (disk.mounted().includes(digest)) return 'a process has it mounted';
+    if (names(disk.machine.systemd.texts.values())) return 'a unit file points to it';
+    if (names(disk.cached?.files.values() ?? [])) return 'a boot without etcd needs it';
+    if (!this.#named.has(digest)) return null;
+    const { keepers } = records;
+    if (keepers.includes(disk.id) && clock.monotonic() - this.#keepersAt >= noticeMs)
+      return 'it is a keeper, and a text names the tree';
+    if (disks.some((each) => each !== disk && each.store.has(digest))) return null;
+    // No machine can know that the stores of all keepers were emptied a moment ago.
+    const isClaimed =
+      keepers.length > 0 && keepers.every((id) => records.has(`copy/${id}/${digest}`));
+    return isClaimed ? null : 'it has the last copy, and a text names the tree';
+  }
+}
+
+export function isGlobal(text: string): boolean {
+  return text.includes('\nGlobal=true');
+}
