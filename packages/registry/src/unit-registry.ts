@@ -147,8 +147,19 @@ export class StoreUnitRegistry implements UnitRegistry {
 
   async write(writes: readonly UnitWrite[]): Promise<readonly UnitWriteResult[]> {
     const { keys } = this.#options;
-    const outcomes = await this.#write(writes.map((write) => unitChange(keys, write)));
-    return outcomes.map(toResult);
+    const texts = writes.map(
+      ({ set, needsStoredText }) => needsStoredText && set && keys.file(set.hash),
+    );
+    const needed = new Set(texts.filter((key) => typeof key === 'string'));
+    const found = needed.size === 0 ? null : await this.#read([...needed]);
+    const changes = writes.map((write, i) => {
+      const [change, key] = [unitChange(keys, write), texts[i]];
+      // No key has this create revision, so a text that is gone makes a conflict.
+      return key
+        ? { ...change, whileExists: found?.get(key) ?? { key, createRevision: 1 } }
+        : change;
+    });
+    return (await this.#write(changes)).map(toResult);
   }
 
   async machine(id: string): Promise<Machine | null> {

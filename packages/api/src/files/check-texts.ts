@@ -75,6 +75,11 @@ export async function holdTrees(units: UnitRegistry, texts: readonly NewText[]):
   );
 }
 
+/** Returns a write whose text has passed `holdTrees`, so that it cannot come after its trees are gone. */
+export function whileHeld(write: UnitWrite): UnitWrite {
+  return mayHaveTrees(write.set?.file ?? '') ? { ...write, needsStoredText: true } : write;
+}
+
 /** Makes all checks for a single write with a new text, which is to follow at once. */
 export async function admitText(units: UnitRegistry, write: UnitWrite): Promise<void> {
   await checkSources(units, textsOf([write]));

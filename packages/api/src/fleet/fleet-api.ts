@@ -38,7 +38,7 @@ import {
 import type { Row, UnitRow } from './rows.ts';
 import { isLowering } from './show-lowering.ts';
 import { heededChanges } from '../changes/heeded-changes.ts';
-import { admitText } from '../files/check-texts.ts';
+import { admitText, whileHeld } from '../files/check-texts.ts';
 
 export interface FleetApiOptions extends LiveStateOptions {
   readonly self: { readonly machineId: string; readonly hostname: string };
@@ -243,8 +243,9 @@ export class FleetApi {
       });
       if (decision.type === 'refused') throw refusal(decision.status, decision.message);
       if (decision.write === null) return sendNothing(res, decision.status);
-      if (decision.write.set?.hash !== current?.unit.hash) await admitText(units, decision.write);
-      const [outcome] = await units.write([decision.write]);
+      const isNew = decision.write.set?.hash !== current?.unit.hash;
+      if (isNew) await admitText(units, decision.write);
+      const [outcome] = await units.write([isNew ? whileHeld(decision.write) : decision.write]);
       if (outcome?.type === 'written') {
         if (isLowering(current?.unit ?? null, decision.write)) {
           this.#lowered.record(name, outcome.revision);

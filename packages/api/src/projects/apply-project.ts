@@ -5,6 +5,7 @@ import type {
   RevisionSwitch,
   UnitRegistry,
 } from '@muster/core';
+import { mayHaveTrees } from '@muster/core/files';
 import type { AppliedBody, ProjectPlanBody, ProjectRequest } from '@muster/protocol';
 import { holdTrees } from '../files/check-texts.ts';
 import { HttpError } from '../http/http-error.ts';
@@ -108,7 +109,8 @@ export async function applyProject(
     const change = withSynced(draft, next.isNeeded ? switchOf(writer, draft, forecast) : null);
     const files = filesToStore(draft);
     await holdTrees(units, textsIn(draft.wanted.units, files));
-    await units.projects.storeFiles(files);
+    // Texts with trees are stored by now. After a long pause, they could name trees that are gone.
+    await units.projects.storeFiles(new Map([...files].filter(([, text]) => !mayHaveTrees(text))));
     const revision = change === null ? snapshot.revision : await units.projects.switchTo(change);
     const number = next.isNeeded ? next.number : project.revision;
     if (revision !== null) return { revision, project: name, number, hasChanges: next.isNeeded };

@@ -4,7 +4,7 @@ import type { Origin, Unit, UnitRegistry, UnitWrite } from '@muster/core';
 import type { DestroyResultBody, UnitRequest, UnitResultBody } from '@muster/protocol';
 import { changeNotes } from '../changes/change-notes.ts';
 import { heededChanges } from '../changes/heeded-changes.ts';
-import { holdTrees, textsOf } from '../files/check-texts.ts';
+import { holdTrees, textsOf, whileHeld } from '../files/check-texts.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { needsPlacements, decideUnitWrite } from './decide-unit-write.ts';
 import type {
@@ -318,7 +318,9 @@ async function carryOut(
   const fresh = changing.filter(({ isNewContent }) => isNewContent).map(({ write }) => write);
   await holdTrees(registry, textsOf(fresh));
   const writing = changing.length > fewUnits ? inPlacementOrder(changing) : changing;
-  const written = await registry.write(writing.map(({ write }) => write));
+  const written = await registry.write(
+    writing.map(({ write, isNewContent }) => (isNewContent ? whileHeld(write) : write)),
+  );
   writing.forEach((decision, i) => {
     const outcome = written[i];
     const revision = outcome?.type === 'written' ? outcome.revision : 0;

@@ -46,6 +46,11 @@ export interface UnitWrite {
     readonly project?: Unit['project'];
     readonly origin: Origin;
   } | null;
+  /**
+   * The text names trees, and was stored ahead together with their records. If it has been swept
+   * since, as after a long pause of this process, the trees may be gone, and the result is `conflict`.
+   */
+  readonly needsStoredText?: true;
   /** Who destroys the unit, for the event that users see. */
   readonly destroyedBy?: Origin;
 }

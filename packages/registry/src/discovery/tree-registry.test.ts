@@ -1,4 +1,5 @@
 import { keysOf } from '../records/keys.ts';
+import { unitWrite } from '../testing/fixture.ts';
 import { PlacedCluster } from '../testing/placed-cluster.ts';
 import { writeChanges } from '../records/conditional-writes.ts';
 import { get, oneKey, remove } from '../store/store.ts';
@@ -41,4 +42,16 @@ test('an upload replaces a record that does not parse, and a later one leaves it
   await cluster.units.trees.note(tree);
   await cluster.units.trees.note({ ...tree, isSafe: false });
   expect(await cluster.units.trees.storeTexts(texts)).toEqual([]);
+});
+
+test('a unit does not bring back a text that was swept after it was stored ahead', async () => {
+  const write = (name: string) => ({ ...unitWrite(name), needsStoredText: true as const });
+  const results = async (...names: string[]): Promise<string[]> =>
+    (await cluster.units.write(names.map(write))).map(({ type }) => type);
+  expect(await results('a.service')).toEqual(['conflict']);
+  expect(await cluster.fileHashes()).toEqual([]);
+  const { hash = '', file = '' } = unitWrite('a.service').set ?? {};
+  cluster.store.put(keys.file(hash), file);
+  const many = Array.from({ length: 300 }, (_, i) => `a@${i}.service`);
+  expect(new Set(await results(...many))).toEqual(new Set(['written']));
 });

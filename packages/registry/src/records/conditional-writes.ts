@@ -9,6 +9,8 @@ import { newNonce } from '../store/nonce.ts';
 export interface ConditionalWrite {
   /** key → its mod revision when the write was decided; 0: the key must not exist. */
   readonly expect: ReadonlyMap<string, Revision>;
+  /** A key that must not have been removed. Other writes of it make no conflict. */
+  readonly whileExists?: Pick<StoredKey, 'key' | 'createRevision'>;
   /** Each key occurs once. */
   readonly ops: readonly (Put | Delete)[];
   /**
@@ -90,7 +92,7 @@ class TransactionSize {
     if ([...change.expect.keys()].some((key) => this.#written.has(key))) return false;
     const fresh = change.ops.filter((op) => !this.#shares(op));
     if (fresh.some((op) => this.#written.has(op.key))) return false;
-    const asked = [...change.expect.keys()].filter((key) => !this.#expected.has(key));
+    const asked = comparedKeys(change).filter((key) => !this.#expected.has(key));
     // One compare is the fence.
     if (1 + this.#expected.size + asked.length > maxOps) return false;
     const audits = this.#hasAudit || change.audit !== undefined ? 1 : 0;
@@ -102,12 +104,16 @@ class TransactionSize {
     this.#bytes += sizeOf(change.ops.filter((op) => !this.#shares(op))) + auditSize(change);
     if (change.audit !== undefined) this.#hasAudit = true;
     for (const op of change.ops) this.#written.set(op.key, op.type === 'put' ? op.value : null);
-    for (const key of change.expect.keys()) this.#expected.add(key);
+    for (const key of comparedKeys(change)) this.#expected.add(key);
   }
 
   #shares(op: Put | Delete): boolean {
     return op.type === 'put' && this.#written.get(op.key) === op.value;
   }
+}
+
+function comparedKeys({ expect, whileExists }: ConditionalWrite): string[] {
+  return whileExists === undefined ? [...expect.keys()] : [...expect.keys(), whileExists.key];
 }
 
 function sizeOf(ops: readonly (Put | Delete)[]): number {
@@ -211,12 +217,16 @@ async function writeBatch<T extends ConditionalWrite>(
   if (ops.size > etcdLimits.maxOps || expected.size >= etcdLimits.maxOps) {
     throw new InvalidInputError(`one change of ${ops.size} keys is more than etcd writes at once`);
   }
-  const look = [fence.key, ...expected.keys()].map((key) => get(oneKey(key)));
+  const kept = new Map(
+    batch.flatMap(({ whileExists: one }) => (one ? [[one.key, one.createRevision] as const] : [])),
+  );
+  const look = [fence.key, ...expected.keys(), ...kept.keys()].map((key) => get(oneKey(key)));
   const compare: Compare[] = [...expected].map(([key, equals]) => ({
     target: 'mod',
     key,
     equals,
   }));
+  for (const [key, equals] of kept) compare.push({ target: 'create', key, equals });
   const attempt = await store
     .txn({ compare: [fence, ...compare], success: [...ops.values()], failure: look })
     .catch(async (error: unknown) => {
@@ -230,8 +240,10 @@ async function writeBatch<T extends ConditionalWrite>(
   const own = ownRevision(batch, now);
   if (own !== null) return { type: 'written', revision: own };
   if (!holds(fence, now.get(fence.key))) return { type: 'fenced' };
-  const faulty = batch.filter((change) =>
-    [...change.expect].some(([key, revision]) => (now.get(key)?.modRevision ?? 0) !== revision),
+  const faulty = batch.filter(
+    ({ expect, whileExists: one }) =>
+      [...expect].some(([key, revision]) => (now.get(key)?.modRevision ?? 0) !== revision) ||
+      (one !== undefined && now.get(one.key)?.createRevision !== one.createRevision),
   );
   // Compare and read are one transaction, so one of the keys has to differ. If none does, the store
   // contradicts itself.

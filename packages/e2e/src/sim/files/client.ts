@@ -121,7 +121,7 @@ export class FilesClient {
       await new Promise<void>((resolve) => clock.after(random.between(1_000, 5_000), resolve));
     const { process } = via.machine;
     if (fate === 'stalls its server' && process !== null) {
-      clock.after(random.between(0, 20), () => process.suspend());
+      clock.after(random.between(0, 12), () => process.suspend());
       clock.after(random.between(2_000, 8_000), () => process.resume());
     }
     try {

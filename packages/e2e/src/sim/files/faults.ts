@@ -84,8 +84,11 @@ export class TreeFaults {
       case 'slow holder':
       case 'lying holder':
         disk.manner = manners[kind];
-        if (kind === 'lying holder') this.#claimAll(disk);
-        return () => (disk.manner = 'honest');
+        if (kind === 'lying holder') this.#claim(disk, true);
+        return () => {
+          disk.manner = 'honest';
+          if (kind === 'lying holder') this.#claim(disk, false);
+        };
       case 'stray process':
         for (const digest of disk.mounted()) disk.strays.add(digest);
         return () => disk.strays.clear();
@@ -142,11 +145,19 @@ export class TreeFaults {
     this.#checker.wiped(disk);
   }
 
-  /** Only a worker is not trusted. Any other machine may become a keeper. */
-  #claimAll({ id }: Disk): void {
+  /** A worker says that it has the trees that it lacks. Any other machine may become a keeper, and is trusted. */
+  #claim({ id, store: own }: Disk, isOn: boolean): void {
     const { servers, store } = this.#scene;
     if (servers === null || servers.includes(id)) return;
-    for (const { digest } of allTrees) store.put(`/muster/copy/${id}/${digest}`, '{}');
+    const keys = allTrees.flatMap(({ digest }) =>
+      own.has(digest) ? [] : `/muster/copy/${id}/${digest}`,
+    );
+    const success = keys.map((key) =>
+      isOn
+        ? ({ type: 'put', key, value: '{}', lease: null } as const)
+        : ({ type: 'delete', key } as const),
+    );
+    void store.connect(id).txn({ success });
   }
 
   #outage(random: Random): Revert {
