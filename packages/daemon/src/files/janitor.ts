@@ -169,9 +169,11 @@ export class Janitor {
   async #verifyOne(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#parts;
     const notes = await this.#currentNotes();
-    const isDue = (digest: Digest): boolean =>
-      Math.abs(clock.now() - (notes.get(digest)?.checkedAt ?? clock.now())) >= weekMs;
-    const digest = (await store.list()).find(isDue);
+    const now = clock.now();
+    const ageOf = (digest: Digest): number => Math.abs(now - (notes.get(digest)?.checkedAt ?? now));
+    // A store may have more trees than a week has passes, so the one that has waited longest is next.
+    const due = (await store.list()).filter((digest) => ageOf(digest) >= weekMs);
+    const [digest] = due.sort((a, b) => ageOf(b) - ageOf(a));
     try {
       if (digest !== undefined) await store.verify(digest, signal);
     } catch (error) {

@@ -27,6 +27,8 @@ export class TreeChecker {
   #named: ReadonlySet<Digest> = new Set();
   /** machine → when a fault last emptied its store */
   readonly #wipedAt = new Map<string, number>();
+  /** `machine/unit` → when the agent last asked for a job */
+  readonly #askedAt = new Map<string, number>();
   #keepersAt = 0;
 
   constructor(scene: FilesScene) {
@@ -78,29 +80,33 @@ export class TreeChecker {
     this.#runs.set(`${disk.id}/${unit}`, { texts: new Set([next]), mayEnd });
     if (!isGlobal(text)) this.#mayEnd(unit, disk);
     const bound = treesAtPaths(text);
-    const lacking = treesOf(text).find((each) => !bound.includes(each) || !this.#has(disk, each));
+    const lacking = treesOf(text).find(
+      (each) => !bound.includes(each) || !this.#has(disk, unit, each),
+    );
     if (lacking !== undefined)
       report('T3', [disk.id], `${disk.id} starts ${unit} without ${shown(lacking)}`);
   }
 
-  /** The agent asks for a stop or a restart. */
-  stopping(disk: Disk, unit: string): void {
-    const { report, count } = this.#scene;
+  jobRequested(disk: Disk, unit: string, job: string): void {
+    const { report, count, clock } = this.#scene;
+    this.#askedAt.set(`${disk.id}/${unit}`, clock.monotonic());
+    if (job === 'start') return;
     const text = disk.running(unit);
     const run = this.#runs.get(`${disk.id}/${unit}`);
     if (text === null || run === undefined || run.mayEnd) return;
     count('stops for another release');
     const others = [...run.texts].map(treesOf).filter((trees) => trees.length > 0);
     const isReady = (trees: readonly Digest[]): boolean =>
-      trees.join() !== treesOf(text).join() && trees.every((each) => this.#has(disk, each));
+      trees.join() !== treesOf(text).join() && trees.every((each) => this.#has(disk, unit, each));
     if (others.some(isReady)) return;
     const seen = `${disk.id} stops ${unit}, which runs nowhere else, and lacks the files of its next release`;
     report('T4', [disk.id, unit], seen);
   }
 
-  #has(disk: Disk, digest: Digest): boolean {
-    const wipedAt = this.#wipedAt.get(disk.id) ?? -Infinity;
-    return disk.store.has(digest) || this.#scene.clock.monotonic() - wipedAt < noticeMs;
+  /** muster cannot help it if a person empties the store while a job is under way. */
+  #has({ id, store }: Disk, unit: string, digest: Digest): boolean {
+    const askedAt = this.#askedAt.get(`${id}/${unit}`) ?? 0;
+    return store.has(digest) || askedAt - (this.#wipedAt.get(id) ?? -Infinity) < noticeMs;
   }
 
   #mayEnd(unit: string, except: Disk | null): void {

@@ -50,9 +50,17 @@ export class Ending {
     return null;
   }
 
-  /** Whether every unit runs with the text that was requested last. */
+  /**
+   * Whether every unit runs with the text that was requested last. A rollout stops if a machine is
+   * destroyed during its turn, and then the units only have to run.
+   */
   rollout(): Lack | null {
     const { records } = this.#scene;
+    const failures = records
+      .names('change')
+      .flatMap((name) => records.fields(`change/${name}`).failures ?? []);
+    if (failures.some(({ machine }) => !this.#disks.some(({ id }) => id === machine)))
+      return this.units(false);
     for (const { id } of this.#disks) {
       for (const { unit, text, isToRun } of records.orders(id)) {
         if (isToRun && text === records.textAt(`unit/${unit}`)) continue;

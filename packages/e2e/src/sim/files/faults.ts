@@ -163,12 +163,12 @@ export class TreeFaults {
   #outage(random: Random): Revert {
     const { network, store } = this.#scene;
     this.#outages += 1;
+    // When etcd has a quorum again, it gives every lease its full time.
+    if (random.chance(0.5)) store.renewAll();
     network.outage(random.pick(['refused', 'silent'] as const));
     return () => {
       this.#outages -= 1;
-      if (this.#outages > 0) return;
-      store.renewAll();
-      network.outage(null);
+      if (this.#outages === 0) network.outage(null);
     };
   }
 

@@ -11,6 +11,7 @@ interface Fields {
   readonly isSafe?: boolean;
   readonly machines?: readonly string[];
   readonly machine?: string;
+  readonly failures?: readonly { readonly machine: string }[];
 }
 
 export interface Order {

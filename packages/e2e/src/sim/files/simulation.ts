@@ -73,9 +73,8 @@ export class FilesSimulation {
       const observer = {
         ran: (_: unknown, unit: string, text: string) => checker.ran(disk, unit, text),
         state: (_: unknown, unit: string, state: string) => say(id, `${unit} is ${state}`),
-        jobRequested: (_: unknown, unit: string, job: string) => {
-          if (job !== 'start') checker.stopping(disk, unit);
-        },
+        jobRequested: (_: unknown, unit: string, job: string) =>
+          checker.jobRequested(disk, unit, job),
         checkpointSaved: nothing,
         writeRefused: nothing,
         planDiffered: null,
