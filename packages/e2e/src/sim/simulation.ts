@@ -74,8 +74,9 @@ const rebootMs = 2_000;
 
 /** Runs one seed. The same seed, minutes and faults give the same trace. */
 export async function simulate(options: SimulationOptions): Promise<Outcome> {
+  const { scenario = 'all' } = options;
   const simulation =
-    options.scenario === 'files' ? new FilesSimulation(options) : new Simulation(options);
+    scenario === 'files' ? new FilesSimulation(options) : new Simulation({ ...options, scenario });
   return await simulation.run();
 }
 
@@ -85,8 +86,10 @@ function describe(world: World, unit: string, assignment: Assignment): string {
   return `${role} ${desiredState} v${version}${restartOf === null ? '' : ', restarted for its check'}`;
 }
 
+type CommonOptions = SimulationOptions & { readonly scenario: Exclude<Scenario, 'files'> };
+
 class Simulation {
-  readonly #options: SimulationOptions;
+  readonly #options: CommonOptions;
   readonly #random: Random;
   readonly #clock = new VirtualClock({ turns: 1 });
   readonly #trace: Trace;
@@ -107,7 +110,7 @@ class Simulation {
   readonly #once: OnceChecker;
   readonly #requests: LastRequests;
 
-  constructor(options: SimulationOptions) {
+  constructor(options: CommonOptions) {
     this.#options = options;
     const clock = this.#clock;
     const random = new Random(options.seed);
@@ -115,11 +118,11 @@ class Simulation {
     this.#random = random;
     this.#trace = new Trace(now, options.print);
     const { say } = this.#trace;
-    const { ids, servers } = drawShape(random, options.scenario ?? 'all');
+    const { ids, servers } = drawShape(random, options.scenario);
     const count = (what: string): void => this.#count(what);
     count(`seeds with ${servers.length} servers`);
     const others = drawRepertoire(random.fork('repertoire'), ids, options.scenario);
-    const shop = drawShop(random.fork('shop'), options.scenario ?? 'all');
+    const shop = drawShop(random.fork('shop'), options.scenario);
     this.#others = others;
     this.#shop = shop;
     this.#directory = new Directory(shop);
@@ -240,7 +243,7 @@ class Simulation {
       minutes: this.#options.minutes,
       repertoire: this.#others,
       shop: this.#shop,
-      scenario: this.#options.scenario ?? 'all',
+      scenario: this.#options.scenario,
       without: this.#options.without,
     });
     for (const round of rounds) {
