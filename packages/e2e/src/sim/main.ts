@@ -6,7 +6,7 @@ import type { Arguments } from './arguments.ts';
 import { commandFor, renderViolation, Totals } from './report.ts';
 import { shrink } from './shrink.ts';
 import { simulate } from './simulation.ts';
-import type { Outcome } from './simulation.ts';
+import type { Outcome } from './run.ts';
 
 /** A message to a worker process: the seed to run, or the request to exit. */
 type Request = number | 'end';

@@ -1,7 +1,7 @@
 import { invariants } from './checks/invariants.ts';
 import { faultKinds } from './plan.ts';
 import type { FaultKind } from './plan.ts';
-import type { Outcome } from './simulation.ts';
+import type { Outcome } from './run.ts';
 import { formatTime } from './trace.ts';
 import type { Arguments } from './arguments.ts';
 

@@ -2,7 +2,7 @@ import type { Arguments } from './arguments.ts';
 import { commandFor } from './report.ts';
 import { simulate } from './simulation.ts';
 import type { Invariant } from './checks/invariants.ts';
-import type { Outcome } from './simulation.ts';
+import type { Outcome } from './run.ts';
 
 /**
  * Removes faults from a failing seed as long as it still violates the same invariant.

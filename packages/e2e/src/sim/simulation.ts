@@ -21,7 +21,7 @@ import { SimMachine } from './cluster/machine.ts';
 import { Network } from './cluster/network.ts';
 import { drawLosses } from './lost-server.ts';
 import { drawRounds } from './plan.ts';
-import type { FaultKind, Operation, Round } from './plan.ts';
+import type { Operation, Round } from './plan.ts';
 import { Random } from './random.ts';
 import { SettledWrites } from './checks/settled.ts';
 import { Settling } from './settling.ts';
@@ -34,36 +34,7 @@ import { World } from './world.ts';
 import type { Assignment } from './world.ts';
 import { HomeChecker } from './checks/home-checker.ts';
 import { OnceChecker } from './checks/once-checker.ts';
-import type { Defect } from './faults/planted.ts';
-
-export interface SimulationOptions {
-  readonly seed: number;
-  /** Virtual minutes with faults. Settling takes additional time. */
-  readonly minutes: number;
-  /** Default: `all`. */
-  readonly scenario?: Scenario;
-  readonly without: ReadonlySet<FaultKind>;
-  /** Single faults that are left out, numbered from 0 in the order of drawing. Default: none. */
-  readonly skip?: ReadonlySet<number>;
-  readonly defect?: Defect;
-  /** Gets every line of the trace; null: the trace is not printed. */
-  readonly print: ((line: string) => void) | null;
-}
-
-/** The result of one seed. */
-export interface Outcome {
-  readonly seed: number;
-  /** null: all invariants held. */
-  readonly violation: Violation | null;
-  /** The lines of the trace that concern the violation. */
-  readonly trace: readonly string[];
-  /** Number of faults that were drawn, including those left out by `skip`. */
-  readonly faults: number;
-  /** Hash of the whole trace. */
-  readonly digest: string;
-  readonly virtualMs: number;
-  readonly counts: Readonly<Record<string, number>>;
-}
+import type { Outcome, SimulationOptions } from './run.ts';
 
 /** Settling takes longer than all the rest of a seed of `changes`, so only one of so many does it. */
 const thoroughEvery = 50;

@@ -7,7 +7,7 @@ import { SimMachine } from '../cluster/machine.ts';
 import { Network } from '../cluster/network.ts';
 import { Random } from '../random.ts';
 import type { Revert } from '../scene.ts';
-import type { Outcome, SimulationOptions } from '../simulation.ts';
+import type { Outcome, SimulationOptions } from '../run.ts';
 import { Trace } from '../trace.ts';
 import { TreeChecker } from './checker.ts';
 import { fates, FilesClient } from './client.ts';
