@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import type { Digest, TreeSize } from '../model/tree.ts';
 import { InvalidInputError } from '../runtime/errors.ts';
@@ -36,6 +37,10 @@ export interface Manifest extends TreeSize {
 }
 
 const heading = 'muster tree 1\n';
+/** This matches the line of a file whose path needs no escapes, and only in its normal form. */
+const plainFileLine = /\["([fx])","([ !#-[\]-\uffff]*)",(0|[1-9]\d{0,14}),"([0-9a-f]{64})"\]\n/y;
+/** One transfer reads the same manifest several times, and a large one takes a second to parse. */
+const recent = new Map<Digest, WeakRef<Manifest>>();
 
 export function isDigest(text: string): boolean {
   return /^[0-9a-f]{64}$/.test(text);
@@ -47,23 +52,22 @@ export function isDigest(text: string): boolean {
  */
 export function makeManifest(entries: readonly ManifestEntry[]): Manifest {
   const sorted = entries.toSorted((a, b) => comparePaths(a.path, b.path));
-  return checked(sorted, Buffer.from(heading + sorted.map(lineOf).join('')));
+  const encoded = Buffer.from(heading + sorted.map(lineOf).join(''));
+  return checked(sorted, encoded, digestOf(encoded));
 }
 
 /**
  * Reads a manifest from anywhere. Its paths stay inside the tree and lead through no link.
+ * @param encoded - becomes a part of the result, and must not be changed afterwards
  * @param digest - the one that was asked for
  * @throws {InvalidInputError}
  */
 export function parseManifest(encoded: Uint8Array, digest: Digest): Manifest {
   if (digestOf(encoded) !== digest) refuse(`the manifest does not have the digest ${digest}`);
-  const text = Buffer.from(encoded.buffer, encoded.byteOffset, encoded.length).toString();
-  if (!text.startsWith(heading)) refuse('it is not a manifest of a known version');
-  const lines = text.slice(heading.length).split('\n', treeLimits.entries + 2);
-  const entries = lines.slice(0, -1).map(entryOf);
-  const manifest = checked(entries, Buffer.from(heading + entries.map(lineOf).join('')));
-  // A tree has one manifest only. This also refuses bytes that are not UTF-8.
-  if (manifest.digest !== digest) refuse('the manifest is not in its normal form');
+  const manifest = recent.get(digest)?.deref() ?? checked(entriesIn(encoded), encoded, digest);
+  recent.delete(digest);
+  recent.set(digest, new WeakRef(manifest));
+  for (const oldest of recent.keys()) if (recent.size > 16) recent.delete(oldest);
   return manifest;
 }
 
@@ -84,6 +88,30 @@ function lineOf(entry: ManifestEntry): string {
   if (entry.type === 'folder') return `["d",${path}]\n`;
   if (entry.type === 'link') return `["l",${path},${JSON.stringify(entry.target)}]\n`;
   return `["${entry.isExecutable ? 'x' : 'f'}",${path},${entry.size},"${entry.sha256}"]\n`;
+}
+
+/** A tree has one manifest only, so this refuses each line that `lineOf` would not write. */
+function entriesIn(encoded: Uint8Array): ManifestEntry[] {
+  const text = Buffer.from(encoded.buffer, encoded.byteOffset, encoded.length).toString();
+  if (!text.startsWith(heading)) refuse('it is not a manifest of a known version');
+  if (!isUtf8(encoded) || !text.endsWith('\n')) refuse('the manifest is not in its normal form');
+  const entries: ManifestEntry[] = [];
+  for (let at = heading.length; at < text.length && entries.length <= treeLimits.entries;) {
+    const end = text.indexOf('\n', at) + 1;
+    plainFileLine.lastIndex = at;
+    const match = plainFileLine.exec(text);
+    if (match === null) {
+      const line = text.slice(at, end);
+      const entry = entryOf(line, entries.length);
+      if (lineOf(entry) !== line) refuse('the manifest is not in its normal form');
+      entries.push(entry);
+    } else {
+      const [, type, path = '', size, sha256 = ''] = match;
+      entries.push({ type: 'file', path, size: Number(size), sha256, isExecutable: type === 'x' });
+    }
+    at = end;
+  }
+  return entries;
 }
 
 function entryOf(line: string, index: number): ManifestEntry {
@@ -108,7 +136,7 @@ function fieldsOf(line: string): readonly unknown[] {
   }
 }
 
-function checked(entries: readonly ManifestEntry[], encoded: Uint8Array): Manifest {
+function checked(entries: readonly ManifestEntry[], encoded: Uint8Array, digest: Digest): Manifest {
   const [top] = entries;
   if (entries.length > treeLimits.entries) refuse(`it has more than ${treeLimits.entries} entries`);
   if (encoded.length > treeLimits.manifestBytes) refuse('its paths are longer than 64M in all');
@@ -126,7 +154,7 @@ function checked(entries: readonly ManifestEntry[], encoded: Uint8Array): Manife
     previous = entry.path;
   }
   if (bytes > treeLimits.bytes) refuse('its files have more than 16G in all');
-  return { digest: digestOf(encoded), entries, encoded, bytes, files };
+  return { digest, entries, encoded, bytes, files };
 }
 
 function pathProblem(path: string, previous: string, folders: ReadonlySet<string>): string | null {
@@ -138,10 +166,12 @@ function pathProblem(path: string, previous: string, folders: ReadonlySet<string
     return 'is not a valid path';
   }
   if (!folders.has(path.slice(0, Math.max(slash, 0)))) return 'is not in a folder of the tree';
-  if (Buffer.byteLength(name) > treeLimits.nameBytes) {
+  if (isLonger(name, treeLimits.nameBytes)) {
     return `has a name of more than ${treeLimits.nameBytes} bytes`;
   }
-  return isTooLong(path) ? `is longer than ${treeLimits.pathBytes} bytes` : null;
+  return isLonger(path, treeLimits.pathBytes)
+    ? `is longer than ${treeLimits.pathBytes} bytes`
+    : null;
 }
 
 function contentProblem(entry: ManifestEntry): string | null {
@@ -151,7 +181,7 @@ function contentProblem(entry: ManifestEntry): string | null {
     return isValid ? null : 'has no valid size and checksum';
   }
   const { path, target } = entry;
-  if (target === '' || !isText(target) || isTooLong(target))
+  if (target === '' || !isText(target) || isLonger(target, treeLimits.pathBytes))
     return 'is a link without a valid target';
   return leadsOutside(path, target)
     ? `is a link to ${JSON.stringify(target)}, outside of it`
@@ -177,8 +207,9 @@ function isText(text: string): boolean {
   return !text.includes('\0') && !/\p{Surrogate}/u.test(text);
 }
 
-function isTooLong(path: string): boolean {
-  return Buffer.byteLength(path) > treeLimits.pathBytes;
+/** A unit of UTF-16 takes at most three bytes, so most texts need no counting. */
+function isLonger(text: string, bytes: number): boolean {
+  return text.length * 3 > bytes && Buffer.byteLength(text) > bytes;
 }
 
 function refuse(problem: string): never {

@@ -35,7 +35,7 @@ export class Objects {
 
   async lackOf(files: readonly FileEntry[]): Promise<Lack> {
     const rots: Rot[] = [];
-    const absent = await this.#absent(firstOfEach(files, objectName), rots);
+    const absent = firstOfEach(await this.#absent(files, rots), objectName);
     const absentTwins = await this.#absent(absent.map(twinOf), rots);
     const nowhere = new Set(absentTwins.map(contentKey));
     const toFetch = absent.filter((file) => nowhere.delete(contentKey(file)));

@@ -61,8 +61,6 @@ class DiskTreeStore implements TreeStore {
   readonly #lock = new Lock();
   /** The adds in progress. `prune` spares their files. */
   readonly #adds = new Set<{ readonly manifest: Manifest; readonly done: Promise<unknown> }>();
-  /** Many machines ask for a tree at the same time, and a large manifest is slow to parse. */
-  readonly #parsed = new Map<Digest, WeakRef<Manifest>>();
   readonly #closing = new AbortController();
   readonly #layout: Layout;
   readonly #objects: Objects;
@@ -106,10 +104,9 @@ class DiskTreeStore implements TreeStore {
 
   async manifest(digest: Digest): Promise<Manifest | null> {
     if (!(await this.#isWhole(digest))) return null;
-    const manifest = this.#parsed.get(digest)?.deref() ?? (await this.#trees.readManifest(digest));
-    if (manifest !== null) this.#parsed.set(digest, new WeakRef(manifest));
+    const manifest = await this.#trees.readManifest(digest);
     // The caller may be `mayRemove`, which must not wait for the lock.
-    else if (await this.#isWhole(digest)) await this.#markDamaged(digest);
+    if (manifest === null && (await this.#isWhole(digest))) await this.#markDamaged(digest);
     return manifest;
   }
 
@@ -153,7 +150,6 @@ class DiskTreeStore implements TreeStore {
   }
 
   async verify(digest: Digest, signal: AbortSignal): Promise<void> {
-    this.#parsed.delete(digest);
     const manifest = await this.manifest(digest);
     if (manifest === null) {
       if ((await this.#trees.stateOf(digest)) === 'absent') throw notFound(digest);
@@ -305,7 +301,6 @@ class DiskTreeStore implements TreeStore {
   }
 
   #noteGone(digests: readonly Digest[]): void {
-    for (const digest of digests) this.#parsed.delete(digest);
     if (digests.filter((digest) => this.#listed.delete(digest)).length > 0) this.#listeners.call();
   }
 
