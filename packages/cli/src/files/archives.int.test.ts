@@ -274,7 +274,7 @@ test.each([['--format=gnu'], ['--sparse-version=0.0'], ['--sparse-version=1.0']]
 );
 
 test('a long name is right wherever the pieces of the archive end', async () => {
-  const name = Array<string>(4).fill('é'.repeat(101)).join('/');
+  const name = `a${Array<string>(4).fill('é'.repeat(101)).join('/')}`;
   writeFiles(at('dist'), { [name]: '' });
   const archive = run('tar', '-c', '-C', 'dist', name);
   const pieces = Array.from({ length: archive.length / 64 }, (_, i) =>

@@ -2,7 +2,6 @@ import { parseIfValid, templateOf } from '@muster/core';
 import { mayHaveTrees } from '@muster/core/files';
 import type { ProjectRequest } from '@muster/protocol';
 import type { TreePair } from '../file-changes/compare-trees.ts';
-import { readTreeChanges } from '../file-changes/read-changes.ts';
 import type { TreeAccess } from '../file-changes/read-changes.ts';
 import { treePairs } from '../file-changes/tree-pairs.ts';
 import type { LocatedChange, LocatedPlan } from './located-plan.ts';
@@ -32,6 +31,7 @@ export async function withFileChanges(
   });
   const pairs = changes.flatMap(({ trees = [] }) => trees);
   if (pairs.length === 0) return plan;
+  const { readTreeChanges } = await import('../file-changes/read-changes.ts');
   const signal = AbortSignal.timeout(detailsMs);
   return { ...plan, changes, trees: await readTreeChanges(pairs, { ...access, signal }) };
 }
