@@ -2,7 +2,7 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
-import { copyFileSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import type { RequestListener } from 'node:http';
 import { createServer } from 'node:https';
 import type { Server } from 'node:https';
@@ -10,6 +10,7 @@ import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import { treesNamedIn } from '@muster/core/files';
 import { makeTls } from '../../api/src/testing/make-tls.ts';
+import { ApiProxy } from './testing/api-proxy.ts';
 import { m1, simple, useCliCluster } from './testing/cli-cluster.ts';
 import { Following } from './testing/following.ts';
 import { namesIn, readSource } from './testing/read-source.ts';
@@ -110,6 +111,23 @@ describe('a URL', () => {
     name('/file', content);
     await run(submit);
     expect((await manifestOf('a')).entries).toMatchObject([{ path: '', isExecutable }]);
+  });
+
+  test('can be planned by a reader, who may ask nothing about trees', async () => {
+    await run(submit);
+    write({ 'units/b.service': `${readFileSync(at('a.service'), 'utf8')}Files=c:/etc/c\n` });
+    write({ 'units/c': 'x'.repeat(1024) });
+    const proxy = await ApiProxy.open(current());
+    proxy.before = (call, response) => {
+      if (!call.includes('/v1/trees')) return;
+      const error = { code: 'forbidden', message: 'a reader may not do this' };
+      response
+        .writeHead(403, { 'content-type': 'application/json' })
+        .end(JSON.stringify({ error }));
+    };
+    const planned = await proxy.run('plan --project shop units', { CURL_CA_BUNDLE: at('web.ca') });
+    proxy.close();
+    expect(planned).toMatchObject(printing('(c): 1 file, 1K'));
   });
 
   test('gets its login from ~/.netrc, and may redirect', async () => {

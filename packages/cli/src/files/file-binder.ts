@@ -8,7 +8,7 @@ import type { DirectoryProblem, Place } from '../directory/problems.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
 import type { SourceBinder } from './bind-sources.ts';
 import type { LocalTree, LocalTrees } from './local-tree.ts';
-import type { Sender } from './send-trees.ts';
+import type * as Sending from './send-trees.ts';
 import type { SourceOptions } from './source-reader.ts';
 
 type Options = readonly PlacedOption[];
@@ -85,13 +85,13 @@ export class FileBinder {
 }
 
 /** Loads the code that sends trees, which a command without any does not need. */
-export function loadSending(): Promise<typeof import('./send-trees.ts')> {
+export function loadSending(): Promise<typeof Sending> {
   return import('./send-trees.ts');
 }
 
 /** Sends the trees that the cluster lacks, if there are any, and then stores the texts. */
 export async function storeWithTrees<T>(
-  sender: Sender,
+  sender: Sending.Sender,
   trees: LocalTrees | undefined,
   store: () => Promise<T>,
 ): Promise<T> {

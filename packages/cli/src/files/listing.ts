@@ -15,7 +15,7 @@ export interface Listed {
 }
 
 /** What no tree can have. It does no harm if `.musterignore` names it. */
-export type Unfit = 'device' | 'socket' | 'named pipe' | 'submodule' | 'unreadable';
+type Unfit = 'device' | 'socket' | 'named pipe' | 'submodule' | 'unreadable';
 
 /**
  * Yields the content of a file.

@@ -1,7 +1,7 @@
 import { ApiError, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { formatBytes } from '@muster/core';
-import { FilesMismatchError, selectedFiles, selectFiles } from '@muster/core/files';
+import { FilesMismatchError, selectedFiles } from '@muster/core/files';
 import type { Digest, FileEntry, Selection } from '@muster/core/files';
 import { packFiles } from '@muster/files';
 import type { TreeStoredBody } from '@muster/protocol';
@@ -43,20 +43,21 @@ export async function safeTrees(client: ApiClient): Promise<Map<Digest, readonly
   return new Map(safe.map(({ digest, downloads }) => [digest, downloads]));
 }
 
-/** Finds out what would travel. Nothing is stored. */
+/** A reader may plan, but may ask nothing about trees. */
+export function nullIfForbidden(error: unknown): null {
+  if (error instanceof ApiError && error.status === 403) return null;
+  throw error;
+}
+
+/** Finds out what would travel, unless a reader asks. Nothing is stored. */
 export async function findMissing(
   client: ApiClient,
   trees: LocalTrees,
 ): Promise<{ bytes: number; missing: MissingFiles }> {
   const sizes = new Map<string, number>();
   const missing = new Map<Digest, Selection>();
-  for (const { manifest } of await unsentTrees(client, trees)) {
-    const selection = await client.missingFiles(manifest).catch((error: unknown) => {
-      // A reader may plan, but may not ask this. Then all files count.
-      if (error instanceof ApiError && error.status === 403)
-        return selectFiles(manifest, () => true);
-      throw error;
-    });
+  for (const { manifest } of (await unsentTrees(client, trees).catch(nullIfForbidden)) ?? []) {
+    const selection = await client.missingFiles(manifest);
     missing.set(manifest.digest, selection);
     for (const file of selectedFiles(manifest, selection)) sizes.set(contentOf(file), file.size);
   }

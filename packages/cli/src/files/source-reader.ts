@@ -14,6 +14,7 @@ import { changedText, SourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
 import { Progress } from './progress.ts';
 import { readTree } from './read-tree.ts';
+import { nullIfForbidden } from './send-trees.ts';
 import { Spool } from './spool.ts';
 
 export interface SourceOptions {
@@ -40,7 +41,7 @@ export class SourceReader {
   readonly #progress: Progress;
   readonly #spool = new Spool();
   readonly #read = new Map<string, Promise<ReadSource>>();
-  #stored: Promise<TreesBody> | undefined;
+  #stored: Promise<TreesBody | null> | undefined;
 
   constructor(options: SourceOptions) {
     this.#options = options;
@@ -110,10 +111,12 @@ export class SourceReader {
     return { manifest, label, read };
   }
 
-  /** @throws {ApiError} `older-version` */
+  /** Returns none to a reader, who then downloads each URL. @throws {ApiError} `older-version` */
   async storedTrees(): Promise<TreesBody['trees']> {
     const { connect } = this.#options;
-    return connect === null ? [] : (await (this.#stored ??= connect().trees())).trees;
+    if (connect === null) return [];
+    this.#stored ??= connect().trees().catch(nullIfForbidden);
+    return (await this.#stored)?.trees ?? [];
   }
 
   #once(key: string, read: (warn: Warn) => Promise<LocalTree>): Promise<ReadSource> {
