@@ -102,8 +102,10 @@ async function signOff(
         if (!isForced) throw withForceHint(error);
         note(`warning: ${messageOf(error)}; the units here are stopped`);
       });
-      const view = await connection.registry.units.cluster();
-      await handOverTrees(setup, view, limitMs).catch((error: unknown) => {
+      const handed = connection.registry.units
+        .cluster()
+        .then((view) => handOverTrees(setup, view, limitMs));
+      await handed.catch((error: unknown) => {
         if (!isForced) throw withForceHint(error);
         note(`warning: ${messageOf(error)}; apply or start their units again to send them`);
       });

@@ -107,3 +107,10 @@ describe('the record of a refusal', () => {
     expect(said).toEqual(['could not record that this machine was refused']);
   });
 });
+
+test('a file with a unit that has trees gets a format that older versions ignore', async () => {
+  const withTrees = { ...noted, assignments: [{ ...assignment, hasTrees: true as const }] };
+  await open().save(withTrees);
+  expect(await readFile(join(directory, 'assignments.json'), 'utf8')).toContain('"format":3');
+  expect(await open().load()).toEqual(withTrees);
+});

@@ -33,9 +33,9 @@ export interface AssignmentFileOptions {
 
 /**
  * The versions of the file format. Files with another version are ignored. So a musterd that does
- * not know `Once=` starts nothing from a file that has such a job.
+ * not know `Once=` or `Files=` starts nothing from a file that has such a unit.
  */
-const formats = { plain: 1, withOnce: 2 };
+const formats = { plain: 1, withOnce: 2, withTrees: 3 };
 
 interface Content {
   readonly format: number;
@@ -89,7 +89,7 @@ export class AssignmentFile implements AssignmentStore {
     // Without a known cluster there cannot be any assignments.
     if (known === null) return;
     const content: Content = {
-      format: assignments.some(({ run }) => run !== undefined) ? formats.withOnce : formats.plain,
+      format: formatFor(assignments),
       cluster: known.clusterId,
       home: this.#home,
       assignments,
@@ -115,6 +115,11 @@ export class AssignmentFile implements AssignmentStore {
   }
 }
 
+function formatFor(assignments: readonly Assignment[]): number {
+  if (assignments.some(({ hasTrees }) => hasTrees)) return formats.withTrees;
+  return assignments.some(({ run }) => run !== undefined) ? formats.withOnce : formats.plain;
+}
+
 function digest(content: unknown): string {
   return createHash('sha256').update(JSON.stringify(content)).digest('hex');
 }
@@ -128,7 +133,7 @@ function isSealed(value: unknown): value is Sealed {
   if (!isRecord(value) || !isRecord(value['content'])) return false;
   const { format } = value['content'];
   return (
-    (format === formats.plain || format === formats.withOnce) &&
+    Object.values(formats).some((known) => known === format) &&
     value['sha256'] === digest(value['content'])
   );
 }

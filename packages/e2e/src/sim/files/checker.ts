@@ -76,7 +76,8 @@ export class TreeChecker {
     count(network.isStoreDown ? 'starts without etcd' : 'starts');
     const { text: next } = records.order(disk.id, unit);
     const isElsewhere = disks.some((each) => each !== disk && each.running(unit) !== null);
-    const mayEnd = !records.isLaunched(unit) || (isElsewhere && !isGlobal(text));
+    const isDestroyed = !records.isLaunched(unit) || this.#isOfFormerUnit(disk, unit, text);
+    const mayEnd = isDestroyed || (isElsewhere && !isGlobal(text));
     this.#runs.set(`${disk.id}/${unit}`, { texts: new Set([next]), mayEnd });
     if (!isGlobal(text)) this.#mayEnd(unit, disk);
     const bound = treesAtPaths(text);
@@ -107,6 +108,14 @@ export class TreeChecker {
   #has({ id, store }: Disk, unit: string, digest: Digest): boolean {
     const askedAt = this.#askedAt.get(`${id}/${unit}`) ?? 0;
     return store.has(digest) || askedAt - (this.#wipedAt.get(id) ?? -Infinity) < noticeMs;
+  }
+
+  /** A boot without etcd may start a unit that has been destroyed and submitted again. */
+  #isOfFormerUnit({ id, cached }: Disk, unit: string, text: string): boolean {
+    const noted = cached?.assignments.find((each) => each.unit === unit);
+    const { incarnation } = this.#scene.records.fields(`assignment/${id}/${unit}`);
+    if (noted === undefined || noted.incarnation === incarnation) return false;
+    return treesOf(cached?.files.get(noted.hash) ?? '').join() === treesOf(text).join();
   }
 
   #mayEnd(unit: string, except: Disk | null): void {

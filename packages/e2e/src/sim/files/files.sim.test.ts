@@ -30,6 +30,7 @@ test.each([
   ['each tree gets its turn to be checked for rot', 191],
   ['all units run after a keeper was destroyed during its turn', 216],
   ['a store that is emptied during a restart is filled again', 249],
+  ['a unit that was started without etcd gives way to its new incarnation', 308],
 ])('%s', async (_, seed) => {
   expect((await run(seed)).violation).toBeNull();
 });

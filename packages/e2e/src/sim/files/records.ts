@@ -7,6 +7,7 @@ interface Fields {
   readonly hash?: string;
   readonly desiredState?: string;
   readonly role?: string;
+  readonly incarnation?: number;
   readonly isLeaving?: true;
   readonly isSafe?: boolean;
   readonly machines?: readonly string[];
