@@ -1,10 +1,9 @@
 import { createHash } from 'node:crypto';
-import { gunzipSync } from 'node:zlib';
 import type { ApiClient } from '@muster/client';
 import { selectedFiles, selectFiles } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest } from '@muster/core/files';
-import { packFiles } from '@muster/files';
-import type { ReadContent } from '@muster/files';
+import { inflate, packFiles } from '@muster/files';
+import type { LocalTrees } from '../files/local-tree.ts';
 import { mostFiles } from './change-lines.ts';
 import { compareTrees, pairKey } from './compare-trees.ts';
 import type { FileChange, TreeChange, TreePair } from './compare-trees.ts';
@@ -12,10 +11,7 @@ import { textDiff } from './text-diff.ts';
 
 /** Where the trees of a plan are. Those that are not local are read from the cluster. */
 export interface TreeAccess {
-  readonly local: ReadonlyMap<
-    Digest,
-    { readonly manifest: Manifest; readonly read: ReadContent; readonly label: string }
-  >;
+  readonly local: LocalTrees;
   readonly cluster: Pick<ApiClient, 'treeManifest' | 'readTree'>;
   /** After it has aborted, the cluster is not asked and no diff is made. */
   readonly signal: AbortSignal;
@@ -25,7 +21,7 @@ const maxDiffBytes = 64 * 1024;
 
 /**
  * Describes each pair once. It never fails: a plan decides from digests, and has only less to show
- * if a tree is lost, or if its caller may not read files.
+ * if a tree cannot be had.
  */
 export async function readTreeChanges(
   pairs: readonly TreePair[],
@@ -94,7 +90,7 @@ async function contentsOf(
     const chunks = read
       ? packFiles(files, read)
       : cluster.readTree(manifest.digest, selection, signal);
-    return await unpack(files, chunks);
+    return await unpack(files, chunks, signal);
   } catch {
     return new Map();
   }
@@ -103,16 +99,15 @@ async function contentsOf(
 async function unpack(
   files: readonly FileEntry[],
   chunks: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
 ): Promise<Map<string, Buffer>> {
-  // gzip makes data that it cannot compress only a little longer.
-  const limit = (files.length + 1) * maxDiffBytes;
+  let unread = files.reduce((sum, { size }) => sum + size, 0);
   const pieces: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of chunks) {
-    if ((length += chunk.length) > limit) return new Map();
-    pieces.push(chunk);
+  for await (const piece of inflate(chunks, files, signal)) {
+    if ((unread -= piece.length) < 0) return new Map();
+    pieces.push(piece);
   }
-  let rest = gunzipSync(Buffer.concat(pieces), { maxOutputLength: limit });
+  let rest = Buffer.concat(pieces);
   const contents = new Map<string, Buffer>();
   for (const { path, size, sha256 } of files) {
     const content = rest.subarray(0, size);

@@ -1,12 +1,11 @@
 import { ApiError, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { formatBytes } from '@muster/core';
 import { FilesMismatchError, selectedFiles } from '@muster/core/files';
 import type { Digest, FileEntry, Selection } from '@muster/core/files';
 import { packFiles } from '@muster/files';
 import type { TreeStoredBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { counted, printable } from '../output/plain-text.ts';
+import { counted, printable, sizeText } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { changedText, SourceError } from './local-tree.ts';
 import type { LocalTree, LocalTrees } from './local-tree.ts';
@@ -124,7 +123,7 @@ async function sendAll(sender: Sender, trees: readonly LocalTree[]): Promise<voi
   }
   const bytes = results.reduce((sum, each) => sum + each.bytes, 0);
   const machines = counted(Math.min(...results.map((each) => each.machines)), 'machine');
-  const line = `${bytes === 0 ? '' : `Sent ${formatBytes(bytes)}. `}The files are on ${machines}.`;
+  const line = `${bytes === 0 ? '' : `Sent ${sizeText(bytes)}. `}The files are on ${machines}.`;
   if (isText) terminal.print(line);
   else terminal.printError(line);
   for (const warning of new Set(results.flatMap(({ warnings }) => warnings)))
@@ -145,7 +144,7 @@ async function sendTree(
   const timer = setInterval(() => {
     progress.show(
       done < bytes
-        ? `Sending ${label} (${formatBytes(done)} of ${formatBytes(bytes)})`
+        ? `Sending ${label} (${sizeText(done)} of ${sizeText(bytes)})`
         : `Waiting until the keepers have stored ${label}`,
     );
   }, 200);
