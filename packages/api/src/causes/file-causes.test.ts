@@ -84,7 +84,7 @@ test('a tree without a copy is lost, and the cause names its units', async () =>
     {
       code: 'files-lost',
       title: 'No machine has the files of web@.service',
-      why: 'Without web@.service:/opt/shop, no machine can start web@1.service, web@2.service.',
+      why: 'missing: web@.service:/opt/shop\ncannot start again: web@1.service, web@2.service',
       remedy: expect.stringMatching(/^Send the same files again: musterctl apply/),
       units: ['web@1.service', 'web@2.service'],
     },

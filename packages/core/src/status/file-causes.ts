@@ -3,7 +3,7 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Digest } from '../model/tree.ts';
 import { some } from '../text/first-few.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
-import { templateOf } from '../unit-file/unit-name.ts';
+import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
 import type { Evidence, Finder } from './finding.ts';
 
 /** A machine that has just registered has this long to say which trees it has. */
@@ -32,12 +32,13 @@ export const lostFiles: Finder = (evidence) => {
   if (lost.length === 0) return [];
   const units = [...new Set(lost.flatMap((tree) => [...tree.units]))].sort();
   const groups = [...new Set(units.map((unit) => templateOf(unit) ?? unit))];
+  const started = some(units.filter((unit) => !parseUnitName(unit).isTemplate));
   const absent = keepers?.machines.filter((id) => !evidence.snapshot.machines.has(id)) ?? [];
   const again = 'the same files again: musterctl apply DIRECTORY, or musterctl start FILE';
   return [
     {
       title: `No machine has the files of ${some(groups)}`,
-      why: `Without ${placesOf(lost)}, no machine can start ${some(units)}.`,
+      why: `missing: ${placesOf(lost)}${started && `\ncannot start again: ${started}`}`,
       remedy:
         absent.length === 0 ? `Send ${again}` : `Bring back ${some(absent)}.\nOr send ${again}`,
       units,
