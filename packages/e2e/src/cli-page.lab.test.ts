@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { putFiles } from './containers/podman-cluster.ts';
 import { Cluster } from './lab/cluster.ts';
 import {
   normalise,
@@ -44,6 +45,8 @@ beforeAll(async () => {
     const { stderr } = await cluster.lab.try(1, `cat >/root/units/${name}`, text);
     if (stderr !== '') throw new Error(`${name} was not written: ${stderr}`);
   }
+  const server = readFileSync(path.join(units, 'web/server.mjs'), 'utf8');
+  await putFiles(cluster.lab, 1, { '/root/units/web/server.mjs': server });
 });
 
 /** Lets root of machine 1 log in to the other machines with ssh. */

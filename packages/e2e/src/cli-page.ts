@@ -86,6 +86,8 @@ const varying: readonly (readonly [pattern: RegExp, shown: string])[] = [
   // journalctl
   [/^\w{3} \d\d \d\d:\d\d:\d\d (\S+ [^\s:[]+)\[\d+\]:/gm, '… $1[…]:'],
   // musterctl cluster
+  // Two keepers are enough, and the third may or may not have finished.
+  [/The files are on [23] machines/g, 'The files are on … machines'],
   [/^Cluster \S+ at revision \d+$/gm, 'Cluster … at revision …'],
   [/^( *Leader: )[0-9a-f]{32}$/gm, '$1…'],
   [/^( *"(?:revision|at|since)": )\d+/gm, '$1…'],

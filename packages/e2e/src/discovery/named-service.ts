@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { putExampleWeb } from '../files/example-web.ts';
 import type { Cluster } from '../lab/cluster.ts';
 import { monotonicMs, NameClients } from './name-clients.ts';
 import type { Attempt } from './name-clients.ts';
@@ -20,8 +20,9 @@ export class NamedService {
   }
 
   async launch(): Promise<void> {
-    const file = readFileSync(`${examples}/web@.service`, 'utf8');
-    await this.#cluster.launch([{ name: unit, file }]);
+    const { lab } = this.#cluster;
+    await putExampleWeb(lab, 1);
+    await lab.sh(1, `musterctl start /srv/example/${unit}`);
   }
 
   /** Waits until all clients reach the service, and returns its machine. */

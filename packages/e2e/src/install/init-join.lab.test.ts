@@ -3,6 +3,7 @@
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { X509Certificate } from 'node:crypto';
 import { issueFirstServer } from '@muster/trust';
+import { askExampleWeb, putExampleWeb } from '../files/example-web.ts';
 import { Lab, untilText } from '../lab/lab.ts';
 import { FreshMachines } from './fresh-machines.ts';
 import { sequenceIn } from '../lab/testing/sequence.ts';
@@ -19,6 +20,8 @@ const tls = '/var/lib/muster/tls';
 
 beforeAll(async () => {
   machines = await FreshMachines.up(lab, 4);
+  // Only a machine with this group has a socket for readers.
+  await lab.sh(3, 'groupadd -f muster-read');
 });
 afterAll(() => lab.down());
 
@@ -178,6 +181,24 @@ test('with two of three servers down, changes fail until one is back', async () 
   await lab.sh(1, 'systemctl start muster-etcd');
   await untilText(() => machines.members(1), '1 2 3');
   expect(await pidOf(1, 'idle')).toBe(firstPid);
+});
+
+test('the example runs on servers and on the worker, and a reader gets none of its files', async () => {
+  await putExampleWeb(lab, 2);
+  await lab.sh(2, "musterctl start '/srv/example/web@{1..4}'");
+  for (const machine of [1, 2, 3, worker]) {
+    expect(await askExampleWeb(lab, machine)).toMatch(/^web@\d on \S+$/);
+  }
+  await untilText(() => lab.sh(1, 'musterctl files --no-legend --fields keepers'), '3 of 3');
+  const digest = await lab.sh(1, 'musterctl files -o name');
+  const statusAt = (socket: string): Promise<string> =>
+    lab.sh(
+      3,
+      `node -e "http.get({ socketPath: '/run/muster/${socket}', path: '/v1/trees/${digest}/manifest' },
+        (answer) => console.log(answer.resume().statusCode))"`,
+    );
+  expect([await statusAt('muster.sock'), await statusAt('read.sock')]).toEqual(['200', '403']);
+  await lab.sh(1, "musterctl destroy 'web@*'");
 });
 
 test('certificates are renewed after half a year; an expired one needs a new join', async () => {

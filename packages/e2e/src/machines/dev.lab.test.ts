@@ -1,3 +1,4 @@
+import { askExampleWeb, putExampleWeb } from '../files/example-web.ts';
 import { Lab, waitFor } from '../lab/lab.ts';
 
 jest.setTimeout(120_000);
@@ -75,4 +76,25 @@ test('a second musterd on the same machine exits with one sentence', async () =>
     lines: 1,
   });
   expect(second.stderr).toMatch(/^musterd: /);
+});
+
+test('the example web server runs with --dev', async () => {
+  await lab.sh(1, 'systemctl is-active dev-3 || systemd-run -q --unit=dev-3 musterd --dev');
+  await waitForMember();
+  await putExampleWeb(lab, 1);
+  await lab.sh(1, 'musterctl start /srv/example/web@1');
+  expect(await askExampleWeb(lab, 1)).toMatch(/^web@1 on /);
+  await lab.sh(1, 'musterctl destroy web@1');
+});
+
+test("the example web server runs in an ordinary user's systemd", async () => {
+  await putExampleWeb(lab, 1);
+  await lab.sh(
+    1,
+    `set -e; useradd -m -u 4321 someone; systemctl start user@4321
+     setpriv --reuid 4321 --regid 4321 --clear-groups env HOME=/home/someone XDG_RUNTIME_DIR=/run/user/4321 sh -ec '
+       systemd-run -q --user -p Type=notify -p NotifyAccess=all musterd --dev --user
+       musterctl --endpoint unix:/run/user/4321/muster/muster.sock --timeout 60 start /srv/example/web@2'`,
+  );
+  expect(await askExampleWeb(lab, 1)).toMatch(/^web@2 on /);
 });

@@ -1,4 +1,5 @@
 // needs: git sshd
+import { putFiles, untilPrinted } from '../containers/podman-cluster.ts';
 import { waitFor } from '../lab/lab.ts';
 import { SyncedCluster } from './synced-cluster.ts';
 
@@ -83,6 +84,22 @@ test('a migration that fails keeps what comes after it untouched', async () => {
   expect(await synced.cluster.running(['app.service'])).toEqual(running);
   await synced.untilAt(await synced.push('sed -i s/false/true/ units/migrate.service'));
   expect(await synced.version()).toBe('migrated');
+});
+
+test('a push changes a program and a config file on all machines', async () => {
+  const { lab } = synced.cluster;
+  await putFiles(lab, 1, {
+    '/srv/work/units/everywhere.service': `[Service]\nExecStart=/opt/tool/run\n[X-Fleet]\nGlobal=yes\nMinReadySec=0\nFiles=../tool:/opt/tool\nFiles=tool.conf:/etc/tool.conf\n`,
+    '/srv/work/units/tool.conf': 'old config\n',
+    '/srv/work/tool/run': `#!/bin/sh\necho "old program, $(cat /etc/tool.conf)" >/run/seen\nexec sleep infinity\n`,
+  });
+  const untilSeen = (text: string): Promise<unknown> =>
+    Promise.all([1, 2, 3].map((machine) => untilPrinted(lab, machine, 'cat /run/seen', text)));
+  await synced.untilAt(await synced.push('chmod +x tool/run'));
+  await untilSeen('old program, old config');
+  await synced.untilAt(await synced.push('sed -i s/old/new/ tool/run units/tool.conf'));
+  await untilSeen('new program, new config');
+  await synced.untilAt(await synced.push('git rm -q units/everywhere.service'));
 });
 
 test('the machine loses power while it fetches, and another one applies the commit', async () => {

@@ -1,0 +1,137 @@
+// lab: 60 s
+// oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
+import { putFiles } from '../containers/podman-cluster.ts';
+import { Cluster } from '../lab/cluster.ts';
+import { Lab, untilText } from '../lab/lab.ts';
+import { sequenceIn } from '../lab/testing/sequence.ts';
+import { askExampleWeb, putExampleWeb } from './example-web.ts';
+
+jest.setTimeout(180_000);
+
+// The tests follow one project through its revisions, so each needs those before it.
+const lab = new Lab();
+const test = sequenceIn(lab);
+const all = [1, 2, 3, 4];
+const apps = ['app@1.service', 'app@2.service', 'app@3.service'];
+let cluster: Cluster;
+
+beforeAll(async () => {
+  cluster = await Cluster.up(all.length, {}, lab);
+});
+afterAll(() => lab.down());
+
+const appUnit = (data: string): string =>
+  `[Service]\nType=notify\nNotifyAccess=all\nExecStart=/opt/app/run\n[X-Fleet]\nFiles=../dist:/opt/app\nFiles=${data}\nMinReadySec=0\n`;
+const program = (version: string): string =>
+  `#!/bin/sh\nexport SEEN="${version} $(cat /opt/data/value)"\nsystemd-notify --ready\nexec sleep infinity\n`;
+
+/** Returns what the running processes have read from their files, once for each. */
+async function seen(): Promise<string> {
+  const read = (await cluster.running(apps)).map(({ machine, mainPid }) =>
+    lab.sh(machine, String.raw`tr '\0' '\n' </proc/${mainPid}/environ | sed -n s/^SEEN=//p`),
+  );
+  return (await Promise.all(read)).join();
+}
+const thrice = (text: string): string => apps.map(() => text).join();
+
+const keepersOfApp = (via: number): Promise<string> =>
+  lab.sh(
+    via,
+    'musterctl files --no-legend --fields keepers,used-by | grep app@ | cut -c-6 | xargs',
+  );
+
+test('the example web server runs on machines that never had its program', async () => {
+  await putExampleWeb(lab, 1);
+  await lab.sh(1, "musterctl start '/srv/example/web@{1..4}'");
+  for (const machine of all) {
+    expect(await askExampleWeb(lab, machine)).toMatch(/^web@\d on \S+$/);
+  }
+  await lab.sh(1, "musterctl destroy 'web@*'");
+});
+
+test('a bad program stops at the first instance, and the undo needs neither source nor URL', async () => {
+  const serve = `https.createServer({ key: fs.readFileSync('/srv/key'), cert: fs.readFileSync('/srv/cert') },
+    (_, answer) => answer.end(fs.readFileSync('/srv/data.tgz'))).listen(8443, '127.0.0.1')`;
+  await putFiles(lab, 1, { '/srv/data/value': 'downloaded', '/srv/serve.js': serve });
+  const sha256 = await lab.sh(
+    1,
+    `set -e; cd /srv; tar -czf data.tgz -C data value; rm -r data
+     openssl req -x509 -newkey ed25519 -nodes -keyout key -out cert -subj /CN=data -addext subjectAltName=IP:127.0.0.1
+     systemd-run -q --unit=download node -e "$(cat serve.js)"
+     curl -fsS --retry 30 --retry-delay 1 --retry-connrefused --cacert cert https://127.0.0.1:8443/ | sha256sum | cut -c-64`,
+  );
+  await putFiles(lab, 1, {
+    '/srv/shop/units/muster.yaml': 'project: shop\nunits:\n  app@: 3\n',
+    '/srv/shop/units/app@.service': appUnit(
+      `https://127.0.0.1:8443/data.tgz:/opt/data:sha256=${sha256},unpack`,
+    ),
+    '/srv/shop/dist/run': program('first'),
+  });
+  const apply = 'CURL_CA_BUNDLE=/srv/cert musterctl apply --yes /srv/shop/units';
+  await lab.sh(1, `chmod +x /srv/shop/dist/run && ${apply} && systemctl stop download`);
+  expect(await seen()).toBe(thrice('first downloaded'));
+  const before = await cluster.running(apps);
+
+  await putFiles(lab, 1, {
+    '/srv/shop/units/app@.service': appUnit('../data:/opt/data'),
+    '/srv/shop/data/value': 'local',
+    '/srv/shop/dist/run': '#!/bin/sh\nexit 1\n',
+  });
+  const bad = await lab.try(1, apply);
+  expect(bad).toMatchObject({ status: 1, stdout: expect.stringContaining('+ exit 1') });
+  expect(bad.stdout).not.toContain('Tree=');
+  const untouched = (await cluster.running(apps)).filter(({ unit, mainPid }) =>
+    before.some((each) => each.unit === unit && each.mainPid === mainPid),
+  );
+  expect(untouched).toHaveLength(2);
+
+  await lab.sh(1, 'rm -r /srv/shop/dist /srv/shop/data /srv/data.tgz');
+  expect(await lab.sh(2, 'musterctl rollout undo shop')).toContain('- exit 1');
+  expect(await seen()).toBe(thrice('first downloaded'));
+});
+
+test('with all stores emptied, status names the units, and the same apply repairs them', async () => {
+  await putFiles(lab, 1, {
+    '/srv/shop/data/value': 'local',
+    '/srv/shop/dist/run': program('second'),
+  });
+  const apply = 'musterctl apply --yes /srv/shop/units';
+  await lab.sh(1, `chmod +x /srv/shop/dist/run && ${apply}`);
+  const everywhere = (command: string): Promise<unknown> =>
+    Promise.all(all.map((machine) => lab.sh(machine, command)));
+  await everywhere('systemctl stop musterd && rm -rf /var/lib/muster/files');
+  await everywhere('systemctl start musterd');
+  await cluster.settled();
+  const status = async (): Promise<string> => (await lab.try(1, 'musterctl status')).stdout;
+  await untilText(status, /No machine has the files of app@\.service\n.*\n.*app@1\.service/);
+
+  expect(await lab.sh(1, apply)).toContain('to send');
+  await untilText(() => keepersOfApp(1), '3 of 3 3 of 3');
+  expect(await status()).not.toContain('files');
+  await lab.sh(1, "musterctl restart 'app@*'");
+  expect(await seen()).toBe(thrice('second local'));
+});
+
+test('a keeper is destroyed right after an apply: its units move, and the copies are made anew', async () => {
+  const { keepers } = await (await cluster.api()).trees();
+  const numbers = keepers.map(({ machine }) => cluster.numbers.get(machine));
+  const lost = (await cluster.running(apps)).find(({ machine }) => numbers.includes(machine));
+  const keeper = lost?.machine ?? 0;
+  const other = keeper === 1 ? 2 : 1;
+  await putFiles(lab, keeper, {
+    '/srv/shop/units/muster.yaml': 'project: shop\nunits:\n  app@: 3\n',
+    '/srv/shop/units/app@.service': appUnit('../data:/opt/data'),
+    '/srv/shop/data/value': 'newest',
+    '/srv/shop/dist/run': program('third'),
+  });
+  await lab.sh(
+    keeper,
+    'cd /srv/shop && chmod +x dist/run && musterctl apply --yes --no-block units',
+  );
+  await lab.kill(keeper);
+  await untilText(() => seen().catch(String), thrice('third newest'));
+
+  // Otherwise the leader would wait 10 minutes for the keeper.
+  await lab.sh(other, `musterctl machine forget --yes ${cluster.at(keeper).id}`);
+  await untilText(() => keepersOfApp(other), '3 of 3 3 of 3');
+});

@@ -1,0 +1,10 @@
+// The program of web@.service. It travels with the unit, to whichever machine runs it.
+import { createServer } from 'node:http';
+import { hostname } from 'node:os';
+
+const { INSTANCE, PORT } = process.env;
+
+createServer((_request, response) => {
+  response.setHeader('content-type', 'text/plain');
+  response.end(`web@${INSTANCE} on ${hostname()}\n`);
+}).listen(Number(PORT), () => console.log('serving on port', PORT));
