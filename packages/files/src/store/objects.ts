@@ -1,9 +1,9 @@
-import { createHash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import type { FileEntry } from '@muster/core/files';
 import { batchesOf, batchLimits } from '../disk/disk.ts';
 import type { Disk } from '../disk/disk.ts';
 import type { WrittenPart } from '../disk/operations.ts';
+import { Checksum } from '../stream/checksum.ts';
 import { broken, tooLong } from '../stream/inflate.ts';
 import { mismatchOf } from '../stream/pack.ts';
 import { ArrivalTimes } from './arrival-times.ts';
@@ -55,7 +55,8 @@ export class Objects {
     onWritten: (written: Need) => Promise<void>,
   ): Promise<void> {
     const spare = this.#layout.spare();
-    let [index, offset, hash] = [0, 0, createHash('sha256')];
+    const checksum = new Checksum();
+    let [index, offset] = [0, 0];
     /** Stores one batch from the beginning of `bytes`, and returns the rest. */
     const store = async (bytes: Uint8Array): Promise<Uint8Array> => {
       const parts: WrittenPart[] = [];
@@ -71,15 +72,15 @@ export class Objects {
             const isLast = offset + length === file.size;
             if ((length === 0 && !isLast) || parts.length === batchLimits.files) break;
             const piece = bytes.subarray(taken, (taken += length));
-            hash.update(piece);
-            if (isLast && hash.digest('hex') !== file.sha256) throw mismatchOf(file);
+            if (!isLast) checksum.update(piece);
+            else if (checksum.end(piece) !== file.sha256) throw mismatchOf(file);
             if (isKept(file)) {
               buffer.set(piece, kept);
               kept += length;
               const path = `${spare}.${index}`;
               parts.push({ path, offset, length, ...(isLast && { finish: this.#finish(file) }) });
             }
-            if (isLast) [index, offset, hash] = [index + 1, 0, createHash('sha256')];
+            if (isLast) [index, offset] = [index + 1, 0];
             else offset += length;
           }
         } finally {

@@ -1,7 +1,7 @@
-import { createHash } from 'node:crypto';
 import type { FileEntry } from '@muster/core/files';
 import { batchLimits } from '../disk/disk.ts';
 import type { Disk } from '../disk/disk.ts';
+import { Checksum } from '../stream/checksum.ts';
 
 /** A stored file that is missing, cannot be read, or has other bytes than its entry says. */
 export interface Rot {
@@ -28,7 +28,7 @@ export async function* readFiles(
   pathOf: (file: FileEntry) => string,
   onRot: (rot: Rot) => Promise<void> | void,
 ): AsyncGenerator<Uint8Array> {
-  let hash = createHash('sha256');
+  const checksum = new Checksum();
   let rotten: FileEntry | null = null;
   for (const batch of readBatches(files)) {
     const parts = batch.map(({ file, ...part }) => ({
@@ -43,9 +43,10 @@ export async function* readFiles(
     }));
     let at = 0;
     for (const [i, { file, offset, length }] of batch.entries()) {
-      if (offset === 0) hash = createHash('sha256');
-      hash.update(content.subarray(at, (at += length)));
-      const isWrong = offset + length === file.size && hash.digest('hex') !== file.sha256;
+      const piece = content.subarray(at, (at += length));
+      const isLast = offset + length === file.size;
+      if (!isLast) checksum.update(piece);
+      const isWrong = isLast && checksum.end(piece) !== file.sha256;
       if (file === rotten || (areRead[i] === true && !isWrong)) continue;
       rotten = file;
       const [inode = null] = await disk.run('inodes', [pathOf(file)]);

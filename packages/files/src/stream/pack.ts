@@ -1,14 +1,15 @@
-import { createHash } from 'node:crypto';
 import { pipeline } from 'node:stream';
 import { createGzip } from 'node:zlib';
 import { FilesMismatchError } from '@muster/core/files';
 import type { FileEntry } from '@muster/core/files';
+import { Checksum } from './checksum.ts';
 
 /** Returns the content of a file in pieces, which the caller may keep. */
 export type ReadContent = (file: FileEntry) => Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
 /** Each write to zlib is a trip to another thread, so small files are joined up to this size. */
-const batchBytes = 128 * 1024;
+const batchBytes = 256 * 1024;
+const nothing = new Uint8Array();
 
 /**
  * Returns the chunks of a `FileStream`. Nothing is read before the first one is asked for.
@@ -38,6 +39,7 @@ async function* contents(
   read: ReadContent,
   progress: (bytes: number) => void,
 ): AsyncGenerator<Uint8Array> {
+  const checksum = new Checksum();
   let batch: Uint8Array[] = [];
   let [done, sent] = [0, 0];
   const takeBatch = (): Uint8Array => {
@@ -48,16 +50,17 @@ async function* contents(
     return joined;
   };
   for (const file of files) {
-    const hash = createHash('sha256');
+    let last: Uint8Array = nothing;
     const end = done + file.size;
     for await (const piece of read(file)) {
       done += piece.length;
       if (done > end) throw mismatchOf(file);
-      hash.update(piece);
+      if (done < end) checksum.update(piece);
+      else if (piece.length > 0) last = piece;
       batch.push(piece);
       if (done - sent >= batchBytes) yield takeBatch();
     }
-    if (done < end || hash.digest('hex') !== file.sha256) throw mismatchOf(file);
+    if (done < end || checksum.end(last) !== file.sha256) throw mismatchOf(file);
   }
   if (done > sent) yield takeBatch();
 }

@@ -26,6 +26,7 @@ export async function fileRows(lab: Lab, add: AddRows, parts: readonly FilesPart
       if (part === 'large') await memoryRows(cluster, bench, add);
       else await cpuRows(cluster, bench, part === 'small' ? 20_000 : mostFiles, add);
     } finally {
+      step('removing the files');
       bench.remove();
     }
     await lab.down();

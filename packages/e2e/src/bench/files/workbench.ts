@@ -1,6 +1,6 @@
-import { execFile } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { promisify } from 'node:util';
 import type { Cluster } from '../../lab/cluster.ts';
@@ -64,7 +64,7 @@ export class Workbench {
   }
 
   remove(): void {
-    rmSync(this.folder, { recursive: true });
+    execFileSync('rm', ['-r', this.folder]);
   }
 
   async #musterdMs(): Promise<number> {

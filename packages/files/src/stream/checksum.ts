@@ -1,0 +1,18 @@
+import { createHash, hash } from 'node:crypto';
+import type { Hash } from 'node:crypto';
+
+/** Hashes one file after the other. Most come in one piece, and need no costly `Hash` object. */
+export class Checksum {
+  #begun: Hash | null = null;
+
+  update(piece: Uint8Array): void {
+    (this.#begun ??= createHash('sha256')).update(piece);
+  }
+
+  /** Returns the SHA-256 of the file that ends with this piece. */
+  end(last: Uint8Array): string {
+    const begun = this.#begun;
+    this.#begun = null;
+    return begun === null ? hash('sha256', last) : begun.update(last).digest('hex');
+  }
+}
