@@ -81,7 +81,7 @@ export function treeClient({ json }: Calls, { transport, timeoutMs, isPeer }: Tr
     },
     /**
      * Yields the chunks of a `FileStream`, which the caller has to check. The first read sends the request.
-     * @throws {ApiError} `busy` if the machine sends four streams already; `not-found`
+     * @throws {ApiError} `busy` if the machine sends enough streams already; `not-found`
      */
     readTree: (digest: Digest, selection: Selection, signal?: AbortSignal) =>
       stream({ method: 'POST', path: pathOf(digest, '/read'), upload: [selection], signal }),

@@ -9,12 +9,12 @@ import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { StreamLimit } from '../http/stream-limit.ts';
 import { Transfer } from '../http/transfer.ts';
 import { answersFrom } from '../lists/answer-list.ts';
 import { checkBody, checkQuery } from '../v1/check-body.ts';
 import { askInTurn } from './ask-in-turn.ts';
 import type { Question } from './ask-in-turn.ts';
+import { FileStreams } from './file-streams.ts';
 import { holdersOf, receiversOf } from './holders.ts';
 import { awaitKeepers, keepTree, noKeeper } from './keep-tree.ts';
 import type { fileOperations } from './operations.ts';
@@ -30,13 +30,12 @@ interface TreeRequest extends ApiContext {
   readonly isLocal: boolean;
 }
 
-const maxStreams = 4;
-/** What a manifest counts at most towards the memory for large bodies, so that any one fits. */
+/** A manifest counts at most this much towards the memory for large bodies, so that any one fits. */
 const maxCountedBytes = 16 * 1024 ** 2;
 
 export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperations> {
   const { list } = answersFrom(context);
-  const streams = new StreamLimit(maxStreams, 'streams of files', 'busy');
+  const streams = new FileStreams();
   const transferring = (answer: (request: TreeRequest) => Promise<void>) => (exchange: Exchange) =>
     Transfer.run(exchange, context.clock, (transfer) => {
       const { caller, query, signal } = exchange;
@@ -114,12 +113,13 @@ async function sendManifest(request: TreeRequest): Promise<void> {
   return transfer.send([await packManifest(manifest)]);
 }
 
-async function sendFiles(request: TreeRequest, streams: StreamLimit): Promise<void> {
+async function sendFiles(request: TreeRequest, streams: FileStreams): Promise<void> {
   const { exchange, transfer, digest, signal } = request;
   // One byte more than any selection has makes a longer body one that does not fit.
   const selection = await transfer.takeUpTo(Math.ceil(treeLimits.entries / 8) + 1);
   return askHolders(request, {
-    here: (store) => streams.run(() => transfer.send(store.send(digest, selection))),
+    here: (store) =>
+      streams.run(exchange.caller, () => transfer.send(store.send(digest, selection))),
     there: (client) => transfer.send(client.readTree(digest, selection, signal)),
     canRepeat: () => !exchange.res.headersSent,
   });

@@ -18,6 +18,13 @@ export function keepersWith(snapshot: ClusterSnapshot, digest: Digest): Machine[
   return presentKeepers(snapshot).filter(({ id }) => hasTree(snapshot, id, digest));
 }
 
+/** Whether a keeper has a tree. One whose musterd is stopped counts only if no keeper runs. */
+export function isKept(snapshot: ClusterSnapshot, digest: Digest): boolean {
+  const present = presentKeepers(snapshot);
+  const running = present.filter(({ awaySince }) => awaySince === null);
+  return (running.length > 0 ? running : present).some(({ id }) => hasTree(snapshot, id, digest));
+}
+
 /** Returns the present machines that have a tree, keepers first. */
 export function holdersOf(snapshot: ClusterSnapshot, digest: Digest): Machine[] {
   const others = [...snapshot.treeCopies.keys()]
@@ -32,8 +39,11 @@ export function holdersOf(snapshot: ClusterSnapshot, digest: Digest): Machine[] 
  * question what is missing and for the upload, so that both reach the same one.
  */
 export function receiversOf(snapshot: ClusterSnapshot, digest: Digest, self: string): Machine[] {
-  const rank = ({ id, lacksRoomForTrees }: Machine): number =>
-    (hasTree(snapshot, id, digest) ? 0 : 4) + (lacksRoomForTrees ? 2 : 0) + (id === self ? 0 : 1);
+  const rank = ({ id, awaySince, lacksRoomForTrees }: Machine): number =>
+    (awaySince === null ? 0 : 8) +
+    (hasTree(snapshot, id, digest) ? 0 : 4) +
+    (lacksRoomForTrees ? 2 : 0) +
+    (id === self ? 0 : 1);
   return presentKeepers(snapshot).sort((a, b) => rank(a) - rank(b));
 }
 

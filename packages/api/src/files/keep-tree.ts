@@ -1,4 +1,3 @@
-import { formatBytes } from '@muster/core';
 import type { ClusterSnapshot, ClusterView, Machine } from '@muster/core';
 import { FilesNoSpaceError } from '@muster/core/files';
 import type { Digest, FileStream, Manifest, Selection, TreeStore } from '@muster/core/files';
@@ -21,8 +20,8 @@ export interface Upload {
 const catchUpMs = 5000;
 /** A new leader picks the keepers within this time. */
 const pickingMs = 15_000;
-/** A keeper that says that it has no room may yet find some, by removing other trees. */
-const makingRoomMs = 15_000;
+/** A keeper without room may yet find some or be replaced, and a stopped musterd may be restarting. */
+const recoveryMs = 15_000;
 /** The other keepers get a minute, and a second for each megabyte. They go on fetching after that. */
 const fetchingMs = (bytes: number): number => 60_000 + bytes / 1000;
 
@@ -45,16 +44,18 @@ export async function keepTree(
     const view = await units.cluster();
     const snapshot = await view.atLeast(written.modRevision, catchUpMs);
     const copies = copiesOf(snapshot, digest);
-    const isFull = copies.count > 0 && copies.lacking.every((each) => each.lacksRoomForTrees);
-    const isLate = clock.monotonic() - begun >= (isFull ? makingRoomMs : fetchingMs(bytes));
+    const isAlone = copies.count > 0 && copies.lacking.every(cannotFetch);
+    const isLate = clock.monotonic() - begun >= (isAlone ? recoveryMs : fetchingMs(bytes));
+    // A keeper that is full or stopped counts like an absent one, or no fix could be deployed.
     // A tree that was safe before may be named in any case, so a single copy of it is a repair.
-    if (copies.areEnough || (isLate && written.isSafe && copies.count > 0)) {
+    const isOneEnough = isAlone || (written.isSafe && copies.count > 0);
+    if (copies.areEnough || (isLate && isOneEnough)) {
       const machines = holdersOf(snapshot, digest).length;
-      const warnings = copies.count > 1 ? [] : [onlyCopy(snapshot, digest)];
+      const warnings = copies.count > 1 ? [] : [onlyCopy(snapshot, digest, copies)];
       const { modRevision: revision } = await units.trees.note({ ...record, isSafe: true });
       return { revision, digest, machines, warnings };
     }
-    if (isLate) throw tooFewCopies(snapshot, copies, bytes);
+    if (isLate) throw tooFewCopies(snapshot, copies);
     // Without the record, the other keepers would not fetch.
     if (snapshot.trees.has(digest)) await nextChange(context, view, snapshot);
     else written = await units.trees.note(record);
@@ -116,20 +117,27 @@ function copiesOf(snapshot: ClusterSnapshot, digest: Digest): Copies {
   return { count, lacking, areEnough: count >= 2 || (count === 1 && lacking.length === 0) };
 }
 
-function onlyCopy(snapshot: ClusterSnapshot, digest: Digest): string {
-  const names = keepersWith(snapshot, digest).map(shownMachine).join(', ');
-  return `only machine ${names} keeps the files; if its disk is lost, they have to be sent again`;
+function cannotFetch({ awaySince, lacksRoomForTrees }: Machine): boolean {
+  return awaySince !== null || lacksRoomForTrees === true;
 }
 
-function tooFewCopies(snapshot: ClusterSnapshot, { lacking }: Copies, bytes: number): HttpError {
+function whyLacking(machine: Machine): string {
+  const name = `machine ${shownMachine(machine)}`;
+  if (machine.awaySince !== null) return `${name} has no running musterd`;
+  if (machine.lacksRoomForTrees) return `${name} has no room`;
+  return `${name} has not fetched them, and the log of its musterd says why`;
+}
+
+function onlyCopy(snapshot: ClusterSnapshot, digest: Digest, { lacking }: Copies): string {
+  const names = keepersWith(snapshot, digest).map(shownMachine).join(', ');
+  const why = lacking.length === 0 ? '' : `, because ${lacking.map(whyLacking).join(' and ')}`;
+  return `only machine ${names} keeps the files${why}; if the one copy is lost, they have to be sent again`;
+}
+
+function tooFewCopies(snapshot: ClusterSnapshot, { lacking }: Copies): HttpError {
   if (lacking.length === 0) return noKeeper(snapshot);
-  const reasons = lacking.map((machine) => {
-    const why = machine.lacksRoomForTrees
-      ? `has no room for ${formatBytes(bytes)}`
-      : 'has not fetched them, and the log of its musterd says why';
-    return `machine ${shownMachine(machine)} ${why}`;
-  });
-  const message = `the files have arrived, but not on two keepers: ${reasons.join('; ')}. Mend that and try again`;
+  const reasons = lacking.map(whyLacking).join('; ');
+  const message = `the files have arrived, but not on two keepers: ${reasons}. Mend that and try again. To go on with one copy, stop musterd on the keepers that do not fetch, and start it again after the upload`;
   return new HttpError(503, 'files-few-copies', message);
 }
 

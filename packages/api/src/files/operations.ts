@@ -70,7 +70,7 @@ export const fileOperations = {
     POST: {
       roles: machines,
       isReadOnly: true,
-      summary: 'The contents of selected files. A machine sends four such streams at most.',
+      summary: 'The contents of selected files. A machine sends only a few such streams at once.',
       query: schemas.treeQuery,
       body: schemas.selectionBytes,
       bodyType: binaryType,

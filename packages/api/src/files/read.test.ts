@@ -79,6 +79,22 @@ describe('with certificates', () => {
     await expect(readWeb(await peers(second, holder.url))).rejects.toThrow('is revoked');
   });
 
+  test('a slow worker leaves a stream to other workers, and workers take none from servers', async () => {
+    const large = new TestTree({ noise: randomBytes(24 * 1024 ** 2) });
+    await cluster.keepers.pick(firstId);
+    for (const tree of [shop, large]) await tree.upload(cluster.root);
+    const slow = cluster.client(await cluster.enrol('worker', second));
+    const other = cluster.client(await cluster.enrol('worker', third));
+    const selection = selectFiles(large.manifest, () => true);
+    const streams = [slow, slow, slow, other].map((each) => each.readTree(large.digest, selection));
+    for (const stream of streams.slice(0, 3)) await stream.next();
+    await expect(readWeb(slow)).rejects.toMatchObject({ code: 'busy' });
+    await streams[3]?.next();
+    await expect(readWeb(other)).rejects.toMatchObject({ code: 'busy' });
+    expect(await readWeb(cluster.client(cluster.first.tls))).toBe('program');
+    for (const stream of streams) await stream.return(undefined);
+  });
+
   test('a server that is no keeper passes on an upload, and a worker a read', async () => {
     const server = await cluster.serve(second, 'server', await cluster.enrol('server', second));
     const worker = await cluster.serve(third, 'worker', await cluster.enrol('worker', third));

@@ -3,7 +3,7 @@ import type { ClusterSnapshot } from '@muster/core';
 import { mayHaveTrees } from '@muster/core/files';
 import type { Digest, Tree } from '@muster/core/files';
 import type { TreeBody, TreesBody } from '@muster/protocol';
-import { holdersOf, isKeeper, keepersWith } from './holders.ts';
+import { holdersOf, isKeeper, isKept, keepersWith } from './holders.ts';
 
 type Use = TreesBody['trees'][number]['usedBy'][number];
 
@@ -38,7 +38,7 @@ export function renderTree(snapshot: ClusterSnapshot, digest: Digest): TreeBody 
 
 function fieldsOf(snapshot: ClusterSnapshot, tree: Tree): Omit<TreeBody, 'revision' | 'holders'> {
   const { digest, bytes, files, isSafe, downloads } = tree;
-  const needsUpload = !isSafe || keepersWith(snapshot, digest).length === 0;
+  const needsUpload = !isSafe || !isKept(snapshot, digest);
   return { digest, bytes, files, isSafe, needsUpload, downloads };
 }
 

@@ -70,12 +70,42 @@ test('the wait outlasts the time limit of the client, and ends when the other ke
   expect((await upload).warnings).toHaveLength(1);
 });
 
-test('a keeper without room is named', async () => {
-  await cluster().api.keepers.pick(first, second);
+test.each([
+  ['has no room', { lacksRoomForTrees: true }],
+  ['has no running musterd', { awaySince: 1 }],
+] as const)('a keeper that %s is named, and does not stop a deploy', async (why, facts) => {
+  const { keepers } = cluster().api;
+  await keepers.pick(first, second);
+  await cluster().publish(first, facts);
+  const client = cluster().at(third);
+  const upload = shop.upload(client);
+  await until('the record', async () => (await client.tree(shop.digest)) !== null);
+  const { warnings } = await cluster().hurry(upload);
+  expect(warnings).toEqual([expect.stringContaining(`only machine ${second} (host-bb) keeps`)]);
+  expect(warnings[0]).toContain(`${first} (host-aa) ${why}`);
+  await keepers.seen();
+  expect(await client.tree(shop.digest)).toMatchObject({ isSafe: true, needsUpload: false });
+});
+
+test('a full keeper is no reason to do without one that could fetch', async () => {
+  await cluster().api.keepers.pick(first, second, third);
   await cluster().publish(second, { lacksRoomForTrees: true });
-  const upload = shop.upload(cluster().at(second));
+  const upload = shop.upload(cluster().at(first));
   await recorded();
   await expect(cluster().hurry(upload)).rejects.toThrow(`${second} (host-bb) has no room`);
+});
+
+test('a tree that only a stopped keeper has is sent again, if another keeper can take it', async () => {
+  const { keepers } = cluster().api;
+  const client = cluster().at(second);
+  await keepers.pick(first);
+  await shop.upload(client);
+  await cluster().publish(first, { awaySince: 1 });
+  expect(await client.tree(shop.digest)).toMatchObject({ needsUpload: false });
+  await keepers.pick(first, second);
+  expect(await client.tree(shop.digest)).toMatchObject({ needsUpload: true });
+  await shop.upload(client);
+  expect(await keepers.storeOf(second).list()).toEqual([shop.digest]);
 });
 
 test('a record that is removed during the wait is written again', async () => {

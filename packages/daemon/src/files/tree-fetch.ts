@@ -108,7 +108,7 @@ export class TreeFetch {
     throw new FilesUnavailableError('no machine with it answers');
   }
 
-  /** It throws only for what no other holder could mend. */
+  /** It throws only for faults that no other holder could mend. */
   async #ask(source: TreeSource, pace: Pace): Promise<Manifest | 'busy' | 'failed'> {
     const { store, peers, clock, log, observer } = this.#parts;
     const { machine, apiUrl } = source;

@@ -19,7 +19,7 @@ interface TreesInUse {
 }
 
 /**
- * What a musterd leaves to the next one about a tree. The times are ms since the epoch, because they
+ * A musterd leaves this to the next one about each tree. The times are ms since the epoch, because they
  * have to outlast a boot. A wrong clock only changes when work is done that is safe at any time.
  */
 export interface TreeNote {

@@ -16,7 +16,7 @@ const treeFields = {
   bytes: count({ description: 'The sum of the sizes of its files.' }),
   files: count(),
   isSafe: Type.Boolean({ description: 'Enough keepers have had it, so a unit may name it.' }),
-  needsUpload: Type.Boolean({ description: 'It is not safe, or no keeper has it any more.' }),
+  needsUpload: Type.Boolean({ description: 'It is not safe, or no running keeper has it.' }),
   downloads: Type.Array(Type.String(), {
     description: 'For each URL that gave it, a hash of the checksum and the options.',
   }),

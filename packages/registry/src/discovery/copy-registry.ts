@@ -26,7 +26,7 @@ const recheckMs = 5 * 60_000;
 export class StoreCopyRegistry implements CopyRegistry {
   readonly #options: CopyRegistryOptions;
   #hasHadTrees = false;
-  /** What etcd has of this machine. null: that is not known. */
+  /** The copies of this machine that etcd lists. null: that is not known. */
   #announced: { lease: string; digests: string; until: number } | null = null;
 
   constructor(options: CopyRegistryOptions) {
