@@ -8,14 +8,23 @@ export function storeDirectory(state: string): string {
   return join(state, 'files');
 }
 
-/** Removes the store and its notes. musterd must not run, nor any unit. */
-export async function removeStore(state: string): Promise<void> {
+/**
+ * Removes the store and its notes. musterd must not run, nor any unit.
+ * @param mayHaveOnlyCopies - a store with trees stays as it is
+ */
+export async function removeStore(
+  state: string,
+  { mayHaveOnlyCopies }: { readonly mayHaveOnlyCopies: boolean },
+): Promise<'kept' | 'removed'> {
   const directory = storeDirectory(state);
-  const names = await readdir(directory).catch(unlessCode(['ENOENT'], []));
-  for (const name of names) await rm(join(directory, name), { recursive: true, force: true });
+  const namesIn = (path: string) => readdir(path).catch(unlessCode(['ENOENT'], []));
+  if (mayHaveOnlyCopies && (await namesIn(join(directory, 'trees'))).length > 0) return 'kept';
+  for (const name of await namesIn(directory))
+    await rm(join(directory, name), { recursive: true, force: true });
   // The directory may be a mount point, or a link to another disk.
   await rmdir(directory).catch(unlessCode(['ENOENT', 'EBUSY', 'ENOTDIR'], undefined));
   await rm(openTreeNotes(state).path, { force: true });
+  return 'removed';
 }
 
 export function openTreeNotes(state: string): StateFile<TreeNotes> {

@@ -96,9 +96,24 @@ test('a tree stays on the disk while a process has it mounted, or a unit file na
     unit.kill();
     await Promise.all([store.close(), registry.close()]);
   }
-  await removeStore(state);
-  await removeStore(state);
+  await removeStore(state, { mayHaveOnlyCopies: false });
+  await removeStore(state, { mayHaveOnlyCopies: false });
   expect(fs.readdirSync(state)).toEqual(['opt', 'units']);
+});
+
+test('a store that may have the only copy of a tree is not removed, but an empty one is', async () => {
+  const directory = storeDirectory(state);
+  const store = openTreeStore({ directory, reserveBytes: () => 0, log });
+  try {
+    const digest = await add(store, 'last');
+    await removeStore(state, { mayHaveOnlyCopies: true });
+    expect(fs.readFileSync(join(store.pathOf(digest), 'a'), 'utf8')).toBe('last');
+    await store.remove(digest, async () => true);
+  } finally {
+    await store.close();
+  }
+  await removeStore(state, { mayHaveOnlyCopies: true });
+  expect(fs.readdirSync(state)).toEqual([]);
 });
 
 test('a process that has ended is skipped, but one that cannot be read is no answer', async () => {

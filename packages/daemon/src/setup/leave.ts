@@ -6,7 +6,7 @@ import { isPermissionDenied } from '@muster/registry';
 import type { Roster } from '@muster/registry';
 import { serverName } from '@muster/trust';
 import { readApiTls } from '../config/tls-files.ts';
-import { removeStore } from '../files/store-files.ts';
+import { removeStore, storeDirectory } from '../files/store-files.ts';
 import { tlsPaths, urlOf } from '../config/membership.ts';
 import type { Membership } from '../config/membership.ts';
 import { isOwnAddress } from '../config/own-address.ts';
@@ -58,7 +58,9 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
   await removeUnits(setup);
   const problem = await removeNames(config);
   if (problem !== null) setup.note(`warning: ${problem}; remove the lines with names in .muster`);
-  await removeStore(config.state);
+  // Only a leave that was neither forced nor the last has seen its trees on another keeper.
+  const mayHaveOnlyCopies = isForced || leaving !== 'released';
+  const store = await removeStore(config.state, { mayHaveOnlyCopies });
   step('removing the certificates');
   if (leaving === 'released' && (await etcd.token()) !== null) await removeState(setup, 'etcd');
   else await etcd.setAside();
@@ -67,6 +69,12 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
   say(`${facts.hostname} has left the cluster. musterd is stopped.`);
   if (existsSync(etcd.aside)) {
     say(`${etcd.aside} has a cluster's data and keys. Remove it when you no longer need it.`);
+  }
+  if (store === 'kept') {
+    const directory = storeDirectory(config.state);
+    say(
+      `${directory} may have the only copy of units' files. Remove it when you no longer need it.`,
+    );
   }
 }
 
