@@ -219,6 +219,18 @@ describe('in a repository', () => {
     expect(await stored().list()).toContain(digest);
   });
 
+  test('sync keeps the undo of a commit that an earlier version has brought', async () => {
+    const text = `${simple}EnvironmentFile=a.env\n`;
+    commit({ 'units/web.service': text });
+    await sync();
+    commit({ 'units/web.service': `${text}Nice=1\n` });
+    await sync();
+    await run('rollout undo --yes --no-block shop 1');
+    // To an earlier version, this file made no difference.
+    commit({ 'units/a.env': 'A=1' });
+    expect(await sync()).toMatchObject(printing('the undo stays'));
+  });
+
   test('no file from outside is sent', async () => {
     write({ 'private/id': 'x' });
     commit({ 'units/web.service.d/a.conf': `[X-Fleet]\nFiles=${at('private')}:/opt/x\n` });

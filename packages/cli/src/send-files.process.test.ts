@@ -80,6 +80,42 @@ test('a credential from a file gets a warning', async () => {
   );
 });
 
+test('a plan shows no line of a credential or of a secret that was allowed', async () => {
+  const key = (text: string): string => `-----BEGIN PRIVATE KEY-----\n${text.repeat(8)}\n`;
+  const secrets = (text: string): Files => ({
+    'units/word': text,
+    'units/.env': `A=${text}`,
+    'dist/.env': `B=${text}`,
+    'dist/tls.pem': key(text),
+  });
+  const lines = 'LoadCredential=word:./word\nEnvironmentFile=.env\n';
+  write({ 'units/web.service': `${web}[Service]\n${lines}`, 'units/.musterignore': '!.env' });
+  write({ ...secrets('hidden1'), 'dist/.musterignore': '!.env\n!*.pem' });
+  // This cluster has no leader, so only submit changes a unit.
+  await run('submit units');
+  await run(`${apply} --adopt`);
+  write({ ...secrets('hidden2'), 'dist/logo': 'shown' });
+  const applied = await run(`${apply} --adopt -o json`);
+  await run('submit --replace units');
+  const undone = await run('rollout undo --yes --no-block shop 1 -o json');
+  for (const { out } of [applied, undone]) {
+    expect(out).toContain('shown');
+    expect(out).not.toContain('hidden');
+  }
+});
+
+test('the plan of an undo says that its files are lost', async () => {
+  await run(apply);
+  const first = await digestOf('dist');
+  write({ 'dist/web': 'bad' });
+  await run(apply);
+  await current().keepers.lose(first);
+  expect((await run('rollout undo --yes --no-block shop 1')).err).toContain(
+    'warning: web.service: no machine has the files for /opt/shop',
+  );
+  expect((await run('rollout undo --yes --no-block shop 2')).err).not.toContain('no machine has');
+});
+
 test('an undo needs no source', async () => {
   await run(apply);
   write({ 'dist/web': 'bad' });
@@ -243,6 +279,23 @@ describe('a plain service with a relative EnvironmentFile=', () => {
     expect(await treesOf('a')).toEqual([await digestOf('a.env')]);
     remove('a.env');
     expect(await run(submit)).toMatchObject(ending(1, 'a.service:3: a.env does not exist ('));
+  });
+
+  test('stays as an earlier version has stored it, until its unit file changes', async () => {
+    const text = `${simple}EnvironmentFile=a.env\n`;
+    remove('units/web.service');
+    write({
+      'units/b@.service': text,
+      'units/muster.yaml': 'project: shop\nunits:\n  b@.service: 2',
+    });
+    // Without their files, these are stored as earlier versions stored them.
+    await run('submit a.service units');
+    await run(`${apply} --adopt`);
+    write({ 'a.env': 'A=1', 'units/a.env': 'A=1' });
+    expect(await run('submit a.service')).toMatchObject(ending(0, 'until the unit file changes'));
+    expect((await run('plan --adopt units')).out).not.toContain('a.env');
+    write({ 'units/b@.service': `${text}Nice=1\n` });
+    expect(await run('plan --adopt units')).toMatchObject(printing('a.env: 1 file'));
   });
 
   test('may lack an optional one beside other sources', async () => {

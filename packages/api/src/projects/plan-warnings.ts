@@ -1,5 +1,7 @@
 import { isHolder, storedFacts } from '@muster/core';
+import { placesOfTrees } from '@muster/core/files';
 import type { UnitChangeBody } from '@muster/protocol';
+import { holdersOf } from '../files/holders.ts';
 import { destroyedDataWarning, lostHomeWarnings } from '../units/sticky-files.ts';
 import { unmatchedPeers } from '../units/unmatched-peers.ts';
 import type { Draft } from './draft.ts';
@@ -26,5 +28,20 @@ export function planWarnings(draft: Draft): (change: UnitChangeBody) => string[]
     const isPlaced = copies.some((copy) => isHolder(copy) && snapshot.machines.has(copy.machine));
     return isPlaced ? [`no machine can take it with its new file: ${placement.reason}`] : [];
   };
-  return (change) => [...ofData(change), ...(peers.get(change.unit) ?? []), ...ofPlace(change)];
+  // Any other request comes from a client that has the files, and sends them after the plan.
+  const ofFiles = ({ unit }: UnitChangeBody): string[] => {
+    if (draft.request.undo === undefined) return [];
+    return placesOfTrees(wanted.files.get(hashes.get(unit) ?? '') ?? '')
+      .filter(([, digest]) => holdersOf(snapshot, digest).length === 0)
+      .map(
+        ([place]) =>
+          `no machine has the files for ${place}, so it cannot start: apply the directory as it was then`,
+      );
+  };
+  return (change) => [
+    ...ofData(change),
+    ...(peers.get(change.unit) ?? []),
+    ...ofPlace(change),
+    ...ofFiles(change),
+  ];
 }

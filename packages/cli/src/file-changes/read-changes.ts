@@ -3,6 +3,7 @@ import type { ApiClient } from '@muster/client';
 import { selectedFiles, selectFiles } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest } from '@muster/core/files';
 import { inflate, packFiles } from '@muster/files';
+import { isEnvFile, isPrivateKey } from '../files/content-checks.ts';
 import type { LocalTrees } from '../files/local-tree.ts';
 import { mostFiles } from './change-lines.ts';
 import { compareTrees, pairKey } from './compare-trees.ts';
@@ -45,7 +46,9 @@ async function readChange(pair: TreePair, access: TreeAccess): Promise<TreeChang
   const known = { ...pair, source, size: newer && { bytes: newer.bytes, files: newer.files } };
   if (newer === null || (older === null && before !== null)) return { ...known, comparison: null };
   const { files, unchanged } = compareTrees(older, newer);
-  if (older === null) return { ...known, comparison: { files, unchanged } };
+  // Without the unit file, as in an undo, any relative path may be that of a credential.
+  const mayBeCredential = access.local.get(after)?.isCredential ?? pair.place.startsWith('.');
+  if (older === null || mayBeCredential) return { ...known, comparison: { files, unchanged } };
   const paths = new Set(
     files
       .slice(0, mostFiles)
@@ -58,7 +61,11 @@ async function readChange(pair: TreePair, access: TreeAccess): Promise<TreeChang
   ]);
   const withDiffs = files.map((file) => {
     const [was, is] = [olds.get(file.path), news.get(file.path)];
-    const diff = was && is && textDiff(was, is);
+    if (was === undefined || is === undefined) return file;
+    // A secret that may travel still does not belong in the journal, or in the log of a CI job.
+    const names = file.path === '' ? [pair.place, source ?? ''] : [file.path];
+    if (names.some(isEnvFile) || [was, is].some((each) => isPrivateKey('', each))) return file;
+    const diff = textDiff(was, is);
     return diff ? { ...file, diff } : file;
   });
   return { ...known, comparison: { files: withDiffs, unchanged } };

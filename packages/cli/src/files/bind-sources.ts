@@ -1,5 +1,5 @@
 import { ApiError } from '@muster/client';
-import { quadletTypeIn, templateOf } from '@muster/core';
+import { quadletTypeIn, serializeUnitFile, templateOf } from '@muster/core';
 import { hostPaths, readSources, treeOption, writtenTree } from '@muster/core/files';
 import type { Digest, FileSource } from '@muster/core/files';
 import type { PlacedOption } from '../directory/merge-options.ts';
@@ -35,13 +35,15 @@ const unknownDigest = '0'.repeat(64);
 export class SourceBinder {
   readonly #reader: SourceReader;
   readonly #findings: Findings;
-  readonly #hasCluster: boolean;
+  readonly #options: SourceOptions;
+  /** The texts that the cluster has, by the names of units. */
+  readonly #stored = new Map<string, string | null>();
   readonly #mountPoints = new MountPoints();
 
   constructor(options: SourceOptions, findings: Findings) {
     this.#reader = new SourceReader(options);
     this.#findings = findings;
-    this.#hasCluster = options.connect !== null;
+    this.#options = options;
   }
 
   /** Returns the lines of `[X-Files]`, each with the place of the line that names its source. */
@@ -67,8 +69,9 @@ export class SourceBinder {
         const read = trees.get(source.index) ?? unknownDigest;
         return typeof read === 'string' ? read : this.#mountPoints.add(read, file, source, trees);
       });
-      if (typeof tree !== 'string') this.#findings.addTree(tree);
-      if (typeof tree !== 'string' && source.option === 'LoadCredential') {
+      const isCredential = source.option === 'LoadCredential';
+      if (typeof tree !== 'string') this.#findings.addTree({ ...tree, isCredential });
+      if (typeof tree !== 'string' && isCredential) {
         const text = `admins and all machines can read ${source.source}: keep a secret in "musterctl credential"`;
         this.#findings.warn(option, text);
       }
@@ -93,8 +96,8 @@ export class SourceBinder {
 
   /**
    * Earlier versions accepted a plain service with a relative path, which systemd then ignored. If
-   * its files cannot be brought along, it stays as it was, with a warning. A unit that has been
-   * getting its files does not lose them in this way.
+   * it is stored like that, or its files cannot be brought along, it stays as it was, with a
+   * warning. A unit that has been getting its files does not lose them in this way.
    */
   async #isLeftToSystemd(
     unit: string,
@@ -118,16 +121,32 @@ export class SourceBinder {
     );
     const missing = sources.filter((each) => this.#isMissing(each));
     const cause = missing.length === sources.length ? missing[0] : missing.find(isRequired);
-    if (stored !== null && (hasFiles || cause === undefined)) return false;
+    const canBring = stored !== null && (hasFiles || cause === undefined);
+    if (canBring && !(await this.#isUnchanged(unit, file))) return false;
     for (const each of sources) {
       const absent = (missing.includes(each) ? each : cause)?.source.source;
       const why = stored === null ? 'musterd is too old for files' : `${absent} does not exist`;
       this.#findings.warn(
         each.option,
-        `${why}, so nothing is brought along for this line, and systemd ignores it`,
+        canBring
+          ? `this unit was stored without ${each.source.source}, so systemd ignores this line until the unit file changes`
+          : `${why}, so nothing is brought along for this line, and systemd ignores it`,
       );
     }
     return true;
+  }
+
+  /** An upgrade of musterctl alone must not restart a unit, or have it refused. */
+  async #isUnchanged(unit: string, file: PlacedFile): Promise<boolean> {
+    const { connect, isUnchanged } = this.#options;
+    if (connect === null || isUnchanged !== undefined) return isUnchanged ?? false;
+    const text = serializeUnitFile(file);
+    for (const name of [templateOf(unit) ?? unit, unit]) {
+      if (!this.#stored.has(name))
+        this.#stored.set(name, (await connect().unit(name))?.file ?? null);
+      if (this.#stored.get(name) === text) return true;
+    }
+    return false;
   }
 
   #isMissing({ source, option }: PlacedSource): boolean {
@@ -184,7 +203,7 @@ export class SourceBinder {
     const { source } = placed.source;
     const named = `the tree ${digest.slice(0, 8)} that [X-Files] names`;
     const tree = await this.#reader.storedTree(digest, source);
-    if (tree === null && this.#hasCluster) {
+    if (tree === null && this.#options.connect !== null) {
       throw new SourceError(
         `${source} does not exist, and the cluster does not have ${named}: put the files there`,
       );

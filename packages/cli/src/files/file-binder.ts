@@ -80,7 +80,8 @@ export class FileBinder {
     const { digest } = tree.manifest;
     const first = this.#trees.get(digest) ?? tree;
     const downloads = new Set([...(first.downloads ?? []), ...(tree.downloads ?? [])]);
-    this.#trees.set(digest, { ...first, downloads: [...downloads] });
+    const isCredential = first.isCredential === true || tree.isCredential === true;
+    this.#trees.set(digest, { ...first, downloads: [...downloads], isCredential });
   }
 }
 

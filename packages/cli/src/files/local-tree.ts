@@ -12,6 +12,8 @@ export interface LocalTree {
   readonly path?: string;
   /** The keys under which the cluster remembers that a URL gave this tree. */
   readonly downloads?: readonly string[];
+  /** A `LoadCredential=` names it, so no plan shows its content. */
+  readonly isCredential?: boolean;
 }
 
 export type LocalTrees = ReadonlyMap<Digest, LocalTree>;

@@ -26,6 +26,11 @@ export interface SourceOptions {
   /** The default is the disk. */
   readonly origin?: Origin;
   readonly signal?: AbortSignal;
+  /**
+   * Whether all units count as stored with these very texts, without `[X-Files]`, or none does.
+   * Absent: the cluster is asked for each.
+   */
+  readonly isUnchanged?: boolean;
 }
 
 /** A tree, and what the user should know about it. */

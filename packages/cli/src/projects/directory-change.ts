@@ -56,15 +56,24 @@ export async function changeOf(
   const bound: DirectoryUnit[] = [];
   for (const unit of directory.units) bound.push(await binder.unit(unit));
   const trees = binder.finish();
-  const units = bound.map(({ name, text, desiredState, isCounted }) => ({
+  const request = {
+    units: requestedUnits(bound),
+    ...flags,
+    ...(commit === null ? {} : { commit }),
+  };
+  const change = { project, request, locator: directoryLocator(bound) };
+  return trees.size === 0 ? change : { ...change, trees };
+}
+
+export function requestedUnits(
+  units: readonly DirectoryUnit[],
+): NonNullable<ProjectRequest['units']> {
+  return units.map(({ name, text, desiredState, isCounted }) => ({
     name,
     desiredState,
     ...(text === null ? {} : { file: text }),
     ...(isCounted ? { isCounted } : {}),
   }));
-  const request = { units, ...flags, ...(commit === null ? {} : { commit }) };
-  const change = { project, request, locator: directoryLocator(bound) };
-  return trees.size === 0 ? change : { ...change, trees };
 }
 
 function directoryLocator(units: readonly DirectoryUnit[]): Locator {

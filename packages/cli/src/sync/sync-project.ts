@@ -14,7 +14,7 @@ import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
-import { changeOf } from '../projects/directory-change.ts';
+import { changeOf, requestedUnits } from '../projects/directory-change.ts';
 import { FailedRuns, stuckText } from '../projects/failed-runs.ts';
 import { withoutFiles } from '../projects/located-plan.ts';
 import type { LocatedPlan } from '../projects/located-plan.ts';
@@ -80,7 +80,7 @@ export async function syncProject(
 async function follow(sync: Sync, git: Git): Promise<void> {
   const { options, projects, terminal, connect, client, signal } = sync;
   const { url, branch, tag, signed, path: paths = ['.'] } = options;
-  const isKnown = ({ project, hash }: CommitContent): boolean =>
+  const isKnown = ({ project, hash }: Pick<CommitContent, 'project' | 'hash'>): boolean =>
     projects.some((each) => each.project === project && each.synced === hash);
   const lastRead = new LastRead([noteVersion, url, branch, tag, signed, paths, options.project]);
   const last = lastRead.load();
@@ -95,12 +95,19 @@ async function follow(sync: Sync, git: Git): Promise<void> {
   }
   const { id, subject, tree } = await fetchCommit(git, options, head);
   try {
-    const change = await changeOf(
-      await readDirectories(paths, tree),
-      { id: id.slice(0, 7), subject },
-      options,
-      { terminal, connect, signal, origin: commitOrigin(tree, git) },
-    );
+    const directory = await readDirectories(paths, tree);
+    // If a sync has brought these units without files, and they were undone, they stay undone.
+    const isUnchanged = isKnown({
+      project: options.project ?? directory.project ?? '',
+      hash: hashOf(requestedUnits(directory.units)),
+    });
+    const change = await changeOf(directory, { id: id.slice(0, 7), subject }, options, {
+      terminal,
+      connect,
+      signal,
+      origin: commitOrigin(tree, git),
+      ...(isUnchanged && { isUnchanged }),
+    });
     const { units = [] } = change.request;
     const content = { commit: id, project: change.project, units, hash: hashOf(units) };
     lastRead.save(content);

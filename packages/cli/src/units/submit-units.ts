@@ -123,7 +123,7 @@ export async function sendUnits<
     ? addTemplates(found)
     : await copyTemplates(client, found, replace);
   const loadedOnly = await findLoadedOnly(client, desiredState === 'launched' ? sources : []);
-  const { texts, trees } = await readTexts(context, sources);
+  const { texts, trees } = await readTexts(context, sources, replace);
   const requests = sources.map((source) =>
     requestFor(source, texts.get(source), {
       replace,
@@ -235,8 +235,14 @@ export async function launchUnits(
 async function readTexts(
   { terminal, connect }: Context,
   sources: readonly UnitSource[],
+  replace: boolean,
 ): Promise<{ texts: Map<UnitSource, string>; trees: LocalTrees }> {
-  const binder = new FileBinder({ terminal, connect, isProject: false });
+  const binder = new FileBinder({
+    terminal,
+    connect,
+    isProject: false,
+    ...(replace && { isUnchanged: false }),
+  });
   const texts = new Map<UnitSource, string>();
   for (const source of sources) {
     const { name, path, merged } = source;
