@@ -25,7 +25,7 @@ export interface Comparison {
   readonly unchanged: number;
 }
 
-/** What a plan does at one place, as `-o json` prints it. */
+/** The change that a plan makes at one place, as `-o json` prints it. */
 export interface TreeChange extends TreePair {
   /** null: it is not known, as in an undo. */
   readonly source: string | null;

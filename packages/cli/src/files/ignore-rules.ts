@@ -1,6 +1,6 @@
 import { decodeText } from '@muster/core';
 
-/** What a `.musterignore` says. */
+/** The rules of a `.musterignore`. */
 export interface Rules {
   isLeftOut(this: void, path: string, isFolder: boolean): boolean;
   /** Tells whether a line `!name` allows a file that may be a secret. */

@@ -14,7 +14,7 @@ export interface Listed {
   readonly problem?: string;
 }
 
-/** What no tree can have. It does no harm if `.musterignore` names it. */
+/** Entries that no tree can have. They do no harm if `.musterignore` names them. */
 type Unfit = 'device' | 'socket' | 'named pipe' | 'submodule' | 'unreadable';
 
 /**

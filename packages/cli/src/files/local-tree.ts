@@ -1,7 +1,7 @@
 import type { Digest, Manifest } from '@muster/core/files';
 import type { ReadContent } from '@muster/files';
 
-/** What a source contains, as musterctl has read it. */
+/** The content of a source, as musterctl has read it. */
 export interface LocalTree {
   readonly manifest: Manifest;
   /** The file may have changed since the manifest was made. */

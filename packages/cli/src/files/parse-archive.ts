@@ -8,7 +8,7 @@ import { SourceError } from './local-tree.ts';
 
 type Pieces = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
-/** What these throw ends the reading. */
+/** An error that one of these throws ends the reading. */
 interface Handlers {
   readonly label: string;
   readonly onEntry: (entry: ReadEntry) => void;

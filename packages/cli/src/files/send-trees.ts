@@ -20,7 +20,7 @@ export interface Sender {
   /** Whether standard output is for people. If it is not, the result goes to standard error. */
   readonly isText: boolean;
   readonly signal?: AbortSignal;
-  /** What the plan has found. Asking again would make each manifest travel once more. */
+  /** The answers that the plan got. Asking again would make each manifest travel once more. */
   readonly missing?: MissingFiles | undefined;
 }
 

@@ -7,6 +7,7 @@ const maxOutputBytes = 256 * 1024 ** 2;
 /** The list of a commit's files reaches this with about a million files. */
 const maxAnswerBytes = 128 * 1024 ** 2;
 const keptErrorLength = 64 * 1024;
+const tooLate = 'it took too long; --timeout gives it more time';
 /** Set by git for its hooks. They would lead to the repository of a hook that calls `sync`. */
 const localVariables =
   /^GIT_(?:DIR|WORK_TREE|INDEX_FILE|COMMON_DIR|NAMESPACE|SHALLOW_FILE|QUARANTINE_PATH|\w*OBJECT_DIRECTOR\w+)$/;
@@ -50,7 +51,8 @@ export class Git {
   run(args: readonly string[], failure: string, options: RunOptions = {}): Promise<string> {
     const { env, input, write } = options;
     return new Promise((resolve, reject) => {
-      this.#signal.throwIfAborted();
+      if (this.#signal.aborted)
+        throw new OperationError(printable(withoutPasswords(`${failure}: ${tooLate}`)));
       // In a session of its own, ssh has no terminal on which to ask for a password.
       const child = spawn('git', [...this.#options, ...args], {
         env: { ...this.#env, ...env },
@@ -95,7 +97,7 @@ export class Git {
         const isTooLong = out.length > maxAnswerBytes;
         if (status === 0 && !this.#signal.aborted && !isTooLong) return resolve(out);
         let reason = reasonIn(err);
-        if (this.#signal.aborted) reason = 'it took too long; --timeout gives it more time';
+        if (this.#signal.aborted) reason = tooLate;
         if (isTooLong) reason = `git's answer is larger than ${formatBytes(maxAnswerBytes)}`;
         reject(
           new OperationError(
