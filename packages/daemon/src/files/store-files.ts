@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { unlessCode } from '../runtime/error-code.ts';
@@ -6,6 +7,16 @@ import type { TreeNotes } from './tree-parts.ts';
 
 export function storeDirectory(state: string): string {
   return join(state, 'files');
+}
+
+/** Lists the whole trees while musterd may run. Opening its store would clear its transfers. */
+export async function storedTrees(state: string): Promise<string[]> {
+  const trees = join(storeDirectory(state), 'trees');
+  return (await namesIn(trees)).filter((digest) => existsSync(join(trees, digest, 'manifest')));
+}
+
+function namesIn(path: string): Promise<string[]> {
+  return readdir(path).catch(unlessCode(['ENOENT'], []));
 }
 
 /**
@@ -17,7 +28,6 @@ export async function removeStore(
   { mayHaveOnlyCopies }: { readonly mayHaveOnlyCopies: boolean },
 ): Promise<'kept' | 'removed'> {
   const directory = storeDirectory(state);
-  const namesIn = (path: string) => readdir(path).catch(unlessCode(['ENOENT'], []));
   if (mayHaveOnlyCopies && (await namesIn(join(directory, 'trees'))).length > 0) return 'kept';
   for (const name of await namesIn(directory))
     await rm(join(directory, name), { recursive: true, force: true });

@@ -3,7 +3,7 @@ import { VirtualClock } from '@muster/core/testing';
 import { handOverTrees } from './hand-over-trees.ts';
 
 /** `a` leaves, `b` is the other keeper, and `w` is a worker. Only the tree `t` has a record. */
-function scene(limitMs = Infinity) {
+function scene(limitMs = Infinity, own = { announced: ['t', 'old'], onDisk: ['old'] }) {
   const clock = new VirtualClock({ turns: 1 });
   const treeCopies = new Map<string, ReadonlyMap<string, TreeCopy>>();
   const machines = new Map<string, { lacksRoomForTrees?: true }>([['b', {}]]);
@@ -17,15 +17,14 @@ function scene(limitMs = Infinity) {
   const view = {
     snapshot: () => ({ trees: new Map([['t', tree]]), treeCopies, keepers, machines }),
   };
-  has('a', ['t', 'old']);
+  has('a', own.announced);
   has('w', ['t']);
   const seen = { end: 'waits', notes: [] as string[] };
   const note = (text: string): void => void seen.notes.push(text);
-  void handOverTrees(
-    { facts: { id: 'a' }, clock, step: () => undefined, note },
-    view,
+  void handOverTrees({ facts: { id: 'a' }, clock, step: () => undefined, note }, view, {
     limitMs,
-  ).then(
+    onDisk: own.onDisk,
+  }).then(
     () => (seen.end = 'free'),
     (error: Error) => (seen.end = error.message),
   );
@@ -43,6 +42,12 @@ test('a machine waits until another keeper has each tree with a record', async (
   has('b', ['t']);
   await clock.advance(1_000);
   expect(seen.end).toBe('free');
+});
+
+test('a tree counts although musterd has not announced it yet', async () => {
+  const { clock, seen } = scene(5_000, { announced: [], onDisk: ['t'] });
+  await clock.advance(6_000);
+  expect(seen.end).toBe('no other keeper has the files of 1 tree');
 });
 
 test('the wait has a limit', async () => {

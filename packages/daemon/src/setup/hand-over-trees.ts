@@ -18,12 +18,12 @@ const lookEveryMs = 300;
 export async function handOverTrees(
   { facts, clock, step, note }: Pick<Setup, 'clock' | 'step' | 'note'> & { facts: { id: string } },
   view: { snapshot(): Records },
-  limitMs: number,
+  { limitMs, onDisk }: { readonly limitMs: number; readonly onDisk: readonly string[] },
 ): Promise<void> {
   const began = clock.monotonic();
   const never = new AbortController().signal;
-  // A musterd that stops withdraws its copies, but that does not make these trees safe.
-  const seen = new Set<string>();
+  // A musterd that has just started or stopped has no copies in etcd, but the disk has the trees.
+  const seen = new Set(onDisk);
   for (let notes = 1; ; await clock.sleep(lookEveryMs, never)) {
     const snapshot = view.snapshot();
     for (const digest of snapshot.treeCopies.get(facts.id)?.keys() ?? []) seen.add(digest);

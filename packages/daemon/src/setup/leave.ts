@@ -6,7 +6,7 @@ import { isPermissionDenied } from '@muster/registry';
 import type { Roster } from '@muster/registry';
 import { serverName } from '@muster/trust';
 import { readApiTls } from '../config/tls-files.ts';
-import { removeStore, storeDirectory } from '../files/store-files.ts';
+import { removeStore, storeDirectory, storedTrees } from '../files/store-files.ts';
 import { tlsPaths, urlOf } from '../config/membership.ts';
 import type { Membership } from '../config/membership.ts';
 import { isOwnAddress } from '../config/own-address.ts';
@@ -110,9 +110,10 @@ async function signOff(
         if (!isForced) throw withForceHint(error);
         note(`warning: ${messageOf(error)}; the units here are stopped`);
       });
-      const handed = connection.registry.units
-        .cluster()
-        .then((view) => handOverTrees(setup, view, limitMs));
+      const handed = Promise.all([
+        connection.registry.units.cluster(),
+        storedTrees(config.state),
+      ]).then(([view, onDisk]) => handOverTrees(setup, view, { limitMs, onDisk }));
       await handed.catch((error: unknown) => {
         if (!isForced) throw withForceHint(error);
         note(`warning: ${messageOf(error)}; apply or start their units again to send them`);
