@@ -10,17 +10,20 @@ import type {
 } from '@muster/core';
 import type { Checkpoints } from '../act/checkpoints.ts';
 import { readContent } from '../decide/unit-options.ts';
+import type { Problem } from '../decide/states.ts';
 import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
+import type { FileOptions } from '../prepare/placed-unit.ts';
 import { advisory, begun, outdated, resumed, trusted } from './counting.ts';
 import type { Count } from './counting.ts';
 import { crashesIn, isAsTelling, isGone, shownEnd } from './crashes.ts';
 import type { Look } from './crashes.ts';
+import { MountedFiles } from './mounted-files.ts';
 import { ProbeLoops } from './probe-loops.ts';
 import type { ProbedRun, ProbeOptions } from './probe-loops.ts';
 import { advisoryKey, ServiceFiles } from './service-files.ts';
 import type { Checked, ServiceFile } from './service-files.ts';
 
-export interface HealthOptions extends ProbeOptions {
+export interface HealthOptions extends ProbeOptions, FileOptions {
   readonly systemd: Pick<Systemd, 'runTimes' | 'pastRun' | 'fenced' | 'isStopping'>;
 }
 
@@ -49,15 +52,17 @@ export class UnitHealth {
   readonly #options: HealthOptions;
   readonly #files: ServiceFiles;
   readonly #loops: ProbeLoops;
+  readonly #mounted: MountedFiles;
   readonly #probed = new Map<string, ProbedRun & { readonly invocationId: string }>();
   readonly #requestedAt = new Map<string, number>();
   readonly #publishedAt = new WeakMap<Crash, number>();
 
-  /** @param onChange - called when a probe has changed the state of a check */
+  /** @param onChange - called when a probe has changed the state of a check, or files have changed */
   constructor(options: HealthOptions, onChange: () => void) {
     this.#options = options;
     this.#files = new ServiceFiles(options.log);
     this.#loops = new ProbeLoops(options, onChange);
+    this.#mounted = new MountedFiles(options, onChange);
   }
 
   /** Call this before `look`. */
@@ -104,6 +109,12 @@ export class UnitHealth {
   /** Ends all probes. */
   close(): void {
     this.#loops.close();
+    this.#mounted.close();
+  }
+
+  /** Returns the problem of a service that runs without its files, else null. Call it after `look`. */
+  async lostFiles(input: UnitInput, { checkpoints }: HealthEvents): Promise<Problem | null> {
+    return this.#mounted.problemOf(input, checkpoints.noteOf(input.unit).active ?? {});
   }
 
   /**
@@ -129,8 +140,10 @@ export class UnitHealth {
     const wasSeen = note.active?.invocationId === invocationId;
     // Until its job has ended, the active run may still be the one that the job ends.
     const isSettled = !isEnding && (!events.awaited.has(unit) || loaded?.job === null);
-    if (invocationId !== null && note.active === undefined && isSettled && file !== null)
-      note = { ...note, active: { invocationId, since: look.now } };
+    if (invocationId !== null && note.active === undefined && isSettled && file !== null) {
+      const mounted = await this.#mounted.identify(input, file.text);
+      note = { ...note, active: { invocationId, since: look.now, ...mounted } };
+    }
     if (!isActive(loaded)) note = this.#withoutCheck(unit, note);
     else if (file?.text != null) note = this.#noteCheck(unit, note, { file, run, wasSeen });
     const probed = this.#probed.get(unit);

@@ -146,7 +146,7 @@ function requestForLaunched(
   if (checkpoint.restarts < assignment.restarts) return request('restart', 'restart requested');
   if (needsNewCredentials(assignment, checkpoint, loaded)) return newCredentials;
   if (isRunning && isCheckRestartOpen(input) && input.invocationId === assignment.restartOf)
-    return request('restart', 'it is unhealthy');
+    return request('restart', 'it is unhealthy, or its files were replaced');
   if (checkpoint.pending === 'stop') return request('start', 'launched again after a stop');
   if (isStartDuringWait) return { ...request('start', 'start requested'), keepsEpoch: true };
   if (isStartRequested(assignment, checkpoint) && !isRunning)

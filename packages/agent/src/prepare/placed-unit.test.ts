@@ -27,6 +27,7 @@ const host: UnitHost = {
   hostsFile: '/run/hosts',
   provideHostsFile: () => undefined,
   look: async () => 'creatable',
+  identityOf: async () => null,
   isNoexec: () => false,
   writtenText: () => null,
   markAdapted: (text) => text,

@@ -1,4 +1,5 @@
-import { InvalidInputError, messageOf, parseUnitFile, serializeUnitFile } from '@muster/core';
+import { join } from 'node:path';
+import { InvalidInputError, messageOf, MusterError, parseUnitFile, serializeUnitFile } from '@muster/core';
 import type { Prober, UnitFile } from '@muster/core';
 import {
   boundSources,
@@ -57,6 +58,21 @@ export function placeUnit(
     hostsFile: unitHost?.hostsFile ?? '/etc/hosts',
   });
   return { file, layout, digests, text: serializeUnitFile(placed.file), image: placed.image };
+}
+
+/** Returns the paths of the store that a unit mounts. One that cannot be placed has none. */
+export function mountedPaths(unit: string, text: string, options: FileOptions): string[] {
+  try {
+    const { layout, digests } = placeUnit(unit, text, options);
+    return layout.mounts.flatMap(({ what }) => {
+      if (typeof what !== 'object') return [];
+      const top = options.trees?.pathOf(digests.get(what.place) ?? '') ?? '';
+      return join(top, what.inside.replaceAll('%%', '%'));
+    });
+  } catch (error) {
+    if (error instanceof MusterError) return [];
+    throw error;
+  }
 }
 
 /** The options that get the path have no common way to quote it. */

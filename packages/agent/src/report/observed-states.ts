@@ -88,14 +88,17 @@ export class ObservedStates {
     await this.#health.readFiles(inputs, events);
     const runs = await this.#runs(inputs, events);
     const healths = new Map<string, Health>();
+    const problems = new Map(events.problems);
     for (const input of inputs) {
       const { unit } = input;
       if (!unit.endsWith('.service') || (input.checkpoint === null && input.loaded === null))
         continue;
       healths.set(unit, await this.#health.look(input, runs.get(unit) ?? null, events));
+      const lost = problems.has(unit) ? null : await this.#health.lostFiles(input, events);
+      if (lost !== null) problems.set(unit, lost);
     }
     await this.#countRestarts(inputs, { runs, events, now });
-    const { awaited, problems, unwritten } = events;
+    const { awaited, unwritten } = events;
     const eventful = new Set(
       [awaited, problems, unwritten, events.downloads, this.#flaps].flatMap((map) => [
         ...map.keys(),
@@ -122,7 +125,7 @@ export class ObservedStates {
         bootId: this.#bootId,
         now: this.#clock.now(),
         run: runs.get(unit) ?? null,
-        problem: events.problems.get(unit) ?? null,
+        problem: problems.get(unit) ?? null,
         download,
         unwritten: events.unwritten.get(unit) ?? null,
         // A job that an earlier musterd has requested may still be queued.

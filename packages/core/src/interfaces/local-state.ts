@@ -144,7 +144,14 @@ export interface UnitCheckpoint {
 /** The agent's observations of the runs of a service. Times are boot-clock ms. */
 export interface RunNote {
   /** The run that was active at the last look, unless muster has asked for its end since. */
-  readonly active?: { readonly invocationId: string; readonly since: number } | undefined;
+  readonly active?:
+    | {
+        readonly invocationId: string;
+        readonly since: number;
+        /** Each path of the store that the run has mounted → its `UnitHost.identityOf` at that time. */
+        readonly mounted?: Readonly<Record<string, string>>;
+      }
+    | undefined;
   /** The invocation id of the last run whose end is accounted for. */
   readonly ended?: string | undefined;
   readonly crash?: Crash | undefined;

@@ -62,7 +62,7 @@ export interface TreeStore {
   close(): Promise<void>;
 }
 
-/** What the agent has to know of its machine to give units their files. */
+/** The facts of its machine that the agent needs to give units their files. */
 export interface UnitHost {
   readonly isUserManager: boolean;
   /** The values of the specifiers that do not depend on the unit, such as `%S`. */
@@ -75,6 +75,8 @@ export interface UnitHost {
   provideHostsFile(): void;
   /** Says what is at a path, or whether systemd can create it. `obstacle` is a clause for people. */
   look(path: string): Promise<'folder' | 'file' | 'creatable' | { readonly obstacle: string }>;
+  /** Tells a file or folder from a later one at the same path. '': there is none. null: not known. */
+  identityOf(path: string): Promise<string | null>;
   /** Whether the path is, or would be, on a file system that is mounted `noexec`. */
   isNoexec(path: string): boolean;
   /** Returns the unit file as muster has written it. null: there is none. */
@@ -100,6 +102,6 @@ export interface TreeSupply {
     progress: (bytes: number, totalBytes: number) => void,
     signal: AbortSignal,
   ): Promise<Manifest>;
-  /** Calls back when a tree that could not be had may now be available. */
+  /** Calls back when a tree has come or gone, or one that could not be had may now be available. */
   onChange(listener: () => void): Unsubscribe;
 }

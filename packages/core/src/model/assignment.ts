@@ -33,8 +33,8 @@ export interface Assignment {
    */
   readonly credentialRevision?: Revision;
   /**
-   * The invocation id of an unhealthy run. The agent restarts the unit if this is its present run.
-   * Older agents ignore it. It stays until the copy is up again.
+   * The invocation id of a run that is unhealthy, or whose files were replaced. The agent restarts the
+   * unit if this is its present run. Older agents ignore it. It stays until the copy is up again.
    */
   readonly restartOf?: string;
   /** The create revision of `unit/<name>`. */

@@ -81,10 +81,11 @@ export interface UnitState {
  * An agent's problem in the form that programs read. Only the problems that a program has to tell
  * apart have a code. `credential-not-set`: the unit is not started until `credential` is set.
  * `files-unavailable`: no machine gave its files. `files-no-space`: they do not fit on the disk.
+ * `files-replaced`: the present run has mounted files that were deleted, and a restart gets new ones.
  */
 export type ProblemDetails =
   | { readonly code: 'credential-not-set'; readonly credential: string }
-  | { readonly code: 'files-unavailable' | 'files-no-space' };
+  | { readonly code: 'files-unavailable' | 'files-no-space' | 'files-replaced' };
 
 /** What a unit waits for, if anything. At most one field is there. */
 export type Download = Pick<UnitState, 'pulling' | 'fetching'>;

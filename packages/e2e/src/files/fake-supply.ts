@@ -8,7 +8,9 @@ export class FakeSupply implements TreeSupply {
   readonly architecture = 'x86-64';
   /** The trees on the machine's disk. */
   readonly present = new Map<Digest, Manifest>();
-  /** What a fetch ends with. */
+  /** path → how often a tree has arrived there */
+  readonly #arrivals = new Map<string, number>();
+  /** The result of each fetch. */
   readonly #elsewhere = new Map<Digest, Manifest | Error>();
   readonly #listeners = new Listeners();
   readonly #clock: Clock;
@@ -37,8 +39,21 @@ export class FakeSupply implements TreeSupply {
       await this.#clock.sleep(125, signal);
       signal.throwIfAborted();
     }
-    this.present.set(digest, found);
+    if (!this.present.has(digest)) this.put(found);
     return found;
+  }
+
+  /** Stores a tree, also in place of an earlier copy. */
+  put(manifest: Manifest): void {
+    const path = this.pathOf(manifest.digest);
+    this.#arrivals.set(path, (this.#arrivals.get(path) ?? 0) + 1);
+    this.present.set(manifest.digest, manifest);
+    this.#listeners.call();
+  }
+
+  identityOf(path: string): string {
+    const isThere = [...this.present.keys()].some((digest) => this.pathOf(digest) === path);
+    return isThere ? String(this.#arrivals.get(path)) : '';
   }
 
   onChange(listener: () => void): Unsubscribe {

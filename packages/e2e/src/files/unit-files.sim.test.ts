@@ -26,7 +26,8 @@ async function begin(machines = 1): Promise<void> {
   cluster = new MemoryCluster(machines);
   atDestination = 'creatable';
   for (const machine of cluster.machines) {
-    supply = new FakeSupply(cluster.clock);
+    const own = new FakeSupply(cluster.clock);
+    supply = own;
     supply.offer(v1);
     supply.offer(large);
     machine.containers = new FakeContainers(cluster.clock);
@@ -41,6 +42,7 @@ async function begin(machines = 1): Promise<void> {
       hostsFile: '/run/muster/hosts',
       provideHostsFile: () => undefined,
       look: async () => atDestination,
+      identityOf: async (path) => own.identityOf(path),
       isNoexec: () => false,
       writtenText: (unit) => written.get(unit) ?? null,
       markAdapted: (text) => text,
@@ -130,6 +132,39 @@ describe('a unit that runs with files', () => {
     expect(await cluster.where('web.service')).toEqual([1]);
   });
 
+  test('says that its files are gone, and is restarted once when they are back', async () => {
+    supply.present.clear();
+    await cluster.clock.advance(40_000);
+    expect((await state())?.problem).toMatch(/^its files were removed from this machine/);
+    expect([jobs(), (await state())?.problemDetails?.code]).toEqual([['start'], 'files-unavailable']);
+    supply.put(v1);
+    await cluster.clock.advance(2_000);
+    expect([jobs(), (await state())?.problem]).toEqual([['start', 'restart'], null]);
+    await cluster.clock.advance(100_000);
+    expect(jobs()).toHaveLength(2);
+  });
+
+  test('is restarted by the next musterd for files that were replaced', async () => {
+    await cluster.machine(1).kill(1_000);
+    supply.put(v1);
+    cluster.machine(1).start();
+    await cluster.clock.advance(100_000);
+    expect([jobs(), (await state())?.problem]).toEqual([['start', 'restart'], null]);
+  });
+
+  test('causes no writes while the restart for replaced files fails', async () => {
+    atDestination = 'file';
+    supply.put(v1);
+    await cluster.clock.advance(5_000);
+    let writes = 0;
+    cluster.onCommit = (keys) => (writes += keys.filter((key) => key.includes('web')).length);
+    await cluster.clock.advance(60_000);
+    expect([writes, jobs()]).toEqual([0, ['start']]);
+    atDestination = 'folder';
+    await cluster.clock.advance(60_000);
+    expect([jobs(), (await state())?.problem]).toEqual([['start', 'restart'], null]);
+  });
+
   test('starts after a boot without etcd, but another one whose tree is gone does not', async () => {
     supply.offer(v2);
     await cluster.write('other.service', web(v2));
@@ -143,6 +178,28 @@ describe('a unit that runs with files', () => {
     await cluster.clock.advance(offlineMs + 30_000);
     expect(await cluster.machine(1).up()).toEqual(['web.service']);
   });
+});
+
+test('replaced files restart one instance at a time, and no job', async () => {
+  await begin();
+  const { prober, systemd } = cluster.machine(1);
+  let isWell = true;
+  prober.probe = async () => (isWell ? { type: 'passed' } : { type: 'void', reason: 'not yet' });
+  const fleet = 'MaxUnavailable=1\nCheck=exec /opt/shop/web check';
+  for (const name of ['web@1', 'web@2']) await cluster.write(`${name}.service`, web(v1, fleet));
+  const job = '[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\n';
+  await cluster.write('job.service', web(v1, '', job));
+  await cluster.clock.advance(20_000);
+  const restarted = () => systemd.asked.flatMap(({ type, unit }) => (type === 'restart' ? unit : []));
+  isWell = false;
+  supply.put(v1);
+  await cluster.clock.advance(20_000);
+  expect(restarted()).toEqual(['web@1.service']);
+  expect((await cluster.states('web@2.service'))[0]?.problemDetails?.code).toBe('files-replaced');
+  isWell = true;
+  await cluster.clock.advance(100_000);
+  expect(restarted()).toEqual(['web@1.service', 'web@2.service']);
+  expect((await cluster.states('job.service'))[0]?.problem).toBeNull();
 });
 
 test('the command of a check gets the files of the version that runs', async () => {

@@ -174,7 +174,7 @@ export const stateAnswer = Type.Object(
     problemDetails: Type.Optional(
       Type.Object(
         {
-          code: words(['credential-not-set', 'files-unavailable', 'files-no-space'], {
+          code: words(['credential-not-set', 'files-unavailable', 'files-no-space', 'files-replaced'], {
             description: 'Later versions may add codes.',
           }),
           credential: Type.Optional(

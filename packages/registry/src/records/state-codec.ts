@@ -75,7 +75,7 @@ function readProblemDetails(f: Fields): Pick<UnitState, 'problemDetails'> {
   if (problem === null) return {};
   const details = f.optionalObject('problemDetails');
   const code = details?.text('code') ?? 'credential-not-set';
-  if (code === 'files-unavailable' || code === 'files-no-space')
+  if (code === 'files-unavailable' || code === 'files-no-space' || code === 'files-replaced')
     return { problemDetails: { code } };
   if (code !== 'credential-not-set') return {};
   const credential = details?.text('credential') ?? /^(\S+) is not set: /.exec(problem)?.[1];

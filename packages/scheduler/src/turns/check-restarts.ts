@@ -10,9 +10,9 @@ import { holdersOf } from './turn-context.ts';
 const maxIntervalMs = 15 * 60_000;
 
 /**
- * Decides which unhealthy copies are restarted now for `CheckRestartSec=`. A restarted copy keeps
- * `Assignment.restartOf` until it is up again, so that any leader knows which ones use up the
- * `MaxUnavailable=` of their group. It has to run after the turns are decided.
+ * Decides which copies are restarted now for `CheckRestartSec=`, or because their files were replaced.
+ * A restarted copy keeps `Assignment.restartOf` until it is up again, so that any leader knows which
+ * ones use up the `MaxUnavailable=` of their group. It has to run after the turns are decided.
  */
 export function decideCheckRestarts(plan: PlanState): void {
   const { unhealthy, specs, instances } = plan.model;
@@ -27,7 +27,7 @@ export function decideCheckRestarts(plan: PlanState): void {
 /** Whether `decideCheckRestarts` has something to do for the unit, now or later. */
 export function hasRestartToHandle(model: Model, name: string): boolean {
   for (const copy of model.snapshot.assignments.get(name)?.values() ?? []) {
-    if (copy.restartOf !== undefined) return true;
+    if (copy.restartOf !== undefined || runWithOldFiles(model, copy) !== null) return true;
     const isUnhealthy = checkStatusOn(model, name, copy.machine) === 'failing';
     if (isUnhealthy && restartMsOf(model, copy) !== null) return true;
   }
@@ -54,11 +54,12 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
     const { unit, machine, restartOf } = copy;
     if (moving.includes(unit) || !canAct(model, copy)) continue;
     const restartMs = restartMsOf(model, copy);
-    if (restartOf !== undefined && (restartMs === null || isUpAgain(plan, copy))) {
+    if (restartOf !== undefined && isRestartOver(plan, copy)) {
       plan.checkRestarts.set(copyKey(unit, machine), null);
       continue;
     }
-    const run = restartMs === null ? null : dueRun(plan, copy, restartMs);
+    const unhealthyRun = restartMs === null ? null : dueRun(plan, copy, restartMs);
+    const run = runWithOldFiles(model, copy) ?? unhealthyRun;
     const limit = specOn(model, unit, machine)?.requirements.availability.maxUnavailable;
     if (run === null || limit === undefined || hasTurn(plan, copy) || goesBack(model, copy))
       continue;
@@ -69,6 +70,24 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
     taken.add(copy);
     plan.checkRestarts.set(copyKey(unit, machine), run);
   }
+}
+
+/** Returns the invocation id of a run whose files were replaced, unless its restart is ordered. */
+function runWithOldFiles(model: Model, { unit, machine, restartOf }: Assignment): string | null {
+  const state = answeringState(model, unit, machine);
+  const isReplaced = state?.problemDetails?.code === 'files-replaced';
+  return isReplaced && state.invocationId !== restartOf ? state.invocationId : null;
+}
+
+function isRestartOver(plan: PlanState, copy: Assignment): boolean {
+  const { model } = plan;
+  const { unit, machine, restartOf } = copy;
+  if (specOn(model, unit, machine)?.requirements.files === undefined)
+    return restartMsOf(model, copy) === null || isUpAgain(plan, copy);
+  // The old run goes on while its restart fails, as for another tree that cannot be fetched.
+  const state = answeringState(model, unit, machine);
+  const isHeldUp = state?.problem != null && state.invocationId === restartOf;
+  return !isHeldUp && isUpAgain(plan, copy);
 }
 
 /**

@@ -32,6 +32,7 @@ export function localUnitHost(options: UnitHostOptions): UnitHost {
     hostsFile,
     markAdapted,
     isNoexec,
+    identityOf,
     // musterd's own service may have a sandbox, in which everything is read-only.
     look: (path) =>
       look(manager === 'system' && existsSync('/proc/1/root/.') ? '/proc/1/root' : '', path),
@@ -65,6 +66,16 @@ async function look(root: string, path: string): ReturnType<UnitHost['look']> {
       if (obstacles[code] !== undefined) return { obstacle: `${at} ${obstacles[code]}` };
       if ((code !== 'ENOENT' && code !== 'ENOTDIR') || at === dirname(at)) throw error;
     }
+  }
+}
+
+/** A mount keeps its inode in use, so no later file gets that number. */
+async function identityOf(path: string): Promise<string | null> {
+  try {
+    const { dev, ino } = await stat(path, { bigint: true });
+    return `${dev}:${ino}`;
+  } catch (error) {
+    return ['ENOENT', 'ENOTDIR'].includes(codeOf(error)) ? '' : null;
   }
 }
 

@@ -13,3 +13,9 @@ test.each(['', '0123abcd'])('the run before a pending restart outlives musterd: 
   const saved = checkpoint('a.service', { pending: 'restart', begins });
   expect(parseCheckpoint(JSON.stringify(saved))).toEqual({ type: 'parsed', record: saved });
 });
+
+test('the files that a run has mounted outlive musterd', () => {
+  const active = { invocationId: 'a', since: 1, mounted: { '/store/a': '1:2', '/store/b': '' } };
+  const saved = checkpoint('a.service', { note: { active } });
+  expect(parseCheckpoint(JSON.stringify(saved))).toEqual({ type: 'parsed', record: saved });
+});

@@ -31,6 +31,7 @@ function readNote(f: Fields): RunNote {
     ...f.optionalPart('active', (active) => ({
       invocationId: active.text('invocationId'),
       since: active.amount('since'),
+      ...active.optionalPart('mounted', () => active.texts('mounted')),
     })),
     ...f.optionalTexts('ended'),
     ...f.optionalPart('crash', readCrash),

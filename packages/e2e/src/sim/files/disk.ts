@@ -119,6 +119,7 @@ export class Disk {
       hostsFile: '/run/muster/hosts',
       provideHostsFile: () => undefined,
       look: async () => 'creatable',
+      identityOf: async () => null,
       isNoexec: () => false,
       writtenText: (unit) => this.machine.systemd.texts.get(unit) ?? null,
       markAdapted: (text) => text,
