@@ -23,7 +23,13 @@ export {
 export type { Entries } from './files/mount-points.ts';
 export { layoutOf, lineAt, mountAround } from './files/mounts.ts';
 export type { Layout } from './files/mounts.ts';
-export { hasSpecifier, pathBelow, pathExpander, unescapedName } from './files/paths.ts';
+export {
+  hasSpecifier,
+  isSpoiledByName,
+  pathBelow,
+  pathExpander,
+  unescapedName,
+} from './files/paths.ts';
 export { needsHostsFile, placeFiles, storedImageRepository } from './files/place-files.ts';
 export type { StoredImage } from './files/place-files.ts';
 export { checkFiles, layoutProblems } from './lint/check-files.ts';

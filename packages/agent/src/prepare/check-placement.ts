@@ -7,6 +7,7 @@ import {
   lineAt,
   missingMountPoints,
   mountAround,
+  pathBelow,
   resolveInTree,
 } from '@muster/core/files';
 import type { Entries, Manifest, UnitHost } from '@muster/core/files';
@@ -34,6 +35,7 @@ export async function checkPlacement(
     layoutProblems(file, layout, host?.ownDirectories ?? [])[0] ??
     hostPathProblems(placed, entriesAt)[0] ??
     mountPointProblems(placed, entriesAt)[0] ??
+    (host && (await bindProblems(placed, entriesAt, host))[0]) ??
     (host && (await destinationProblems(placed, manifests, host))[0]);
   if (problem !== undefined) throw new InvalidInputError(problem);
 }
@@ -76,6 +78,32 @@ function mountPointProblems(
     if (missing === undefined) return [];
     return `${place} lacks the mount point ${missing.path}: create it in its source`;
   });
+}
+
+/** musterctl can only guess whether a path of the host needs a file or a folder as its mount point. */
+async function bindProblems(
+  { layout }: PlacedUnit,
+  entriesAt: (place: string) => Entries,
+  host: UnitHost,
+): Promise<string[]> {
+  const problems: string[] = [];
+  for (const mount of layout.mounts) {
+    const { line, target, what, from = '' } = mount;
+    const around = mountAround(layout, mount);
+    if (typeof what === 'object' || typeof around?.what !== 'object') continue;
+    if (!from.startsWith('/') || hasSpecifier(from)) continue;
+    const { place, inside } = around.what;
+    const entries = entriesAt(place);
+    const rest = (pathBelow(around.target, target) ?? '').replaceAll('%%', '%');
+    const point = resolveInTree(entries, inside, rest, around.target === '/') ?? '';
+    const kind = entries.get(point)?.type;
+    const found = await host.look(from.replaceAll('%%', '%'));
+    if ((found !== 'file' && found !== 'folder') || kind === undefined || found === kind) continue;
+    problems.push(
+      `${line} mounts a ${found}, but its mount point in ${place} is a ${kind}: create the ${found} ${point} in that source`,
+    );
+  }
+  return problems;
 }
 
 async function destinationProblems(

@@ -44,7 +44,8 @@ export function fileProvider(options: FileOptions & { readonly clock: Clock }): 
       const text = host?.writtenText(unit) ?? '';
       // The file also names the trees of other architectures, and that of an image.
       const used = placesOfTrees(text).filter(
-        ([, digest]) => trees !== undefined && text.includes(trees.pathOf(digest)),
+        ([, digest]) =>
+          trees !== undefined && text.includes(trees.pathOf(digest).replaceAll('%', '%%')),
       );
       if (used.length === 0) return null;
       return async (attempt) => void (await fetchAll(new Map(used), attempt, { trees, clock }));

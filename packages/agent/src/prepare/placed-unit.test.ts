@@ -7,6 +7,7 @@ import { placeUnit } from './placed-unit.ts';
 const manifest = makeManifest([
   { type: 'folder', path: '' },
   { type: 'file', path: 'a.env', size: 1, sha256: 'a'.repeat(64), isExecutable: false },
+  { type: 'folder', path: 'd' },
   { type: 'link', path: 'etc', target: '/etc' },
   { type: 'link', path: 'here', target: '.' },
   { type: 'link', path: 'up', target: 'here/..' },
@@ -33,13 +34,13 @@ const host: UnitHost = {
   markAdapted: (text) => text,
 };
 
-function place(text: string, changes: Partial<UnitHost> = {}) {
+function place(text: string, changes: Partial<UnitHost> = {}, unit = 'web@shop.service') {
   const file = parseUnitFile(text);
   const lines = readSources(file).sources.map((source, i) =>
     treeOption({ ...source, digest: String(i).repeat(64) }),
   );
   const stored = serializeUnitFile({ options: [...file.options, ...lines] });
-  return placeUnit('web@shop.service', stored, { trees, unitHost: { ...host, ...changes } });
+  return placeUnit(unit, stored, { trees, unitHost: { ...host, ...changes } });
 }
 
 const shop = '\n[X-Fleet]\nFiles=dist:/opt/shop';
@@ -103,10 +104,20 @@ test("a user's systemd, noexec and the architecture decide what is added", () =>
   expect(() => place(`[X-Fleet]\nFiles=c:/a:arch=arm64`)).toThrow('no Files= for x86-64');
 });
 
-const check = (lines: string): Promise<void> => {
+test.each(['a\\x0aUser\\x3droot', 'a\\x20b', 'a:b', 'a\\x2cb', '..-shop-a'])(
+  'the instance %s cannot change the meaning of a path',
+  (instance) => {
+    const unit = `web@${instance}.service`;
+    for (const line of ['EnvironmentFile=-/opt/shop/%I', '[X-Fleet]\nFiles=a:/srv/%I'])
+      expect(() => place(`[Service]\n${line}${shop}`, {}, unit)).toThrow('choose another name');
+    expect(place(`[Service]\nEnvironmentFile=/etc/%I${shop}`, {}, unit).text).toContain(bound);
+  },
+);
+
+const check = (lines: string, changes: Partial<UnitHost> = {}): Promise<void> => {
   const placed = place(`[Service]\n${lines}${shop}`);
   const all = readSources(placed.file).sources.map((each) => [placeOf(each), manifest] as const);
-  return checkPlacement(placed, new Map(all), host);
+  return checkPlacement(placed, new Map(all), { ...host, ...changes });
 };
 
 test.each([
@@ -119,6 +130,29 @@ test.each([
   ['[X-Fleet]\nFiles=a:/data', 'would hide /data/muster'],
 ])('the machine refuses %j', async (lines, why) => {
   await expect(check(lines)).rejects.toThrow(why);
+});
+
+test.each([
+  ['BindPaths=/srv/x:/opt/shop/a.env', 'folder', 'file', 'create the folder a.env in that source'],
+  [
+    'BindReadOnlyPaths=-/srv/x:/opt/shop/here/d',
+    'file',
+    'folder',
+    'create the file d in that source',
+  ],
+  [
+    '[Container]\nVolume=/srv/x:/opt/shop/d',
+    'file',
+    'folder',
+    'mounts a file, but its mount point',
+  ],
+  ['[Container]\nMount=src=/srv/x,dst=/opt/shop/d', 'file', 'folder', 'in /opt/shop is a folder'],
+] as const)('the machine refuses %j for a %s of the host', async (lines, wrong, right, why) => {
+  const checkWith = (kind: 'file' | 'folder' | 'creatable'): Promise<void> =>
+    check(lines, { look: async (path) => (path === '/srv/x' ? kind : 'creatable') });
+  await expect(checkWith(wrong)).rejects.toThrow(why);
+  await checkWith(right);
+  await checkWith('creatable');
 });
 
 test('the machine accepts optional files, patterns and links that stay inside', async () => {

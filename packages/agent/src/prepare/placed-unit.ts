@@ -1,9 +1,16 @@
 import { join } from 'node:path';
-import { InvalidInputError, messageOf, MusterError, parseUnitFile, serializeUnitFile } from '@muster/core';
+import {
+  InvalidInputError,
+  messageOf,
+  MusterError,
+  parseUnitFile,
+  serializeUnitFile,
+} from '@muster/core';
 import type { Prober, UnitFile } from '@muster/core';
 import {
   boundSources,
   FilesUnavailableError,
+  isSpoiledByName,
   layoutOf,
   pathExpander,
   placeFiles,
@@ -47,6 +54,7 @@ export function placeUnit(
   if (sources === null) throw new InvalidInputError(`it has no Files= for ${trees.architecture}`);
   const digests = new Map(sources.map((source) => [placeOf(source), source.digest]));
   const layout = layoutOf(file, pathExpander(unit, unitHost?.specifiers));
+  assertPlainName(unit, layout);
   const placed = placeFiles(file, layout, {
     unit,
     treeAt: (place) => {
@@ -73,6 +81,16 @@ export function mountedPaths(unit: string, text: string, options: FileOptions): 
     if (error instanceof MusterError) return [];
     throw error;
   }
+}
+
+/** The paths into trees are written with their specifiers expanded, and nothing quotes them. */
+function assertPlainName(unit: string, { mounts, paths }: Layout): void {
+  const all = [...mounts.flatMap((each) => each.destination ?? []), ...paths.map((p) => p.path)];
+  const spoiled = all.find((path) => isSpoiledByName(path, unit));
+  if (spoiled === undefined) return;
+  throw new InvalidInputError(
+    `its name puts "..", white space or punctuation into ${spoiled}: choose another name`,
+  );
 }
 
 /** The options that get the path have no common way to quote it. */

@@ -23,10 +23,12 @@ export interface Mount {
   /** The expanded path in the unit's view. */
   readonly target: string;
   /**
-   * What is mounted. `directory`: the host's folder of the same name, as with `StateDirectory=`.
+   * The thing that is mounted. `directory`: the host's folder of the same name, as with `StateDirectory=`.
    * `link`: systemd makes a link instead of a mount.
    */
   readonly what: TreePath | 'folder' | 'file' | 'directory' | 'link';
+  /** The expanded source of a bind mount. `what` is then a guess, or a tree. '': there is none. */
+  readonly from?: string;
   /** Only for a line `Files=`: the destination as it is written. */
   readonly destination?: string;
 }
@@ -125,10 +127,11 @@ function implied(what: Mount['what'], targets: readonly string[]): Mount[] {
 }
 
 function serviceMounts(file: UnitFile, expand: ExpandPath): Mount[] {
-  const read = (option: string, toMounts: (parts: string[]) => [string, Mount['what']][]) =>
+  type Found = [target: string, what: Mount['what'], from?: string];
+  const read = (option: string, toMounts: (parts: string[]) => Found[]) =>
     serviceWords(file, option).flatMap(({ line, word }) =>
-      toMounts(word.replace(/^-/, '').split(':')).map(([path, what]) => {
-        return { line, target: expand(path), what };
+      toMounts(word.replace(/^-/, '').split(':')).map(([path, what, from = '']) => {
+        return { line, target: expand(path), what, from: expand(from) };
       }),
     );
   const hasPrivateTmp = ['PrivateTmp', 'DynamicUser'].some(
@@ -137,13 +140,13 @@ function serviceMounts(file: UnitFile, expand: ExpandPath): Mount[] {
   );
   return [
     ...['BindPaths', 'BindReadOnlyPaths'].flatMap((option) =>
-      read(option, ([from = '', to]) => [[to || from, likelyKind(from)]]),
+      read(option, ([from = '', to]) => [[to || from, likelyKind(from), from]]),
     ),
     ...read('TemporaryFileSystem', ([path = '']) => [[path, 'folder']]),
     ...read('MountImages', ([, path = '']) => [[path, 'folder']]),
     ...Object.entries(directoryOptions).flatMap(([option, top]) =>
       read(option, ([name, link]) => {
-        const directory: [string, Mount['what']] = [`${top}/${name}`, 'directory'];
+        const directory: Found = [`${top}/${name}`, 'directory'];
         return link ? [directory, [`${top}/${link}`, 'link']] : [directory];
       }),
     ),
@@ -160,7 +163,8 @@ function containerMounts(file: UnitFile, paths: Layout['paths'], expand: ExpandP
     const found = emptied.has(name) ? null : containerMount(name, unquote(option.value));
     if (found === null) return [];
     const what = paths.find((each) => each.index === index) ?? found.what;
-    return [{ line: lineAt(file, index), target: expand(found.target), what }];
+    const [target, from] = [expand(found.target), expand(found.from ?? '')];
+    return [{ line: lineAt(file, index), target, what, from }];
   });
   const ofPodman = ['/etc/hosts', '/etc/hostname', '/etc/resolv.conf', '/run/.containerenv'];
   return [...mounts.reverse(), ...implied('file', ofPodman)];
@@ -171,11 +175,13 @@ function containerMount(option: string, value: string): Omit<Mount, 'line'> | nu
   const field = (names: string): string | undefined =>
     new RegExp(`(?:^|,)(?:${names})=([^,]*)`).exec(value)?.[1];
   if (option === 'Tmpfs') return { target: first, what: 'folder' };
-  if (option === 'Volume')
-    return { target: second ?? first, what: second === undefined ? 'folder' : likelyKind(first) };
+  if (option === 'Volume') {
+    if (second === undefined) return { target: first, what: 'folder' };
+    return { target: second, what: likelyKind(first), from: first };
+  }
   if (option === 'Mount') {
     const from = field('source|src') ?? '';
-    return { target: field('target|dst|destination|dest') ?? from, what: likelyKind(from) };
+    return { target: field('target|dst|destination|dest') ?? from, what: likelyKind(from), from };
   }
   if (option !== 'Secret' || field('type') === 'env') return null;
   const target = field('target') ?? value.replace(/,.*/, '');
@@ -183,7 +189,7 @@ function containerMount(option: string, value: string): Omit<Mount, 'line'> | nu
 }
 
 /**
- * Only the machine knows whether its path is a file. A wrong guess makes the start fail, and is
+ * Only the machine knows whether its path is a file. Its agent refuses a wrong guess, which is
  * corrected by creating the mount point in the source.
  */
 function likelyKind(path: string): 'file' | 'folder' {

@@ -35,6 +35,15 @@ export function pathExpander(unit: string | null, directories = systemDirectorie
   };
 }
 
+/**
+ * Returns whether the name of a unit gives a path a `..`, or a character that separates the parts of
+ * an option or the lines of a file.
+ */
+export function isSpoiledByName(path: string, unit: string): boolean {
+  const values = (path.match(/%./g) ?? []).map((specifier) => partOfName(specifier, unit));
+  return values.some((value) => /[\s"':,$\p{Cc}]|(?:^|\/)\.\.(?:\/|$)/u.test(value));
+}
+
 /** @see systemd.unit(5) */
 function partOfName(specifier: string, unit: string): string {
   const { prefix, instance } = parseUnitName(unit);

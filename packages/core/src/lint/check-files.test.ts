@@ -63,6 +63,7 @@ test.each([
   [service('ExecStartPre=+/bin/mount /srv'), 'ExecStart= will not see'],
   [service('ProtectHome=yes', 'Files=a:/home/a'), 'Files=a:/home/a is hidden by ProtectHome=yes'],
   [service('RootDirectory=./root\nExecStart=+/a'), 'can write into ./root'],
+  [service('RootDirectory=./root\nExecStartPre=-+/a'), 'ExecStartPre=-+/a can write into ./root'],
 ])('%j gets a warning, but not for each instance', (text, why) => {
   expect(check(text)).toMatchObject({ problems: [], warnings: [expect.stringContaining(why)] });
   expect(check(text, 'web@1.service').warnings).toEqual([]);

@@ -4,12 +4,22 @@ import { hasSpecifier, pathBelow, pathExpander } from '../files/paths.ts';
 import { readSources } from '../files/sources.ts';
 import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
-import { lastOption, optionValues } from '../unit-file/parser.ts';
+import { optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 
 /** Where musterd has its files, unless a machine is configured otherwise. */
 const ownDirectories = ['/var/lib/muster', '/run/muster', '/etc/muster', '/run/credstore'];
+
+const commandOptions = [
+  'Condition',
+  'StartPre',
+  'Start',
+  'StartPost',
+  'Reload',
+  'Stop',
+  'StopPost',
+].map((step) => `Exec${step}`);
 
 /**
  * Checks `Files=` and relative host paths. It does not look at `[X-Files]`, which a text may lack.
@@ -144,16 +154,17 @@ function serviceWarnings(file: UnitFile, { mounts, root }: Layout): string[] {
     ({ target }) =>
       serviceSwitch(file, 'ProtectHome') === true && /^\/(?:home|root|run\/user)\//.test(target),
   );
-  const command = lastOption(file, 'Service', 'ExecStart') ?? '';
-  const isUnconfined = root?.option === 'RootDirectory' && /^[-@:]*\+/.test(command);
+  const commands = (root?.option === 'RootDirectory' ? commandOptions : []).flatMap((option) =>
+    optionValues(file, 'Service', option).map((command) => `${option}=${command}`),
+  );
   return [
     ...mounting.map(
       (each) =>
         `ExecStartPre=${each} mounts something that ExecStart= will not see, because Files= gives each command its own mounts: use a mount unit`,
     ),
     ...hidden.map(({ line }) => `${line} is hidden by ProtectHome=yes: write ProtectHome=tmpfs`),
-    ...(isUnconfined
-      ? [`ExecStart=${command} can write into ${root.place}, which units share: remove the "+"`]
-      : []),
+    ...commands
+      .filter((line) => /^\w+=[-@:]*\+/.test(line))
+      .map((line) => `${line} can write into ${root?.place}, which units share: remove the "+"`),
   ];
 }

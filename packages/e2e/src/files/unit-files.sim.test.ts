@@ -136,7 +136,10 @@ describe('a unit that runs with files', () => {
     supply.present.clear();
     await cluster.clock.advance(40_000);
     expect((await state())?.problem).toMatch(/^its files were removed from this machine/);
-    expect([jobs(), (await state())?.problemDetails?.code]).toEqual([['start'], 'files-unavailable']);
+    expect([jobs(), (await state())?.problemDetails?.code]).toEqual([
+      ['start'],
+      'files-unavailable',
+    ]);
     supply.put(v1);
     await cluster.clock.advance(2_000);
     expect([jobs(), (await state())?.problem]).toEqual([['start', 'restart'], null]);
@@ -147,6 +150,8 @@ describe('a unit that runs with files', () => {
   test('is restarted by the next musterd for files that were replaced', async () => {
     await cluster.machine(1).kill(1_000);
     supply.put(v1);
+    // The restart needs a leader, and the lease of the dead one does not end by itself.
+    cluster.store.expireLease('m1');
     cluster.machine(1).start();
     await cluster.clock.advance(100_000);
     expect([jobs(), (await state())?.problem]).toEqual([['start', 'restart'], null]);
@@ -190,7 +195,8 @@ test('replaced files restart one instance at a time, and no job', async () => {
   const job = '[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\n';
   await cluster.write('job.service', web(v1, '', job));
   await cluster.clock.advance(20_000);
-  const restarted = () => systemd.asked.flatMap(({ type, unit }) => (type === 'restart' ? unit : []));
+  const restarted = () =>
+    systemd.asked.flatMap(({ type, unit }) => (type === 'restart' ? unit : []));
   isWell = false;
   supply.put(v1);
   await cluster.clock.advance(20_000);

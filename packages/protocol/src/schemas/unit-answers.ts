@@ -174,9 +174,12 @@ export const stateAnswer = Type.Object(
     problemDetails: Type.Optional(
       Type.Object(
         {
-          code: words(['credential-not-set', 'files-unavailable', 'files-no-space', 'files-replaced'], {
-            description: 'Later versions may add codes.',
-          }),
+          code: words(
+            ['credential-not-set', 'files-unavailable', 'files-no-space', 'files-replaced'],
+            {
+              description: 'Later versions may add codes.',
+            },
+          ),
           credential: Type.Optional(
             Type.String({
               description: 'With `credential-not-set`: the one that the unit waits for.',
