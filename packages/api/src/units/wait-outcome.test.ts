@@ -195,6 +195,12 @@ test.each<[string, WaitTarget, Row, string]>([
     'failed m1: the host has a unit of this name',
   ],
   [
+    'its files were sent again, and the leader will restart it',
+    'launched',
+    { assignments: [{}], states: [{ problem: 'any', problemDetails: { code: 'files-replaced' } }] },
+    'pending: it waits for a restart on m1, because its files were replaced',
+  ],
+  [
     'a file that systemd cannot read',
     'launched',
     { assignments: [{}], states: [{ ...idle, loadState: 'bad-setting' }] },

@@ -180,6 +180,8 @@ function onMachine(
   if (!doesAnswer(state, assignment)) {
     return pending(`${assignment.machine} has not carried it out yet`);
   }
+  if (until === 'launched' && state.problemDetails?.code === 'files-replaced')
+    return pending(`it waits for a restart on ${state.machine}, because its files were replaced`);
   const failure = until === 'launched' ? failureOf(state) : refusalOf(state);
   if (failure !== null) return failed(state.machine, failure);
   const unproven = until === 'launched' ? checkOutcome(state, hasCheck) : null;

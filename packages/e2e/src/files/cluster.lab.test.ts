@@ -107,8 +107,15 @@ test('with all stores emptied, status names the units, and the same apply repair
 
   expect(await lab.sh(1, apply)).toContain('to send');
   await untilText(() => keepersOfApp(1), '3 of 3 3 of 3');
+  const mounted = async (): Promise<string> => {
+    const read = (await cluster.running(apps)).map(({ machine, mainPid }) =>
+      lab.sh(machine, `cat /proc/${mainPid}/root/opt/data/value`),
+    );
+    return (await Promise.all(read)).join();
+  };
+  await untilText(() => mounted().catch(String), thrice('local'));
+  await cluster.settled();
   expect(await status()).not.toContain('files');
-  await lab.sh(1, "musterctl restart 'app@*'");
   expect(await seen()).toBe(thrice('second local'));
 });
 

@@ -257,18 +257,5 @@ describe.each(labSystems.map((each) => (each === 'trixie' ? 'podman' : each)))(
       expect(await sh('podman images -q | sort -u | wc -l')).toBe('1');
       await ctl('destroy box');
     });
-
-    test('a running unit gets its files back when they are sent again to an emptied store', async () => {
-      await put({ 'back.service': service('') });
-      await ctl('start back');
-      const seen = `cat ${proc('back')}/root/opt/shop/a.env 2>/dev/null || true`;
-      await sh('rm -r /var/lib/muster/files');
-      expect(await sh(seen)).toBe('');
-      const words = 'files were removed';
-      await prints(`musterctl status back | grep -o '${words}' | uniq`, words);
-      await ctl('start back.service');
-      await prints(seen, 'A=below');
-      await ctl('destroy back');
-    });
   },
 );
