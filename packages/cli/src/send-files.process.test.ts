@@ -147,6 +147,17 @@ test.each([apply, 'submit units/web.service'])('`%s` sends lost files again', as
   expect(await current().keepers.storeOf(m1).list()).toEqual([digest]);
 });
 
+test('lost files are sent again although their keeper has not noticed the loss', async () => {
+  await run(apply);
+  const { keepers, cluster } = current();
+  const digest = await digestOf('dist');
+  await keepers.lose(digest);
+  cluster.store.put(`/muster/copy/${m1}/${digest}`, '{}');
+  await keepers.seen();
+  expect(await run(apply)).toMatchObject(printing('Sent 3K.'));
+  expect(await keepers.storeOf(m1).list()).toEqual([digest]);
+});
+
 test.each([
   [apply, 'POST /v1/projects/shop/revisions'],
   ['submit units/web.service', 'POST /v1/units'],

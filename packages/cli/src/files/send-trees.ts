@@ -1,6 +1,7 @@
+import { buffer } from 'node:stream/consumers';
 import { ApiError, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { FilesMismatchError, selectedFiles } from '@muster/core/files';
+import { FilesMismatchError, selectedFiles, selectFiles } from '@muster/core/files';
 import type { Digest, FileEntry, Selection } from '@muster/core/files';
 import { packFiles } from '@muster/files';
 import type { TreeStoredBody } from '@muster/protocol';
@@ -77,9 +78,29 @@ export function sendThenStore<T>(
   return whileMissing(async (isAgain) => {
     // The list of trees may be a moment behind the refusal.
     if (isAgain) await sendAll({ ...sender, missing: undefined }, [...trees.values()]);
-    else await sendAll(sender, await unsentTrees(sender.client, trees));
+    else await sendAll(sender, await treesToSend(sender, trees));
     return store();
   });
+}
+
+/** A machine takes seconds to notice that its store is gone, so the records alone are not trusted. */
+async function treesToSend(sender: Sender, trees: LocalTrees): Promise<LocalTree[]> {
+  const unsent = new Set(await unsentTrees(sender.client, trees));
+  for (const tree of trees.values()) {
+    if (!unsent.has(tree) && !(await isOnSomeDisk(sender, tree))) unsent.add(tree);
+  }
+  return [...unsent];
+}
+
+async function isOnSomeDisk({ client, signal }: Sender, { manifest }: LocalTree): Promise<boolean> {
+  const nothing = selectFiles(manifest, () => false);
+  try {
+    await buffer(client.readTree(manifest.digest, nothing, signal));
+    return true;
+  } catch (error) {
+    if (error instanceof ApiError) return error.code === 'busy';
+    throw error;
+  }
 }
 
 async function whileMissing<T>(attempt: (isAgain: boolean) => Promise<T>): Promise<T> {
