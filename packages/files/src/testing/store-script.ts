@@ -3,8 +3,8 @@ import { join } from 'node:path';
 
 const imports = `import * as fs from 'node:fs';
   import { openTreeStore } from '../index.ts';
-  import { add, digestAt, never, noise, silentLog, treeOf } from './test-store.ts';
-  const store = openTreeStore({ directory: process.argv[2], reserveBytes: () => 0, log: silentLog });`;
+  import { add, digestAt, never, noise, treeOf } from './test-store.ts';
+  const store = openTreeStore({ directory: process.argv[2], reserveBytes: () => 0, log: console });`;
 
 /**
  * Bundles and minifies a program, as musterd is built. Its argument is the directory of `store`.

@@ -20,7 +20,7 @@ export interface TestTree {
 }
 
 const ignore = (): void => undefined;
-export const silentLog: Log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
+const silentLog: Log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 export const never = new AbortController().signal;
 
 export function treeOf(contents: Contents): TestTree {
