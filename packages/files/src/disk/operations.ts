@@ -23,7 +23,7 @@ export interface Placement {
 export type Operations = ReturnType<typeof operations>;
 
 /**
- * What the worker thread does. No call keeps a file open, so the thread can end between any two.
+ * The calls of the worker thread. No call keeps a file open, so the thread can end between any two.
  *
  * The thread gets the text of this function, which therefore may use only its arguments and the
  * globals. That way it is the same from sources, in a bundle and in the single executable.

@@ -75,3 +75,18 @@ test('without root and with any umask, all can read a tree, and it can be remove
   expect(output).toBe('755 755 755 755 755 555 444\n');
   expect(readdirSync(directory, { recursive: true })).toEqual(['incoming', 'objects', 'trees']);
 });
+
+test('Node warns of nothing when many trees are added at once', () => {
+  const script = storeScript(
+    `process.on('warning', ({ name }) => console.log(name));
+    const adding = (i) => {
+      const { manifest, open } = treeOf({ a: 'text ' + i });
+      return store.add(manifest, open, new AbortController());
+    };
+    await Promise.all(Array.from({ length: 12 }, (_, i) => adding(i)));
+    console.log((await store.list()).length);`,
+    stores.folder(),
+  );
+  const directory = join(stores.folder(), 'files');
+  expect(execFileSync(process.execPath, [script, directory], { encoding: 'utf8' })).toBe('12\n');
+});

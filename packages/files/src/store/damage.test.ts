@@ -83,6 +83,19 @@ test.each<[string, (top: string) => void]>([
   expect(digestAt(store.pathOf(tree.digest))).toBe(tree.digest);
 });
 
+test('a tree that has lost all but its manifest is not whole after half a repair', async () => {
+  const [store, tree] = [stores.open(), treeOf(shared)];
+  await add(store, tree);
+  fs.rmSync(store.pathOf(tree.digest), { recursive: true });
+  const objects = join(stores.folder(), 'files/objects');
+  const progress = (): void => fs.readdirSync(objects).forEach((n) => fs.rmSync(join(objects, n)));
+  const repair = store.add(tree.manifest, tree.open, { signal: never, progress });
+  await expect(repair).rejects.toMatchObject({ code: 'files-mismatch' });
+  expect([await store.list(), await store.damaged()]).toEqual([[], [tree.digest]]);
+  await add(store, tree);
+  expect(digestAt(store.pathOf(tree.digest))).toBe(tree.digest);
+});
+
 test('an object of the wrong size is fetched again, and its trees are marked', async () => {
   const [store, old, next] = [stores.open(), treeOf({ a: 'text' }), treeOf({ b: 'text' })];
   await add(store, old);

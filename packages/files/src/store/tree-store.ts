@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { linkSignals, Listeners, NotFoundError } from '@muster/core';
 import type { Log, Unsubscribe } from '@muster/core';
 import {
@@ -33,7 +34,7 @@ import { filesOf, namesIn, Trees } from './trees.ts';
 interface TreeStoreOptions {
   /** It is created with the first tree. */
   readonly directory: string;
-  /** What has to stay free on its disk. */
+  /** This much has to stay free on its disk. */
   readonly reserveBytes: () => number;
   readonly log: Log;
 }
@@ -56,7 +57,7 @@ class DiskTreeStore implements TreeStore {
   readonly #disk = new Disk();
   /**
    * Trees are built under the shared lock. Whatever removes a tree or an object has the exclusive
-   * one. Nobody holds either while waiting for a stream, so a stalled sender delays only its own add.
+   * one. Neither is held during the wait for a stream, so a stalled sender delays only its own add.
    */
   readonly #lock = new Lock();
   /** The adds in progress. `prune` spares their files. */
@@ -79,6 +80,8 @@ class DiskTreeStore implements TreeStore {
     this.#room = new Room(this.#layout.top, reserveBytes);
     this.#listeners = new Listeners(log);
     this.#log = log;
+    // Each add has a listener, and Node would warn about more than 10 of them.
+    setMaxListeners(0, this.#closing.signal);
   }
 
   pathOf(digest: Digest): string {
@@ -251,7 +254,7 @@ class DiskTreeStore implements TreeStore {
       kept.add(standIn);
       return standIn;
     });
-    // What did come is kept, so that the next attempt asks for less.
+    // The files that did come are kept, so that the next attempt asks for less.
     const content = inflate(chunks, files, signal);
     await this.#objects.write(arriving, content, (file) => kept.has(file), onWritten);
     for (const { path } of wanted.values()) {
@@ -282,7 +285,7 @@ class DiskTreeStore implements TreeStore {
     await this.#lock.exclusive(async () => {
       for (const digest of await this.#trees.sharersOf(rots)) await this.#markDamaged(digest);
       if (found === null || !(await this.#isWhole(found.digest))) return;
-      // What seemed to be missing may have been removed with its tree, and added again since.
+      // A file that seemed to be missing may have been removed with its tree, and added again since.
       if ((await this.#trees.misplaced(found)).size > 0) await this.#markDamaged(found.digest);
     });
   }

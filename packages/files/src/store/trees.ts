@@ -14,7 +14,7 @@ import type { Rot } from './read-files.ts';
 export type TreeState = 'whole' | 'damaged' | 'absent';
 
 export interface Survey {
-  /** What a repair has to replace, in the order of the manifest. */
+  /** The entries that a repair has to replace, in the order of the manifest. */
   readonly wrong: readonly ManifestEntry[];
   readonly rots: readonly Rot[];
 }
@@ -139,6 +139,8 @@ export class Trees {
   ): Promise<void> {
     const [home, work] = [this.#layout.home(manifest.digest), this.#layout.spare()];
     const site = wrong === null ? work : home;
+    // A tree that lacks only its top would count as whole as soon as that is placed.
+    if (wrong?.[0]?.path === '') await this.markDamaged(manifest.digest);
     try {
       await this.#disk.run('place', [{ type: 'folder', path: work, target: '' }], null);
       const entries = wrong ?? manifest.entries;
