@@ -30,8 +30,11 @@ export class MountedFiles {
     if (unitHost === undefined || text === null || !mayHaveTrees(text)) return {};
     if (assignment?.run !== undefined || factsOf(unit, text).isOneshot) return {};
     const mounted: Record<string, string> = {};
-    for (const path of mountedPaths(unit, text, this.#options))
-      mounted[path] = (await unitHost.identityOf(path)) ?? '';
+    for (const path of mountedPaths(unit, text, this.#options)) {
+      const identity = await unitHost.identityOf(path);
+      // A path that cannot be read now is not watched, because any later answer would look like a change.
+      if (identity !== null) mounted[path] = identity;
+    }
     return { mounted };
   }
 

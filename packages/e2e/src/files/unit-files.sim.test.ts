@@ -20,11 +20,13 @@ const bind = ({ digest }: Manifest): string => `BindReadOnlyPaths=/store/${diges
 let cluster: MemoryCluster;
 let supply: FakeSupply;
 let atDestination: Awaited<ReturnType<UnitHost['look']>>;
+let isStatFailing: boolean;
 
 /** `supply` is that of the last machine. */
 async function begin(machines = 1): Promise<void> {
   cluster = new MemoryCluster(machines);
   atDestination = 'creatable';
+  isStatFailing = false;
   for (const machine of cluster.machines) {
     const own = new FakeSupply(cluster.clock);
     supply = own;
@@ -42,7 +44,7 @@ async function begin(machines = 1): Promise<void> {
       hostsFile: '/run/muster/hosts',
       provideHostsFile: () => undefined,
       look: async () => atDestination,
-      identityOf: async (path) => own.identityOf(path),
+      identityOf: async (path) => (isStatFailing ? null : own.identityOf(path)),
       isNoexec: () => false,
       writtenText: (unit) => written.get(unit) ?? null,
       markAdapted: (text) => text,
@@ -183,6 +185,16 @@ describe('a unit that runs with files', () => {
     await cluster.clock.advance(offlineMs + 30_000);
     expect(await cluster.machine(1).up()).toEqual(['web.service']);
   });
+});
+
+test('a store that could not be read at the start of a service causes no restart', async () => {
+  await begin();
+  isStatFailing = true;
+  await cluster.write('web.service', web(v1));
+  await cluster.clock.advance(5_000);
+  isStatFailing = false;
+  await cluster.clock.advance(100_000);
+  expect([jobs(), (await state())?.problem]).toEqual([['start'], null]);
 });
 
 test('replaced files restart one instance at a time, and no job', async () => {
