@@ -1,3 +1,4 @@
+import { getEventListeners } from 'node:events';
 import { StoreUnavailableError } from '@muster/core';
 import { selectedFiles } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
@@ -175,6 +176,21 @@ describe('a keeper', () => {
     cluster.record(upload, false);
     await wait(100);
     expect(cluster.holders(upload)).toEqual(['l']);
+  });
+
+  test('that lacks many trees stays below the listeners of which Node warns, and stops', async () => {
+    const trees = Array.from({ length: 12 }, (_, i) => treeOf(`lost ${i}`));
+    for (const tree of trees) cluster.record(tree);
+    const k = await cluster.add('k', shop);
+    await wait(10 * minute);
+    expect(getEventListeners(k.signal, 'abort').length).toBeLessThan(10);
+    const large = treeOf('large', [10_000_000]);
+    (await cluster.add('w', large)).bytesPerSecond = 1_000_000;
+    cluster.record(large, false);
+    await wait(2000);
+    k.stopTrees();
+    await wait(minute);
+    expect([cluster.routes(), k.store.has(large.digest)]).toEqual([['w>k'], false]);
   });
 
   test('that replaces a lost one fetches from a worker, when that returns', async () => {

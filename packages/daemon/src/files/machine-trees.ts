@@ -46,7 +46,7 @@ export class MachineTrees implements TreeSupply {
       registry.onChange(() => this.#announcer.loop.kick()),
       registry.onChange(() => this.#mayBeAvailable()),
     ];
-    const loops = [this.#announcer.loop, this.#replicator.loop, this.#janitor];
+    const loops = [this.#announcer.loop, this.#replicator, this.#janitor];
     await Promise.all(loops.map((loop) => loop.run(signal)));
     for (const end of ends) end();
   }

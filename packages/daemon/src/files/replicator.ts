@@ -1,4 +1,4 @@
-import { backoffMs, linkSignals, ReconcileLoop } from '@muster/core';
+import { backoffMs, ReconcileLoop } from '@muster/core';
 import { FilesNoSpaceError } from '@muster/core/files';
 import type { Digest, Tree } from '@muster/core/files';
 import { idleMs } from './announcer.ts';
@@ -41,6 +41,13 @@ export class Replicator {
     });
   }
 
+  /** Runs until the signal aborts, which also ends the transfers. Never rejects. */
+  run(signal: AbortSignal): Promise<void> {
+    // They share one listener, because Node warns about more than 10.
+    signal.addEventListener('abort', () => this.#attempts.forEach(({ stop }) => stop.abort()));
+    return this.loop.run(signal);
+  }
+
   /** Takes note that the store has refused a tree. */
   foundFull(): void {
     if (this.#fullAt === null) this.#parts.onRoom(true);
@@ -67,7 +74,7 @@ export class Replicator {
       const isEnding = !isWaiting && this.#whole.has(digest);
       if ((!digests.has(digest) && !isEnding) || isSentAgain) stop.abort();
     }
-    if (registry.isRegistered()) this.#begin(wanted, signal);
+    if (registry.isRegistered() && !signal.aborted) this.#begin(wanted);
     await this.#checkRoom(lacking);
   }
 
@@ -81,22 +88,22 @@ export class Replicator {
     this.#damaged = new Set(damaged);
   }
 
-  #begin(wanted: readonly Tree[], signal: AbortSignal): void {
+  #begin(wanted: readonly Tree[]): void {
     for (const tree of wanted.toSorted((a, b) => b.modRevision - a.modRevision)) {
       if (this.#attempts.has(tree.digest)) continue;
       const running = [...this.#attempts.values()].filter(
         (each) => !each.isWaiting && each.tree.isSafe === tree.isSafe,
       );
       const limit = transfersAtOnce[tree.isSafe ? 'safe' : 'unsafe'];
-      if (running.length < limit) void this.#attempt(tree, signal);
+      if (running.length < limit) void this.#attempt(tree);
     }
   }
 
-  async #attempt(tree: Tree, outer: AbortSignal): Promise<void> {
+  async #attempt(tree: Tree): Promise<void> {
     const { clock, log, registry, machine } = this.#parts;
     const { digest } = tree;
     const attempt = { tree, isWaiting: false, stop: new AbortController() };
-    const { signal, unlink } = linkSignals([outer, attempt.stop.signal]);
+    const { signal } = attempt.stop;
     const isKeeper = registry.snapshot().keepers.includes(machine);
     this.#attempts.set(digest, attempt);
     try {
@@ -112,7 +119,6 @@ export class Replicator {
       await clock.sleep(backoffMs(failures, 500), signal);
       this.#installed = null;
     }
-    unlink();
     this.#attempts.delete(digest);
     this.loop.kick();
   }

@@ -139,6 +139,11 @@ export class TreeMachine {
     await clock.advance(1000);
   }
 
+  /** The signal that ends this machine's loops. */
+  get signal(): AbortSignal {
+    return this.#process?.stop.signal ?? AbortSignal.abort();
+  }
+
   stopTrees(): void {
     this.#process?.stop.abort();
   }
