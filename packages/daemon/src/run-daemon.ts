@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { hostname } from 'node:os';
 import type { OfflineStart } from '@muster/agent';
 import { MusterError, StoreUntrustedError } from '@muster/core';
@@ -128,6 +129,8 @@ async function runParts(parts: DaemonParts, daemon: Daemon, signal: AbortSignal)
   const { running, registry, files, metrics, admission } = daemon;
   const fatal = new AbortController();
   const stopSignal = AbortSignal.any([signal, fatal.signal]);
+  // Each loop of musterd listens to this signal, and they are more than the ten at which Node warns.
+  setMaxListeners(50, stopSignal);
   const offlinePart = await createOfflineStart(parts, { registry, running });
   const { offlineStart } = offlinePart;
   const agent = parts.hasAgent

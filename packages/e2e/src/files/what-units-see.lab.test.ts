@@ -88,7 +88,9 @@ describe.each(labSystems.map((each) => (each === 'trixie' ? 'podman' : each)))(
       ].join('\n');
       const text = service(lines, 'Files=dist:/opt/shop\nFiles=shop.yaml:/opt/shop/etc/shop.yaml');
       await put({ 'old.service': text, 'new.service': text });
-      expect(await ctl('verify old.service')).not.toMatch(/old\.service:\d/);
+      expect((await ctl('verify old.service')).match(/old\.service:\d.*/g)).toEqual([
+        expect.stringContaining('warning: admins and all machines can read ./shop.yaml'),
+      ]);
       await ctl('start old new');
       const root = `${proc('old')}/root`;
       expect(await sh(`grep -zE '^[AB]=' ${proc('old')}/environ | xargs -0`)).toBe(
