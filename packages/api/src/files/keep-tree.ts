@@ -49,15 +49,15 @@ export async function keepTree(
     // A keeper that is full or stopped counts like an absent one, or no fix could be deployed.
     // A tree that was safe before may be named in any case, so a single copy of it is a repair.
     const isOneEnough = isAlone || (written.isSafe && copies.count > 0);
+    const tree = snapshot.trees.get(digest);
     if (copies.areEnough || (isLate && isOneEnough)) {
       const machines = holdersOf(snapshot, digest).length;
       const warnings = copies.count > 1 ? [] : [onlyCopy(snapshot, digest, copies)];
-      const { modRevision: revision } = await units.trees.note({ ...record, isSafe: true });
-      return { revision, digest, machines, warnings };
-    }
-    if (isLate) throw tooFewCopies(snapshot, copies);
+      const revision = tree === undefined ? null : await units.trees.markSafe(tree);
+      if (revision !== null) return { revision, digest, machines, warnings };
+    } else if (isLate) throw tooFewCopies(snapshot, copies);
     // Without the record, the other keepers would not fetch.
-    if (snapshot.trees.has(digest)) await nextChange(context, view, snapshot);
+    if (tree !== undefined) await nextChange(context, view, snapshot);
     else written = await units.trees.note(record);
   }
 }

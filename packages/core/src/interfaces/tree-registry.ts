@@ -1,4 +1,5 @@
 import type { Digest, Tree } from '../model/tree.ts';
+import type { Revision } from '../model/unit.ts';
 
 /** The API's access to the records of trees. */
 export interface TreeRegistry {
@@ -8,6 +9,12 @@ export interface TreeRegistry {
    * @throws {ConflictError} if others keep changing it
    */
   note(tree: Omit<Tree, 'modRevision'>): Promise<Tree>;
+  /**
+   * Marks a tree as safe, if its record is still the one beside which its copies were counted. A
+   * keeper removes its copy only while there is no record.
+   * @returns the revision of the write; null: the record has changed or is gone
+   */
+  markSafe(tree: Tree): Promise<Revision | null>;
   /**
    * Stores texts ahead of the units or the revision that will have them. The same transaction
    * compares and rewrites the records of their trees, so it cannot cross with a removal. If nothing

@@ -36,6 +36,17 @@ test('a text is not stored if its tree is removed between the read and the write
   expect([await cluster.fileHashes(), cluster.store.value(keys.tree(digest))]).toEqual([[], null]);
 });
 
+test('a tree is marked as safe only if its record has not changed or gone', async () => {
+  const { trees } = cluster.units;
+  const old = await trees.note({ ...tree, isSafe: false });
+  await cluster.store.connect('leader').txn({ success: [remove(keys.tree(digest))] });
+  expect([await trees.markSafe(old), cluster.store.value(keys.tree(digest))]).toEqual([null, null]);
+  const current = await trees.note({ ...tree, isSafe: false });
+  expect([await trees.markSafe(old), await trees.storeTexts(texts)]).toEqual([null, [digest]]);
+  expect(await trees.markSafe(current)).toBe(cluster.store.revision);
+  expect(await trees.storeTexts(texts)).toEqual([]);
+});
+
 test('an upload replaces a record that does not parse, and a later one leaves it safe', async () => {
   cluster.store.put(keys.tree(digest), 'damaged');
   expect(await cluster.units.trees.storeTexts(texts)).toEqual([digest]);

@@ -1,5 +1,5 @@
 import { ConflictError } from '@muster/core';
-import type { UnitWriteResult } from '@muster/core';
+import type { Revision, UnitWriteResult } from '@muster/core';
 import { treesNamedIn } from '@muster/core/files';
 import type { Digest, Tree, TreeRegistry } from '@muster/core/files';
 import { etcdLimits, recordWrite } from '../records/conditional-writes.ts';
@@ -46,6 +46,15 @@ export class StoreTreeRegistry implements TreeRegistry {
       if (result.type === 'written') return { ...merged, modRevision: result.revision };
     }
     throw contended();
+  }
+
+  async markSafe(tree: Tree): Promise<Revision | null> {
+    const { keys, write } = this.#options;
+    const safe = { ...tree, isSafe: true };
+    const result = await write(
+      recordWrite(keys.tree(tree.digest), tree.modRevision, safe, encodeTree),
+    );
+    return result.type === 'written' ? result.revision : null;
   }
 
   async storeTexts(files: ReadonlyMap<string, string>): Promise<readonly Digest[]> {

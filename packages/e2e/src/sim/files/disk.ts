@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import type { CachedAssignments } from '@muster/core';
 import type { Digest, TreeStore, UnitHost } from '@muster/core/files';
 import { assignedTrees, MachineTrees, treesAtPaths } from '@muster/daemon';
@@ -68,6 +69,7 @@ export class Disk {
 
   /** Adds the real loops for trees to a musterd that starts. */
   extend(parts: MusterdParts, process: SimProcess, ended: AbortSignal): MusterdParts {
+    setMaxListeners(0, ended);
     const { diskBytes, servers, peers } = this.#options;
     const { registry, log } = parts;
     const { id, systemd } = this.machine;

@@ -31,6 +31,7 @@ test.each([
   ['all units run after a keeper was destroyed during its turn', 216],
   ['a store that is emptied during a restart is filled again', 249],
   ['a unit that was started without etcd gives way to its new incarnation', 308],
+  ['an upload with an old view does not mark a removed tree as safe', 835],
 ])('%s', async (_, seed) => {
   expect((await run(seed)).violation).toBeNull();
 });
