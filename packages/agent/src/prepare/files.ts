@@ -54,7 +54,13 @@ export function fileProvider(options: FileOptions & { readonly clock: Clock }): 
 }
 
 /** Returns the manifests by the names of the sources. */
-async function fetchAll(
+async function fetchAll(...call: Parameters<typeof fetchEach>): Promise<Map<string, Manifest>> {
+  const manifests = await fetchEach(...call);
+  // The first tree may have been lost during the fetch of a later one.
+  return manifests.size > 1 ? fetchEach(...call) : manifests;
+}
+
+async function fetchEach(
   digests: ReadonlyMap<string, Digest>,
   { progress, signal }: Attempt,
   { trees, clock }: { readonly trees: TreeSupply | undefined; readonly clock: Clock },

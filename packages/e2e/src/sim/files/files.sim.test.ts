@@ -32,6 +32,7 @@ test.each([
   ['a store that is emptied during a restart is filled again', 249],
   ['a unit that was started without etcd gives way to its new incarnation', 308],
   ['an upload with an old view does not mark a removed tree as safe', 835],
+  ['a tree that is lost during the fetch of the next one is fetched again', 678],
 ])('%s', async (_, seed) => {
   expect((await run(seed)).violation).toBeNull();
 });
