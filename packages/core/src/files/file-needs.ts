@@ -1,7 +1,7 @@
 import type { UnitFile } from '../unit-file/parser.ts';
 import { boundSources, sourcesFor } from './tree-lines.ts';
 
-/** What the files of a unit demand of a machine. */
+/** The demands that the files of a unit make of a machine. */
 export interface FileNeeds {
   /** Absent: the unit brings no files. */
   readonly files?: {

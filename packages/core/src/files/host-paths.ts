@@ -18,7 +18,7 @@ export interface HostPath {
 interface Rule {
   /** The first group that matches is the path. */
   readonly pattern: RegExp;
-  /** What begins a relative path, if other texts are names, as of a volume or of a credential. */
+  /** The beginning of a relative path, if other texts are names, as of a volume or of a credential. */
   readonly relative?: RegExp;
   /** Only the last line counts. */
   readonly isSingle?: true;

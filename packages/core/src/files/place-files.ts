@@ -18,7 +18,7 @@ export interface StoredImage {
 
 export const storedImageRepository = 'localhost/muster-files';
 
-/** What a machine contributes to the text of a unit with files. */
+/** A machine's part in the text of a unit with files. */
 export interface Placement {
   readonly unit: string;
   /** Returns the tree of a source, and its path in the store. */

@@ -22,7 +22,7 @@ export interface FileSource {
 }
 
 export interface ReadSources {
-  /** Those of `Files=` first. Lines that are replaced or have a problem are left out. */
+  /** The sources of `Files=` come first. Lines that are replaced or have a problem are left out. */
   readonly sources: readonly FileSource[];
   readonly problems: readonly string[];
 }

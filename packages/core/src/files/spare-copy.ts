@@ -1,6 +1,6 @@
 import type { Revision } from '../model/unit.ts';
 
-/** What etcd said about a tree at one revision. */
+/** The records about a tree at one revision of etcd. */
 export interface TreeStanding {
   /** The mod revision of `tree/<digest>`. 0: there is no such record. */
   readonly record: Revision;

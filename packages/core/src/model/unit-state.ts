@@ -87,7 +87,7 @@ export type ProblemDetails =
   | { readonly code: 'credential-not-set'; readonly credential: string }
   | { readonly code: 'files-unavailable' | 'files-no-space' | 'files-replaced' };
 
-/** What a unit waits for, if anything. At most one field is there. */
+/** The download that a unit waits for, if any. At most one field is there. */
 export type Download = Pick<UnitState, 'pulling' | 'fetching'>;
 
 /** Returns `pulling IMAGE` or `fetching /opt/shop (12M of 31M)`. null: the unit waits for neither. */

@@ -31,7 +31,7 @@ export interface Arguments {
   readonly shape: Shape;
   /** Only this case is measured, and the results are not saved; null: there is no such limit. */
   readonly only: SharedCase | OwnCase | null;
-  /** What the case `files` measures. */
+  /** The parts that the case `files` measures. */
   readonly parts: readonly FilesPart[];
   /** A directory with another build, which is measured in turn with this one. */
   readonly against: string | null;

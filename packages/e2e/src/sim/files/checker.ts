@@ -9,7 +9,7 @@ import { hourMs } from './skipping-clock.ts';
 /** A musterd may not know yet what has happened this recently. */
 const noticeMs = 250;
 
-/** What has happened since a copy was started, and may be a reason to stop it. */
+/** The events since a copy was started that may be a reason to stop it. */
 interface Run {
   /** The texts that its machine was to run it with. */
   readonly texts: Set<string>;

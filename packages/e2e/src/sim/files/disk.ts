@@ -32,7 +32,7 @@ export class Disk {
   readonly machine: SimMachine;
   /** Trees that are mounted by a process that has outlived its unit. */
   readonly strays = new Set<Digest>();
-  /** What this machine does when it is asked for a tree. */
+  /** The behaviour of this machine when it is asked for a tree. */
   manner: 'honest' | 'silent' | 'lying' | 'busy' | 'slow' = 'honest';
   /** The content of `assignments.json`. */
   cached: CachedAssignments | null = null;

@@ -24,7 +24,7 @@ export interface Order {
 
 const prefix = '/muster/';
 
-/** What is in etcd, read without muster's own views. Keys have no prefix here. */
+/** The records in etcd, read without muster's own views. Keys have no prefix here. */
 export class Records {
   readonly #values = new Map<string, string>();
 
