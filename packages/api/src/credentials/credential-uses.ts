@@ -7,19 +7,13 @@ import {
   some,
   storedFacts,
 } from '@muster/core';
-import type { Assignment, ClusterSnapshot } from '@muster/core';
+import type { Assignment, ClusterSnapshot, UnitFacts } from '@muster/core';
 import { isProxyCredential } from '@muster/core/routes';
 
-/** Returns the assignments whose file names the credential, on one machine or on all. */
-export function copiesThatName(
-  snapshot: ClusterSnapshot,
-  credential: string,
-  machine?: string,
-): Assignment[] {
+/** Returns the assignments whose file names the credential. */
+export function copiesThatName(snapshot: ClusterSnapshot, credential: string): Assignment[] {
   return [...snapshot.assignments.values()]
-    .flatMap((copies) =>
-      machine === undefined ? [...copies.values()] : (copies.get(machine) ?? []),
-    )
+    .flatMap((copies) => [...copies.values()])
     .filter((copy) =>
       storedFacts(snapshot, copy.unit, copy.hash).credentials.some(
         ({ name }) => name === credential,
@@ -29,12 +23,15 @@ export function copiesThatName(
 
 /** Returns whether a machine may have the value. The proxy gets its credentials without naming them. */
 export function mayFetch(snapshot: ClusterSnapshot, credential: string, machine: string): boolean {
-  if (!isProxyCredential(credential))
-    return copiesThatName(snapshot, credential, machine).length > 0;
-  return [...snapshot.assignments.values()].some((copies) => {
+  const needs = ({ routing, credentials }: UnitFacts): boolean =>
+    isProxyCredential(credential)
+      ? routing.proxy !== undefined
+      : credentials.some(({ name }) => name === credential);
+  for (const copies of snapshot.assignments.values()) {
     const copy = copies.get(machine);
-    return copy && storedFacts(snapshot, copy.unit, copy.hash).routing.proxy !== undefined;
-  });
+    if (copy !== undefined && needs(storedFacts(snapshot, copy.unit, copy.hash))) return true;
+  }
+  return false;
 }
 
 /** Credential → units that name it in their stored file, or in one that a machine still has. */

@@ -49,10 +49,15 @@ interface Around {
 export class DownBudget {
   readonly #model: Model;
   readonly #stopping: ReadonlySet<string>;
+  readonly #up: ReadonlySet<string> | undefined;
   readonly #groups = new Map<string, Group>();
 
-  /** @param stopping - units, or keys of copies, that count as down although they may be up */
-  constructor(model: Model, stopping: ReadonlySet<string>) {
+  /**
+   * @param stopping - units, or keys of copies, that count as down although they may be up
+   * @param up - units for which `isUp` is known to hold
+   */
+  constructor(model: Model, stopping: ReadonlySet<string>, up?: ReadonlySet<string>) {
+    this.#up = up;
     this.#model = model;
     this.#stopping = stopping;
   }
@@ -182,7 +187,10 @@ export class DownBudget {
     const { snapshot, instances } = this.#model;
     const names = template === null ? [name] : [...(instances.get(template) ?? [])];
     const launched = names.filter((each) => snapshot.units.get(each)?.desiredState === 'launched');
-    const down = launched.filter((each) => this.#stopping.has(each) || !isUp(this.#model, each));
+    const down = launched.filter(
+      (each) =>
+        this.#stopping.has(each) || (this.#up?.has(each) !== true && !isUp(this.#model, each)),
+    );
     const group = { size: launched.length, down: new Set(down) };
     this.#groups.set(template ?? name, group);
     return group;
@@ -224,7 +232,7 @@ export function isDownOn(model: Model, name: string, machine: string): boolean {
 }
 
 /** Whether any copy of the unit runs, or is at rest. */
-function isUp(model: Model, name: string): boolean {
+export function isUp(model: Model, name: string): boolean {
   const machines = [...(model.snapshot.states.get(name)?.keys() ?? [])];
   return machines.some(
     (id) =>

@@ -32,15 +32,12 @@ export class UpTimer {
    * Whether a copy has been as it is for so long. A restart begins the time anew, even if no
    * decision has seen the copy down.
    */
-  hasLasted(
-    { units, assignments, states }: ClusterSnapshot,
-    { unit, machine }: { readonly unit: string; readonly machine: string | null },
-    ms: number,
-  ): boolean {
-    const state = states.get(unit)?.get(machine ?? '');
-    const isLaunched = assignments.get(unit)?.get(machine ?? '')?.desiredState === 'launched';
-    const run = isLaunched && isActive(state) ? state?.invocationId : null;
-    const key = `${copyKey(unit, machine)} ${(state ?? units.get(unit))?.hash} ${run}`;
+  hasLasted(snapshot: ClusterSnapshot, copy: Copy, ms: number): boolean {
+    return this.hasRunLasted(runKey(snapshot, copy), ms);
+  }
+
+  /** @param key - from `runKey` */
+  hasRunLasted(key: string, ms: number): boolean {
     const since = this.since(key);
     if (this.#now >= since + ms) return true;
     this.deadlines.push(since + ms);
@@ -53,4 +50,20 @@ export class UpTimer {
     this.arrivals.set(key, since);
     return since;
   }
+}
+
+interface Copy {
+  readonly unit: string;
+  readonly machine: string | null;
+}
+
+/** Returns the key of the copy's present run in `Arrivals`. */
+export function runKey(
+  { units, assignments, states }: ClusterSnapshot,
+  { unit, machine }: Copy,
+): string {
+  const state = states.get(unit)?.get(machine ?? '');
+  const isLaunched = assignments.get(unit)?.get(machine ?? '')?.desiredState === 'launched';
+  const run = isLaunched && isActive(state) ? state?.invocationId : null;
+  return `${copyKey(unit, machine)} ${(state ?? units.get(unit))?.hash} ${run}`;
 }

@@ -19,6 +19,7 @@ import { isFull } from '../constraints/resources.ts';
 import { keepReleased, decideReleased } from '../placement/released.ts';
 import { planReschedules } from '../placement/failures.ts';
 import { applyTurns, decideTurns } from '../turns/turns.ts';
+import type { SteadyUsers } from '../turns/steady-users.ts';
 import { decideCheckRestarts } from '../turns/check-restarts.ts';
 import { continueMoves } from '../moves/move-progress.ts';
 import { prepareHeir } from '../moves/successors.ts';
@@ -33,7 +34,11 @@ import { UpTimer } from '../placement/up-timer.ts';
  * A unit stays where it is unless the plan can name a reason. Units with unreadable records are
  * left as they are.
  */
-export function planPlacements(model: Model, options: PlanOptions): Plan {
+export function planPlacements(
+  model: Model,
+  options: PlanOptions,
+  steady: SteadyUsers | null = null,
+): Plan {
   const relocations = unfinishedRelocations(model, options.relocations ?? new Map());
   const { now, observedConditions } = options;
   const failing = planReschedules(model, { now, before: observedConditions ?? new Map() });
@@ -65,7 +70,7 @@ export function planPlacements(model: Model, options: PlanOptions): Plan {
   withdrawDestroyed(plan);
   const reviews = reviewChanges(plan);
   const moves = continueMoves(plan);
-  const rolling = decideTurns(plan);
+  const rolling = decideTurns(plan, steady);
   decideCheckRestarts(plan);
   const toDecide = placementOrder(model, unitsToDecide(plan), (unit) => isMoving(model, unit));
   evictUnfit(plan, toDecide);

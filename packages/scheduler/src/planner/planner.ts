@@ -9,6 +9,7 @@ import { IncrementalModel } from './incremental-model.ts';
 import { planPlacements } from './plan-placements.ts';
 import type { Plan } from '../placement/plan.ts';
 import { AddressPlanner } from '../addresses/address-planner.ts';
+import { SteadyUsers } from '../turns/steady-users.ts';
 
 /** Planning this many units from scratch takes well under a second. */
 const maxFullCheck = 20_000;
@@ -29,6 +30,7 @@ export class Planner {
   #checkedTo = 0;
   /** null: nothing has been read yet, or the last read failed. */
   #incremental: IncrementalModel | null = null;
+  #steady: SteadyUsers | null = null;
 
   /** @param cache - may be used again with the next view */
   constructor(view: Pick<ClusterView, 'snapshot' | 'changed'>, cache: UnitSpecCache) {
@@ -46,6 +48,7 @@ export class Planner {
     const records = known === null ? allRecordsOf(snapshot) : changed;
     const model = incremental.update(snapshot, records);
     this.addresses.note(model, records);
+    this.#steady = SteadyUsers.update(this.#steady, model, records);
     const stored = known === null ? snapshot.timers.keys() : [];
     for (const names of [stored, records.units, records.states.keys()])
       for (const name of names) if (name.endsWith('.timer')) this.openTimers.add(name);
@@ -57,7 +60,7 @@ export class Planner {
   plan(model: Model, options: PlanOptions): Plan {
     model.index.beginTrial();
     try {
-      return planPlacements(model, options);
+      return planPlacements(model, options, this.#steady);
     } finally {
       model.index.rollBack();
     }

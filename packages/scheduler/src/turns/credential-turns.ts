@@ -1,15 +1,17 @@
-import { activityOf, movesUnderWay } from '@muster/core';
+import { movesUnderWay } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { answeringState, isAtRest, hasFailedOn, isRunning } from '../hosts/unit-status.ts';
 import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
 import type { Model } from '../model/model.ts';
 import { renewalOf } from '../model/rolling-units.ts';
-import { DownBudget, isDownOn, isUpOn, limitOf } from '../moves/down-budget.ts';
+import { DownBudget, limitOf } from '../moves/down-budget.ts';
 import { proxyCopyRefusal, routedCopyRefusal } from '../moves/entry-machines.ts';
 import { orderFor } from '../moves/move-group.ts';
 import { successorObstacle } from './only-instance.ts';
-import { awayObstacle, failedMoveOf, holdersOf, isStartingOn } from './turn-context.ts';
+import { mayBeDown, readinessOf } from './readiness.ts';
+import type { Readiness } from './readiness.ts';
+import type { Sample } from './steady-users.ts';
+import { awayObstacle, failedMoveOf, holdersOf } from './turn-context.ts';
 import type { Obstacle, TurnContext } from './turn-context.ts';
 import { copyKey, copyOf } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
@@ -31,34 +33,19 @@ export interface CredentialTurns {
  * progress is read from assignments and states, so that any leader goes on.
  * @param context - its `turns` are those that rolling changes have got in the same plan
  * @param settling - units that count as down because of rolling changes
+ * @param sample - saves time, but the obstacles are then incomplete
  */
 export function decideCredentialTurns(
   context: TurnContext,
   settling: ReadonlySet<string>,
+  sample?: Sample,
 ): CredentialTurns {
+  if (sample !== undefined) {
+    const decision = new Decision(context, settling, sample);
+    const turns = decision.decide();
+    if (!decision.passedOver.some((unit) => sample.firsts.has(unit))) return turns;
+  }
   return new Decision(context, settling).decide();
-}
-
-/**
- * Whether a copy can be restarted for a new value:
- * - `away`: no agent could restart the copy.
- * - `changing`: its machine has not carried out the assignment, or may reboot.
- * - `idle`: it is down or at rest, and gets the values at its next start.
- * - `working`: it is a oneshot at work, which is not interrupted.
- * - `troubled`: it hangs in its start, is unhealthy or is flapping, perhaps because of the value before.
- */
-type Readiness = 'away' | 'changing' | 'idle' | 'working' | 'troubled' | 'up';
-
-function readinessOf(model: Model, { unit, machine }: Assignment): Readiness {
-  if ((model.hosts.get(machine)?.rank ?? -1) < 0) return 'away';
-  const state = answeringState(model, unit, machine);
-  if (state === null) return 'changing';
-  if (isDownOn(model, unit, machine) || isAtRest(model, unit, machine)) return 'idle';
-  // A copy can serve in spite of a problem, as after a failed pull. Its restart needs the budget.
-  if (isRunning(model, unit, machine) && state.flapping === undefined)
-    return isUpOn(model, unit, machine) ? 'up' : 'changing';
-  if (isStartingOn(model, unit, machine) || hasFailedOn(model, unit, machine)) return 'troubled';
-  return activityOf(state) === 'starting' ? 'working' : 'changing';
 }
 
 /** The reasons for which the copies that name one credential wait. */
@@ -70,6 +57,9 @@ interface Queue {
 }
 
 class Decision {
+  /** These units wait for reasons of their own, so that those behind them may go first. */
+  readonly passedOver: string[] = [];
+  readonly #units: Pick<Sample, 'outdated' | 'usersOf'> & Partial<Sample>;
   readonly #context: TurnContext;
   readonly #model: Model;
   readonly #queues = new Map<string, Queue>();
@@ -81,23 +71,24 @@ class Decision {
   readonly #busy: ReadonlySet<string>;
   readonly #budget: DownBudget;
 
-  constructor(context: TurnContext, settling: ReadonlySet<string>) {
+  constructor(context: TurnContext, settling: ReadonlySet<string>, sample?: Sample) {
     const { model, turns } = context;
     const { rebalance, moves } = model.snapshot;
     const moving = [...(rebalance?.moves ?? []), ...movesUnderWay(moves)];
     this.#context = context;
     this.#model = model;
+    this.#units = sample ?? model.credentials;
     this.#settling = new Set(settling);
     this.#busy = new Set([
       ...moving.flatMap(({ units }) => units),
       ...[...turns].map((turn) => copyOf(turn).unit),
     ]);
-    this.#budget = new DownBudget(model, new Set([...this.#busy, ...settling]));
+    this.#budget = new DownBudget(model, new Set([...this.#busy, ...settling]), sample?.up);
   }
 
   decide(): CredentialTurns {
     const model = this.#model;
-    const waiting = [...model.credentials.outdated]
+    const waiting = [...this.#units.outdated]
       .filter((name) => !model.unreadableUnits.has(name))
       .sort()
       .flatMap((name) => holdersOf(model, name))
@@ -116,8 +107,10 @@ class Decision {
     );
     for (const copy of copies('idle')) this.#decideIdle(copy, awaited);
     for (const copy of copies('troubled')) this.#decideCopy(copy, this.#queued(copy, 'trial'));
-    for (const copy of this.#movesLast(copies('up')))
+    for (const copy of this.#movesLast(copies('up'))) {
       this.#decideCopy(copy, this.#obstacleOf(copy));
+      if (this.#blocked(copy) === null) this.passedOver.push(copy.unit);
+    }
     return {
       turns: this.#turns,
       toMove: this.#toMove,
@@ -170,7 +163,7 @@ class Decision {
   #obstacleOf(copy: Assignment): Obstacle | null {
     const { unit } = copy;
     const spec = this.#model.specs.get(unit);
-    const queued = this.#queued(copy, 'trial') ?? this.#queued(copy, 'unrest');
+    const queued = this.#blocked(copy);
     if (queued !== null || spec === undefined) return queued;
     const forRoutes =
       routedCopyRefusal(this.#model, unit, copy.machine) ??
@@ -202,6 +195,10 @@ class Decision {
     return renewalOf(this.#model, unit) === undefined ? null : busyObstacle(unit);
   }
 
+  #blocked(copy: Assignment): Obstacle | null {
+    return this.#queued(copy, 'trial') ?? this.#queued(copy, 'unrest');
+  }
+
   /** A restart loads all new values, so the copy waits in the queue of each. */
   #queued(copy: Assignment, kind: keyof Queue): Obstacle | null {
     return this.#queuesOf(copy).find((queue) => queue[kind] !== null)?.[kind] ?? null;
@@ -217,7 +214,7 @@ class Decision {
 
   #readQueue(credential: string): Queue {
     const model = this.#model;
-    const users = [...model.credentials.usersOf(credential)].sort();
+    const users = [...this.#units.usersOf(credential)].sort();
     const copies = users
       .flatMap((name) => holdersOf(model, name))
       .filter((copy) => credentialsOf(model, copy).includes(credential));
@@ -233,7 +230,7 @@ class Decision {
       trial:
         failedMoveOf(model, waiting) ??
         failureOf(model, credential, restarted) ??
-        this.#unproven(restarted),
+        this.#unproven(credential, restarted),
       unrest:
         unsteady === undefined
           ? unplacedFailureOf(model, credential, users)
@@ -241,12 +238,13 @@ class Decision {
     };
   }
 
-  #unproven(restarted: readonly Assignment[]): Obstacle | null {
+  #unproven(credential: string, restarted: readonly Assignment[]): Obstacle | null {
     const model = this.#model;
+    const steady = this.#units.onTrial?.(credential).flatMap((name) => holdersOf(model, name));
     let obstacle: Obstacle | null = null;
     let away: Obstacle | null = null;
     let isAnyProven = false;
-    for (const copy of restarted) {
+    for (const copy of restarted.concat(steady ?? [])) {
       const { unit, machine, desiredState } = copy;
       const readiness = readinessOf(model, copy);
       const rests = desiredState === 'loaded' || isAtRest(model, unit, machine);
@@ -326,10 +324,6 @@ function unplacedFailureOf(
 function lacksMachine(model: Model, name: string): boolean {
   const isLaunched = model.snapshot.units.get(name)?.desiredState === 'launched';
   return isLaunched && holdersOf(model, name).length === 0;
-}
-
-function mayBeDown(unit: UnitSpec | undefined): boolean {
-  return unit?.requirements.availability.maxUnavailable.amount !== 0;
 }
 
 function busyObstacle(unit: string): Obstacle {

@@ -18,6 +18,7 @@ import { DownBudget, isDownOn, isUpOn, limitOf } from '../moves/down-budget.ts';
 import { routedCopyRefusal } from '../moves/entry-machines.ts';
 import { decideCopies } from './global-turns.ts';
 import { successorObstacle } from './only-instance.ts';
+import type { SteadyUsers } from './steady-users.ts';
 import { isUnplaceable, spareInstances } from './unplaceable.ts';
 import { unwellTurn } from './unwell-turns.ts';
 import {
@@ -57,7 +58,7 @@ interface Waiting {
  * before have proven themselves, and stops when one has failed. A change that interrupts nothing
  * does not wait. Restarts for credentials get what is left of the budget.
  */
-export function decideTurns(plan: PlanState): RollingChanges {
+export function decideTurns(plan: PlanState, steady: SteadyUsers | null): RollingChanges {
   const { model, activeMoves, turns, canaries } = plan;
   if (model.pending.size + model.credentials.outdated.size === 0)
     return { settling: new Set(), toMove: [] };
@@ -69,7 +70,9 @@ export function decideTurns(plan: PlanState): RollingChanges {
     isProven: (name, machine) => isProven(plan, name, machine),
   };
   const rolling = new Turns(context).decide();
-  const credentials = decideCredentialTurns(context, rolling.settling);
+  // Beside a canary, time alone does not prove a copy.
+  const sample = canaries.size === 0 ? steady?.sample(model, plan.upTimer) : undefined;
+  const credentials = decideCredentialTurns(context, rolling.settling, sample);
   for (const turn of credentials.turns) plan.credentialTurns.add(turn);
   return { settling: credentials.settling, toMove: [...rolling.toMove, ...credentials.toMove] };
 }

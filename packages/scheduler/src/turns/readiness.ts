@@ -1,0 +1,33 @@
+import { activityOf } from '@muster/core';
+import type { Assignment } from '@muster/core';
+import type { UnitSpec } from '../hosts/unit-spec.ts';
+import { answeringState, isAtRest, hasFailedOn, isRunning } from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+import { isDownOn, isUpOn } from '../moves/down-budget.ts';
+import { isStartingOn } from './turn-context.ts';
+
+/**
+ * Whether a copy can be restarted for a new value:
+ * - `away`: no agent could restart the copy.
+ * - `changing`: its machine has not carried out the assignment, or may reboot.
+ * - `idle`: it is down or at rest, and gets the values at its next start.
+ * - `working`: it is a oneshot at work, which is not interrupted.
+ * - `troubled`: it hangs in its start, is unhealthy or is flapping, perhaps because of the value before.
+ */
+export type Readiness = 'away' | 'changing' | 'idle' | 'working' | 'troubled' | 'up';
+
+export function readinessOf(model: Model, { unit, machine }: Assignment): Readiness {
+  if ((model.hosts.get(machine)?.rank ?? -1) < 0) return 'away';
+  const state = answeringState(model, unit, machine);
+  if (state === null) return 'changing';
+  if (isDownOn(model, unit, machine) || isAtRest(model, unit, machine)) return 'idle';
+  // A copy can serve in spite of a problem, as after a failed pull. Its restart needs the budget.
+  if (isRunning(model, unit, machine) && state.flapping === undefined)
+    return isUpOn(model, unit, machine) ? 'up' : 'changing';
+  if (isStartingOn(model, unit, machine) || hasFailedOn(model, unit, machine)) return 'troubled';
+  return activityOf(state) === 'starting' ? 'working' : 'changing';
+}
+
+export function mayBeDown(unit: UnitSpec | undefined): boolean {
+  return unit?.requirements.availability.maxUnavailable.amount !== 0;
+}

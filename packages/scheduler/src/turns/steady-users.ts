@@ -1,0 +1,171 @@
+import { isDeepStrictEqual } from 'node:util';
+import { isHolder } from '@muster/core';
+import type { Assignment, ChangedRecords } from '@muster/core';
+import { answeringState, hasArrived, hasFailedOn } from '../hosts/unit-status.ts';
+import { isUnlisted } from '../model/copy-address.ts';
+import { newerCredentials } from '../model/credential-index.ts';
+import type { Model } from '../model/model.ts';
+import { isUp } from '../moves/down-budget.ts';
+import { runKey } from '../placement/up-timer.ts';
+import type { UpTimer } from '../placement/up-timer.ts';
+import { mayBeDown, readinessOf } from './readiness.ts';
+
+/** The units that a decision about credentials has to look at. */
+export interface Sample {
+  readonly outdated: ReadonlySet<string>;
+  /** Each of these stands for others that are to wait behind it. */
+  readonly firsts: ReadonlySet<string>;
+  readonly usersOf: (credential: string) => Iterable<string>;
+  /** Returns those steady units with the new value that are not proven, and one that is. */
+  readonly onTrial: (credential: string) => readonly string[];
+  /** These units are known to be up. */
+  readonly up: ReadonlySet<string>;
+}
+
+/** Steady units that wait for the same credentials. */
+interface Line {
+  readonly units: Set<string>;
+  /** The first unit is at the end, among some that have left. null: it has to be sorted again. */
+  order: string[] | null;
+}
+
+/** The users of one credential, without the steady ones that wait for it. */
+interface Users {
+  readonly unsteady: Set<string>;
+  readonly restarted: Map<string, { readonly run: string; readonly minReadyMs: number }>;
+}
+
+/**
+ * Spares each turn of a credential the judging of all its users. A unit is steady if it has one copy,
+ * which is simply up. Of those that wait, only the first can get a turn, and one proven unit says as
+ * much as all. This is a cache: it follows from the present model, and plans are the same without it.
+ */
+export class SteadyUsers {
+  readonly #steady = new Set<string>();
+  readonly #unsteadyOutdated = new Set<string>();
+  readonly #lines = new Map<string, Line>();
+  readonly #lineOf = new Map<string, Line>();
+  readonly #users = new Map<string, Users>();
+  readonly #corrupt: Model['snapshot']['corrupt'];
+
+  private constructor(model: Model) {
+    this.#corrupt = model.snapshot.corrupt;
+    for (const name of model.credentials.outdated) this.#read(model, name);
+  }
+
+  /** Has to be called after each update of the model. Returns null while no unit waits. */
+  static update(
+    known: SteadyUsers | null,
+    model: Model,
+    changed: ChangedRecords,
+  ): SteadyUsers | null {
+    if (model.credentials.outdated.size === 0) return null;
+    const { isAll, credentials, files, changes, units, addresses, assignments, states } = changed;
+    const concernsMany = isAll || credentials.size + files.size + changes.size > 0;
+    if (
+      known === null ||
+      concernsMany ||
+      !isDeepStrictEqual(known.#corrupt, model.snapshot.corrupt)
+    )
+      return new SteadyUsers(model);
+    const names = new Set([...units, ...addresses, ...assignments.keys(), ...states.keys()]);
+    for (const id of changed.machines)
+      for (const name of model.assigned.get(id) ?? []) names.add(name);
+    for (const name of names) known.#read(model, name);
+    return known;
+  }
+
+  /** @param timer - is asked about each steady unit with the new value, so that its time goes on */
+  sample(model: Model, timer: UpTimer): Sample {
+    const { credentials, snapshot } = model;
+    const moves = [...(snapshot.rebalance?.moves ?? []), ...(snapshot.moves?.moves ?? [])];
+    const firsts = new Set([...this.#lines.values()].flatMap(firstOf));
+    const usersOf = (credential: string): Set<string> => {
+      const all = credentials.usersOf(credential);
+      const moved = moves.flatMap(({ units }) => units).filter((name) => all.has(name));
+      return new Set([...this.#usersOf(model, credential).unsteady, ...moved]);
+    };
+    const onTrial = (credential: string): string[] => {
+      const users: string[] = [];
+      let hasProven = false;
+      this.#usersOf(model, credential).restarted.forEach(({ run, minReadyMs }, name) => {
+        const isProven = timer.hasRunLasted(run, minReadyMs);
+        if (!isProven || !hasProven) users.push(name);
+        hasProven ||= isProven;
+      });
+      return users;
+    };
+    const outdated = new Set([...this.#unsteadyOutdated, ...firsts]);
+    return { outdated, firsts, usersOf, onTrial, up: this.#steady };
+  }
+
+  #usersOf(model: Model, credential: string): Users {
+    const known = this.#users.get(credential);
+    if (known !== undefined) return known;
+    const users: Users = { unsteady: new Set(), restarted: new Map() };
+    this.#users.set(credential, users);
+    for (const name of model.credentials.usersOf(credential)) this.#read(model, name);
+    return users;
+  }
+
+  #read(model: Model, name: string): void {
+    const spec = model.specs.get(name);
+    const copy = spec?.credentials === undefined ? null : steadyCopy(model, name);
+    const newer = copy === null ? [] : newerCredentials(model, copy);
+    if (copy === null) this.#steady.delete(name);
+    else this.#steady.add(name);
+    if (copy === null && model.credentials.outdated.has(name)) this.#unsteadyOutdated.add(name);
+    else this.#unsteadyOutdated.delete(name);
+    this.#lineUp(name, newer.length === 0 ? null : JSON.stringify([mayBeDown(spec), newer]));
+    for (const [credential, { unsteady, restarted }] of this.#users) {
+      unsteady.delete(name);
+      restarted.delete(name);
+      if (!model.credentials.usersOf(credential).has(name) || newer.includes(credential)) continue;
+      if (copy === null || spec === undefined) unsteady.add(name);
+      else {
+        const { minReadyMs } = spec.requirements.availability;
+        restarted.set(name, { run: runKey(model.snapshot, copy), minReadyMs });
+      }
+    }
+  }
+
+  #lineUp(name: string, kind: string | null): void {
+    const before = this.#lineOf.get(name);
+    if (kind !== null && before !== undefined && before === this.#lines.get(kind)) return;
+    before?.units.delete(name);
+    this.#lineOf.delete(name);
+    if (kind === null) return;
+    const line = this.#lines.get(kind) ?? { units: new Set(), order: null };
+    line.units.add(name);
+    line.order = null;
+    this.#lines.set(kind, line);
+    this.#lineOf.set(name, line);
+  }
+}
+
+function firstOf(line: Line): string[] {
+  const order = (line.order ??= [...line.units].sort().reverse());
+  while (order.length > 0 && !line.units.has(order.at(-1) ?? '')) order.pop();
+  return order.slice(-1);
+}
+
+/** The answer depends only on the records of the unit and of its machine. A wrong null only costs time. */
+function steadyCopy(model: Model, name: string): Assignment | null {
+  const { assignments, states } = model.snapshot;
+  if (assignments.get(name)?.size !== 1 || states.get(name)?.size !== 1) return null;
+  if (model.pending.has(name) || model.unreadableUnits.has(name)) return null;
+  const [copy] = assignments.get(name)?.values() ?? [];
+  if (copy === undefined || !isHolder(copy) || copy.hash !== model.specs.get(name)?.hash)
+    return null;
+  const { machine } = copy;
+  const state = answeringState(model, name, machine);
+  const isSteady =
+    state?.problem === null &&
+    state.kept === undefined &&
+    readinessOf(model, copy) === 'up' &&
+    hasArrived(model, name, machine) &&
+    !hasFailedOn(model, name, machine) &&
+    !isUnlisted(model, name, machine) &&
+    isUp(model, name);
+  return isSteady ? copy : null;
+}
