@@ -60,7 +60,8 @@ async function openCluster() {
   const leadership = await registry.campaign({ machine: idOf(0), apiUrl: null }).lead(stop.signal);
   if (leadership === null) throw new Error('there is another leader');
   const view = await registry.units.cluster();
-  const leading = notify.whileLeading({ view, leadership }, stop.signal);
+  const placesAll = jest.fn(() => false);
+  const leading = notify.whileLeading({ view, leadership, placesAll }, stop.signal);
   const until = async (isDone: () => unknown): Promise<void> => {
     while (!stop.signal.aborted && !isDone()) await clock.advance(5000);
   };
@@ -69,7 +70,7 @@ async function openCluster() {
     await Promise.all([leading, registry.close(), made.api.close()]);
   };
   const client = createApiClient({ endpoint: `unix:${socket}` });
-  return { made, store, view, logged, runUnit, socket, client, removeKey, until, close };
+  return { made, store, view, logged, runUnit, placesAll, socket, client, removeKey, until, close };
 }
 
 let hook: Awaited<ReturnType<typeof openReceiver>>;
@@ -124,6 +125,17 @@ test('a machine that the leader has never seen present is reported after its fai
   await c.client.setNotify({ webhook: hook.url, format: 'text' });
   await c.until(() => hook.got[0]);
   expect(hook.got[0]?.body).toContain(`Began: ${idOf(7)} is absent`);
+});
+
+test('the metric looks for units without a machine only if the scheduler has left some', async () => {
+  const file = '[Service]\nExecStart=/bin/app\n[X-Fleet]\nMachineMetadata=no=where\n';
+  await c.client.writeUnits([{ name: 'a.service', file, desiredState: 'launched' }]);
+  await c.until(() => c.view.snapshot().units.has('a.service'));
+  const page = async () =>
+    inspect(await requestAt(c.socket, 'GET', '/metrics'), { maxStringLength: null });
+  expect(await page()).toContain('muster_causes{code="unit-pending"} 1');
+  c.placesAll.mockReturnValue(true);
+  expect(await page()).toContain('muster_causes{code="unit-pending"} 0');
 });
 
 test('the hold after a restore is reported, and has no heartbeat', async () => {

@@ -34,10 +34,17 @@ interface NotifyOptions extends Pick<Parameters<typeof createSender>[0], 'runUni
 
 type View = Omit<ClusterView, 'changed' | 'close'>;
 
+interface Leading {
+  readonly view: View;
+  readonly leadership: Leadership;
+  /** Returns whether the scheduler's latest plan has a present machine for every unit. */
+  readonly placesAll: () => boolean;
+}
+
 export interface NotifyPart {
   readonly test: NotifyTest;
   /** Reports the causes, and exports them as a metric, until the signal aborts. Never rejects. */
-  whileLeading(access: { view: View; leadership: Leadership }, signal: AbortSignal): Promise<void>;
+  whileLeading(access: Leading, signal: AbortSignal): Promise<void>;
 }
 
 const surveyLimitMs = 1000;
@@ -59,8 +66,14 @@ export function createNotify(options: NotifyOptions): NotifyPart {
       if (hasHeartbeat) calls.push({ target: 'heartbeat', failure: await sender.beat(signal) });
       return calls;
     },
-    whileLeading: async ({ view, leadership }, signal) => {
-      const explainer = createExplainer();
+    whileLeading: async ({ view, leadership, placesAll }, signal) => {
+      const full = createExplainer();
+      // Units that are about to be placed are no cause. Finding that out takes a plan from scratch,
+      // which in a large launch can block the leader until it loses its lease.
+      const explainer: Explainer = {
+        ...full,
+        pending: (snapshot) => (placesAll() ? [] : full.pending(snapshot)),
+      };
       metrics.setSources({
         causes: () => {
           const snapshot = readableSnapshot(view);

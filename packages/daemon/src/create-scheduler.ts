@@ -26,6 +26,7 @@ export function createScheduler(
   stopSignal: AbortSignal,
 ): Scheduler {
   const keepCertificates = createCertificates({ clock, log }, stopSignal);
+  let placesAll = false;
   return new Scheduler({
     campaign: registry.campaign({
       machine: running.machine.id,
@@ -45,11 +46,21 @@ export function createScheduler(
     machineTtlMs: config.machine.ttlSeconds * 1000,
     compactMs: config.etcd.compactMs,
     whileLeading: async (access, signal) => {
-      await Promise.all([keepCertificates(access, signal), notify.whileLeading(access, signal)]);
+      const leading = { ...access, placesAll: () => placesAll };
+      await Promise.all([keepCertificates(access, signal), notify.whileLeading(leading, signal)]);
     },
     observer: {
       ...metrics.scheduler,
+      planned: (counts) => {
+        metrics.scheduler.planned(counts);
+        placesAll = counts.unplaced + counts.absent === 0;
+      },
+      passed: (pass) => {
+        metrics.scheduler.passed(pass);
+        if (pass.isFailed) placesAll = false;
+      },
       leads: (isLeading) => {
+        placesAll = false;
         metrics.scheduler.leads(isLeading);
         member?.leads(isLeading);
         daemonStatus.isLeading = isLeading;
