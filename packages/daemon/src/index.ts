@@ -12,3 +12,8 @@ export type { Issuers } from './certificates/issuers.ts';
 // It runs the keeper of the proxy on an HAProxy in memory.
 export { ProxyKeeper } from './proxy/proxy-keeper.ts';
 export type { ProxyHost, StoredProxy } from './proxy/proxy-host.ts';
+// The benchmark of scale writes the files of a server.
+export { urlOf } from './config/membership.ts';
+export { LocalEtcd } from './servers/local-etcd.ts';
+export { ownKey, saveCertificates } from './servers/own-certificates.ts';
+export { writeMembership } from './state-files/membership-file.ts';

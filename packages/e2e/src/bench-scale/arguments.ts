@@ -16,13 +16,20 @@ const caseNames = [
   'failing',
   'failover',
   'names',
+  'services',
+  'credential',
   'use',
   'checks',
 ] as const;
 
 type CaseName = (typeof caseNames)[number];
 
+/** In these cases, machines fetch something from the server with their certificates. */
+const memberCases: readonly CaseName[] = ['services', 'credential'];
+
 export interface Arguments {
+  /** `installed` has TLS, the packaged etcd and workers. `own-etcd` has this system's etcd, open to all. */
+  readonly shape: 'installed' | 'own-etcd';
   readonly only: ReadonlySet<CaseName>;
   /** Simulated machines at the largest size. */
   readonly machines: number;
@@ -46,6 +53,7 @@ const unitsPerMachine = 20;
 
 export const usage = `npm run bench:scale -- [--only CASE,…] [--machines N] [--units N] [--quick]
                     [--processes N] [--start-ms N] [--ttl SECONDS] [--profile DIRECTORY]
+                    [--shape installed|own-etcd]
 
 Measures simulated machines with a real etcd and a real musterd that leads. By default there are
 1000 machines with 20 units each, after runs with a hundredth and a tenth of both. Cases:
@@ -57,6 +65,7 @@ export function readArguments(args: readonly string[]): Arguments {
     args: [...args],
     options: {
       only: { type: 'string', multiple: true, default: [] },
+      shape: { type: 'string', default: 'installed' },
       machines: { type: 'string' },
       units: { type: 'string' },
       processes: { type: 'string', default: '2' },
@@ -66,17 +75,24 @@ export function readArguments(args: readonly string[]): Arguments {
       profile: { type: 'string' },
     },
   });
-  const isQuick = values.quick;
+  const { quick: isQuick, shape } = values;
+  if (shape !== 'installed' && shape !== 'own-etcd')
+    throw new Error(`--shape ${shape}: it must be installed or own-etcd`);
   const machines = count('--machines', values.machines ?? (isQuick ? '20' : '1000'));
   return {
-    only: cases(values.only),
+    shape,
+    only: cases(values.only, shape === 'installed' ? [] : memberCases),
     machines,
     units: count('--units', values.units ?? String(unitsPerMachine * machines)),
     processes: Math.min(machines, count('--processes', values.processes)),
     startMs: count('--start-ms', values['start-ms']),
     ttlSeconds: count('--ttl', values.ttl),
     isQuick,
-    isComplete: !isQuick && values.only.length === 0 && values.machines === undefined,
+    isComplete:
+      shape === 'installed' &&
+      !isQuick &&
+      values.only.length === 0 &&
+      values.machines === undefined,
     profileIn: values.profile === undefined ? null : resolve(values.profile),
   };
 }
@@ -87,8 +103,8 @@ function count(option: string, text: string): number {
   throw new Error(`${option} ${text}: it must be a whole number above 0`);
 }
 
-function cases(texts: readonly string[]): ReadonlySet<CaseName> {
-  if (texts.length === 0) return new Set(caseNames);
+function cases(texts: readonly string[], impossible: readonly CaseName[]): ReadonlySet<CaseName> {
+  if (texts.length === 0) return new Set(caseNames.filter((name) => !impossible.includes(name)));
   return new Set(
     texts
       .flatMap((text) => text.split(','))
@@ -99,6 +115,8 @@ function cases(texts: readonly string[]): ReadonlySet<CaseName> {
             `--only ${name}: there is no such case; there are ${caseNames.join(', ')}`,
           );
         }
+        if (impossible.includes(found))
+          throw new Error(`--only ${name}: it needs --shape installed`);
         return found;
       }),
   );

@@ -3,15 +3,18 @@ import type { SimulatedCluster } from './simulated-cluster.ts';
 import { total } from './prometheus.ts';
 import type { Samples } from './prometheus.ts';
 
-/** What the leader and etcd have consumed in some time. */
+/** What the leader, etcd and the simulated machines have consumed in some time. */
 export interface Cost {
   readonly ms: number;
   readonly leaderCpuMs: number;
+  readonly machinesCpuMs: number;
   readonly leaderRssMb: number;
   /** The used JavaScript heap of the leader. */
   readonly leaderHeapMb: number;
   /** Number of placement changes that the leader has written. */
   readonly changes: number;
+  /** How often the leader has lost its own lease, and was elected again. */
+  readonly elections: number;
   readonly etcd: {
     readonly cpuMs: number;
     readonly rssMb: number;
@@ -19,6 +22,8 @@ export interface Cost {
     readonly writes: number;
     /** All transactions, including those that only read. */
     readonly transactions: number;
+    /** A changed key counts once for each watch that gets it. */
+    readonly events: number;
     readonly renewals: number;
     /** Leases that ended because they were not renewed in time. */
     readonly lostLeases: number;
@@ -26,6 +31,8 @@ export interface Cost {
     readonly watchStreams: number;
   };
 }
+
+const elections = 'muster_scheduler_elections_won_total';
 
 /** Measures what the leader and etcd consume during `work`. Memory is measured at its end. */
 export async function costOf(
@@ -40,14 +47,17 @@ export async function costOf(
   return {
     ms: after.at - before.at,
     leaderCpuMs: after.leader.cpuMs - before.leader.cpuMs,
+    machinesCpuMs: after.machinesCpuMs - before.machinesCpuMs,
     leaderRssMb: after.leader.rssMb,
     leaderHeapMb: total(after.metrics, 'nodejs_heap_size_used_bytes') / 2 ** 20,
     changes: committed(after.metrics) - committed(before.metrics),
+    elections: total(after.metrics, elections) - total(before.metrics, elections),
     etcd: {
       cpuMs: etcd('process_cpu_seconds_total') * 1000,
       rssMb: total(after.etcd, 'process_resident_memory_bytes') / 2 ** 20,
       writes: etcd('etcd_debugging_mvcc_current_revision'),
       transactions: etcd('grpc_server_started_total', 'grpc_method="Txn"'),
+      events: etcd('etcd_debugging_mvcc_events_total'),
       renewals: etcd('etcd_debugging_lease_renewed_total'),
       lostLeases: etcd('etcd_debugging_server_lease_expired_total'),
       watchStreams: total(after.etcd, 'etcd_debugging_mvcc_watch_stream_total'),
@@ -63,18 +73,28 @@ export function committed(metrics: Samples): number {
 async function readCounters(cluster: SimulatedCluster) {
   const metrics = await cluster.leader.metrics();
   const etcd = await cluster.etcdMetrics();
-  return { metrics, etcd, leader: cluster.leader.usage(), at: performance.now() };
+  return {
+    metrics,
+    etcd,
+    leader: cluster.leader.usage(),
+    machinesCpuMs: cluster.machinesCpuMs(),
+    at: performance.now(),
+  };
 }
 
 /** Formats a cost for a row of the table. */
-export function describeCost({ ms, leaderCpuMs, leaderRssMb, etcd }: Cost): string {
+export function describeCost(cost: Cost): string {
+  const { ms, leaderCpuMs, leaderRssMb, machinesCpuMs, etcd } = cost;
   const cpu = (cpuMs: number): string =>
     `${seconds(cpuMs)} of CPU (${((cpuMs / ms) * 100).toFixed(0)} %)`;
   const perSecond = (count: number): string => (count / (ms / 1000)).toFixed(0);
   return [
     `leader ${cpu(leaderCpuMs)}, ${leaderRssMb.toFixed(0)} MB`,
     `etcd ${cpu(etcd.cpuMs)}, ${etcd.rssMb.toFixed(0)} MB`,
+    `machines ${cpu(machinesCpuMs)}`,
+    `${etcd.writes} writes, ${etcd.transactions - etcd.writes} reads, ${etcd.events} events`,
     `${perSecond(etcd.transactions)} transactions/s, ${perSecond(etcd.renewals)} renewals/s`,
     ...(etcd.lostLeases === 0 ? [] : [`${etcd.lostLeases} leases lost`]),
+    ...(cost.elections === 0 ? [] : [`${cost.elections} elections`]),
   ].join('; ');
 }

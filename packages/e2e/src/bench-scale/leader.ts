@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join } from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { waitFor } from '../lab/lab.ts';
@@ -10,13 +10,13 @@ import { usageOf } from './processes.ts';
 import type { ProcessUsage } from './processes.ts';
 import { fetchMetrics } from './prometheus.ts';
 import type { Samples } from './prometheus.ts';
-
-const repository = resolve(__dirname, '../../../..');
+import { repository, serviceEnvironment, serviceFlags } from './service-files.ts';
 
 export interface LeaderOptions {
   /** A directory for its configuration, state, socket and log. */
   readonly directory: string;
-  readonly endpoint: string;
+  /** null: the directory has the state of a server. */
+  readonly endpoint: string | null;
   readonly prefix: string;
   /** The TTL of the machines' leases. */
   readonly ttlSeconds: number;
@@ -59,7 +59,7 @@ export class Leader {
     const config = join(directory, 'musterd.yaml');
     const logFile = join(directory, 'musterd.log');
     const lines = [
-      `etcd: { endpoints: ["${endpoint}"], prefix: ${prefix} }`,
+      ...(endpoint === null ? [] : [`etcd: { endpoints: ["${endpoint}"], prefix: ${prefix} }`]),
       `machine: { ttl: ${ttlSeconds}s, hosts: ${hostsFileIn(directory)} }`,
       // With the system manager, it would write names into the containers of this system.
       'agent: { enabled: false, manager: user }',
@@ -71,10 +71,14 @@ export class Leader {
     const profiling = profileIn === null ? [] : ['--cpu-prof', `--cpu-prof-dir=${profileIn}`];
     const flags = [...serviceFlags(), ...profiling];
     const output = openSync(logFile, 'w');
+    const env = {
+      ...serviceEnvironment('musterd.service'),
+      PATH: `${directory}/bin:/usr/bin:/bin`,
+    };
     const child = spawn(
       process.execPath,
       [...flags, join(repository, 'dist/musterd.cjs'), '--config', config],
-      { cwd: directory, env: { MALLOC_ARENA_MAX: '1' }, stdio: ['ignore', output, output] },
+      { cwd: directory, env, stdio: ['ignore', output, output] },
     );
     const leader = new Leader(child, { socket: join(directory, 'run/muster.sock'), logFile });
     try {
@@ -132,11 +136,4 @@ export class Leader {
 
 function hostsFileIn(directory: string): string {
   return join(directory, 'hosts');
-}
-
-/** Returns the options of Node in musterd.service. */
-function serviceFlags(): string[] {
-  const file = readFileSync(join(repository, 'packaging/musterd.service'), 'utf8');
-  const command = /^ExecStart=\S+(.*)$/m.exec(file)?.[1] ?? '';
-  return command.split(' ').filter((word) => word.startsWith('--'));
 }

@@ -61,7 +61,7 @@ async function main(args: readonly string[]): Promise<void> {
   const startedAt = new Date();
   const loadBefore = loadavg()[0] ?? 0;
   const results = await measure(options);
-  const about = `${describeRun(startedAt, loadBefore)}${options.isQuick ? ', quick' : ''}`;
+  const about = `${describeRun(startedAt, loadBefore)}, ${options.shape}${options.isQuick ? ', quick' : ''}`;
   process.stdout.write(`\n${about}\n\n${renderTable(results.rows)}\n`);
   if (options.isComplete) writeResults(resultsIn, about, results);
 }

@@ -47,7 +47,9 @@ export class SimulatorProcess {
         if (answer.type === 'done') resolve(answer.times);
         else reject(new Error(answer.message));
       });
-      child.send(order);
+      child.send(order, (error) => {
+        if (error !== null) reject(error);
+      });
     });
   }
 }

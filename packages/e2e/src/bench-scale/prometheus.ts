@@ -1,16 +1,25 @@
 import { get } from 'node:http';
+import type { IncomingMessage } from 'node:http';
+import { get as getWithTls } from 'node:https';
+import type { SecureContextOptions } from 'node:tls';
 
 /** The samples of a `/metrics` page: `name{label="value"}` → value. */
 export type Samples = ReadonlyMap<string, number>;
 
-/** Fetches `/metrics` from a unix socket. */
-export function fetchMetrics(socketPath: string): Promise<Samples> {
+/** Fetches `/metrics` from a unix socket, or with `tls` from a URL. */
+export function fetchMetrics(from: string, tls?: SecureContextOptions): Promise<Samples> {
   return new Promise((resolve, reject) => {
-    get({ socketPath, path: '/metrics', agent: false }, (answer) => {
+    const read = (answer: IncomingMessage): void => {
       let text = '';
       answer.setEncoding('utf8').on('data', (piece: string) => (text += piece));
       answer.on('end', () => resolve(parseMetrics(text))).on('error', reject);
-    }).on('error', reject);
+    };
+    const options = { path: '/metrics', agent: false };
+    const request =
+      tls === undefined
+        ? get({ ...options, socketPath: from }, read)
+        : getWithTls(from, { ...options, ...tls }, read);
+    request.on('error', reject);
   });
 }
 

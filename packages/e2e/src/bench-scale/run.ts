@@ -4,6 +4,8 @@ import { percentile, seconds } from '../bench/row.ts';
 import type { Row } from '../bench/row.ts';
 import type { Arguments } from './arguments.ts';
 import { churn } from './cases/churn.ts';
+import { credentialRows } from './cases/credential.ts';
+import { servicesRows } from './cases/services.ts';
 import { failoverRow } from './cases/failover.ts';
 import type { GrowthPoint } from './growth.ts';
 import { latencies, latencyRow } from './cases/latency.ts';
@@ -13,6 +15,7 @@ import { atRest, restRows } from './cases/rest.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import { affinity, basic, conflicts, everywhere, failing, unschedulable } from './specs.ts';
 import type { Spec } from './specs.ts';
+import { total } from './prometheus.ts';
 import { namesRows } from './cases/names.ts';
 
 export interface Size {
@@ -28,6 +31,8 @@ export interface Measured {
   readonly growth: GrowthPoint | null;
 }
 
+/** `services` and `credential` have no more machines, because one computer does the work of all. */
+const mostMembers = 100;
 const globalUnits = 5;
 const churnPerSecond = 20;
 const failingPart = 0.2;
@@ -41,14 +46,16 @@ export async function measureSize(
   say: (text: string) => void,
 ): Promise<Measured> {
   const { startMs, ttlSeconds, profileIn, only } = options;
-  const { machines } = size;
-  const processes = Math.min(options.processes, machines);
-  const label = `${size.units} units, ${machines} machines`;
+  const label = `${size.units} units, ${size.machines} machines`;
   const rows: Row[] = [];
-  const measure = async <T>(what: (run: Run) => Promise<T>): Promise<T> => {
+  const measure = async <T>(
+    what: (run: Run) => Promise<T>,
+    { machines = size.machines, shape = options.shape } = {},
+  ): Promise<T> => {
+    const processes = Math.min(options.processes, machines);
     say(`${machines} machines in ${processes} processes`);
     const behaviour = { startMs, failing: 0 };
-    const up = { machines, processes, ttlSeconds, behaviour, profileIn };
+    const up = { shape, machines, processes, ttlSeconds, behaviour, profileIn };
     const cluster = await SimulatedCluster.up(up);
     try {
       return await what(new Run(cluster, { size, label, options, say, rows }));
@@ -60,7 +67,15 @@ export async function measureSize(
   // later, which would disturb the measurement of a cluster at rest.
   const isAnySelected = constrainedCases.some((name) => only.has(name));
   if (size.isLargest && isAnySelected) await measure((run) => run.constrained());
-  if (size.isLargest && only.has('names')) await measure((run) => run.names());
+  // Workers watch all addresses from their start. Those of this case are too many for one computer.
+  if (size.isLargest && only.has('names'))
+    await measure((run) => run.names(), { shape: 'own-etcd' });
+  const machines = Math.min(size.machines, mostMembers);
+  const units = Math.ceil((size.units * machines) / size.machines);
+  if (size.isLargest && only.has('services'))
+    await measure((run) => run.rowsOf(servicesRows, units), { machines });
+  if (size.isLargest && only.has('credential'))
+    await measure((run) => run.rowsOf(credentialRows, units), { machines });
   const isPopulated = populatedCases.some((name) => only.has(name));
   const growth = isPopulated ? await measure((run) => run.populated()) : null;
   return { rows, growth };
@@ -128,6 +143,13 @@ class Run {
     this.#add(
       ...(await namesRows(this.#cluster, Math.max(2, Math.floor(size.units / 4)), options.isQuick)),
     );
+  }
+
+  async rowsOf(
+    measure: (cluster: SimulatedCluster, units: number) => Promise<Row[]>,
+    units: number,
+  ): Promise<void> {
+    this.#add(...(await measure(this.#cluster, units)));
   }
 
   /** @throws if a unit is on a wrong machine */
@@ -242,6 +264,8 @@ class Run {
     const units = unschedulable(Math.max(10, Math.floor(size.units / 20)));
     await this.#cluster.put(units);
     const samples = await latencies(this.#cluster, options.isQuick ? 5 : 50);
+    if (total(await this.#cluster.leader.metrics(), 'muster_causes', 'unit-pending') === 0)
+      throw new Error('the leader does not report the units that no machine can take');
     const what = `unschedulable: one more unit beside ${units.length} that no machine may have`;
     this.#add(
       latencyRow(samples, 0.5, { what, targetMs: null }),

@@ -3,16 +3,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { UnitRequest, WaitTarget } from '@muster/protocol';
 import { startEtcd } from '@muster/registry/testing';
-import type { TestEtcd } from '@muster/registry/testing';
 import { waitFor } from '../lab/lab.ts';
+import type { Arguments } from './arguments.ts';
 import { Endings } from './endings.ts';
+import { install } from './installed.ts';
+import type { Ground } from './installed.ts';
 import { Leader } from './leader.ts';
-import { SimulatorProcess } from './processes.ts';
+import { SimulatorProcess, usageOf } from './processes.ts';
 import { fetchMetrics } from './prometheus.ts';
 import type { Samples } from './prometheus.ts';
 import type { Behaviour } from './simulated-systemd.ts';
 
 export interface ClusterSize {
+  readonly shape: Arguments['shape'];
   readonly machines: number;
   readonly processes: number;
   /** The TTL of the machines' leases. */
@@ -40,7 +43,7 @@ export async function endAllClusters(): Promise<void> {
 }
 
 interface ClusterParts {
-  readonly etcd: TestEtcd;
+  readonly ground: Ground;
   readonly leader: Leader;
   readonly simulators: readonly SimulatorProcess[];
   readonly machines: number;
@@ -86,7 +89,26 @@ export class SimulatedCluster {
   }
 
   etcdMetrics(): Promise<Samples> {
-    return fetchMetrics(this.#parts.etcd.endpoint.replace(/^unix:/, ''));
+    return this.#parts.ground.etcdMetrics();
+  }
+
+  machinesCpuMs(): number {
+    return this.#parts.simulators.reduce((sum, { pid }) => sum + usageOf(pid).cpuMs, 0);
+  }
+
+  /** The server's agent is simulated, and does not see what is uploaded to the real musterd. */
+  async announceProgram(): Promise<void> {
+    await this.#sendAll({ type: 'announce-program', machine: this.machines - 1 });
+  }
+
+  /** Returns the number of starts and restarts on all machines. */
+  async runs(): Promise<number> {
+    return (await this.#sendAll({ type: 'runs' })).reduce((sum, runs) => sum + runs, 0);
+  }
+
+  /** Returns `SimulatedMachine.routedCopies` for each machine. */
+  routedCopies(): Promise<readonly number[]> {
+    return this.#sendAll({ type: 'routed-copies' });
   }
 
   async behave(behaviour: Behaviour): Promise<void> {
@@ -182,10 +204,17 @@ async function begin(size: ClusterSize, endings: Endings): Promise<ClusterParts>
   const { machines, processes, ttlSeconds, behaviour, profileIn } = size;
   const directory = mkdtempSync(join(tmpdir(), 'muster-scale-'));
   await endings.add(() => rmSync(directory, { recursive: true, force: true }));
-  const etcd = await startEtcd({ fsync: true });
-  await endings.add(() => etcd.stop());
-  const { endpoint } = etcd;
-  const leader = await Leader.start({ directory, endpoint, prefix, ttlSeconds, profileIn });
+  const ground = await (size.shape === 'installed'
+    ? install({ directory, prefix, machines }, endings)
+    : ownEtcd(endings));
+  const { endpoint, members } = ground;
+  const leader = await Leader.start({
+    directory,
+    endpoint: members === null ? endpoint : null,
+    prefix,
+    ttlSeconds,
+    profileIn,
+  });
   await endings.add(() => leader.stop());
   const simulators = Array.from({ length: processes }, () => new SimulatorProcess(profileIn));
   for (const simulator of simulators) await endings.add(() => simulator.stop());
@@ -198,10 +227,22 @@ async function begin(size: ClusterSize, endings: Endings): Promise<ClusterParts>
         endpoint,
         prefix,
         machines: mine,
+        members,
         ttlSeconds,
         behaviour,
       });
     }),
   );
-  return { etcd, leader, simulators, machines, endings };
+  return { ground, leader, simulators, machines, endings };
+}
+
+async function ownEtcd(endings: Endings): Promise<Ground> {
+  const etcd = await startEtcd({ fsync: true });
+  await endings.add(() => etcd.stop());
+  const { endpoint } = etcd;
+  return {
+    endpoint,
+    members: null,
+    etcdMetrics: () => fetchMetrics(endpoint.replace(/^unix:/, '')),
+  };
 }

@@ -1,5 +1,7 @@
+import { setMaxListeners } from 'node:events';
 import { Agent, AssignmentCache } from '@muster/agent';
-import type { Clock, Log } from '@muster/core';
+import type { Log } from '@muster/core';
+import { MemoryTreeStore } from '@muster/files';
 import {
   MemoryAssignmentStore,
   MemoryKnownStore,
@@ -9,6 +11,8 @@ import {
 } from '@muster/registry';
 import type { MachineFacts, Registry, Store } from '@muster/registry';
 import { FakeProber, MemoryCheckpointStore } from '@muster/systemd';
+import { architecture, etcdTlsOf, memberParts, programTree } from './member-parts.ts';
+import type { Member } from './member-parts.ts';
 import { SimulatedSystemd } from './simulated-systemd.ts';
 import type { SimulatedSystemdOptions } from './simulated-systemd.ts';
 
@@ -16,10 +20,12 @@ import type { SimulatedSystemdOptions } from './simulated-systemd.ts';
 const pollMs = 1000;
 
 const quiet = (): void => undefined;
-const noLog: Log = { debug: quiet, info: quiet, warn: quiet, error: quiet };
+export const noLog: Log = { debug: quiet, info: quiet, warn: quiet, error: quiet };
 
 export interface SimulatedMachineOptions extends SimulatedSystemdOptions {
   readonly number: number;
+  /** Absent: it has no certificates, names, credentials or files. */
+  readonly member: Member | undefined;
   readonly endpoint: string;
   readonly prefix: string;
   /** The value of `machine.ttl`. */
@@ -34,13 +40,14 @@ export function machineId(number: number): string {
 /** Number of different values of the metadata `zone`. */
 export const zones = 10;
 
-function factsOf(number: number): MachineFacts {
+function factsOf({ number, member }: SimulatedMachineOptions): MachineFacts {
   return {
-    id: machineId(number),
+    id: member?.id ?? machineId(number),
     bootId: `boot-of-${number}`,
     hostname: `simulated-${number}`,
-    address: `10.0.${number >> 7}.${(number % 128) + 1}`,
-    apiUrl: null,
+    address: member?.address ?? `10.0.${number >> 7}.${(number % 128) + 1}`,
+    apiUrl: member?.issued.role === 'server' ? member.serverUrl : null,
+    architecture,
     metadata: { zone: `z${number % zones}`, disk: number % 2 === 0 ? 'ssd' : 'hdd' },
     capacity: { cpus: 16, memoryBytes: 64 * 2 ** 30 },
     version: 'simulated',
@@ -49,8 +56,8 @@ function factsOf(number: number): MachineFacts {
 
 /**
  * A machine with the real agent and registry, but with systemd and disks in memory. It has no
- * scheduler and no API. All machines of a process share one connection to etcd, because gRPC reuses
- * it for equal clients. Each machine has its own watch stream and lease, like a real one.
+ * scheduler and no API. Each machine has its own watches and lease, like a real one. Without TLS, those
+ * of a process share one connection to etcd, because gRPC reuses it for equal clients.
  */
 export class SimulatedMachine {
   readonly systemd: SimulatedSystemd;
@@ -59,28 +66,46 @@ export class SimulatedMachine {
   readonly #prefix: string;
   readonly #store: Store;
   readonly #registry: Registry;
+  readonly #trees: MemoryTreeStore;
   readonly #stop = new AbortController();
   readonly #done: Promise<unknown>;
 
   /** Starts the machine at once. */
   constructor(options: SimulatedMachineOptions) {
-    const { number, endpoint, prefix, clock } = options;
-    const facts = factsOf(number);
+    const { member, endpoint, prefix, clock } = options;
+    const facts = factsOf(options);
+    this.#trees = new MemoryTreeStore(clock);
+    setMaxListeners(0, this.#stop.signal);
     this.systemd = new SimulatedSystemd(options);
     this.#prefix = prefix;
-    this.#store = new EtcdStore({ endpoints: [endpoint] });
+    this.#store = new EtcdStore({
+      endpoints: [endpoint],
+      ...(member && { tls: etcdTlsOf(member) }),
+    });
     this.#registry = openRegistryOn(this.#store, {
       prefix,
       machineId: facts.id,
       clock,
       log: noLog,
       knownStore: new MemoryKnownStore(),
+      isEtcdManaged: member !== undefined,
+      machineTtlMs: options.ttlSeconds * 1000,
     });
-    this.#done = this.#run(facts, clock, options.ttlSeconds);
+    this.#done = this.#run(facts, options);
   }
 
   isRegistered(): boolean {
     return this.#registry.presence.session() !== null;
+  }
+
+  announceProgram(): void {
+    this.#trees.put(programTree);
+  }
+
+  /** Returns how many copies with a route are up, as far as this machine knows. */
+  routedCopies(): number {
+    const addresses = [...this.#registry.addresses.snapshot().records.values()];
+    return addresses.filter(({ isUp, routes = [] }) => isUp && routes.length > 0).length;
   }
 
   /** Resolves when the watch is open. It gets only later changes. */
@@ -109,20 +134,28 @@ export class SimulatedMachine {
     await this.#done;
   }
 
-  #run(facts: MachineFacts, clock: Clock, ttlSeconds: number): Promise<unknown> {
+  #run(
+    facts: MachineFacts,
+    { clock, ttlSeconds, member }: SimulatedMachineOptions,
+  ): Promise<unknown> {
     const { agent: registry, presence } = this.#registry;
     const common = { registry, clock, log: noLog };
+    const assignments = new MemoryAssignmentStore();
+    const own = { registry: this.#registry, systemd: this.systemd, store: this.#trees };
+    const parts = member && memberParts(member, { ...common, ...own, assignments });
     const agent = new Agent({
       ...common,
+      ...parts,
       systemd: this.systemd,
       prober: new FakeProber(() => this.systemd, clock),
       checkpoints: new MemoryCheckpointStore(facts.bootId),
       bootId: facts.bootId,
       pollMs,
     });
-    const keeper = new AssignmentCache({ ...common, assignments: new MemoryAssignmentStore() });
+    const keeper = new AssignmentCache({ ...common, assignments });
     return Promise.all([
       agent.run(this.#stop.signal),
+      parts?.trees.run(this.#stop.signal),
       keeper.run(this.#stop.signal),
       presence.register(facts, { ttlSeconds, leaseStore: new MemoryLeaseStore() }),
     ]);

@@ -21,6 +21,8 @@ const turns = new Turns();
 
 /** A systemd in memory whose units take time to start, and sometimes fail. */
 export class SimulatedSystemd extends FakeSystemd {
+  /** The number of starts and restarts that have ended. */
+  starts = 0;
   readonly #options: SimulatedSystemdOptions;
   /** The last result of `listUnits`; null: something has changed since. */
   #list: readonly LoadedUnit[] | null = null;
@@ -35,6 +37,7 @@ export class SimulatedSystemd extends FakeSystemd {
     this.#options = options;
     this.onJobEnd(({ unit, type }) => {
       this.#changed();
+      if (type !== 'stop') this.starts += 1;
       const requestedAt = this.#requestedAt.get(unit);
       this.#requestedAt.delete(unit);
       if (type === 'start' && requestedAt !== undefined) {

@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { Clock } from '@muster/core';
 import { Random } from '../sim/random.ts';
+import type { Member } from './member-parts.ts';
 import { SimulatedMachine } from './simulated-machine.ts';
 import type { Behaviour } from './simulated-systemd.ts';
 
@@ -11,12 +12,16 @@ export type Order =
       readonly endpoint: string;
       readonly prefix: string;
       readonly machines: readonly number[];
+      readonly members: readonly Member[] | null;
       readonly ttlSeconds: number;
       readonly behaviour: Behaviour;
     }
   | { readonly type: 'behave'; readonly behaviour: Behaviour }
   /** Cuts the power of machines. Numbers of machines in other processes are ignored. */
   | { readonly type: 'die'; readonly machines: readonly number[] }
+  | { readonly type: 'announce-program'; readonly machine: number }
+  /** Returns this count for each machine of this process. */
+  | { readonly type: 'runs' | 'routed-copies' }
   | { readonly type: 'watch-addresses' }
   /** Returns when the machines of this process saw that the unit's address was removed. */
   | { readonly type: 'removals'; readonly unit: string }
@@ -73,6 +78,13 @@ class Simulator {
       case 'watch-addresses':
         for (const machine of this.#machines.values()) await machine.watchAddresses();
         return [];
+      case 'announce-program':
+        this.#machines.get(order.machine)?.announceProgram();
+        return [];
+      case 'runs':
+        return [...this.#machines.values()].map(({ systemd }) => systemd.starts);
+      case 'routed-copies':
+        return [...this.#machines.values()].map((machine) => machine.routedCopies());
       case 'removals':
         return [...this.#machines.values()].flatMap(
           ({ removedAt }) => removedAt.get(order.unit) ?? [],
@@ -88,6 +100,7 @@ class Simulator {
     endpoint,
     prefix,
     machines,
+    members,
     ttlSeconds,
     behaviour,
   }: Extract<Order, { type: 'begin' }>): Promise<void> {
@@ -95,7 +108,12 @@ class Simulator {
     for (let i = 0; i < machines.length; i += atOnce) {
       const some = machines.slice(i, i + atOnce).map((number) => {
         const common = { endpoint, prefix, ttlSeconds, clock, behaviour: this.#behaviour };
-        const options = { ...common, number, random: new Random(number) };
+        const options = {
+          ...common,
+          number,
+          member: members?.[number],
+          random: new Random(number),
+        };
         const machine = new SimulatedMachine(options);
         this.#machines.set(number, machine);
         return machine;

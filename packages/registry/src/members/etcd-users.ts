@@ -38,12 +38,22 @@ export class EtcdUsers {
   }
 
   /** A worker may read the cluster's records, and write those about itself. */
-  async addWorker(name: string, machine: string): Promise<void> {
-    await this.#change((auth) => auth.roleAdd({ name }), /already exists/);
-    for (const perm of this.#permissionsOf(machine)) {
-      await this.#change((auth) => auth.roleGrantPermission({ name, perm }));
+  addWorker(name: string, machine: string): Promise<void> {
+    return this.addWorkers(new Map([[name, machine]]));
+  }
+
+  /**
+   * All roles come before the first user, because etcd reads the rights of all users at each change.
+   * @param workers - the name of the user → the id of its machine
+   */
+  async addWorkers(workers: ReadonlyMap<string, string>): Promise<void> {
+    for (const [name, machine] of workers) {
+      await this.#change((auth) => auth.roleAdd({ name }), /already exists/);
+      for (const perm of this.#permissionsOf(machine)) {
+        await this.#change((auth) => auth.roleGrantPermission({ name, perm }));
+      }
     }
-    await this.#addUser(name, name);
+    for (const name of workers.keys()) await this.#addUser(name, name);
   }
 
   /**

@@ -216,3 +216,5 @@ export async function freePort(): Promise<number> {
   if (address === null || typeof address === 'string') throw new Error('no free port');
   return address.port;
 }
+
+export { packagedEtcd } from './packaged-etcd.ts';

@@ -8,7 +8,7 @@ import type { SimulatedCluster } from '../simulated-cluster.ts';
 
 /** The longest failover, in addition to the TTL of the machines' leases. */
 const targetMs = 7000;
-/** Each query costs the leader some ms. */
+/** Each query costs etcd some ms. */
 const pollEveryMs = 250;
 
 /** Measures a power cut of a tenth of the machines, until their units are active elsewhere. */
@@ -19,15 +19,18 @@ export async function failoverRow(cluster: SimulatedCluster, ttlSeconds: number)
   const victims = Array.from({ length: count }, (_, i) => i);
   const ids = new Set(victims.map((number) => machineId(number)));
   const lost = (await api.states()).filter(({ machine }) => ids.has(machine)).map((s) => s.unit);
+  const expired = async (): Promise<number> =>
+    total(await cluster.etcdMetrics(), 'etcd_debugging_server_lease_expired_total');
+  const before = await expired();
   const began = performance.now();
   await cluster.kill(victims);
   await waitFor(
     `the leases of ${count} machines to end`,
     async () => {
       await pause(pollEveryMs);
-      // Listing the machines keeps the leader busy for 0.1 s, so the metric is read first.
-      const counted = total(await cluster.leader.metrics(), 'muster_scheduler_machines');
-      if (counted > cluster.machines - count) return { done: false, saw: `${counted} machines` };
+      // Lists and metrics keep the leader busy, so etcd is asked first.
+      const ended = (await expired()) - before;
+      if (ended < count) return { done: false, saw: `${ended} ended leases` };
       const left = (await api.machines()).filter(({ id }) => ids.has(id)).length;
       return left === 0
         ? { done: true, value: undefined }

@@ -16,21 +16,24 @@ export interface Launched {
   readonly decisionsPerSecond: number;
 }
 
-/** Each query costs the leader some ms. */
-const pollEveryMs = 250;
+const targetMs = 30_000;
+/** The leader reads the states of all units for each query. */
+const pollMsFor = (units: number): number => Math.max(250, units / 20);
 
-/** Launches all units and waits until they are active. */
+/** Launches all units and waits until they are active, and then for `more`. */
 export async function launchAll(
   cluster: SimulatedCluster,
   { units, copies }: Pick<Spec, 'units' | 'copies'>,
+  more?: () => Promise<void>,
 ): Promise<Launched> {
   let activeMs = 0;
   const began = performance.now();
   const decisions = new DecisionCounter(cluster);
   const cost = await costOf(cluster, async () => {
-    const counting = decisions.run();
+    const counting = decisions.run(pollMsFor(units.length));
     try {
       await cluster.launch(units);
+      await more?.();
       activeMs = performance.now() - began;
     } finally {
       decisions.end();
@@ -51,10 +54,10 @@ class DecisionCounter {
     this.#cluster = cluster;
   }
 
-  async run(): Promise<void> {
+  async run(everyMs: number): Promise<void> {
     await this.#poll();
     while (!this.#over.signal.aborted) {
-      await pause(pollEveryMs);
+      await pause(everyMs, undefined, { signal: this.#over.signal }).catch(() => undefined);
       await this.#poll();
     }
   }
@@ -89,8 +92,8 @@ export function launchRows(
       ...plain,
       what: `${label}: ${size}, all active`,
       measured: seconds(activeMs),
-      target: 'all are active, no lease is lost',
-      isMet: cost.etcd.lostLeases === 0,
+      target: `<= ${seconds(targetMs)}, no lease is lost`,
+      isMet: activeMs <= targetMs && cost.etcd.lostLeases + cost.elections === 0,
     },
     {
       ...plain,

@@ -1,11 +1,12 @@
 import { setMaxListeners } from 'node:events';
 import type { CachedAssignments } from '@muster/core';
-import type { Digest, TreeStore, UnitHost } from '@muster/core/files';
+import type { Digest, TreeStore } from '@muster/core/files';
 import { assignedTrees, MachineTrees, treesAtPaths } from '@muster/daemon';
 import type { TreeNotes, TreeParts } from '@muster/daemon';
 import { MemoryTreeStore } from '@muster/files';
 import { factsOf } from '../../memory-musterd.ts';
 import type { MusterdParts } from '../../memory-musterd.ts';
+import { memoryUnitHost } from '../../memory-unit-host.ts';
 import type { SimMachine } from '../cluster/machine.ts';
 import { clockOf, ofProcess } from '../cluster/process.ts';
 import type { SimProcess } from '../cluster/process.ts';
@@ -110,22 +111,8 @@ export class Disk {
     const contact = this.#options.clock.timesOf(registry.contact);
     const scheduler = { clock, contact, servers: servers === null ? undefined : () => servers };
     void trees.run(ended);
-    return { ...parts, assignments, trees, unitHost: this.#host(), facts, scheduler, offlineMs };
-  }
-
-  #host(): UnitHost {
-    return {
-      isUserManager: false,
-      specifiers: {},
-      ownDirectories: [],
-      hostsFile: '/run/muster/hosts',
-      provideHostsFile: () => undefined,
-      look: async () => 'creatable',
-      identityOf: async () => null,
-      isNoexec: () => false,
-      writtenText: (unit) => this.machine.systemd.texts.get(unit) ?? null,
-      markAdapted: (text) => text,
-    };
+    const unitHost = memoryUnitHost(() => this.machine.systemd);
+    return { ...parts, assignments, trees, unitHost, facts, scheduler, offlineMs };
   }
 
   #storeOf(process: SimProcess, ended: AbortSignal): TreeParts['store'] {

@@ -1,0 +1,48 @@
+import { selectedFiles } from '@muster/core/files';
+import { packFiles } from '@muster/files';
+import type { Row } from '../../bench/row.ts';
+import { waitFor } from '../../lab/lab.ts';
+import { program, programTree } from '../member-parts.ts';
+import type { SimulatedCluster } from '../simulated-cluster.ts';
+import { launchAll, launchRows } from './launch.ts';
+
+const instances = 10;
+
+function textOf(service: number): string {
+  return `[Service]
+ExecStart=/opt/app/program
+[X-Fleet]
+Ports=auto
+Check=/up
+Route=app${service}.invalid
+Files=app:/opt/app
+[X-Files]
+Tree=sha256:${programTree.digest}:/opt/app
+`;
+}
+
+/** Launches units with a check, a route and files, until each machine knows that all of them are up. */
+export async function servicesRows(cluster: SimulatedCluster, count: number): Promise<Row[]> {
+  const { api } = cluster.leader;
+  await cluster.announceProgram();
+  const selection = await api.missingFiles(programTree);
+  const chunks = packFiles(selectedFiles(programTree, selection), () => [program]);
+  await api.putTree(programTree, { selection, chunks });
+  const units = Array.from({ length: count }, (_, i) => {
+    const service = Math.floor(i / instances);
+    return { name: `app${service}@${i % instances}.service`, file: textOf(service) };
+  });
+  const launched = await launchAll(cluster, { units, copies: 1 }, () =>
+    waitFor(
+      'all machines to know all addresses',
+      async () => {
+        const known = Math.min(...(await cluster.routedCopies()));
+        return known === count
+          ? { done: true, value: undefined }
+          : { done: false, saw: `a machine that knows ${known}` };
+      },
+      120_000,
+    ),
+  );
+  return launchRows(launched, 'services', `${count} units, ${cluster.machines} machines`);
+}

@@ -1,0 +1,18 @@
+import type { UnitHost } from '@muster/core/files';
+import type { FakeSystemd } from '@muster/systemd';
+
+/** Returns the host of a systemd in memory, on which trees can be mounted anywhere. */
+export function memoryUnitHost(systemd: () => Pick<FakeSystemd, 'texts'>): UnitHost {
+  return {
+    isUserManager: false,
+    specifiers: {},
+    ownDirectories: [],
+    hostsFile: '/run/muster/hosts',
+    provideHostsFile: () => undefined,
+    look: async () => 'creatable',
+    identityOf: async () => null,
+    isNoexec: () => false,
+    writtenText: (unit) => systemd().texts.get(unit) ?? null,
+    markAdapted: (text) => text,
+  };
+}
