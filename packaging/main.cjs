@@ -9,6 +9,17 @@ const program = name === 'musterd' ? 'musterd' : 'musterctl';
 // Without this, ps and the journal call the process MainThread.
 process.title = name;
 
+// musterd works in short bursts, in which compiling costs more CPU time and memory than it saves.
+// With these options V8 compiles only code that runs very often. NODE_OPTIONS does not accept them.
+// V8 reports an unknown one on standard error, which the test of the .deb checks.
+if (program === 'musterd') {
+  const { setFlagsFromString } = require('node:v8');
+  setFlagsFromString('--no-sparkplug');
+  setFlagsFromString('--invocation-count-for-maglev=10000');
+  setFlagsFromString('--invocation-count-for-maglev-osr=2000');
+  setFlagsFromString('--invocation-count-for-turbofan=30000');
+}
+
 function readSource() {
   const asset = Buffer.from(getRawAsset(program));
   if (program !== 'musterd') return asset;
