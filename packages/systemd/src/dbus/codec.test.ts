@@ -1,6 +1,6 @@
-import { Message, Variant } from 'dbus-next';
+import { Message } from 'dbus-next';
 import DBusBuffer from 'dbus-next/lib/dbus-buffer.js';
-import { marshallMessage, messageToJsFmt } from 'dbus-next/lib/marshall-compat.js';
+import { marshallMessage } from 'dbus-next/lib/marshall-compat.js';
 import fc from 'fast-check';
 import { CallEncoder } from './call-encoder.ts';
 import { UnitRows } from './unit-rows.ts';
@@ -69,14 +69,7 @@ test('each list of units is read as it was sent, whatever the one before was', (
   fc.assert(property, runs);
 });
 
-test('variants are read as they were sent, also when their signatures are known', () => {
-  const property = fc.property(text, fc.nat(), (word, number) => {
-    const values = () => [{ a: new Variant('s', word), b: new Variant('a(su)', [[word, number]]) }];
-    const [bytes] = marshallMessage(call('GetAll', 'a{sv}', values()));
-    const reader = new DBusBuffer(bytes.subarray(-bytes.readUInt32LE(4)), 0, bytes.readUInt8(0));
-    expect(messageToJsFmt({ signature: 'a{sv}', body: reader.read('a{sv}') }).body).toEqual(
-      values(),
-    );
-  });
-  fc.assert(property, runs);
+test('a list that dbus-next has decoded by itself is an error, also an empty one', () => {
+  for (const list of [[], [['a.service']]])
+    expect(() => new UnitRows().decode([list])).toThrow('this version of dbus-next');
 });

@@ -7,7 +7,6 @@ import { DBusError, Message, MessageFlag, MessageType, Variant, sessionBus } fro
 import type { MessageBus } from 'dbus-next';
 import { busError } from './bus-errors.ts';
 import { CallEncoder } from './call-encoder.ts';
-import { ReadPacer } from './read-pacer.ts';
 
 export interface BusCall {
   readonly destination: string;
@@ -36,8 +35,6 @@ export interface ConnectionOptions {
   readonly address: string;
   /** Called while a batch of messages is being parsed. It must not throw. */
   readonly onSignal: (signal: BusSignal) => void;
-  /** Returns how many signals are still due. If there are many, several are read at once. */
-  readonly expectedSignals?: () => number;
 }
 
 const callLimitMs = 5_000;
@@ -72,7 +69,6 @@ export class BusConnection {
   readonly #bus: MessageBus;
   readonly #inner: EventEmitter;
   readonly #stream: Socket;
-  readonly #pacer: ReadPacer;
   readonly #pending = new Set<(error: SystemdUnavailableError) => void>();
   readonly #down: Promise<SystemdUnavailableError>;
   #announceDown: (error: SystemdUnavailableError) => void = () => undefined;
@@ -87,14 +83,11 @@ export class BusConnection {
     this.#bus = sessionBus({ busAddress: options.address });
     this.#bus.on('error', (error: unknown) => this.#fail(`its connection failed: ${text(error)}`));
     this.#bus.on('message', (message) => {
-      if (message.type !== MessageType.SIGNAL) return;
-      options.onSignal(toSignal(message));
-      this.#pacer.signalled(options.expectedSignals?.() ?? 0);
+      if (message.type === MessageType.SIGNAL) options.onSignal(toSignal(message));
     });
     // dbus-next does not report it when the other side closes the connection normally.
-    this.#inner = requireInstance(Reflect.get(this.#bus, '_connection'), EventEmitter);
-    this.#stream = requireInstance(Reflect.get(this.#inner, 'stream'), Socket);
-    this.#pacer = new ReadPacer(this.#stream);
+    this.#inner = privatePart(this.#bus, '_connection', EventEmitter);
+    this.#stream = privatePart(this.#inner, 'stream', Socket);
     this.#inner.on('end', () => this.#fail('it closed the connection'));
     this.#stream.on('close', () => this.#fail('the connection was closed'));
     this.#inner.once('connect', () => this.#useCallEncoder());
@@ -143,7 +136,7 @@ export class BusConnection {
 
   /** Wraps the function with which dbus-next encodes and writes a message. */
   #useCallEncoder(): void {
-    const send = requireInstance(Reflect.get(this.#inner, 'message'), Function);
+    const send = privatePart(this.#inner, 'message', Function);
     const encoder = new CallEncoder();
     Reflect.set(this.#inner, 'message', (message: Message) => {
       const bytes = this.#stream.writable ? encoder.encode(message) : null;
@@ -185,14 +178,13 @@ export class BusConnection {
       let timer = setTimeout(onTime, limitMs);
       const settle = (): void => {
         clearTimeout(timer);
-        if (this.#pending.delete(onDown)) this.#pacer.answered();
+        this.#pending.delete(onDown);
       };
       const onDown = (error: SystemdUnavailableError): void => {
         settle();
         reject(error);
       };
       this.#pending.add(onDown);
-      this.#pacer.sent();
       begin(
         (value) => {
           settle();
@@ -218,10 +210,8 @@ export class BusConnection {
    * rejection, which ends the process. This handler sees that answer first.
    */
   #guardHello(): void {
-    const handlers: unknown = Reflect.get(this.#bus, '_methodReturnHandlers');
-    if (typeof handlers !== 'object' || handlers === null) return;
-    const original: unknown = Reflect.get(handlers, helloSerial);
-    if (typeof original !== 'function') return;
+    const handlers = privatePart(this.#bus, '_methodReturnHandlers', Object);
+    const original = privatePart(handlers, helloSerial, Function);
     Reflect.set(handlers, helloSerial, (reply: Message) => {
       if (reply.type === MessageType.ERROR)
         this.#fail(`it refused the connection: ${reply.errorName}`);
@@ -264,7 +254,12 @@ function text(error: unknown): string {
   return isNativeError(error) ? error.message : inspect(error);
 }
 
-function requireInstance<T>(value: unknown, type: abstract new (...args: never[]) => T): T {
+function privatePart<T>(
+  owner: object,
+  key: string | number,
+  type: abstract new (...args: never[]) => T,
+): T {
+  const value: unknown = Reflect.get(owner, key);
   if (value instanceof type) return value;
-  throw new Error(`this version of dbus-next is not supported: it has no ${type.name} inside`);
+  throw new Error(`this version of dbus-next is not supported: its part ${key} is no ${type.name}`);
 }

@@ -4,7 +4,6 @@ declare module 'dbus-next/lib/marshall-compat.js' {
   import type { Message } from 'dbus-next';
 
   export function marshallMessage(message: Message): [bytes: Buffer, descriptors: number[]];
-  export function messageToJsFmt(read: Pick<Message, 'signature' | 'body'>): Pick<Message, 'body'>;
 }
 
 declare module 'dbus-next/lib/dbus-buffer.js' {
@@ -15,15 +14,6 @@ declare module 'dbus-next/lib/dbus-buffer.js' {
     read: (this: DBusBuffer, signature: string) => unknown[];
     /** Goes on to the next multiple of 2^power bytes. */
     align(power: number): void;
-    readInt8(): number;
     readInt32(): number;
-    readString(length: number): string;
-    /** @param types - a result of `parseSignature` */
-    readStruct(types: unknown): unknown[];
-    readVariant: (this: DBusBuffer) => [types: unknown, values: unknown[]];
   }
-}
-
-declare module 'dbus-next/lib/signature.js' {
-  export function parseSignature(signature: string): unknown;
 }

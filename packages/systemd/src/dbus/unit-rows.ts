@@ -1,18 +1,18 @@
 import type { LoadedUnit } from '@muster/core';
 import DBusBuffer from 'dbus-next/lib/dbus-buffer.js';
-import { readValues, readVariant } from './cached-signatures.ts';
 import { asArray, asString } from './dbus-values.ts';
 
 const rowSignature = 'ssssssouso';
 const listSignature = `a(${rowSignature})`;
 
+const { read } = DBusBuffer.prototype;
+
 // dbus-next decodes each message at once. For a list of units it now hands over its reader instead,
 // as the only field of the only row. This holds for all connections, so the answer of every
 // ListUnits… method has to go through `UnitRows`.
 DBusBuffer.prototype.read = function (signature) {
-  return signature === listSignature ? [[[this]]] : readValues(this, signature);
+  return signature === listSignature ? [[[this]]] : read.call(this, signature);
 };
-DBusBuffer.prototype.readVariant = readVariant;
 
 export interface UnitRow {
   readonly unit: LoadedUnit;
@@ -27,8 +27,11 @@ export class UnitRows {
   #known = new Map<string, UnitRow>();
 
   decode([list]: readonly unknown[]): readonly UnitRow[] {
-    const [reader] = asArray(asArray(list)[0]);
-    if (!(reader instanceof DBusBuffer)) throw new Error('the answer is not a list of units');
+    const [reader] = asArray(asArray(list)[0] ?? []);
+    if (!(reader instanceof DBusBuffer))
+      throw new Error(
+        'the answer is no list of units, or this version of dbus-next is not supported',
+      );
     const text = reader.buffer.toString('latin1');
     const rows = new Map<string, UnitRow>();
     const length = reader.readInt32();

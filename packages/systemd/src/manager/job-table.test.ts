@@ -29,7 +29,7 @@ test('a job whose end is signalled before it was accepted is reported when it is
     result: 'done',
   });
   expect(gone).toEqual(['a.service']);
-  expect(jobs.size).toBe(0);
+  expect(jobs.paths()).toEqual([]);
 });
 
 test('the ends of other jobs are dropped when no answer is outstanding', () => {
@@ -66,7 +66,7 @@ test('jobs that disappear without a signal release their permits', () => {
   jobs.requesting();
   jobs.accepted('/job/1', request);
   jobs.lost(jobs.paths());
-  expect([jobs.size, gone]).toEqual([0, ['a.service']]);
+  expect([jobs.paths().length, gone]).toEqual([0, ['a.service']]);
 });
 
 test('a batch has the requests that overlap, and its size is known until the next one', () => {

@@ -20,10 +20,6 @@ export class JobTable {
   #outstanding = 0;
   #batchSize = 0;
 
-  get size(): number {
-    return this.#requests.size;
-  }
-
   /** The size of the last batch. A batch lasts until all of its requests have been answered. */
   get batchSize(): number {
     return this.#batchSize;

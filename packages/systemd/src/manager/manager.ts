@@ -114,7 +114,6 @@ class LocalSystemd implements Systemd {
         this.#list.invalidate();
         this.#onSignal(signal);
       },
-      expectedSignals: () => this.#jobs.size,
       onConnected: () => {
         this.#list.invalidate();
         this.#skips.forgetAll();
