@@ -6,7 +6,6 @@ import { checkConfiguredCertificates } from './certificate-warnings.ts';
 import { hasUnitsLeft } from './create-agent.ts';
 import { createClock } from './runtime/clock.ts';
 import { parseCommandLine, usage } from './config/command-line.ts';
-import { tuneCompiler } from './runtime/tune-compiler.ts';
 import type { Flags } from './config/command-line.ts';
 import { ConfigError, loadConfig } from './config/config.ts';
 import type { Config } from './config/config-model.ts';
@@ -159,7 +158,6 @@ async function lockUnits(config: Config): Promise<InstanceLock> {
   return acquireInstanceLock(directory);
 }
 
-tuneCompiler();
 main().then(
   (status) => {
     process.exitCode = status;
