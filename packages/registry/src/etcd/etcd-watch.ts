@@ -1,4 +1,3 @@
-import { Duplex } from 'node:stream';
 import type {
   IDuplexStream,
   IWatchCreateRequest,
@@ -9,6 +8,7 @@ import type {
 import { bytesOf } from './raw-calls.ts';
 import { decodeWatchResponse } from './responses.ts';
 import type { WatchResponse } from './responses.ts';
+import { takeOverErrors } from './stream-errors.ts';
 import { CompactedError, revisionAt } from '../store/store.ts';
 import type { KeyEvent, Watch, WatchListener } from '../store/store.ts';
 
@@ -92,8 +92,7 @@ class EtcdWatch implements Watch {
   }
 
   #attach(stream: Stream): void {
-    // etcd3's listener would answer an error by dropping the connection, with all its calls.
-    if (stream instanceof Duplex) stream.removeAllListeners('error');
+    takeOverErrors(stream);
     stream
       .on('error', (error) => this.#fail(error))
       .on('end', () => this.#fail(new Error('etcd ended the stream')))

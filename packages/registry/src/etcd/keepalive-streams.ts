@@ -1,6 +1,6 @@
-import { Duplex } from 'node:stream';
 import type { Etcd3, ILeaseKeepAliveResponse } from 'etcd3';
 import { revisionOf } from './etcd-messages.ts';
+import { takeOverErrors } from './stream-errors.ts';
 import { within } from './within.ts';
 import type { Renewal } from '../store/store.ts';
 
@@ -60,8 +60,7 @@ class KeepaliveStream {
 
   constructor(stream: GrpcStream) {
     this.#stream = stream;
-    // etcd3's listener would answer an error by dropping the connection, with all its watches.
-    if (stream instanceof Duplex) stream.removeAllListeners('error');
+    takeOverErrors(stream);
     stream
       .on('data', (answer) => this.#resolve?.(answer))
       .on('error', (error) => this.#fail(error))
