@@ -1,8 +1,8 @@
-// V8's compiled code for the chunks of musterctl, see split-bundle.mjs. It saves a fifth of a short
-// command. Only a build writes it, and musterctl works the same without it.
+// V8's compiled code for the chunks of musterctl, see split-bundle.mjs. Only a build writes it,
+// and musterctl works the same without it.
 //
 // The first 4096 bytes are JSON: a key, and the offsets between the chunks' data, which follow.
-import { setFlagsFromString } from 'node:v8';
+import { cachedDataVersionTag, setFlagsFromString } from 'node:v8';
 import { Script } from 'node:vm';
 
 /** Returns the cache for the text of a program. It fits only the Node.js that runs this. */
@@ -10,6 +10,7 @@ export function createCodeCache(program) {
   const [, buildId] = program.match(/^const buildId = '(\w+)';$/m);
   // V8 would otherwise compile a function at its first call. The cache records the flags, so they
   // have to be the usual ones again when it is made.
+  const tag = cachedDataVersionTag();
   setFlagsFromString('--no-lazy');
   const scripts = [...program.matchAll(/^\[(\d+),\(\)=>\{((?:\n\/\/.*)+\n)\}\],$/gm)].map(
     ([, line, text]) =>
@@ -19,6 +20,10 @@ export function createCodeCache(program) {
       }),
   );
   setFlagsFromString('--lazy');
+  if (cachedDataVersionTag() !== tag)
+    throw new Error(`Node.js ${process.version} would reject the code cache: a flag stays changed`);
+  if (scripts.length !== program.match(/^\}\],$/gm)?.length)
+    throw new Error('the chunks of musterctl are not in the form that the code cache expects');
   const parts = scripts.map((script) => script.createCachedData());
   const offsets = [4096];
   for (const { length } of parts) offsets.push(offsets.at(-1) + length);

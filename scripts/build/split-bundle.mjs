@@ -1,6 +1,6 @@
 // Builds musterctl as one file whose parts are compiled only when they are imported.
 //
-// V8 parses all code of a file before it runs any, which would take a fifth of a short command.
+// V8 parses all code of a file before it runs any, and a short command needs little of it.
 // So esbuild splits the program at each import(), and each chunk is stored as a comment inside an
 // empty function. V8 skips comments quickly, and `loadChunks` gets the text from the function.
 import { createHash } from 'node:crypto';
@@ -27,9 +27,17 @@ export async function buildSplit({ outfile, banner, entryPoints, plugins, ...opt
   const texts = new Map(outputFiles.map((file) => [`./${path.basename(file.path)}`, file.text]));
   const names = ['./main.js', ...texts.keys()].filter((name) => name.endsWith('.js'));
   const chunks = [...new Set(names)];
-  const sources = chunks.map((name) =>
-    asFunction(texts.get(name), (other) => chunks.indexOf(other)),
-  );
+  await refuseChangingExports(metafile.inputs);
+  const sources = chunks.map((name) => {
+    const replaced = [];
+    const source = asFunction(texts.get(name), (other) => {
+      replaced.push(other);
+      return chunks.indexOf(other);
+    });
+    const output = path.relative('.', path.resolve(outfile, '..', name));
+    compareImports(name, replaced, metafile.outputs[output].imports);
+    return source;
+  });
   const lines = `${banner.js}
 const buildId = '${createHash('sha256').update(sources.join('')).digest('hex')}';
 ${openCodeCache.toString()}
@@ -54,6 +62,33 @@ loadChunks(openCodeCache(buildId, typeof codeCache === 'object' ? codeCache : un
   return { metafile };
 }
 
+/** Throws unless the imports that were found in the text are those that esbuild reports. */
+function compareImports(chunk, replaced, imports) {
+  const reported = imports
+    .filter(({ kind }) => kind !== 'require-call')
+    .map((each) => `./${path.basename(each.path)}`);
+  const [found, expected] = [replaced, reported].map((all) =>
+    [...new Set(all)].toSorted((a, b) => a.localeCompare(b)).join(' '),
+  );
+  if (found !== expected)
+    throw new Error(`${chunk} imports [${expected}], but asFunction has found [${found}]`);
+}
+
+/** Chunks copy their imports, so they would not see a later assignment. */
+async function refuseChangingExports(inputs) {
+  for (const [file, { imports }] of Object.entries(inputs)) {
+    const isOwn = file.endsWith('.ts') && !file.startsWith('index:');
+    if (isOwn && /^export (?:let|var) /m.test(await readFile(file, 'utf8')))
+      throw new Error(`${file} exports a variable; export a constant or a function`);
+    // esbuild assigns the exports of such a module only when it is required.
+    const late = imports.find(
+      (each) => each.kind === 'require-call' && inputs[each.path]?.format === 'esm',
+    );
+    if (late !== undefined)
+      throw new Error(`${file} requires the ES module ${late.path}; import it`);
+  }
+}
+
 /** The text of this function becomes part of the program. Chunk 0 is the entry point. */
 function loadChunks(cacheOf, chunks) {
   const { Script } = require('node:vm');
@@ -76,9 +111,8 @@ function loadChunks(cacheOf, chunks) {
 
 /**
  * Turns the imports at the beginning of a minified chunk into calls, and the export at its end into
- * a `return`. Exports are copied, so no module may assign to one later. Replacements are padded, so
- * that the source map stays right. Any other form of import or export fails the build, when the cache is
- * compiled.
+ * a `return`. Replacements are padded, so that the source map stays right. Any other form of export
+ * fails the build, when the cache is compiled.
  */
 function asFunction(chunk, numberOf) {
   const imports = /import(?:(\{[^}]*\})from)?"([^"]+)";/gy;
