@@ -25,7 +25,7 @@ export function isPlain({ path, headers }: SocketRequest): boolean {
 }
 
 /**
- * Sends a plain GET to a unix socket without node:http, which would take a sixth of the time of a
+ * Sends a plain GET to a unix socket without node:http, whose loading would slow down each
  * short command. It speaks HTTP/1.0, so the answer is never chunked. An answer without a length
  * ends with the connection, and the caller has to check that it is complete.
  */
