@@ -14,6 +14,7 @@ test('the default is the short run on the installed shape', () => {
     only: null,
     parts: ['small', 'many', 'large'],
     against: null,
+    nomad: null,
   });
 });
 
@@ -22,7 +23,11 @@ test.each([
   ['--only nothing', 'the cases that can run alone are apply, backup, containers'],
   ['--only start --quick', 'has no quick form'],
   ['--only names --shape installed', 'boots machines of its own'],
-  ['--parts small', '--parts needs --only files or --only deploy'],
+  ['--parts small', '--parts needs --only files, deploy or nomad'],
+  ['--only nomad', 'add --nomad PATH'],
+  ['--nomad /bin/sh', '--nomad needs --only nomad'],
+  ['--only nomad --nomad /bin', 'it is no executable file'],
+  ['--only nomad --nomad /bin/sh --parts small', 'the parts are idle, start'],
   ['--only deploy --parts small', '--parts small: the parts are names, routes, single'],
   ['--only files --parts small,big', '--parts big: the parts are small, many, large'],
   ['--all --only drain', '--all does not go with --only'],
@@ -55,6 +60,9 @@ test.each([
   ['--quick', null],
   ['--all --quick', null],
   ['--only lost-server', null],
+  ['--only nomad --nomad /bin/sh', 'nomad'],
+  ['--only nomad --nomad /bin/sh --quick', null],
+  ['--only nomad --nomad /bin/sh --parts idle', null],
 ])('a run with "%s" is saved as %s', (line, name) => {
   expect(savedAs(read(line))).toBe(name);
 });

@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { shapes } from './shape.ts';
 import type { Shape } from './shape.ts';
@@ -19,9 +19,29 @@ const ownCases = [
   'runs',
   'sync',
 ] as const;
-const cases = [...sharedCases, ...ownCases].toSorted();
+const cases = [...sharedCases, ...ownCases, 'nomad' as const].toSorted();
 export const filesParts = ['small', 'many', 'large'] as const;
 export const deployParts = ['names', 'routes', 'single'] as const;
+/** They run in this order: `idle` needs an unused cluster, and `worker` leaves a fourth machine in it. */
+export const nomadParts = [
+  'idle',
+  'start',
+  'drain',
+  'roll3',
+  'roll1',
+  'proxy',
+  'many',
+  'restart',
+  'cut',
+  'cut-follower',
+  'cut-leader',
+  'worker',
+] as const;
+const partsOf: Readonly<Record<string, readonly string[]>> = {
+  deploy: deployParts,
+  files: filesParts,
+  nomad: nomadParts,
+};
 
 export type FilesPart = (typeof filesParts)[number];
 export type SharedCase = (typeof sharedCases)[number];
@@ -33,15 +53,18 @@ export interface Arguments {
   /** Also the cases for which a run of 10 minutes has no room. */
   readonly isAll: boolean;
   readonly shape: Shape;
-  /** Only this case is measured, and the results are not saved; null: there is no such limit. */
-  readonly only: SharedCase | OwnCase | null;
-  /** The parts that the case `files` or `deploy` measures. */
+  /** Only this case is measured; null: there is no such limit. */
+  readonly only: SharedCase | OwnCase | 'nomad' | null;
+  /** The parts that the case `files`, `deploy` or `nomad` measures. */
   readonly parts: readonly string[];
   /** A directory with another build, which is measured in turn with this one. */
   readonly against: string | null;
+  /** Nomad's executable; null: the case is not `nomad`. */
+  readonly nomad: string | null;
 }
 
 export const usage = `npm run bench -- [--quick] [--all] [--shape SHAPE] [--only CASE] [--parts LIST] [--against DIR]
+                 [--nomad PATH]
 
 How fast muster is and what it costs in a lab, with systemd alone measured in the same run. Needs
 root. Without options, it measures starts, a cluster at rest and failover in at most 10 minutes.
@@ -54,11 +77,14 @@ root. Without options, it measures starts, a cluster at rest and failover in at 
                  those that --all leaves out are long, and run only in this way
   --parts LIST   of the case files, with commas: small (20,000 files), many (176,000 files),
                  large (4 GiB); the default is all three, and with --quick small.
-                 Of the case deploy: names, routes, single (a route on one machine, and its speed)
+                 Of the case deploy: names, routes, single (a route on one machine, and its speed).
+                 Of the case nomad: ${nomadParts.join(', ')}
+  --nomad PATH   Nomad's executable, which the case nomad measures beside muster
   --against DIR  compares with the build in DIR, which scripts/build-release --deb makes
 
 The table replaces bench/results/latest.md, or all.md with --all. With --shape own-etcd, these names
-end with -own-etcd. Nothing is saved with --quick, --only or --against.`;
+end with -own-etcd. Nothing is saved with --quick, --only or --against, except that a whole run of
+the case nomad replaces nomad.md.`;
 
 export function hasOwnMachines(name: string | null): name is OwnCase {
   return ownCases.some((own) => own === name);
@@ -75,6 +101,7 @@ export function readArguments(args: readonly string[]): Arguments {
       only: { type: 'string' },
       parts: { type: 'string' },
       against: { type: 'string' },
+      nomad: { type: 'string' },
     },
   });
   const only = cases.find((name) => name === values.only) ?? null;
@@ -87,7 +114,7 @@ export function readArguments(args: readonly string[]): Arguments {
   if (shape === undefined) {
     throw new Error(`--shape ${values.shape}: the shapes are ${shapes.join(' and ')}`);
   }
-  if (values.shape !== undefined && hasOwnMachines(only)) {
+  if (values.shape !== undefined && (hasOwnMachines(only) || only === 'nomad')) {
     throw new Error(`--only ${only} boots machines of its own: leave out --shape`);
   }
   const { against = null } = values;
@@ -96,7 +123,23 @@ export function readArguments(args: readonly string[]): Arguments {
   }
   if (against !== null) checkComparison(against, only, shape);
   const parts = readParts(values.parts, only, values.quick);
-  return { isQuick: values.quick, isAll: values.all, shape, only, parts, against };
+  const nomad = readNomad(values.nomad, only);
+  return { isQuick: values.quick, isAll: values.all, shape, only, parts, against, nomad };
+}
+
+function readNomad(path: string | undefined, only: string | null): string | null {
+  if (path === undefined) {
+    if (only === 'nomad')
+      throw new Error("--only nomad needs Nomad's executable: add --nomad PATH");
+    return null;
+  }
+  if (only !== 'nomad') throw new Error('--nomad needs --only nomad');
+  const file = existsSync(path) ? statSync(path) : null;
+  if (file === null || !file.isFile() || (file.mode & 0o111) === 0)
+    throw new Error(
+      `--nomad ${path}: it is no executable file; conda-forge's package nomad has one`,
+    );
+  return path;
 }
 
 function readParts(
@@ -104,10 +147,10 @@ function readParts(
   only: string | null,
   isQuick: boolean,
 ): readonly string[] {
-  const known: readonly string[] = only === 'deploy' ? deployParts : filesParts;
-  if (list === undefined) return isQuick && only !== 'deploy' ? ['small'] : known;
-  if (only !== 'files' && only !== 'deploy')
-    throw new Error('--parts needs --only files or --only deploy');
+  const known = partsOf[only ?? ''] ?? filesParts;
+  if (list === undefined) return isQuick && known === filesParts ? ['small'] : known;
+  if (only === null || !(only in partsOf))
+    throw new Error('--parts needs --only files, deploy or nomad');
   const wrong = list.split(',').find((word) => !known.includes(word));
   if (wrong !== undefined) throw new Error(`--parts ${wrong}: the parts are ${known.join(', ')}`);
   return list.split(',');

@@ -4,6 +4,7 @@ import { hasOwnMachines, readArguments, usage } from './arguments.ts';
 import type { Arguments } from './arguments.ts';
 import { compare } from './compare.ts';
 import { compareStarts } from './compare-starts.ts';
+import { besideNomad } from './nomad/beside-nomad.ts';
 import { casesOfAll, describeOwnCase, measureOwnCase } from './own-cases.ts';
 import { elapsed, say, step } from './progress.ts';
 import { printTable, renderLine, report } from './report.ts';
@@ -15,6 +16,10 @@ async function main(args: readonly string[]): Promise<void> {
   const options = readCommandLine({ name: 'bench', usage, read: readArguments }, args);
   if (options === null) return;
   if (options.against !== null) return compareBuilds(options.against, options);
+  if (options.nomad !== null) {
+    if (!(await besideNomad(new Lab('bench'), options.nomad, options))) process.exitCode = 1;
+    return;
+  }
   const rows: Row[] = [];
   const subject = await measure(options, (...more) => {
     for (const row of more) process.stdout.write(`[${elapsed()}] ${renderLine(row)}\n`);
@@ -47,7 +52,7 @@ async function measure(options: Arguments, add: AddRows): Promise<string> {
     subject = `${shapeTexts[shape]}, musterd on Node ${await nodeOfMusterd(cluster)}`;
     say(subject);
     if (only === null) await measureCluster(cluster, options, add);
-    else await measureSharedCase(cluster, only, isQuick, add);
+    else if (only !== 'nomad') await measureSharedCase(cluster, only, isQuick, add);
   } finally {
     await lab.down();
   }

@@ -1,5 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
+import { nomadParts } from './arguments.ts';
 import type { Arguments } from './arguments.ts';
 import { elapsed } from './progress.ts';
 import { renderTable } from './row.ts';
@@ -21,7 +22,8 @@ export function renderLine({ what, measured, floor, ratio, target, isMet }: Row)
  * Returns the name of the run's files in bench/results; null: it saves nothing. Each kind of run
  * replaces its own files as a whole, so no file has rows of two runs.
  */
-export function savedAs({ isQuick, isAll, only, against, shape }: Arguments): string | null {
+export function savedAs({ isQuick, isAll, only, against, shape, parts }: Arguments): string | null {
+  if (only === 'nomad' && !isQuick && nomadParts.every((part) => parts.includes(part))) return only;
   if (isQuick || only !== null || against !== null) return null;
   return `${isAll ? 'all' : 'latest'}${shape === 'installed' ? '' : `-${shape}`}`;
 }
@@ -49,10 +51,15 @@ export function report(rows: readonly Row[], subject: string, options: Arguments
     ...(options.isAll ? ['--all'] : []),
     ...(options.shape === 'installed' ? [] : ['--shape', options.shape]),
   ];
+  saveTable(name, flags, `${about}\n\n${table}`);
+  writeFileSync(`bench/results/${name}.json`, `${JSON.stringify({ about, rows }, null, 2)}\n`);
+}
+
+/** @param flags - those of the run, for the heading */
+export function saveTable(name: string, flags: readonly string[], text: string): void {
   const command = ['npm run bench', ...(flags.length > 0 ? ['--', ...flags] : [])].join(' ');
-  const path = `bench/results/${name}`;
+  const path = `bench/results/${name}.md`;
   mkdirSync('bench/results', { recursive: true });
-  writeFileSync(`${path}.md`, `# ${command}\n\n${about}\n\n${table}\n`);
-  writeFileSync(`${path}.json`, `${JSON.stringify({ about, rows }, null, 2)}\n`);
-  process.stdout.write(`\nThe table is saved in ${path}.md.\n`);
+  writeFileSync(path, `# ${command}\n\n${text}\n`);
+  process.stdout.write(`\nThe table is saved in ${path}.\n`);
 }

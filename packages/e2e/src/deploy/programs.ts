@@ -11,7 +11,7 @@ export type Fault = (typeof faults)[number];
 export const arrivals = '/var/tmp/arrivals';
 
 /**
- * Needs 3 s to listen, and ends at once on SIGTERM. It answers with its version, its credential, its
+ * Needs 3 s or START_MS to listen, and ends at once on SIGTERM. It answers with its version, its credential, its
  * host name and its instance. A POST takes 300 ms. After an upgrade it echoes.
  */
 export const server = `
@@ -36,7 +36,7 @@ export const server = `
     socket.pipe(socket);
   });
   console.log('version ' + VERSION + ' starts');
-  setTimeout(() => server.listen(PORT), 3000);
+  setTimeout(() => server.listen(PORT), Number(process.env.START_MS ?? 3000));
 `;
 
 /** One request of `client`. */

@@ -1,0 +1,66 @@
+import { alignTable, percentile } from '../row.ts';
+import type { Figure } from './part.ts';
+import type { ProductName } from './product.ts';
+
+export interface Sample {
+  readonly product: ProductName;
+  readonly figure: Figure;
+  readonly value: number;
+}
+
+export interface Results {
+  readonly samples: Sample[];
+  /** A line for each sample that has failed. */
+  readonly failures: string[];
+}
+
+export const shown = (value: number): string =>
+  `${value >= 100 ? Math.round(value) : Number(value.toPrecision(3))}`;
+
+export function valuesOf({ samples }: Results, figure: Figure, product: ProductName): number[] {
+  return samples
+    .filter((each) => each.figure === figure && each.product === product)
+    .map(({ value }) => value);
+}
+
+/** @param wanted - the number of samples. A row with fewer says so, and meets no target. */
+export function renderResults(
+  figures: readonly Figure[],
+  results: Results,
+  wanted: number,
+): string {
+  const header = ['less is better', 'muster', 'Nomad', 'muster / Nomad', 'target', ''];
+  const table = alignTable(
+    header,
+    figures.map((figure) => cellsOf(figure, results, wanted)),
+  );
+  const failures = results.failures.map((line) => `- ${line}`).join('\n');
+  return failures === '' ? table : `${table}\n\nThese have FAILED:\n\n${failures}`;
+}
+
+function cellsOf(figure: Figure, results: Results, wanted: number): string[] {
+  const { what, times, most, isMusterOnly = false } = figure;
+  const ours = valuesOf(results, figure, 'muster');
+  const theirs = valuesOf(results, figure, 'Nomad');
+  const ratio = percentile(ours, 0.5) / percentile(theirs, 0.5);
+  const cells = [
+    what,
+    summary(ours, wanted),
+    isMusterOnly ? '-' : summary(theirs, wanted),
+    Number.isFinite(ratio) ? ratio.toFixed(2) : '-',
+  ];
+  const limit = times === undefined ? most : times * percentile(theirs, 0.5);
+  if (limit === undefined) return [...cells, '-', ''];
+  const target = times === undefined ? `<= ${limit}` : `<= ${times} x Nomad`;
+  if (ours.length < wanted || (!isMusterOnly && theirs.length < wanted))
+    return [...cells, target, 'NOT MET (incomplete)'];
+  return [...cells, target, percentile(ours, 0.5) <= limit ? 'met' : 'NOT MET'];
+}
+
+function summary(values: readonly number[], wanted: number): string {
+  if (values.length === 0) return 'FAILED';
+  const [least, median, most] = [0, 0.5, 1].map((part) => shown(percentile(values, part)));
+  const spread = least === most ? '' : ` (${least} to ${most})`;
+  const missing = values.length < wanted ? `, ${wanted - values.length} of ${wanted} FAILED` : '';
+  return `${median}${spread}${missing}`;
+}
