@@ -93,7 +93,9 @@ export function assignedProgress(snapshot: ClusterSnapshot, copy: Assignment): U
   if (outcome === 'failed')
     return progress('failed', here, failedChangePhrase(state, facts.requirements.check?.startMs));
   const isLaunched = copy.desiredState === 'launched';
-  const activity = state.check?.status === 'pending' ? 'it has not passed its check yet' : null;
+  const { status, fault } = state.check ?? {};
+  const why = fault === undefined ? '' : ` (${fault.question}: ${fault.answer})`;
+  const activity = status === 'pending' ? `it has not passed its check yet${why}` : null;
   return progress(
     'changing',
     here,

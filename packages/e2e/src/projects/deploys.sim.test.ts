@@ -43,6 +43,16 @@ async function listed(cluster: ProjectCluster): Promise<string[]> {
     .sort();
 }
 
+test('a rollout says why a copy has not passed its check, long before it gives up', () =>
+  withCluster(async (cluster) => {
+    await cluster.begin({ units: web(1, program('bad', 'never'), 'Check=/up') });
+    await cluster.clock.advance(2_000);
+    expect(await cluster.progress()).toMatchObject({
+      state: 'rolling',
+      why: expect.stringMatching(/has not passed its check yet \(.*\/up.*: 500\)/),
+    });
+  }));
+
 test.each([
   ['with a check', 'Check=/up'],
   ['without a check', ''],

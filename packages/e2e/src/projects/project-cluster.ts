@@ -61,11 +61,15 @@ export class ProjectCluster extends MemoryCluster {
     return this.rollout(project);
   }
 
+  async progress(project = 'shop'): Promise<RolloutBody> {
+    return renderRollout(await this.snapshot(), this.#explainer, project);
+  }
+
   /** Waits until the rollout is done or stuck. */
   async rollout(project = 'shop'): Promise<RolloutBody> {
     for (let ms = 0; ; ms += 250) {
       await this.clock.advance(250);
-      const rollout = renderRollout(await this.snapshot(), this.#explainer, project);
+      const rollout = await this.progress(project);
       if (rollout.state !== 'rolling') return rollout;
       if (ms > 120_000) throw new Error(`the rollout does not end: ${JSON.stringify(rollout)}`);
     }
