@@ -18,11 +18,15 @@ export async function startLatencies(cluster: Cluster, samples: number): Promise
 }
 
 /** Measures systemd without muster. @returns ms of each `systemctl start` on one machine */
-export async function systemctlLatencies(cluster: Cluster, samples: number): Promise<number[]> {
+export async function systemctlLatencies(
+  cluster: Cluster,
+  samples: number,
+  type: 'simple' | 'exec' = 'simple',
+): Promise<number[]> {
   const script = `
     cd /run/systemd/system
     for i in $(seq ${samples}); do
-      printf '[Service]\\nExecStart=/bin/sleep infinity\\n' > floor-$i.service
+      printf '[Service]\\nType=${type}\\nExecStart=/bin/sleep infinity\\n' > floor-$i.service
       s=$(date +%s%N); systemctl start floor-$i.service; e=$(date +%s%N); echo $(((e-s)/1000))
       systemctl stop floor-$i.service; rm floor-$i.service
     done`;
@@ -37,18 +41,23 @@ export async function latencyRows(
   const where = present === 0 ? 'idle cluster' : `${present} units present`;
   step(`starting ${samples} units one after the other, ${where}`);
   const floor = await systemctlLatencies(cluster, Math.min(samples, 50));
+  // muster waits until the program is executed, which `systemctl` does only with `Type=exec`.
+  const untilExec = await systemctlLatencies(cluster, Math.min(samples, 50), 'exec');
   const took = await startLatencies(cluster, samples);
-  const row = (part: number, name: string, targetMs: number): Row => {
+  const row = (part: number, name: string, targetMs: number, target: string): Row => {
     const measured = percentile(took, part);
     const alone = percentile(floor, part);
     return {
       what: `one more unit, PUT to active, ${name}, ${where}`,
       measured: seconds(measured),
-      floor: seconds(alone),
+      floor: `${seconds(alone)} (Type=exec: ${seconds(percentile(untilExec, part))})`,
       ratio: measured / alone,
-      target: `<= ${seconds(targetMs)}`,
+      target: `<= ${target}`,
       isMet: measured <= targetMs,
     };
   };
-  return [row(0.5, 'p50', 100), row(0.99, 'p99', 250)];
+  return [
+    row(0.5, 'p50', percentile(floor, 0.5) + 15, 'systemctl start + 15 ms'),
+    row(0.99, 'p99', 250, seconds(250)),
+  ];
 }

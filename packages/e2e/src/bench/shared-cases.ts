@@ -23,7 +23,7 @@ export async function measureSharedCase(
 ): Promise<void> {
   await restartMusterd(cluster);
   if (name === 'apply') await measureApply(cluster, isQuick, add);
-  else if (name === 'drain') add(await drainRow(cluster, 500, { hasNames: true }));
+  else if (name === 'drain') add(await drainRow(cluster, isQuick ? 120 : 500, { hasNames: true }));
   else add(...(await latencyRows(cluster, { samples: 100, present: 0 })));
 }
 
