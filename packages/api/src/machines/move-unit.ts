@@ -51,8 +51,8 @@ async function writeMove(
   }
   const move = explainer.move(snapshot, name, machine);
   if (typeof move === 'string') throw notNow(name, move);
-  if (movesUnderWay(stored).length >= maxMoves)
-    throw notNow(name, `${maxMoves} moves are under way`);
+  const underWay = movesUnderWay(stored).length;
+  if (underWay >= maxMoves) throw notNow(name, `${underWay} moves are under way`);
   const sticky = move.units.filter((unit) => keepsData(snapshot, unit));
   if (sticky.length > 0) {
     assertHeeded(snapshot, 'sticky');

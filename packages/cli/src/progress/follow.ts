@@ -53,7 +53,8 @@ export const messageIntervalMs = 10_000;
 const retryMs = 500;
 
 /** In a large cluster an answer takes long, and musterd has other work. */
-const politePauseMs = (tookMs: number): number => Math.min(5000, Math.max(300, 4 * tookMs));
+export const politePauseMs = (tookMs: number, leastMs = 300): number =>
+  Math.min(5000, Math.max(leastMs, 4 * tookMs));
 
 /**
  * Asks musterd about an operation until it is over, or the user does not want to wait any longer.

@@ -3,7 +3,11 @@ import type { DrainBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { followToEnd, messageIntervalMs } from './follow.ts';
+import { followToEnd, messageIntervalMs, politePauseMs } from './follow.ts';
+
+/** Most drains end within this time, of which the usual pause would be a noticeable part. */
+const shortDrainMs = 10_000;
+const shortPauseMs = 50;
 
 interface Waiting {
   readonly machine: string;
@@ -25,7 +29,10 @@ interface Waiting {
 export function waitForDrain(client: ApiClient, waiting: Waiting): Promise<DrainBody> {
   const { machine, revision, timeout, nameOf, terminal } = waiting;
   const show = waiting.isQuiet ? null : progressPrinter(waiting);
+  const shortUntil = performance.now() + shortDrainMs;
   return followToEnd({
+    pauseMs: (tookMs) =>
+      politePauseMs(tookMs, performance.now() < shortUntil ? shortPauseMs : undefined),
     throwsAtLimit: true,
     revision,
     timeout,

@@ -68,7 +68,7 @@ export function movesUnderWay(requested: RequestedMoves | null): readonly Reques
   return (requested?.moves ?? []).filter(({ isOver }) => isOver !== true);
 }
 
-/** How many moves may be under way at once, including those of a rebalance. */
+/** How many moves may start their new copies at once, including those of a rebalance. */
 export const maxMoves = 50;
 
 /** `stopped`: a user ended the rebalance. `failed`: a unit failed or ended on its new machine. */

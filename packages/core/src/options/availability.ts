@@ -5,6 +5,8 @@ export interface Availability {
   readonly maxUnavailable: MaxUnavailable;
   /** `MinReadySec=`: a new copy has to be up for this long before the old one may end. */
   readonly minReadyMs: number;
+  /** `minReadyMs` without the time that its default adds for the clients of a name. */
+  readonly warmUpMs: number;
 }
 
 /** `MaxUnavailable=`: how many units of a group may be down at once. */
@@ -21,6 +23,7 @@ export const defaultAvailability: Availability = {
   maxUnavailable: { amount: 1, isPercent: false, isDefault: true },
   // Most units that fail do so at once.
   minReadyMs: 2_000,
+  warmUpMs: 2_000,
 };
 
 /** Clients need this long to follow a name: Go programs read the hosts file every 5 s. */
@@ -58,7 +61,8 @@ export function readAvailability(
         : `is too long; the most is ${formatTimeSpan(maxReadyMs)}`;
     problems.push(`MinReadySec=${ready} ${fault}`);
   }
-  return { availability: { maxUnavailable, minReadyMs }, problems };
+  const warmUpMs = ready === null ? defaultAvailability.warmUpMs : minReadyMs;
+  return { availability: { maxUnavailable, minReadyMs, warmUpMs }, problems };
 }
 
 /**

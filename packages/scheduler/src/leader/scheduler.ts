@@ -1,4 +1,4 @@
-import { linkSignals, ReconcileLoop } from '@muster/core';
+import { linkSignals, maxMoves, ReconcileLoop } from '@muster/core';
 import type {
   ClusterView,
   Leadership,
@@ -276,7 +276,10 @@ export class Scheduler {
     if (!(await writeChanges(this.#options, access, plan)) || plan.findsFailure) return planAgain();
     await restores.write(rest.releases);
     if (!(await writeRebalanceRecord(this.#options, access, rest))) return planAgain();
+    const movesAt = clock.monotonic();
     if (!(await writeMoves(this.#options, access, rest.moves))) return planAgain();
+    // The pause after a long record lets its next write carry many changes.
+    if ((rest.moves.moves?.length ?? 0) < maxMoves) this.#waitedMs = clock.monotonic() - movesAt;
     if (signal.aborted) return;
     // A path goes before its last address does, or proxies would answer it with 503 in between.
     await routes.write(rest.routes);
@@ -301,7 +304,7 @@ export class Scheduler {
     await writeAddresses(access, addresses);
     await readYourWrites.catchUp(signal);
     if (plan.changes.length + addresses.length <= fewChanges)
-      this.#waitedMs = clock.monotonic() - writtenAt;
+      this.#waitedMs += clock.monotonic() - writtenAt;
     await this.#catchUpAfterConflicts(view, refused, revision);
   }
 

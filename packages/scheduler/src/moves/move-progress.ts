@@ -26,6 +26,7 @@ import type { Model } from '../model/model.ts';
 import { renewalOf, specOn } from '../model/rolling-units.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
 import type { MoveProgress, MoveState, Plan } from '../placement/plan.ts';
+import { withStage } from './move-slots.ts';
 import { isCalledOff, keepSuccessors, prepareSuccessors } from './successors.ts';
 import { nextPause, triggeredJobs } from './triggered-jobs.ts';
 import type { TriggeredJobs } from './triggered-jobs.ts';
@@ -48,7 +49,8 @@ export function continueMoves(plan: PlanState): Pick<Plan, 'moves' | 'requestedM
     keepSuccessors(plan, move, progress);
     return { move, progress };
   };
-  return { moves: rebalance.map(continued), requestedMoves: requested.map(continued) };
+  const moves = rebalance.map(continued);
+  return { moves, requestedMoves: requested.map((move) => withStage(plan, continued(move))) };
 }
 
 /**

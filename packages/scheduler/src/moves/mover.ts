@@ -1,4 +1,4 @@
-import { isHolder, maxMoves } from '@muster/core';
+import { isHolder } from '@muster/core';
 import type { MachineTask, Maintenance, RequestedMove, StartedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -9,6 +9,7 @@ import type { Departure } from './departure.ts';
 import { DownBudget } from './down-budget.ts';
 import type { MoveGroup } from './move-group.ts';
 import { isForPresentChange, presentAssignments } from './move-progress.ts';
+import { MoveSlots } from './move-slots.ts';
 import { changeRevision } from '../model/credential-index.ts';
 import { startOfMove } from './move-group.ts';
 
@@ -60,6 +61,7 @@ class Mover {
   /** Units that no new move may have. */
   readonly #busy: Set<string>;
   readonly #budget: DownBudget;
+  readonly #slots = new MoveSlots();
   /** machine → units that did not run anywhere → why */
   readonly #failed = new Map<string, Map<string, string>>();
 
@@ -89,6 +91,9 @@ class Mover {
   step(): MoverStep {
     const { snapshot } = this.#model;
     for (const move of snapshot.moves?.moves ?? []) if (this.#isKept(move)) this.#moves.push(move);
+    for (const move of snapshot.rebalance?.moves ?? []) this.#slots.take(move);
+    for (const { move, stage } of this.#plan.requestedMoves.filter(isUnderWay))
+      this.#slots.take(move, stage);
     for (const state of this.#plan.requestedMoves) this.#continue(state);
     for (const unit of this.#plan.rolling.toMove) this.#renew(unit);
     const maintenance = [...snapshot.maintenance.values()]
@@ -110,6 +115,7 @@ class Mover {
     // A unit that has failed may still come up.
     const isBack = progress.type === 'void' ? before : undefined;
     const failure = progress.type === 'fails' ? progress.reason : isBack;
+    if (failure !== undefined || move.failedOn.length > 0) this.#slots.noteFailure();
     if (isUnderWay({ move, progress })) {
       this.#moves.push(failure === undefined ? rest : { ...rest, failure });
       return;
@@ -127,11 +133,13 @@ class Mover {
     const spec = from?.placed.get(unit);
     if (from === undefined || spec === undefined || wasDown === true) return;
     // The plan's own changes of these units come first.
-    if (units.some((name) => this.#busy.has(name))) return void this.#moves.push(ended);
+    if (units.some((name) => this.#busy.has(name))) return this.#postpone(ended);
     if (asker.type === 'user') return this.#goBack(ended, from);
     const isRolling = asker.type === 'rolling';
     const drained = isRolling ? null : asker.machine;
     if (drained !== null && this.#mayBlameUpdate(drained, to)) this.#noteFailure(drained, ended);
+    // More moves can fail together than may start together. Their old copies run on meanwhile.
+    if (from.id === drained && !this.#slots.mayStart()) return this.#postpone(ended);
     const group = this.#groupOf(spec, from, isRolling);
     // With a check, the first failure fails the change, as it does in a restart in place.
     const isFinal = isRolling && group.some(({ requirements }) => requirements.check !== null);
@@ -150,9 +158,14 @@ class Mover {
     }
     // The machine has not reported yet that the units are back there.
     const isBetween = units.some((name) => presentAssignments(this.#model, name).length > 1);
-    if (departure?.type === 'waits' && !isBetween) return void this.#moves.push(ended);
+    if (departure?.type === 'waits' && !isBetween) return this.#postpone(ended);
     if (isRolling) return void this.#moves.push({ ...ended, failedOn, isOver: true });
     this.#noteFailure(asker.machine, ended);
+  }
+
+  #postpone(ended: RequestedMove): void {
+    this.#moves.push(ended);
+    this.#slots.postpone();
   }
 
   /** A failure on a machine that has an update stops that update, even if the next machine works. */
@@ -179,7 +192,7 @@ class Mover {
     const unitRevision = changeRevision(this.#model, name);
     if (from === undefined || spec === undefined) return;
     const isMoved = this.#moves.some(({ units }) => units.includes(name));
-    if (isMoved || this.#free() <= 0) return;
+    if (isMoved || !this.#slots.isFree()) return;
     const departure = depart(this.#model, this.#groupOf(spec, from, true), from, {
       isForced: false,
       budget: this.#budget,
@@ -227,7 +240,7 @@ class Mover {
       return from === machine || (asker.type === 'drain' && asker.machine === machine);
     });
     for (const group of groupsOn(this.#model, host)) {
-      if (this.#free() <= 0) return true;
+      if (!this.#slots.isFree()) return true;
       if (group.some(({ name }) => Object.hasOwn(task.failed ?? {}, name))) continue;
       const departure = depart(this.#model, group, host, {
         isForced: task.isForced === true,
@@ -244,11 +257,6 @@ class Mover {
     return hasMore;
   }
 
-  #free(): number {
-    const moves = this.#moves.filter(({ isOver }) => isOver !== true);
-    return maxMoves - moves.length - (this.#model.snapshot.rebalance?.moves.length ?? 0);
-  }
-
   #begin(
     { group, to, order, isDown }: Extract<Departure, { type: 'goes' }>,
     from: Host,
@@ -261,6 +269,7 @@ class Mover {
 
   #add(move: Omit<RequestedMove, 'revisions'>): void {
     this.#moves.push({ ...move, ...startOfMove(this.#model, move) });
+    this.#slots.take(move);
     for (const unit of move.units) this.#busy.add(unit);
   }
 

@@ -161,7 +161,12 @@ export type MoveProgress =
   | { readonly type: 'begins' | 'moves' | 'done' | 'void' }
   | { readonly type: 'fails'; readonly reason: string; readonly isReverted: boolean };
 
+/** The new copies are up. They are `warm` after `warmUpMs`, and the move then only waits. */
+export type MoveStage = 'warming' | 'warm';
+
 export interface MoveState<Move = StartedMove> {
   readonly move: Move;
   readonly progress: MoveProgress;
+  /** Only a move that gives up its slot before its end has a stage. */
+  readonly stage?: MoveStage;
 }

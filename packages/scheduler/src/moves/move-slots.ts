@@ -1,0 +1,69 @@
+import { defaultAvailability, maxMoves } from '@muster/core';
+import type { RequestedMove } from '@muster/core';
+import { hasArrived } from '../hosts/unit-status.ts';
+import { isUnlisted } from '../model/copy-address.ts';
+import { specOn } from '../model/rolling-units.ts';
+import type { PlanState } from '../placement/plan-state.ts';
+import type { MoveStage, MoveState } from '../placement/plan.ts';
+
+/** All moves share one record, which is written whenever one of them begins or ends. */
+const maxMovingUnits = 250;
+
+/** Adds the stage to a move of a drain whose new copies are up beside the old ones. */
+export function withStage(
+  { model, upTimer }: PlanState,
+  state: MoveState<RequestedMove>,
+): MoveState<RequestedMove> {
+  const { asker, order, units, to } = state.move;
+  if (asker.type !== 'drain' || order !== 'successor-first' || state.progress.type !== 'moves')
+    return state;
+  if (!units.every((unit) => hasArrived(model, unit, to) && !isUnlisted(model, unit, to)))
+    return state;
+  const areWarm = units.map((unit) => {
+    const { warmUpMs } = specOn(model, unit, to)?.requirements.availability ?? defaultAvailability;
+    return upTimer.hasLasted(model.snapshot, { unit, machine: to }, warmUpMs);
+  });
+  return { ...state, stage: areWarm.includes(false) ? 'warming' : 'warm' };
+}
+
+/**
+ * Counts the moves under way, and says whether another may begin. At most `maxMoves` start their
+ * copies at a time, and no machine has more than that which start or warm up.
+ */
+export class MoveSlots {
+  /** machine → the moves to it that are not warm */
+  readonly #arriving = new Map<string, number>();
+  #moves = 0;
+  #units = 0;
+  #starting = 0;
+  #hasFailure = false;
+
+  take(move: Pick<RequestedMove, 'units' | 'to'>, stage?: MoveStage): void {
+    this.#moves += 1;
+    this.#units += move.units.length;
+    if (stage === undefined) this.#starting += 1;
+    if (stage !== 'warm') this.#arriving.set(move.to, (this.#arriving.get(move.to) ?? 0) + 1);
+  }
+
+  /** Counts a move that has failed and waits for its next attempt. It loads no machine. */
+  postpone(): void {
+    this.#moves += 1;
+    this.noteFailure();
+  }
+
+  /** After a failure every move counts in full, so that a bad machine gets few further units. */
+  noteFailure(): void {
+    this.#hasFailure = true;
+  }
+
+  /** Whether one more move may start its copies, whichever machine it chooses. */
+  mayStart(): boolean {
+    return Math.max(this.#starting, ...this.#arriving.values()) < maxMoves;
+  }
+
+  /** Whether a further group of units may begin to move. */
+  isFree(): boolean {
+    if (this.#moves < maxMoves) return true;
+    return !this.#hasFailure && this.#units < maxMovingUnits && this.mayStart();
+  }
+}
