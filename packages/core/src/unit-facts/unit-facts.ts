@@ -202,7 +202,9 @@ export class UnitFacts {
   #read(name = this.#name): Reading {
     const { text, hash, cache } = this.#source;
     const key = `${hash} ${name}`;
-    const reading = cache.get(key) ?? read(name, parseIfValid(text) ?? { options: [] });
+    const known = cache.get(key);
+    if (known !== undefined) return known;
+    const reading = read(name, parseIfValid(text) ?? { options: [] });
     if (cache.size >= maxCached) cache.clear();
     cache.set(key, reading);
     return reading;

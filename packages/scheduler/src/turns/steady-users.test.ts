@@ -50,7 +50,8 @@ test('a turn reads no more states if ten times as many units name the credential
     // These agents report all their units anew, and real ones only the restarted one.
     for (const [name, states] of before)
       if (name !== world.started.at(-1)) cluster.states.set(name, states);
-    const reads = jest.spyOn(cluster.states, 'get');
+    const reads = jest.fn(cluster.states.get.bind(cluster.states));
+    cluster.states.get = reads;
     expect(planner.plan(planner.read(), options).changes).toHaveLength(1);
     return reads.mock.calls.length;
   };
