@@ -20,11 +20,11 @@ const targetMs = 30_000;
 /** The leader reads the states of all units for each query. */
 const pollMsFor = (units: number): number => Math.max(250, units / 20);
 
-/** Launches all units and waits until they are active, and then for `more`. */
+/** Launches all units and waits until they are active. @param until - replaces the wait of the API */
 export async function launchAll(
   cluster: SimulatedCluster,
   { units, copies }: Pick<Spec, 'units' | 'copies'>,
-  more?: () => Promise<void>,
+  until?: () => Promise<void>,
 ): Promise<Launched> {
   let activeMs = 0;
   const began = performance.now();
@@ -32,8 +32,7 @@ export async function launchAll(
   const cost = await costOf(cluster, async () => {
     const counting = decisions.run(pollMsFor(units.length));
     try {
-      await cluster.launch(units);
-      await more?.();
+      await (until === undefined ? cluster.launch(units) : cluster.put(units).then(until));
       activeMs = performance.now() - began;
     } finally {
       decisions.end();

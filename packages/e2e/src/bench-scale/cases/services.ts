@@ -32,6 +32,7 @@ export async function servicesRows(cluster: SimulatedCluster, count: number): Pr
     const service = Math.floor(i / instances);
     return { name: `app${service}@${i % instances}.service`, file: textOf(service) };
   });
+  // The wait of the API would end at a fetch from a busy server that fails, although agents repeat it.
   const launched = await launchAll(cluster, { units, copies: 1 }, () =>
     waitFor(
       'all machines to know all addresses',
