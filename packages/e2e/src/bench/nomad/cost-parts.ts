@@ -97,7 +97,8 @@ export function manyPart({ many, samples, settleMs, restMs }: Sizes): Part {
       record(figures.cpu, cpu.all);
       record(figures.ownCpu, cpu.own);
       record(figures.etcdCpu, cpu.etcd);
-      record(figures.otherCpu, cpu.all - cpu.own);
+      // The two are read a moment apart, so finer digits of their difference are noise.
+      record(figures.otherCpu, Math.max(0, Number((cpu.all - cpu.own).toFixed(1))));
       record(figures.own, own);
       record(figures.all, all);
       record(figures.growth, (all - emptyMb) / many);

@@ -7,7 +7,7 @@ export const fullSizes = {
   group: 20,
   many: 300,
   settleMs: 40_000,
-  restMs: 20_000,
+  restMs: 15_000,
 };
 export const quickSizes = {
   samples: 1,
