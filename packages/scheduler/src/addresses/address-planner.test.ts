@@ -137,6 +137,9 @@ test('the old copy runs for 6 s after the address of the new one is stored', () 
   cluster.applyPlan();
   cluster.now = 60_000;
   named.write();
+  // The move frees its slot when the copy is warm.
+  expect(cluster.applyPlan()).toMatchObject({ changes: [], wakeAt: 62_000 });
+  cluster.now = 65_999;
   expect(cluster.applyPlan()).toMatchObject({ changes: [], wakeAt: 66_000 });
   cluster.now = 66_000;
   cluster.applyPlan();
