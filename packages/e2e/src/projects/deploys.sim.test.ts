@@ -53,6 +53,26 @@ test('a rollout says why a copy has not passed its check, long before it gives u
     });
   }));
 
+test('behind a route, a good copy waits for the clients of its name, and a bad one does not', () =>
+  withCluster(async (cluster) => {
+    const units = (service: string): Units =>
+      web(3, service, `${checked}\nRoute=shop.test`).map((unit) =>
+        unit.file === undefined ? unit : { ...unit, file: unit.file.replace('800%i', 'auto') },
+      );
+    await cluster.apply({ units: units(program('old', 'after-0')) });
+    await cluster.begin({ units: units(program('bad', 'never')) });
+    const jobsBefore = cluster.jobs;
+    const waitedMs = { old: 0, bad: 0 };
+    for (let ms = 0; ms < 25_000; ms += 100) {
+      await cluster.clock.advance(100);
+      const [state] = await cluster.states('web@1.service');
+      if (state?.subState === 'draining')
+        waitedMs[cluster.jobs === jobsBefore ? 'old' : 'bad'] += 100;
+    }
+    expect([cluster.jobs - jobsBefore, (await cluster.programs())['web@1']]).toEqual([2, 'old']);
+    expect([waitedMs.old, waitedMs.bad].map((ms) => Math.round(ms / 1000))).toEqual([6, 0]);
+  }));
+
 test.each([
   ['with a check', 'Check=/up'],
   ['without a check', ''],
