@@ -238,3 +238,30 @@ test('a refused change in a large plan is not logged as written', async () => {
   expect(JSON.stringify(logged)).toContain('u12.service');
   expect(JSON.stringify(logged)).not.toContain('u11.service');
 });
+
+test('a new leader places many new units in parts, but keeps groups and later launches whole', async () => {
+  const cluster = new PlannedCluster().machine('m1').unit('stopped.service');
+  cluster.applyPlan();
+  cluster.unit('stopped.service', '', 'inactive');
+  cluster.unit('y.service').unit('z.service', 'MachineOf=y.service');
+  const launch = (template: string): void => {
+    for (let i = 0; i < 1010; i += 1) cluster.unit(`${template}@${i}.service`);
+  };
+  launch('a');
+  const commits: string[][] = [];
+  await lead(100_000, {
+    fence: 1,
+    view: {
+      snapshot: () => cluster.snapshot(),
+      atLeast: () => Promise.resolve(cluster.snapshot()),
+      refresh: () => Promise.resolve(),
+    },
+    commit: (changes) => {
+      cluster.write(changes);
+      if (commits.push(changes.map(({ unit }) => unit)) === 2) launch('b');
+      return Promise.resolve(changes.map(() => 'committed' as const));
+    },
+  });
+  expect(commits.map(({ length }) => length)).toEqual([1003, 10, 1010]);
+  expect(commits[0]?.slice(-3)).toEqual(['stopped.service', 'y.service', 'z.service']);
+}, 60_000);

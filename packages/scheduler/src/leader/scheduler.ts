@@ -54,6 +54,11 @@ const fewChanges = 2;
 const againMs = 500;
 /** How many machines at most are checked to explain why a unit cannot be placed. */
 const maxReasons = 10;
+/**
+ * The last leader may have lost its lease during one long plan, so a new one catches up in parts.
+ * Its later plans are whole, because agents need fewer passes for those.
+ */
+const maxFirstChanges = 1_000;
 interface PassParts {
   readonly view: ClusterView;
   readonly planner: Planner;
@@ -104,6 +109,7 @@ export class Scheduler {
   #arrivals: Plan['arrivals'] = new Map();
   /** unit → in how many passes in a row etcd has refused its change. */
   #refusals: ReadonlyMap<string, number> = new Map();
+  #maxChanges = maxFirstChanges;
   #compactMs: number | null;
   /** The time in which the last pass only waited for etcd. */
   #waitedMs = 0;
@@ -144,6 +150,7 @@ export class Scheduler {
     this.#observedConditions = new Map();
     this.#arrivals = new Map();
     this.#refusals = new Map();
+    this.#maxChanges = maxFirstChanges;
     if (isCurrent) {
       const parts = {
         view,
@@ -345,8 +352,10 @@ export class Scheduler {
       observedConditions: this.#observedConditions,
       arrivals: this.#arrivals,
       maxReasons,
+      maxChanges: this.#maxChanges,
     };
     const plan = selfCheck.checked(planner, { model, options });
+    if (plan.changes.length < maxFirstChanges) this.#maxChanges = Infinity;
     this.#relocations = plan.relocations;
     this.#observedConditions = plan.observedConditions;
     this.#arrivals = plan.arrivals;

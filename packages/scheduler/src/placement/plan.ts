@@ -45,6 +45,8 @@ export interface PlanOptions {
   readonly maxReasons?: number;
   /** Units for which all machines are checked nevertheless. */
   readonly checkAllFor?: ReadonlySet<string>;
+  /** A plan with this many changes leaves further new units to the next one; absent: it has all. */
+  readonly maxChanges?: number;
   /** From the previous plan; absent: this leader has seen nothing yet. */
   readonly observedConditions?: ObservedConditions;
   /** From the previous plan. See `Arrivals`. */

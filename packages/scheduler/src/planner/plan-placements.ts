@@ -12,6 +12,7 @@ import { evictUnfit, preemptInPlace, evictFailed } from '../placement/evict.ts';
 import { hasArrived, isWanted } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { refusalsOf } from '../placement/choose-host.ts';
+import { mayWait } from '../placement/new-units.ts';
 import { placeUnit } from '../placement/place.ts';
 import { placementOrder } from '../placement/placement-order.ts';
 import { rejectionReason } from '../constraints/filter.ts';
@@ -77,7 +78,9 @@ export function planPlacements(
   evictFailed(plan, toDecide);
   for (const unit of toDecide) preemptInPlace(plan, unit);
   applyTurns(plan);
-  for (const unit of toDecide) decideUnit(plan, unit);
+  const { maxChanges = Infinity } = options;
+  for (const unit of toDecide)
+    if (plan.changes.length < maxChanges || !mayWait(plan, unit.name)) decideUnit(plan, unit);
   plan.unplaced.sort((a, b) => (a.unit < b.unit ? -1 : 1));
   const { changes, unplaced } = plan;
   const deadlines = [...plan.deadlines, ...plan.upTimer.deadlines];
