@@ -7,7 +7,8 @@ export const fullSizes = {
   group: 20,
   many: 300,
   settleMs: 40_000,
-  restMs: 15_000,
+  // Both products do some work every 10 s, so a span is a multiple of that.
+  restMs: 20_000,
 };
 export const quickSizes = {
   samples: 1,
