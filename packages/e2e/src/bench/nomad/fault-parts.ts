@@ -19,6 +19,7 @@ export function restartPart({ group }: Sizes): Part {
     await pause(graceMs);
     return async () => {
       const before = machines.copies();
+      if (before.length !== group) throw new Error(`${before.length} of ${group} services run`);
       for (const each of servers) {
         await machines.lab.sh(each, `systemctl restart ${product.daemons}`);
         await product.untilWhole();
