@@ -239,10 +239,11 @@ test('a refused change in a large plan is not logged as written', async () => {
   expect(JSON.stringify(logged)).not.toContain('u11.service');
 });
 
-test('a new leader places many new units in parts, but keeps groups and later launches whole', async () => {
+test('a new leader places many new units in parts, but not groups, global units or later launches', async () => {
   const cluster = new PlannedCluster().machine('m1').unit('stopped.service');
   cluster.applyPlan();
   cluster.unit('stopped.service', '', 'inactive');
+  cluster.unit('x.service', 'Global=true');
   cluster.unit('y.service').unit('z.service', 'MachineOf=y.service');
   const launch = (template: string): void => {
     for (let i = 0; i < 1010; i += 1) cluster.unit(`${template}@${i}.service`);
@@ -262,6 +263,6 @@ test('a new leader places many new units in parts, but keeps groups and later la
       return Promise.resolve(changes.map(() => 'committed' as const));
     },
   });
-  expect(commits.map(({ length }) => length)).toEqual([1003, 10, 1010]);
-  expect(commits[0]?.slice(-3)).toEqual(['stopped.service', 'y.service', 'z.service']);
+  expect(commits.map(({ length }) => length)).toEqual([1004, 10, 1010]);
+  expect(commits[0]?.slice(-4)).toEqual(['stopped.service', 'x.service', 'y.service', 'z.service']);
 }, 60_000);

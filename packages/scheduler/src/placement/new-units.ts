@@ -8,10 +8,13 @@ export function mayWait({ model, relocations, activeMoves }: PlanState, name: st
   const { snapshot, specs, affinity, unreadableUnits } = model;
   const { placements, assignments, states, addresses, homes } = snapshot;
   const traces = [placements, assignments, states, addresses, homes, relocations, activeMoves];
+  const spec = specs.get(name);
   return (
     !traces.some((records) => records.has(name)) &&
     !unreadableUnits.has(name) &&
-    specs.get(name)?.replaces.length === 0 &&
+    spec?.replaces.length === 0 &&
+    // A rollout soon goes on without a global unit that no machine has, and destroys the old units.
+    !spec.requirements.isGlobal &&
     affinity.of(name).length === 0 &&
     !affinity.followers.has(name)
   );
