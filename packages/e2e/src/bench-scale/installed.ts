@@ -34,6 +34,7 @@ export interface Ground {
 export async function install(
   { directory, prefix, machines }: { directory: string; prefix: string; machines: number },
   endings: Endings,
+  say: (text: string) => void,
 ): Promise<Ground> {
   const network = `127.${randomInt(1, 255)}`;
   const addressOf = (number: number): string => `${network}.${number >> 7}.${(number % 128) + 1}`;
@@ -83,8 +84,10 @@ export async function install(
     for (const worker of workers) await registry.access.writeHolder(worker);
     const flags = { isReady: true, isEndpoint: true, lostMember: null };
     await roster.changeServers(() => [{ machine: id, hostname, address, ...flags }]);
+    say(`adding ${workers.length} users to etcd`);
     await users.addWorkers(new Map(workers.map((each) => [etcdUserOf(each), each.name])));
     await users.addServer(etcdUserOf(server));
+    say('restarting etcd');
     await stop();
     await new LocalEtcd(state).configure(setup);
     await startEtcd();

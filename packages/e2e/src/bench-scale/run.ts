@@ -55,7 +55,7 @@ export async function measureSize(
     const processes = Math.min(options.processes, machines);
     say(`${machines} machines in ${processes} processes`);
     const behaviour = { startMs, failing: 0 };
-    const up = { shape, machines, processes, ttlSeconds, behaviour, profileIn };
+    const up = { shape, machines, processes, ttlSeconds, behaviour, profileIn, say };
     const cluster = await SimulatedCluster.up(up);
     try {
       return await what(new Run(cluster, { size, label, options, say, rows }));
@@ -184,7 +184,8 @@ class Run {
   }
 
   async #grown(): Promise<GrowthPoint | null> {
-    const { size, label } = this.#options;
+    const { size, label, say } = this.#options;
+    say(`launching ${size.units} units`);
     const launched = await this.#populate();
     const latency = this.#has('latency') ? await this.#latency(label) : null;
     const listMs = this.#has('list') ? this.#list() : null;

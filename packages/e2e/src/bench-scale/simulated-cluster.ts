@@ -23,6 +23,7 @@ export interface ClusterSize {
   readonly behaviour: Behaviour;
   /** Directory for CPU profiles of all processes; null: no profiles. */
   readonly profileIn: string | null;
+  readonly say: (text: string) => void;
 }
 
 const prefix = '/muster';
@@ -201,13 +202,14 @@ export class SimulatedCluster {
 }
 
 async function begin(size: ClusterSize, endings: Endings): Promise<ClusterParts> {
-  const { machines, processes, ttlSeconds, behaviour, profileIn } = size;
+  const { machines, processes, ttlSeconds, behaviour, profileIn, say } = size;
   const directory = mkdtempSync(join(tmpdir(), 'muster-scale-'));
   await endings.add(() => rmSync(directory, { recursive: true, force: true }));
   const ground = await (size.shape === 'installed'
-    ? install({ directory, prefix, machines }, endings)
+    ? install({ directory, prefix, machines }, endings, say)
     : ownEtcd(endings));
   const { endpoint, members } = ground;
+  say('starting the leader and the machines');
   const leader = await Leader.start({
     directory,
     endpoint: members === null ? endpoint : null,

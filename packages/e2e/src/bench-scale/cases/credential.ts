@@ -15,6 +15,8 @@ export async function credentialRows(cluster: SimulatedCluster, units: number): 
   const many = few * growth;
   await cluster.behave({ startMs: 1, failing: 0 });
   await cluster.leader.api.setCredential(name, Buffer.from('first'));
+  // A cold leader would make the smaller size look more costly than it is.
+  await renew(cluster, few);
   const small = await renew(cluster, few);
   const large = await renew(cluster, many);
   const row = (what: string, of: (cost: Cost) => number, show: (n: number) => string): Row => ({
@@ -41,7 +43,7 @@ async function renew(cluster: SimulatedCluster, count: number): Promise<Cost> {
   );
   const before = await cluster.runs();
   return costOf(cluster, async () => {
-    const { revision } = await api.setCredential(name, Buffer.from(`for ${count}`));
+    const { revision } = await api.setCredential(name, Buffer.from(`after ${before} runs`));
     await waitFor(
       `${count} restarts`,
       async () => {

@@ -40,13 +40,14 @@ export async function failoverRow(cluster: SimulatedCluster, ttlSeconds: number)
   );
   await cluster.wait(lost, 'launched');
   const took = performance.now() - began;
+  const otherLeases = (await expired()) - before - count;
   const limitMs = ttlSeconds * 1000 + targetMs;
   return {
     what: `failover: power cut of ${count} machines, their ${lost.length} units active elsewhere`,
-    measured: seconds(took),
+    measured: `${seconds(took)}; ${otherLeases} other leases lost`,
     floor: null,
     ratio: null,
-    target: `<= ${seconds(limitMs)} (ttl ${ttlSeconds} s)`,
-    isMet: took <= limitMs,
+    target: `<= ${seconds(limitMs)} (ttl ${ttlSeconds} s), no other lease is lost`,
+    isMet: took <= limitMs && otherLeases === 0,
   };
 }

@@ -4,14 +4,14 @@ import { balancerConfig, visitors as visitorsProgram } from '../../routes/progra
 import { Visitors } from '../../routes/visitors.ts';
 import { say } from '../progress.ts';
 import { servers } from './machines.ts';
-import { level } from './part.ts';
+import { harm, level } from './part.ts';
 import type { Part, Scene, Sizes } from './part.ts';
 import { countOf, Web } from './web.ts';
 
 export function drainPart({ group }: Sizes): Part {
   const figures = {
     time: level(`drain of ${group} services and a web service, s`),
-    missed: level('drain: missed polls of the single web instance'),
+    missed: harm('drain: missed polls of the single web instance'),
   };
   const prepare: Part['prepare'] = async (scene) => {
     const { product, record } = scene;
@@ -37,7 +37,7 @@ export function drainPart({ group }: Sizes): Part {
 export function rollPart(count: number): Part {
   const figures = {
     time: level(`rolling change of ${count}: until only the new version runs, s`),
-    missed: level(`rolling change of ${count}: polls without any answer`),
+    missed: harm(`rolling change of ${count}: polls without any answer`),
   };
   const prepare: Part['prepare'] = async (scene) => {
     const web = new Web(scene, { count, isRouted: false });
@@ -55,11 +55,11 @@ export function proxyPart(): Part {
   const count = 3;
   const figures = {
     time: level('deploy with a check behind a proxy: until only the new version runs, s'),
-    failed: level('deploy with a check behind a proxy: failed requests'),
+    failed: harm('deploy with a check behind a proxy: failed requests'),
     badTime: level('bad version: until it is over, s'),
-    badFailed: level('bad version: failed requests'),
-    most: level(`bad version: most of ${count} instances that answer 500 at once`),
-    left: level('bad version: instances bad or down after 25 s'),
+    badFailed: harm('bad version: failed requests'),
+    most: harm(`bad version: most of ${count} instances that answer 500 at once`),
+    left: harm('bad version: instances bad or down after 25 s'),
   };
   const prepare: Part['prepare'] = async (scene) => {
     const { product, record } = scene;

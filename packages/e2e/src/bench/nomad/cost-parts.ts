@@ -83,13 +83,12 @@ export function manyPart({ many, samples, settleMs, restMs }: Sizes): Part {
     otherCpu: { what: `${title}: CPU of the rest of the machines, %` },
     own: level(`${title}: PSS of the product, MB`),
     all: level(`${title}: PSS with systemd and journald, MB`),
-    growth: level(`${title}: growth for each service, MB`),
     list: level(`${title}: list command, median of 9, ms`),
     gone: level(`${title}: until all are gone, s`),
   } as const;
   // All samples at rest follow one launch, because the wait before them is long.
   const rested = { muster: 0, Nomad: 0 };
-  const rest = async ({ product, record }: Scene, emptyMb: number): Promise<void> => {
+  const rest = async ({ product, record }: Scene): Promise<void> => {
     await pause(settleMs);
     for (; rested[product.name] < samples; rested[product.name]++) {
       const cpu = await cpuOf(product, restMs);
@@ -101,7 +100,6 @@ export function manyPart({ many, samples, settleMs, restMs }: Sizes): Part {
       record(figures.otherCpu, Math.max(0, Number((cpu.all - cpu.own).toFixed(1))));
       record(figures.own, own);
       record(figures.all, all);
-      record(figures.growth, (all - emptyMb) / many);
     }
   };
   const prepare: Part['prepare'] = async (scene) => {
@@ -109,11 +107,10 @@ export function manyPart({ many, samples, settleMs, restMs }: Sizes): Part {
     const { machines } = product;
     const neededMb = 1000 + many * product.serviceMb;
     await until(`${neededMb} MB of free memory`, () => freeMb() >= neededMb, 20_000);
-    const emptyMb = memoryOf(product).all;
     return async () => {
       record(figures.launch, (await product.startSleepers('many', many)) / 1000);
       if (rested[product.name] < samples) {
-        await rest(scene, emptyMb);
+        await rest(scene);
         for (let i = 0; i < samples; i++) record(figures.list, await listMs(product, many));
       }
       await until('the list to have all', async () => (await list(product)).running === many);

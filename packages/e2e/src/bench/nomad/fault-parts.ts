@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { servers, until } from './machines.ts';
 import type { Copy } from './machines.ts';
-import { level } from './part.ts';
+import { harm, level } from './part.ts';
 import type { Part, Sizes } from './part.ts';
 
 /** A product gets this long to store what it has started, or to act on what it has found. */
@@ -12,7 +12,7 @@ function countMissing(some: readonly Copy[], among: readonly Copy[]): number {
 }
 
 export function restartPart({ group }: Sizes): Part {
-  const figures = { restarted: level(`restart of all daemons: processes of ${group} restarted`) };
+  const figures = { restarted: harm(`restart of all daemons: processes of ${group} restarted`) };
   const prepare: Part['prepare'] = async ({ product, record }) => {
     const { machines } = product;
     await product.startSleepers('kept', group);
@@ -39,7 +39,7 @@ export function cutPart(
 ): Part {
   const title = `power cut of ${role === 'leader' ? 'the' : 'a'} ${role}`;
   const time = level(`${title} with ${group} services, ${timers} timers, s`);
-  const ended = level(`${title}: services of other machines ended`);
+  const ended = harm(`${title}: services of other machines ended`);
   const prepare: Part['prepare'] = async ({ product, record }) => {
     const { machines } = product;
     await product.beforeCut(timers === '8 s');

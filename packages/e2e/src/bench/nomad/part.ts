@@ -28,10 +28,15 @@ export interface Figure {
   /** The target for muster's median, in the row's unit. */
   readonly most?: number;
   readonly isMusterOnly?: true;
+  /** The worst samples are compared too, because a median would hide one harmful run. */
+  readonly isHarm?: true;
 }
 
 /** Returns a row in which muster must not be behind. */
 export const level = (what: string): Figure => ({ what, times: 1 });
+
+/** Returns such a row for a count of failures. */
+export const harm = (what: string): Figure => ({ ...level(what), isHarm: true });
 
 export interface Scene {
   readonly product: Product;

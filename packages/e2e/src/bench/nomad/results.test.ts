@@ -22,6 +22,12 @@ test.each([
   [{ times: 1 }, [1, 1, 1], [0, 0, 0], '1 | 0 | - | <= 1 x Nomad | NOT MET'],
   [{ times: 1 }, [1, 1, 1], [], '1 | FAILED | - | <= 1 x Nomad | NOT MET (incomplete)'],
   [{ most: 5, isMusterOnly: true as const }, [5, 5, 5], [], '5 | - | - | <= 5 | met'],
+  [
+    { times: 1, isHarm: true as const },
+    [0, 9, 0],
+    [0, 0, 0],
+    '0 (0 to 9) | 0 | - | <= 1 x Nomad | NOT MET',
+  ],
   [{}, [2, 2, 2], [1, 1, 1], '2 | 1 | 2.00 | - |'],
 ])('the target %j judges %j beside %j', (target, ours, theirs, cells) => {
   expect(render(target, ours, theirs)).toContain(`| row | ${cells} |`);

@@ -54,7 +54,8 @@ function cellsOf(figure: Figure, results: Results, wanted: number): string[] {
   const target = times === undefined ? `<= ${limit}` : `<= ${times} x Nomad`;
   if (ours.length < wanted || (!isMusterOnly && theirs.length < wanted))
     return [...cells, target, 'NOT MET (incomplete)'];
-  return [...cells, target, percentile(ours, 0.5) <= limit ? 'met' : 'NOT MET'];
+  const hasWorseHarm = figure.isHarm === true && Math.max(...ours) > Math.max(...theirs);
+  return [...cells, target, percentile(ours, 0.5) <= limit && !hasWorseHarm ? 'met' : 'NOT MET'];
 }
 
 function summary(values: readonly number[], wanted: number): string {
