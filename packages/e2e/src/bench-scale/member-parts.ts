@@ -45,6 +45,14 @@ export function etcdTlsOf({ id, key, issued }: Member): Record<'ca' | 'cert' | '
   return { ca: Buffer.from(ca), cert: Buffer.from(cert), key: Buffer.from(key) };
 }
 
+/** A worker that holds the tree gives it from memory, because simulated machines have no API. */
+const otherWorker: TreePeer = {
+  treeManifest: async () => programTree,
+  async *readTree(_, selection) {
+    yield* MemoryTreeStore.stream(programTree, selection).chunks;
+  },
+};
+
 interface Parts {
   readonly registry: Registry;
   readonly systemd: FakeSystemd;
@@ -89,7 +97,7 @@ export function memberParts(
       architecture,
       store,
       registry: registry.copies,
-      peers: async () => peer,
+      peers: async (_, apiUrl) => (apiUrl === serverUrl ? peer : otherWorker),
       inUse: { assigned, installed, mounted: installed },
       notes: { load: async () => null, save: async () => undefined },
       roomBytes: async () => store.roomBytes(),

@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { Agent, AssignmentCache } from '@muster/agent';
 import type { Log } from '@muster/core';
+import { urlOf } from '@muster/daemon';
 import { MemoryTreeStore } from '@muster/files';
 import {
   MemoryAssignmentStore,
@@ -46,7 +47,7 @@ function factsOf({ number, member }: SimulatedMachineOptions): MachineFacts {
     bootId: `boot-of-${number}`,
     hostname: `simulated-${number}`,
     address: member?.address ?? `10.0.${number >> 7}.${(number % 128) + 1}`,
-    apiUrl: member?.issued.role === 'server' ? member.serverUrl : null,
+    apiUrl: member === undefined ? null : urlOf(member.address, 'api'),
     architecture,
     metadata: { zone: `z${number % zones}`, disk: number % 2 === 0 ? 'ssd' : 'hdd' },
     capacity: { cpus: 16, memoryBytes: 64 * 2 ** 30 },

@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises';
 import { selectedFiles } from '@muster/core/files';
 import { packFiles } from '@muster/files';
 import type { Row } from '../../bench/row.ts';
@@ -7,6 +8,8 @@ import type { SimulatedCluster } from '../simulated-cluster.ts';
 import { launchAll, launchRows } from './launch.ts';
 
 const instances = 10;
+/** Each machine counts all addresses for each question. */
+const pollEveryMs = 500;
 
 function textOf(service: number): string {
   return `[Service]
@@ -37,6 +40,7 @@ export async function servicesRows(cluster: SimulatedCluster, count: number): Pr
     waitFor(
       'all machines to know all addresses',
       async () => {
+        await pause(pollEveryMs);
         const known = Math.min(...(await cluster.routedCopies()));
         return known === count
           ? { done: true, value: undefined }
