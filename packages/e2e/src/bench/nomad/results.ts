@@ -2,7 +2,7 @@ import { alignTable, percentile } from '../row.ts';
 import type { Figure } from './part.ts';
 import type { ProductName } from './product.ts';
 
-export interface Sample {
+interface Sample {
   readonly product: ProductName;
   readonly figure: Figure;
   readonly value: number;
