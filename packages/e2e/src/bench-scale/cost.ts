@@ -3,7 +3,7 @@ import type { SimulatedCluster } from './simulated-cluster.ts';
 import { total } from './prometheus.ts';
 import type { Samples } from './prometheus.ts';
 
-/** What the leader, etcd and the simulated machines have consumed in some time. */
+/** The resources that the leader, etcd and the simulated machines have used in a span of time. */
 export interface Cost {
   readonly ms: number;
   readonly leaderCpuMs: number;
