@@ -90,3 +90,8 @@ function span(from: number, to: number): number {
 export function isAsTelling(later: Crash, earlier: Crash): boolean {
   return (later.upMs || later.ranMs) >= (earlier.upMs || earlier.ranMs);
 }
+
+/** Returns whether the result or its exit status is missing, as when systemd has begun the next run. */
+export function lacksCause({ result, exit }: Crash): boolean {
+  return exit === undefined && ['unknown', 'exit-code', 'signal', 'core-dump'].includes(result);
+}

@@ -15,7 +15,7 @@ import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { FileOptions } from '../prepare/placed-unit.ts';
 import { advisory, begun, outdated, resumed, trusted } from './counting.ts';
 import type { Count } from './counting.ts';
-import { crashesIn, isAsTelling, isGone, shownEnd } from './crashes.ts';
+import { crashesIn, isAsTelling, isGone, lacksCause, shownEnd } from './crashes.ts';
 import type { Look } from './crashes.ts';
 import { MountedFiles } from './mounted-files.ts';
 import { ProbeLoops } from './probe-loops.ts';
@@ -55,6 +55,7 @@ export class UnitHealth {
   readonly #mounted: MountedFiles;
   readonly #probed = new Map<string, ProbedRun & { readonly invocationId: string }>();
   readonly #requestedAt = new Map<string, number>();
+  readonly #askedAgain = new WeakSet<Crash>();
   readonly #publishedAt = new WeakMap<Crash, number>();
 
   /** @param onChange - called when a probe has changed the state of a check, or files have changed */
@@ -166,7 +167,12 @@ export class UnitHealth {
     for (const later of await this.#findCrashes(input, note, look)) {
       const publishedMs = look.now - (this.#publishedAt.get(crash ?? later) ?? look.now);
       if (crash === undefined || isAsTelling(later, crash) || publishedMs >= crashStaysMs)
-        crash = later.result === 'unknown' ? await this.#explained(input.unit, later) : later;
+        crash = later;
+      // A crash that stays is looked up once more, because the journal may have been behind.
+      const mayAsk =
+        crash === later || (crash.invocationId !== null && !this.#askedAgain.has(crash));
+      if (crash !== later) this.#askedAgain.add(crash);
+      if (mayAsk && lacksCause(crash)) crash = await this.#explained(input.unit, crash);
     }
     const ended = shown?.invocationId ?? (hasGone ? note.active?.invocationId : note.ended);
     return { ...note, active: hasGone ? undefined : note.active, ended, crash };
@@ -176,6 +182,7 @@ export class UnitHealth {
     const run = await this.#options.systemd.pastRun(unit, crash.invocationId);
     if (run?.result == null) return crash;
     const { invocationId, result, exit } = run;
+    if (exit === null && result === crash.result) return crash;
     return { ...crash, invocationId, result, ...(exit === null ? {} : { exit }) };
   }
 

@@ -225,6 +225,8 @@ export function sameHealth(
     a.check?.isAdvisory === b.check?.isAdvisory &&
     a.check?.fault?.code === b.check?.fault?.code &&
     a.crash?.invocationId === b.crash?.invocationId &&
+    a.crash?.result === b.crash?.result &&
+    a.crash?.exit?.status === b.crash?.exit?.status &&
     a.crash?.ranMs === b.crash?.ranMs
   );
 }

@@ -85,7 +85,8 @@ test('a command runs like its unit, and leaves no trace', async () => {
 });
 
 test('a crash says what has failed, although systemd has begun the next run', async () => {
-  const always = ['Restart=always', 'RestartSec=0'];
+  // With its start limit, systemd would give up after five runs, and that would be the result.
+  const always = ['Restart=always', 'RestartSec=0', '[Unit]', 'StartLimitIntervalSec=0'];
   const late = service(['ExecStart=/bin/sh -c "sleep 3; exit 3"', ...always]);
   const post = 'ExecStartPost=/bin/sh -c "sleep 1; exit 7"';
   const never = service(['ExecStart=/bin/sleep infinity', post, ...always]);

@@ -225,6 +225,22 @@ describe('a crash', () => {
     expect(last()?.crash).toEqual(crash);
   });
 
+  test('gets its cause at the next one if the journal was behind', async () => {
+    const { systemd } = machine;
+    const lookUp = systemd.pastRun.bind(systemd);
+    systemd.pastRun = async (...run) => {
+      const late = await lookUp(...run);
+      systemd.pastRun = async () => late;
+      return null;
+    };
+    await cluster.write(web, file(crashesAfter(10.5), ''));
+    await pass(12);
+    expect(last()?.crash).toMatchObject({ result: 'unknown', upMs: 10_500 });
+    systemd.crash(web);
+    await pass(3);
+    expect(last()?.crash).toMatchObject({ result: 'exit-code', exit: { status: 1 }, upMs: 10_500 });
+  });
+
   test('is noticed if it happens while musterd is away', async () => {
     await cluster.write(web, file(crashesAfter(5), ''));
     await machine.kill(5_000);
