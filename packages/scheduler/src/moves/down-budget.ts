@@ -34,6 +34,16 @@ interface Group {
   readonly down: Set<string>;
 }
 
+/** The instances of a template, in two parts. Those that are not launched may be left out. */
+export interface Instances {
+  /** These are known to be launched, and `isUp` holds for them. */
+  readonly up: ReadonlySet<string>;
+  /** These have to be judged. */
+  readonly others: Iterable<string>;
+}
+
+const none: ReadonlySet<string> = new Set();
+
 /** A group as one machine sees it: how many of it run there, and which others are down. */
 interface Around {
   readonly size: number;
@@ -49,15 +59,22 @@ interface Around {
 export class DownBudget {
   readonly #model: Model;
   readonly #stopping: ReadonlySet<string>;
-  readonly #up: ReadonlySet<string> | undefined;
+  readonly #instancesOf: (template: string) => Instances;
   readonly #groups = new Map<string, Group>();
 
   /**
    * @param stopping - units, or keys of copies, that count as down although they may be up
-   * @param up - units for which `isUp` is known to hold
+   * @param instancesOf - may name instances that are known to be up, which are then not judged
    */
-  constructor(model: Model, stopping: ReadonlySet<string>, up?: ReadonlySet<string>) {
-    this.#up = up;
+  constructor(
+    model: Model,
+    stopping: ReadonlySet<string>,
+    instancesOf = (template: string): Instances => ({
+      up: none,
+      others: model.instances.get(template) ?? [],
+    }),
+  ) {
+    this.#instancesOf = instancesOf;
     this.#model = model;
     this.#stopping = stopping;
   }
@@ -184,14 +201,13 @@ export class DownBudget {
     const template = templateOf(name);
     const known = this.#groups.get(template ?? name);
     if (known !== undefined) return known;
-    const { snapshot, instances } = this.#model;
-    const names = template === null ? [name] : [...(instances.get(template) ?? [])];
-    const launched = names.filter((each) => snapshot.units.get(each)?.desiredState === 'launched');
-    const down = launched.filter(
-      (each) =>
-        this.#stopping.has(each) || (this.#up?.has(each) !== true && !isUp(this.#model, each)),
-    );
-    const group = { size: launched.length, down: new Set(down) };
+    const { units } = this.#model.snapshot;
+    const { up, others } =
+      template === null ? { up: none, others: [name] } : this.#instancesOf(template);
+    const launched = [...others].filter((each) => units.get(each)?.desiredState === 'launched');
+    const down = launched.filter((each) => this.#stopping.has(each) || !isUp(this.#model, each));
+    const group = { size: up.size + launched.length, down: new Set(down) };
+    if (up.size > 0) for (const each of this.#stopping) if (up.has(each)) group.down.add(each);
     this.#groups.set(template ?? name, group);
     return group;
   }

@@ -83,7 +83,11 @@ class Decision {
       ...moving.flatMap(({ units }) => units),
       ...[...turns].map((turn) => copyOf(turn).unit),
     ]);
-    this.#budget = new DownBudget(model, new Set([...this.#busy, ...settling]), sample?.up);
+    this.#budget = new DownBudget(
+      model,
+      new Set([...this.#busy, ...settling]),
+      sample?.instancesOf,
+    );
   }
 
   decide(): CredentialTurns {

@@ -35,7 +35,7 @@ function round(world: MovingCluster): void {
   world.cluster.now += 1000;
 }
 
-test('a turn reads no more states if ten times as many units name the credential', () => {
+test('a turn reads no more records if ten times as many units name the credential', () => {
   const readsAmong = (length: number): number => {
     const text = textOf(['a'], 'MinReadySec=0');
     const world = renewed(Array.from({ length }, (_, i) => [`web@${i}.service`, text] as const));
@@ -52,8 +52,10 @@ test('a turn reads no more states if ten times as many units name the credential
       if (name !== world.started.at(-1)) cluster.states.set(name, states);
     const reads = jest.fn(cluster.states.get.bind(cluster.states));
     cluster.states.get = reads;
+    const unitReads = jest.fn(cluster.units.get.bind(cluster.units));
+    cluster.units.get = unitReads;
     expect(planner.plan(planner.read(), options).changes).toHaveLength(1);
-    return reads.mock.calls.length;
+    return reads.mock.calls.length + unitReads.mock.calls.length;
   };
   expect(readsAmong(40)).toBe(readsAmong(4));
 });

@@ -1,11 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
-import { isHolder } from '@muster/core';
+import { isHolder, templateOf } from '@muster/core';
 import type { Assignment, ChangedRecords } from '@muster/core';
 import { answeringState, hasArrived, hasFailedOn } from '../hosts/unit-status.ts';
 import { isUnlisted } from '../model/copy-address.ts';
 import { newerCredentials } from '../model/credential-index.ts';
 import type { Model } from '../model/model.ts';
 import { isUp } from '../moves/down-budget.ts';
+import type { Instances } from '../moves/down-budget.ts';
 import { runKey } from '../placement/up-timer.ts';
 import type { UpTimer } from '../placement/up-timer.ts';
 import { mayBeDown, readinessOf } from './readiness.ts';
@@ -18,8 +19,7 @@ export interface Sample {
   readonly usersOf: (credential: string) => Iterable<string>;
   /** Returns those steady units with the new value that are not proven, and one that is. */
   readonly onTrial: (credential: string) => readonly string[];
-  /** These units are known to be up. */
-  readonly up: ReadonlySet<string>;
+  readonly instancesOf: (template: string) => Instances;
 }
 
 /** Steady units that wait for the same credentials. */
@@ -41,7 +41,7 @@ interface Users {
  * much as all. This is a cache: it follows from the present model, and plans are the same without it.
  */
 export class SteadyUsers {
-  readonly #steady = new Set<string>();
+  readonly #instances = new Map<string, Record<keyof Instances, Set<string>>>();
   readonly #unsteadyOutdated = new Set<string>();
   readonly #lines = new Map<string, Line>();
   readonly #lineOf = new Map<string, Line>();
@@ -96,7 +96,17 @@ export class SteadyUsers {
       return users;
     };
     const outdated = new Set([...this.#unsteadyOutdated, ...firsts]);
-    return { outdated, firsts, usersOf, onTrial, up: this.#steady };
+    const instancesOf = (template: string): Instances => this.#instancesOf(model, template);
+    return { outdated, firsts, usersOf, onTrial, instancesOf };
+  }
+
+  #instancesOf(model: Model, template: string): Instances {
+    const known = this.#instances.get(template);
+    if (known !== undefined) return known;
+    const instances = { up: new Set<string>(), others: new Set<string>() };
+    this.#instances.set(template, instances);
+    for (const name of model.instances.get(template) ?? []) this.#read(model, name);
+    return instances;
   }
 
   #usersOf(model: Model, credential: string): Users {
@@ -112,8 +122,11 @@ export class SteadyUsers {
     const spec = model.specs.get(name);
     const copy = spec?.credentials === undefined ? null : steadyCopy(model, name);
     const newer = copy === null ? [] : newerCredentials(model, copy);
-    if (copy === null) this.#steady.delete(name);
-    else this.#steady.add(name);
+    const instances = this.#instances.get(templateOf(name) ?? '');
+    instances?.up.delete(name);
+    instances?.others.delete(name);
+    if (model.snapshot.units.get(name)?.desiredState === 'launched')
+      instances?.[copy === null ? 'others' : 'up'].add(name);
     if (copy === null && model.credentials.outdated.has(name)) this.#unsteadyOutdated.add(name);
     else this.#unsteadyOutdated.delete(name);
     this.#lineUp(name, newer.length === 0 ? null : JSON.stringify([mayBeDown(spec), newer]));
