@@ -23,6 +23,7 @@ import type { UnitSpecCache } from '../model/model.ts';
 import { ReadYourWrites } from './read-your-writes.ts';
 import type { Plan } from '../placement/plan.ts';
 import { SelfCheck } from '../planner/self-check.ts';
+import { Pace } from './pace.ts';
 import { PlanReport } from './plan-report.ts';
 import { Planner } from '../planner/planner.ts';
 import { Reboots } from './reboots.ts';
@@ -46,8 +47,6 @@ import { writeLosses } from './write-losses.ts';
 import type { LossesStep } from './write-losses.ts';
 
 const resyncMs = 30_000;
-const minRestMs = 5;
-const maxRestMs = 200;
 const savedRestMs = 100;
 /** Writing so few changes costs no CPU time that a pause would have to make up for. */
 const fewChanges = 2;
@@ -111,8 +110,7 @@ export class Scheduler {
   #refusals: ReadonlyMap<string, number> = new Map();
   #maxChanges = maxFirstChanges;
   #compactMs: number | null;
-  /** The time in which the last pass only waited for etcd. */
-  #waitedMs = 0;
+  #pace = new Pace();
 
   constructor(options: SchedulerOptions) {
     this.#options = options;
@@ -151,6 +149,7 @@ export class Scheduler {
     this.#arrivals = new Map();
     this.#refusals = new Map();
     this.#maxChanges = maxFirstChanges;
+    this.#pace = new Pace();
     if (isCurrent) {
       const parts = {
         view,
@@ -172,7 +171,7 @@ export class Scheduler {
         clock,
         pass: (s) => this.#pass({ ...parts, signal: s, planAgain: () => loop.kick(), wakeTimer }),
         resyncMs,
-        restMs: (passMs) => Math.min(maxRestMs, Math.max(minRestMs, 4 * (passMs - this.#waitedMs))),
+        restMs: (passMs) => this.#pace.restMs(passMs),
         savedRestMs,
         maxBackoffMs: 2_000,
         onFailure: (err, failures) => {
@@ -260,7 +259,7 @@ export class Scheduler {
     wakeTimer,
   }: PassParts): Promise<void> {
     const { observer, clock } = this.#options;
-    this.#waitedMs = 0;
+    this.#pace.begin();
     await readYourWrites.catchUp(signal);
     if (signal.aborted) return;
     if (isHeld(view.snapshot().restore)) return wakeTimer.set(await restores.hold(planner.read()));
@@ -286,7 +285,7 @@ export class Scheduler {
     const movesAt = clock.monotonic();
     if (!(await writeMoves(this.#options, access, rest.moves))) return planAgain();
     // The pause after a long record lets its next write carry many changes.
-    if ((rest.moves.moves?.length ?? 0) < maxMoves) this.#waitedMs = clock.monotonic() - movesAt;
+    if ((rest.moves.moves?.length ?? 0) < maxMoves) this.#pace.waited(clock.monotonic() - movesAt);
     if (signal.aborted) return;
     // A path goes before its last address does, or proxies would answer it with 503 in between.
     await routes.write(rest.routes);
@@ -311,7 +310,7 @@ export class Scheduler {
     await writeAddresses(access, addresses);
     await readYourWrites.catchUp(signal);
     if (plan.changes.length + addresses.length <= fewChanges)
-      this.#waitedMs += clock.monotonic() - writtenAt;
+      this.#pace.waited(clock.monotonic() - writtenAt);
     await this.#catchUpAfterConflicts(view, refused, revision);
   }
 
@@ -356,6 +355,7 @@ export class Scheduler {
     };
     const plan = selfCheck.checked(planner, { model, options });
     if (plan.changes.length < maxFirstChanges) this.#maxChanges = Infinity;
+    this.#pace.planned({ units: snapshot.units.size, machines: snapshot.machines.size });
     this.#relocations = plan.relocations;
     this.#observedConditions = plan.observedConditions;
     this.#arrivals = plan.arrivals;
