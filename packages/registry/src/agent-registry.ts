@@ -77,6 +77,7 @@ export class StoreAgentRegistry implements AgentRegistry {
         keys.range('release', machineId),
       ],
       clusterKey: keys.cluster,
+      givesWay: true,
       apply: (changes) => this.#apply(changes),
     });
     const changed = (): void => this.#changed.call();

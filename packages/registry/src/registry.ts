@@ -126,7 +126,12 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   // Each reader of the history adds a listener to this signal.
   setMaxListeners(0, closing.signal);
   const seen = observer === undefined ? bare : withObserver(observer, bare);
-  const store = withConnectivity(contact, withRenewalRetries(clock, seen, closing.signal));
+  // The leader's lease is short, and there is only one in the cluster.
+  const isUrgent = (lease: string): boolean => presence.isUrgent || lease !== presence.session();
+  const store = withConnectivity(
+    contact,
+    withRenewalRetries(clock, seen, closing.signal, isUrgent),
+  );
   const identity = new StoreIdentityCheck({
     store,
     keys,

@@ -119,6 +119,7 @@ class LazyWatch {
       },
       ranges: this.#ranges,
       clusterKey: keys.cluster,
+      givesWay: true,
     });
   }
 

@@ -27,3 +27,18 @@ test('a leader that has given up does not wait for the end of its own lease', as
   await clock.advance(10_000);
   await closing;
 }, 5_000);
+
+test('a leader stays if each renewal is answered only just before its deadline', async () => {
+  const clock = new VirtualClock();
+  const direct = new MemoryStore().connect('a');
+  const { signal } = new AbortController();
+  const renewLease: Store['renewLease'] = (lease, deadlineMs) =>
+    clock.sleep(900, signal).then(() => direct.renewLease(lease, deadlineMs));
+  const knownStore = new MemoryKnownStore();
+  const options = { prefix: '/muster', machineId: 'a', clock, log: silentLog(), knownStore };
+  const registry = openRegistryOn({ ...direct, renewLease }, options);
+  const leadership = await registry.campaign({ machine: 'a', apiUrl: null }).lead(signal);
+  await clock.advance(10_000);
+  expect(leadership?.signal.aborted).toBe(false);
+  await Promise.all([registry.close(), clock.advance(10_000)]);
+});

@@ -348,7 +348,9 @@ export class StoreLeadership implements Leadership {
   async #renew(): Promise<void> {
     const { store, clock, lease, ttlMs, log } = this.#options;
     const { signal } = this.#lost;
-    let pauseMs = ttlMs / 3;
+    // The lease counts from the request, so a late answer must not delay the next one.
+    const untilDueMs = (): number => Math.max(0, this.#renewedAt + ttlMs / 3 - clock.monotonic());
+    let pauseMs = untilDueMs();
     while (!signal.aborted) {
       await clock.sleep(pauseMs, signal);
       if (signal.aborted) return;
@@ -357,7 +359,7 @@ export class StoreLeadership implements Leadership {
         const { ttlSeconds, sentAfterMs } = await store.renewLease(lease, ttlMs / 3);
         if (ttlSeconds === 0) return this.#lose('its lease is gone');
         this.#renewedAt = sentAt + sentAfterMs;
-        pauseMs = ttlMs / 3;
+        pauseMs = untilDueMs();
       } catch (error) {
         log.debug({ err: error }, 'could not renew leadership');
         pauseMs = retryMs;

@@ -95,6 +95,13 @@ async function close(clock: VirtualClock, registry: Registry): Promise<void> {
   await closing;
 }
 
+/** Returns the write that gives the machine a unit with `OnPartition=stop`. */
+function boundUnit(): Put {
+  const [assignment] = placing('db.service', 'a', { unitRevision: 1, placementRevision: 0 }).assign;
+  const value = JSON.stringify({ ...assignment, onPartition: 'stop' });
+  return { type: 'put', key: '/muster/assignment/a/db.service', value, lease: null };
+}
+
 /** Returns the times between consecutive renewals. */
 function gapsOf(sent: readonly number[]): number[] {
   return sent.slice(1).map((at, i) => at - (sent[i] ?? 0));
@@ -116,9 +123,7 @@ test('a lease is renewed every second while the machine has a unit with OnPartit
   const clock = new VirtualClock({ turns: 1 });
   const { store, sent } = behind(clock, { answerMs: 0 });
   const registry = open(clock, store);
-  const key = '/muster/assignment/a/db.service';
-  const [assignment] = placing('db.service', 'a', { unitRevision: 1, placementRevision: 0 }).assign;
-  const value = JSON.stringify({ ...assignment, onPartition: 'stop' });
+  const bound = boundUnit();
   const gapsAfter = async (op: Put | Delete): Promise<Set<number>> => {
     await store.txn({ success: [op] });
     await clock.advance(3_000);
@@ -126,8 +131,8 @@ test('a lease is renewed every second while the machine has a unit with OnPartit
     await clock.advance(10_000);
     return new Set(gapsOf(sent));
   };
-  expect(await gapsAfter({ type: 'put', key, value, lease: null })).toEqual(new Set([1_000]));
-  expect(await gapsAfter({ type: 'delete', key })).toEqual(new Set([2_000]));
+  expect(await gapsAfter(bound)).toEqual(new Set([1_000]));
+  expect(await gapsAfter({ type: 'delete', key: bound.key })).toEqual(new Set([2_000]));
   await close(clock, registry);
 });
 
@@ -157,20 +162,28 @@ describe.each(['request', 'answer'] as const)('with the %s of renewals lost', (w
     async (count, answerMs) => {
       const clock = new VirtualClock({ turns: 1 });
       const { store } = behind(clock, { answerMs, lost: { count, what } });
-      const oldestMs = await maxRenewalAge(clock, store);
-      expect(oldestMs).toBeLessThan(stopAt);
-      expect(oldestMs).toBeGreaterThan(2_000 + answerMs);
+      await store.txn({ success: [boundUnit()] });
+      expect(await maxRenewalAge(clock, store)).toBeLessThan(stopAt);
     },
   );
 
   test.each(stood)(
-    'more than %d lost renewals in a row stop units when answers take %d ms',
-    async (most, answerMs) => {
+    '%d lost renewals in a row cost no other machine its lease when answers take %d ms',
+    async (count, answerMs) => {
       const clock = new VirtualClock({ turns: 1 });
-      const { store } = behind(clock, { answerMs, lost: { count: most + 1, what } });
-      expect(await maxRenewalAge(clock, store)).toBeGreaterThanOrEqual(stopAt);
+      const { store } = behind(clock, { answerMs, lost: { count, what } });
+      const oldestMs = await maxRenewalAge(clock, store);
+      expect(oldestMs).toBeLessThan(ttlMs);
+      expect(oldestMs).toBeGreaterThan(2_000 + answerMs);
     },
   );
+
+  test('ten lost renewals in a row stop units', async () => {
+    const clock = new VirtualClock({ turns: 1 });
+    const { store } = behind(clock, { answerMs: 350, lost: { count: 10, what } });
+    await store.txn({ success: [boundUnit()] });
+    expect(await maxRenewalAge(clock, store)).toBeGreaterThanOrEqual(stopAt);
+  });
 });
 
 test('the lease term begins when the answered renewal was sent', async () => {

@@ -3,23 +3,53 @@ import { maxAttempts } from './renewal-times.ts';
 import { sleepUntilAborted } from './sleep.ts';
 import type { Renewal, Store } from './store.ts';
 
+/** An election or a change of the member ends sooner. */
+const longSilenceMs = 6000;
+
 /**
  * Returns the same store, but an unanswered lease renewal is sent again while earlier attempts
  * continue. With several etcd members, it also goes to another one. The first answer counts. A
  * lost message or a dead member thus costs a fifth of the deadline instead of all of it.
+ *
+ * An etcd that is only overloaded would get five times the renewals, and never catch up. So an open
+ * attempt gets more time after two slow answers in a row, and the whole deadline after a long silence.
  * @param closing - nothing is sent again after this signal aborts
+ * @param isUrgent - whether a lease has no time to spare; its attempts then never get more time
  */
-export function withRenewalRetries(clock: Clock, store: Store, closing: AbortSignal): Store {
+export function withRenewalRetries(
+  clock: Clock,
+  store: Store,
+  closing: AbortSignal,
+  isUrgent: (lease: string) => boolean = () => false,
+): Store {
+  /** The round trips of the last two answered renewals, in ms. */
+  let trips = [0, 0];
+  let unansweredSince: number | null = null;
   const renewLease = async (lease: string, deadlineMs: number): Promise<Renewal> => {
     const beganAt = clock.monotonic();
+    unansweredSince ??= beganAt;
+    const isLongSilent = beganAt - unansweredSince >= longSilenceMs;
+    const patienceMs = isLongSilent ? deadlineMs : Math.min(deadlineMs / 2, 3 * Math.min(...trips));
     const sent: Promise<Renewal>[] = [];
+    let dueAt = beganAt;
+    let isAnswered = false;
     const send = async (attempt: number): Promise<Renewal> => {
-      const sentAfterMs = clock.monotonic() - beganAt;
-      const renewal = await store.renewLease(lease, deadlineMs - sentAfterMs, attempt);
-      return { ...renewal, sentAfterMs };
+      const sentAt = clock.monotonic();
+      const sentAfterMs = sentAt - beganAt;
+      dueAt = sentAt + patienceMs;
+      try {
+        const renewal = await store.renewLease(lease, deadlineMs - sentAfterMs, attempt);
+        if (!isAnswered) trips = [...trips.slice(1), clock.monotonic() - sentAt];
+        isAnswered = true;
+        unansweredSince = null;
+        return { ...renewal, sentAfterMs };
+      } finally {
+        // An attempt that has failed is not waited for.
+        dueAt = beganAt;
+      }
     };
-    while (sent.length < maxAttempts && clock.monotonic() - beganAt < deadlineMs) {
-      sent.push(send(sent.length));
+    for (let i = 0; i < maxAttempts && clock.monotonic() - beganAt < deadlineMs; i += 1) {
+      if (isUrgent(lease) || clock.monotonic() >= dueAt) sent.push(send(sent.length));
       const answer = await firstAnswer(clock, deadlineMs / maxAttempts, sent, closing);
       if (answer !== null) return answer;
       if (closing.aborted) break;

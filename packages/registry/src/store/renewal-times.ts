@@ -1,4 +1,4 @@
-/** How often a renewal is sent before its deadline, at equal intervals, while no answer comes. */
+/** How often at most a renewal is sent before its deadline, at equal intervals, while no answer comes. */
 export const maxAttempts = 5;
 
 const maxEveryMs = 2000;

@@ -90,7 +90,7 @@ test('keys that were created and removed while the watch was broken are absent a
   await informer.close();
 });
 
-test('an event in one range postpones the check of another range that is silent', async () => {
+test('the check of a silent range is postponed by an event in another, and by a slow answer', async () => {
   const memory = new MemoryStore();
   const connected = memory.connect('test');
   let reads = 0;
@@ -106,6 +106,7 @@ test('an event in one range postpones the check of another range that is silent'
   const informer = informerOf(store, {
     ranges: [oneKey(keys.cluster), oneKey(keys.unit('a.service'))],
     apply: () => undefined,
+    givesWay: true,
     clock: { ...clock, monotonic: () => now },
     contact: {
       onRevision: (listener) => {
@@ -128,5 +129,15 @@ test('an event in one range postpones the check of another range that is silent'
     return reads;
   });
   expect(checks).toEqual([0, 1]);
+
+  now = 10_000;
+  await until('the slow check', () => informer.completeTo === memory.revision);
+  memory.put('/muster/unit/other.service', 'again');
+  const later = [11_000, 34_000, 35_000].map((ms) => {
+    now = ms;
+    answer(memory.revision);
+    return reads;
+  });
+  expect(later).toEqual([1, 1, 2]);
   await informer.close();
 });

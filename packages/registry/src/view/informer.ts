@@ -15,14 +15,7 @@ import {
   revisionAt,
 } from '../store/store.ts';
 import type { KeyEvent, KeyRange, Page, Store } from '../store/store.ts';
-import {
-  digestOf,
-  digestOfPage,
-  getNewest,
-  isSameDigest,
-  isSilent,
-  updateLag,
-} from './watch-lag.ts';
+import { getNewest, isCopyOf, isSilent, nextCheckAt, updateLag } from './watch-lag.ts';
 import type { WatchLag } from './watch-lag.ts';
 
 export interface InformerOptions {
@@ -40,6 +33,8 @@ export interface InformerOptions {
    * together. It must not throw.
    */
   readonly apply: (changes: readonly Change[]) => void;
+  /** Every machine has such an informer, so its checks give way to a busy etcd: see `nextCheckAt`. */
+  readonly givesWay?: boolean;
   /** Called after all ranges were read again. */
   readonly onRead?: () => void;
 }
@@ -90,7 +85,8 @@ export class Informer {
   #lastRead = 0;
   #lag: WatchLag | null = null;
   #deliveredAt = -Infinity;
-  #isChecking = false;
+  /** Boot-clock ms. Infinity: a check is under way. */
+  #noCheckUntil = -Infinity;
   #syncedSince: number | null = null;
   #endStream: (() => void) | null = null;
   #running: Promise<void> = Promise.resolve();
@@ -336,33 +332,35 @@ export class Informer {
 
   /** Checks whether the watch lags behind the revision that the store has just reported. */
   #onStoreRevision(revision: Revision): void {
-    const now = this.#options.clock.monotonic();
-    if (this.#next.length === 0 || this.#isChecking) return;
+    const { clock, givesWay = false } = this.#options;
+    const now = clock.monotonic();
+    if (this.#next.length === 0 || this.#noCheckUntil === Infinity) return;
     this.#lag = updateLag(this.#lag, { revision, completeTo: this.completeTo, now });
-    if (!isSilent(this.#lag, now, this.#deliveredAt)) return;
+    if (now < this.#noCheckUntil || !isSilent(this.#lag, now, this.#deliveredAt)) return;
     this.#lag = null;
-    this.#isChecking = true;
-    void this.#checkForMissed().finally(() => {
-      this.#isChecking = false;
+    this.#noCheckUntil = Infinity;
+    void this.#checkForMissed().then((isCurrent) => {
+      this.#noCheckUntil = isCurrent && givesWay ? nextCheckAt(now, clock.monotonic()) : now;
     });
   }
 
-  /** Reads everything again if the store has changes that the watch did not deliver. */
-  async #checkForMissed(): Promise<void> {
+  /** Reads everything again if the watch has missed changes. @returns true: it was not behind */
+  async #checkForMissed(): Promise<boolean> {
     const { store, ranges, clock, log } = this.#options;
     try {
       const { gets, revision } = await store.txn({ success: ranges.map(getNewest) });
       const late = ranges.flatMap((_, i) => (this.#isCurrent(i, gets[i], revision) ? [] : [i]));
-      if (late.length === 0) return;
+      if (late.length === 0) return true;
       const before = [...this.#next];
       await clock.sleep(maxDelayMs, this.#closing.signal);
       const isSilent = late.some((i) => this.#next[i] === before[i]);
-      if (this.#closing.signal.aborted || !isSilent) return;
+      if (this.#closing.signal.aborted || !isSilent) return false;
       log.warn({ revision }, 'a watch of etcd has missed changes: everything is read again');
       this.resync();
     } catch (error) {
       log.debug({ err: error }, 'could not check whether the watch of etcd has missed changes');
     }
+    return false;
   }
 
   /** Whether the copy of a range is current. If so, it is marked as complete up to `revision`. */
@@ -370,7 +368,7 @@ export class Informer {
     const range = this.#options.ranges[index];
     const next = this.#next[index] ?? 0;
     if (range === undefined || page === undefined || next > revision) return true;
-    if (!isSameDigest(digestOf(range, this.#entries), digestOfPage(page))) return false;
+    if (!isCopyOf(page, range, this.#entries)) return false;
     this.#next[index] = revision + 1;
     return true;
   }

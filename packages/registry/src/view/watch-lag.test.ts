@@ -1,4 +1,4 @@
-import { digestOf, digestOfPage, isSameDigest, isSilent, updateLag } from './watch-lag.ts';
+import { isCopyOf, isSilent, nextCheckAt, updateLag } from './watch-lag.ts';
 import type { WatchLag } from './watch-lag.ts';
 import { keysUnder } from '../store/store.ts';
 
@@ -55,11 +55,20 @@ test.each<[string, number, number, boolean]>([
   expect(isSilent({ revision: 8, since: 0 }, now, deliveredAt)).toBe(expected);
 });
 
-describe('a digest changes with the content of its range', () => {
+test.each([
+  [50, 0],
+  [100, 10_000],
+  [2_000, 25_000],
+])('a check that etcd has answered in %d ms postpones the next by %d ms', (tookMs, pauseMs) => {
+  expect(nextCheckAt(9_000 - tookMs, 9_000)).toBe(9_000 + pauseMs);
+});
+
+describe('the newest key and the count reveal each difference in a range', () => {
   const range = keysUnder('/a/');
   const entries = (revisions: Record<string, number>) =>
     new Map(Object.entries(revisions).map(([key, modRevision]) => [key, { modRevision }]));
-  const before = digestOf(range, entries({ '/a/1': 3, '/a/2': 5, '/b/1': 9 }));
+  const stored = { key: '/a/2', value: '', createRevision: 1, modRevision: 5, lease: null };
+  const page = { keys: [stored], more: true, count: 2 };
 
   test.each<[string, boolean, Record<string, number>]>([
     ['the same', true, { '/a/1': 3, '/a/2': 5 }],
@@ -70,12 +79,10 @@ describe('a digest changes with the content of its range', () => {
     ['the newest key went', false, { '/a/1': 3 }],
     ['one went and another came', false, { '/a/2': 5, '/a/3': 12 }],
   ])('%s: %s', (_, isSame, after) => {
-    expect(isSameDigest(before, digestOf(range, entries(after)))).toBe(isSame);
+    expect(isCopyOf(page, range, entries(after))).toBe(isSame);
   });
 
-  test('the digest of a page equals that of the known keys', () => {
-    const stored = { key: '/a/2', value: '', createRevision: 1, modRevision: 5, lease: null };
-    expect(digestOfPage({ keys: [stored], more: true, count: 2 })).toEqual(before);
-    expect(digestOfPage({ keys: [], more: false, count: 0 })).toEqual({ count: 0, newest: 0 });
+  test('an empty range equals an empty copy', () => {
+    expect(isCopyOf({ keys: [], more: false, count: 0 }, range, entries({}))).toBe(true);
   });
 });

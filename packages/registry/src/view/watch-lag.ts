@@ -22,6 +22,11 @@ export interface WatchProgress {
 const silentMs = 5_000;
 /** Events in other ranges show that the watch is not dead, but one range may still have lost some. */
 const maxLagMs = 15_000;
+/** An etcd that answers within this time is not busy. */
+const promptMs = 50;
+/** The pause is at its longest well before renewals count as unanswered. */
+const pausePerLateMs = 200;
+const maxPauseMs = 25_000;
 
 /** Returns how the watch lags after another answer of the store. null: it does not lag. */
 export function updateLag(
@@ -42,18 +47,28 @@ export function isSilent(lag: WatchLag | null, now: number, deliveredAt: number)
 }
 
 /**
- * Identifies the content of a range: every write changes the number of keys or the newest revision.
+ * Returns when to look for a lag again after a check that found nothing. Each machine makes these
+ * checks while anything is written, so in a large cluster they must give way when etcd gets slow.
  */
-export interface Digest {
-  readonly count: number;
-  /** The greatest mod revision in the range. */
-  readonly newest: Revision;
+export function nextCheckAt(askedAt: number, answeredAt: number): number {
+  const lateMs = Math.max(0, answeredAt - askedAt - promptMs);
+  return answeredAt + Math.min(maxPauseMs, pausePerLateMs * lateMs);
 }
 
-export function digestOf(
+export function getNewest(range: KeyRange): Get {
+  return get(range, { limit: 1, newestFirst: true });
+}
+
+/**
+ * Whether the entries have the content of the range. Every write changes the number of its keys or
+ * its newest revision.
+ * @param page - the answer to `getNewest`
+ */
+export function isCopyOf(
+  page: Page,
   range: KeyRange,
   entries: ReadonlyMap<string, Pick<StoredKey, 'modRevision'>>,
-): Digest {
+): boolean {
   let count = 0;
   let newest = 0;
   for (const [key, { modRevision }] of entries) {
@@ -61,18 +76,5 @@ export function digestOf(
     count += 1;
     newest = Math.max(newest, modRevision);
   }
-  return { count, newest };
-}
-
-export function getNewest(range: KeyRange): Get {
-  return get(range, { limit: 1, newestFirst: true });
-}
-
-/** @param page - the answer to `getNewest` */
-export function digestOfPage({ count, keys: [newest] }: Page): Digest {
-  return { count, newest: newest?.modRevision ?? 0 };
-}
-
-export function isSameDigest(a: Digest, b: Digest): boolean {
-  return a.count === b.count && a.newest === b.newest;
+  return count === page.count && newest === (page.keys[0]?.modRevision ?? 0);
 }
