@@ -155,16 +155,14 @@ export function renderStates(
 ): RenderedState[] {
   const bodies: RenderedState[] = [];
   for (const [unit, states] of snapshot.states) {
-    const assignments = snapshot.assignments.get(unit) ?? none;
-    const stored = snapshot.units.get(unit) ?? null;
-    const failures = stored === null ? null : failuresIn(snapshot, stored);
     for (const state of states.values()) {
       if (!isWanted(state)) continue;
-      const assignment = assignments.get(state.machine);
+      const stored = snapshot.units.get(unit) ?? null;
+      const assignment = snapshot.assignments.get(unit)?.get(state.machine);
       bodies.push(
         renderState(state, assignment, {
           unit: stored,
-          failures,
+          failures: stored === null ? null : failuresIn(snapshot, stored),
           facts: storedFacts(snapshot, unit, state.hash),
         }),
       );
