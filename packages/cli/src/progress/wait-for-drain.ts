@@ -8,6 +8,9 @@ import { followToEnd, messageIntervalMs, politePauseMs } from './follow.ts';
 /** Most drains end within this time, of which the usual pause would be a noticeable part. */
 const shortDrainMs = 10_000;
 const shortPauseMs = 50;
+/** Each poll makes musterd find a place for all units that have yet to go. With so many, the end is not near. */
+const manyUnits = 50;
+const longPauseMs = 1500;
 
 interface Waiting {
   readonly machine: string;
@@ -30,9 +33,12 @@ export function waitForDrain(client: ApiClient, waiting: Waiting): Promise<Drain
   const { machine, revision, timeout, nameOf, terminal } = waiting;
   const show = waiting.isQuiet ? null : progressPrinter(waiting);
   const shortUntil = performance.now() + shortDrainMs;
+  let toGo = 0;
   return followToEnd({
-    pauseMs: (tookMs) =>
-      politePauseMs(tookMs, performance.now() < shortUntil ? shortPauseMs : undefined),
+    pauseMs: (tookMs) => {
+      if (toGo >= manyUnits) return politePauseMs(tookMs, longPauseMs);
+      return politePauseMs(tookMs, performance.now() < shortUntil ? shortPauseMs : undefined);
+    },
     throwsAtLimit: true,
     revision,
     timeout,
@@ -40,6 +46,7 @@ export function waitForDrain(client: ApiClient, waiting: Waiting): Promise<Drain
     ask: () => client.drainStatus(machine, { afterRevision: revision }),
     isOver: (drain) => {
       show?.(drain);
+      toGo = drain.units.filter(({ type }) => type === 'goes').length;
       if (drain.state === 'drained' || drain.task === 'drain') return drain.state === 'drained';
       const verb = drain.task === null ? 'uncordon' : 'reboot';
       throw new OperationError(`the drain of ${nameOf(machine)} was ended by \`${verb}\``);
