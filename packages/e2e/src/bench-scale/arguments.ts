@@ -28,8 +28,11 @@ type CaseName = (typeof caseNames)[number];
 const memberCases: readonly CaseName[] = ['services', 'credential'];
 
 export interface Arguments {
-  /** `installed` has TLS, the packaged etcd and workers. `own-etcd` has this system's etcd, open to all. */
-  readonly shape: 'installed' | 'own-etcd';
+  /**
+   * `installed` has TLS, the packaged etcd and workers. `large` adds the manual's settings of etcd for a
+   * large cluster. `own-etcd` has this system's etcd, open to all.
+   */
+  readonly shape: 'installed' | 'large' | 'own-etcd';
   readonly only: ReadonlySet<CaseName>;
   /** Simulated machines at the largest size. */
   readonly machines: number;
@@ -53,7 +56,7 @@ const unitsPerMachine = 20;
 
 export const usage = `npm run bench:scale -- [--only CASE,…] [--machines N] [--units N] [--quick]
                     [--processes N] [--start-ms N] [--ttl SECONDS] [--profile DIRECTORY]
-                    [--shape installed|own-etcd]
+                    [--shape installed|large|own-etcd]
 
 Measures simulated machines with a real etcd and a real musterd that leads. By default there are
 1000 machines with 20 units each, after runs with a hundredth and a tenth of both. Cases:
@@ -76,12 +79,12 @@ export function readArguments(args: readonly string[]): Arguments {
     },
   });
   const { quick: isQuick, shape } = values;
-  if (shape !== 'installed' && shape !== 'own-etcd')
-    throw new Error(`--shape ${shape}: it must be installed or own-etcd`);
+  if (shape !== 'installed' && shape !== 'large' && shape !== 'own-etcd')
+    throw new Error(`--shape ${shape}: it must be installed, large or own-etcd`);
   const machines = count('--machines', values.machines ?? (isQuick ? '20' : '1000'));
   return {
     shape,
-    only: cases(values.only, shape === 'installed' ? [] : memberCases),
+    only: cases(values.only, shape === 'own-etcd' ? memberCases : []),
     machines,
     units: count('--units', values.units ?? String(unitsPerMachine * machines)),
     processes: Math.min(machines, count('--processes', values.processes)),
@@ -116,7 +119,7 @@ function cases(texts: readonly string[], impossible: readonly CaseName[]): Reado
           );
         }
         if (impossible.includes(found))
-          throw new Error(`--only ${name}: it needs --shape installed`);
+          throw new Error(`--only ${name}: it needs --shape installed or large`);
         return found;
       }),
   );

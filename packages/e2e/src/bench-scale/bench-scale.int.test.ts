@@ -47,7 +47,7 @@ test('workers with certificates get files, addresses and a new credential', asyn
 test.each([
   [['--only', 'everything'], '--only everything: there is no such case'],
   [['--machines', '0'], '--machines 0: it must be a whole number above 0'],
-  [['--shape', 'round'], '--shape round: it must be installed or own-etcd'],
+  [['--shape', 'round'], '--shape round: it must be installed, large or own-etcd'],
   [['--colour'], "Unknown option '--colour'"],
 ])('%j is refused with a sentence', async (args, sentence) => {
   const failed: unknown = await run(...args).catch((error: unknown) => error);

@@ -27,12 +27,20 @@ export interface Ground {
   readonly members: readonly Member[] | null;
 }
 
+interface Installation {
+  readonly directory: string;
+  readonly prefix: string;
+  readonly machines: number;
+  /** etcd gets the settings of "A large cluster" in docs/reference/performance.md. */
+  readonly isLarge: boolean;
+}
+
 /**
  * Leaves files, records and users as `musterctl init` and a `join` of each worker do, and starts the
  * packaged etcd. The last machine is the server, whose musterd finds its state in `directory`.
  */
 export async function install(
-  { directory, prefix, machines }: { directory: string; prefix: string; machines: number },
+  { directory, prefix, machines, isLarge }: Installation,
   endings: Endings,
   say: (text: string) => void,
 ): Promise<Ground> {
@@ -68,18 +76,19 @@ export async function install(
 
   const program = await providePrograms(directory);
   const [endpoint, tls] = [urlOf(address, 'etcd'), etcdTlsOf(own)];
+  const httpUrl = isLarge ? `https://${address}:7453` : endpoint;
   const { store, roster, users } = openEtcdAdmin({ endpoints: [endpoint], tls, prefix });
   const knownStore = new MemoryKnownStore();
   const registry = openRegistryOn(store, { prefix, machineId: id, clock, log: noLog, knownStore });
-  const startEtcd = async (...flags: string[]): Promise<() => Promise<void>> => {
-    const stop = runEtcd(program, flags, state);
+  const startEtcd = async (overrides = {}): Promise<() => Promise<void>> => {
+    const stop = runEtcd(program, state, overrides);
     await endings.add(stop);
     await waitFor('etcd', async () => ({ done: true, value: await roster.read() }), 120_000);
     return stop;
   };
   try {
     // Each worker takes a dozen writes, which are not measured and need not wait for the disk.
-    const stop = await startEtcd('--unsafe-no-fsync');
+    const stop = await startEtcd({ ETCD_UNSAFE_NO_FSYNC: 'true', GOGC: '1000' });
     await registry.access.found(authorities, server);
     for (const worker of workers) await registry.access.writeHolder(worker);
     const flags = { isReady: true, isEndpoint: true, lostMember: null };
@@ -90,12 +99,12 @@ export async function install(
     say('restarting etcd');
     await stop();
     await new LocalEtcd(state).configure(setup);
-    await startEtcd();
+    await startEtcd(isLarge ? { ETCD_LISTEN_CLIENT_HTTP_URLS: httpUrl, GOGC: '200' } : {});
     await users.enforce();
   } finally {
     await registry.close();
   }
-  return { endpoint, members, etcdMetrics: () => fetchMetrics(endpoint, tls) };
+  return { endpoint, members, etcdMetrics: () => fetchMetrics(httpUrl, tls) };
 }
 
 /** Fills the folder that comes first in the server's `PATH`. Returns the path of etcd. */
@@ -109,11 +118,11 @@ async function providePrograms(directory: string): Promise<string> {
 }
 
 /** Starts etcd as muster-etcd.service does. Returns a function that ends it. */
-function runEtcd(program: string, flags: readonly string[], state: string): () => Promise<void> {
+function runEtcd(program: string, state: string, overrides: object): () => Promise<void> {
   const settings = readFileSync(join(state, 'etcd/etcd.env'), 'utf8');
   writeFileSync(join(state, 'etcd/etcd.env.started'), settings);
-  const env = { ...serviceEnvironment('muster-etcd.service'), ...parseEnv(settings) };
-  const child = spawn(program, flags, { env, stdio: 'ignore' });
+  const env = { ...serviceEnvironment('muster-etcd.service'), ...parseEnv(settings), ...overrides };
+  const child = spawn(program, { env, stdio: 'ignore' });
   const ended = once(child, 'exit');
   return async () => {
     // An orderly end would wait for the open watches, and the log has all writes anyway.

@@ -205,9 +205,9 @@ async function begin(size: ClusterSize, endings: Endings): Promise<ClusterParts>
   const { machines, processes, ttlSeconds, behaviour, profileIn, say } = size;
   const directory = mkdtempSync(join(tmpdir(), 'muster-scale-'));
   await endings.add(() => rmSync(directory, { recursive: true, force: true }));
-  const ground = await (size.shape === 'installed'
-    ? install({ directory, prefix, machines }, endings, say)
-    : ownEtcd(endings));
+  const ground = await (size.shape === 'own-etcd'
+    ? ownEtcd(endings)
+    : install({ directory, prefix, machines, isLarge: size.shape === 'large' }, endings, say));
   const { endpoint, members } = ground;
   say('starting the leader and the machines');
   const leader = await Leader.start({

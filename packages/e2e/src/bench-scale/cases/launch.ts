@@ -17,8 +17,8 @@ export interface Launched {
 }
 
 const targetMs = 30_000;
-/** The leader reads the states of all units for each query. */
-const pollMsFor = (units: number): number => Math.max(250, units / 20);
+/** The leader reads all units for each query, which must stay a small part of its measured cost. */
+const pauseAfter = (queryMs: number): number => Math.min(5000, Math.max(250, 30 * queryMs));
 
 /** Launches all units and waits until they are active. @param until - replaces the wait of the API */
 export async function launchAll(
@@ -30,7 +30,7 @@ export async function launchAll(
   const began = performance.now();
   const decisions = new DecisionCounter(cluster);
   const cost = await costOf(cluster, async () => {
-    const counting = decisions.run(pollMsFor(units.length));
+    const counting = decisions.run();
     try {
       await (until === undefined ? cluster.launch(units) : cluster.put(units).then(until));
       activeMs = performance.now() - began;
@@ -53,12 +53,15 @@ class DecisionCounter {
     this.#cluster = cluster;
   }
 
-  async run(everyMs: number): Promise<void> {
-    await this.#poll();
-    while (!this.#over.signal.aborted) {
-      await pause(everyMs, undefined, { signal: this.#over.signal }).catch(() => undefined);
+  async run(): Promise<void> {
+    const { signal } = this.#over;
+    while (!signal.aborted) {
+      const began = performance.now();
       await this.#poll();
+      const pauseMs = pauseAfter(performance.now() - began);
+      await pause(pauseMs, undefined, { signal }).catch(() => undefined);
     }
+    await this.#poll();
   }
 
   end(): void {
@@ -97,7 +100,7 @@ export function launchRows(
     {
       ...plain,
       what: `${label}: placed and written, from the first PUT`,
-      measured: `${decisionsPerSecond.toFixed(0)}/s`,
+      measured: `at least ${decisionsPerSecond.toFixed(0)}/s`,
       target: 'none set',
     },
     { ...plain, what: `${label}: cost`, measured: describeCost(cost), target: 'none set' },
