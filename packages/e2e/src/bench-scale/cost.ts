@@ -32,7 +32,10 @@ export interface Cost {
   };
 }
 
-const elections = 'muster_scheduler_elections_won_total';
+/** Returns how often the leader has been elected since its start. */
+export function elections(metrics: Samples): number {
+  return total(metrics, 'muster_scheduler_elections_won_total');
+}
 
 /** Measures what the leader and etcd consume during `work`. Memory is measured at its end. */
 export async function costOf(
@@ -51,7 +54,7 @@ export async function costOf(
     leaderRssMb: after.leader.rssMb,
     leaderHeapMb: total(after.metrics, 'nodejs_heap_size_used_bytes') / 2 ** 20,
     changes: committed(after.metrics) - committed(before.metrics),
-    elections: total(after.metrics, elections) - total(before.metrics, elections),
+    elections: elections(after.metrics) - elections(before.metrics),
     etcd: {
       cpuMs: etcd('process_cpu_seconds_total') * 1000,
       rssMb: total(after.etcd, 'process_resident_memory_bytes') / 2 ** 20,

@@ -2,6 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { seconds } from '../../bench/row.ts';
 import type { Row } from '../../bench/row.ts';
 import { waitFor } from '../../lab/lab.ts';
+import { elections } from '../cost.ts';
 import { total } from '../prometheus.ts';
 import { machineId } from '../simulated-machine.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
@@ -22,6 +23,7 @@ export async function failoverRow(cluster: SimulatedCluster, ttlSeconds: number)
   const expired = async (): Promise<number> =>
     total(await cluster.etcdMetrics(), 'etcd_debugging_server_lease_expired_total');
   const before = await expired();
+  const electedBefore = elections(await cluster.leader.metrics());
   const began = performance.now();
   await cluster.kill(victims);
   await waitFor(
@@ -41,13 +43,14 @@ export async function failoverRow(cluster: SimulatedCluster, ttlSeconds: number)
   await cluster.wait(lost, 'launched');
   const took = performance.now() - began;
   const otherLeases = (await expired()) - before - count;
+  const elected = elections(await cluster.leader.metrics()) - electedBefore;
   const limitMs = ttlSeconds * 1000 + targetMs;
   return {
     what: `failover: power cut of ${count} machines, their ${lost.length} units active elsewhere`,
-    measured: `${seconds(took)}; ${otherLeases} other leases lost`,
+    measured: `${seconds(took)}; ${otherLeases} other leases lost, ${elected} elections`,
     floor: null,
     ratio: null,
     target: `<= ${seconds(limitMs)} (ttl ${ttlSeconds} s), no other lease is lost`,
-    isMet: took <= limitMs && otherLeases === 0,
+    isMet: took <= limitMs && otherLeases + elected === 0,
   };
 }
