@@ -1,4 +1,4 @@
-import { inFittingParts } from '../records/fitting-parts.ts';
+import { inFittingParts, maxLeasedPuts } from '../records/fitting-parts.ts';
 import type { Keys } from '../records/keys.ts';
 import { get, LeaseGoneError, oneKey, put } from '../store/store.ts';
 import type { Get, Page, Store, StoredKey } from '../store/store.ts';
@@ -57,9 +57,10 @@ function readLeased({ keys, machine }: StateMove): Get[] {
 }
 
 async function moveAllStates(options: StateMove, pages: readonly Page[]): Promise<void> {
+  const size = Math.min(statesPerTxn, maxLeasedPuts(pages.flatMap(({ keys }) => keys).length));
   for (const { keys } of pages) {
     const states = keys.filter(({ lease }) => lease === options.from);
-    for (const part of inFittingParts(states, statesPerTxn)) await moveStates(options, part);
+    for (const part of inFittingParts(states, size)) await moveStates(options, part);
   }
 }
 

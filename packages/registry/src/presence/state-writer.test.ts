@@ -1,4 +1,5 @@
 import { StoreUnavailableError } from '@muster/core';
+import type { StateReport } from '@muster/core';
 import { etcdLimits } from '../records/conditional-writes.ts';
 import { keysOf } from '../records/keys.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
@@ -101,4 +102,20 @@ test('large states are written in transactions that etcd takes', async () => {
   const problem = 'x'.repeat(45_000);
   await writer.publish(new Map(units.map((unit) => [unit, report(unit, { problem })])));
   expect(await writer.units()).toHaveLength(50);
+});
+
+test('a machine writes fewer states at a time while it has very many', async () => {
+  const { writer, memory } = await machine();
+  const writesFor = async (length: number, state: StateReport | null): Promise<number> => {
+    const before = memory.revision;
+    await writer.publish(new Map(Array.from({ length }, (_, i) => [`u${i}.service`, state])));
+    return memory.revision - before;
+  };
+  await writer.units();
+  expect(await writesFor(500, report('u.service'))).toBe(5);
+  expect(await writesFor(2_000, report('u.service'))).toBe(80);
+  await writer.units();
+  expect(await writesFor(100, report('u.service'))).toBe(4);
+  await writesFor(2_000, null);
+  expect(await writesFor(100, report('u.service'))).toBe(1);
 });

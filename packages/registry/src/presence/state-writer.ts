@@ -1,7 +1,7 @@
 import { StoreFullError, StoreUnavailableError } from '@muster/core';
 import type { Revision, StateReport } from '@muster/core';
 import { encodeState } from '../records/state-codec.ts';
-import { inFittingParts } from '../records/fitting-parts.ts';
+import { inFittingParts, maxLeasedPuts } from '../records/fitting-parts.ts';
 import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
 import type { Presence } from './presence.ts';
@@ -35,6 +35,8 @@ export class StateWriter {
   readonly #options: StateWriterOptions;
   /** null: the last write was not answered, or there was none yet. */
   #last: LastWrite | null = null;
+  /** The keys of the states in etcd, as far as they are known. They only decide the size of writes. */
+  #stored = new Set<string>();
 
   constructor(options: StateWriterOptions) {
     this.#options = options;
@@ -45,7 +47,8 @@ export class StateWriter {
     const { keys, machineId } = this.#options;
     const lease = this.#session();
     const [page] = await this.#startSequence(lease, [get(keys.range('state', machineId))]);
-    return (page?.keys ?? []).flatMap(({ key }) => {
+    this.#stored = new Set(page?.keys.map(({ key }) => key));
+    return [...this.#stored].flatMap((key) => {
       const path = keys.path(key);
       return path.type === 'state' ? [path.unit] : [];
     });
@@ -63,7 +66,10 @@ export class StateWriter {
     // This write contains no states. After it, every earlier write has either arrived or will be
     // refused.
     if (this.#last?.lease !== lease) await this.#startSequence(lease, []);
-    for (const part of inFittingParts(ops, statesPerTxn)) await this.#write(lease, part);
+    for (const { key } of ops) this.#stored.add(key);
+    const size = Math.min(statesPerTxn, maxLeasedPuts(this.#stored.size));
+    for (const part of inFittingParts(ops, size)) await this.#write(lease, part);
+    for (const { type, key } of ops) if (type === 'delete') this.#stored.delete(key);
   }
 
   #session(): string {

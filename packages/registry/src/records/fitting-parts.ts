@@ -16,3 +16,14 @@ export function inFittingParts<T extends { readonly key: string; readonly value?
   const fitting = Math.floor(etcdLimits.maxBytes / (keyBytes + largest));
   return inParts(writes, Math.max(1, Math.min(maxSize, fitting)));
 }
+
+/** etcd makes this many checks of rights in about a quarter of a second, and nothing else meanwhile. */
+const maxChecks = 50_000;
+
+/**
+ * Returns how many keys one transaction may put on a lease that has so many. For each put of a worker,
+ * etcd checks its right to every key of the lease.
+ */
+export function maxLeasedPuts(leasedKeys: number): number {
+  return Math.ceil(maxChecks / leasedKeys);
+}
