@@ -24,7 +24,9 @@ verb_supervise() {
   # Mounts of other labs are removed from this namespace. Otherwise they would outlive the `down` of
   # those labs.
   for other in /run/muster-lab/*; do
-    if [[ $other != "$RUN" ]] && mountpoint -q "$other"; then umount -R -l "$other"; fi
+    if [[ $other == "$RUN" ]] || ! mountpoint -q "$other"; then continue; fi
+    # This fails if that lab is being removed just now, which takes its mounts from here as well.
+    umount -R -l "$other" || true
   done
   machine_mount
   # systemd-nspawn leaves directories here. In this tmpfs they end with the namespace.
