@@ -4,12 +4,14 @@ import type { Clock, LoadedUnit } from '@muster/core';
 
 /** The list is read again after this time, even if there is no sign of a change. */
 const maxAgeMs = 10_000;
+/** A unit that waits for its restart can reach its start limit, which leaves no sign. */
+const maxAgeBeforeRestartMs = 2_000;
 /** If the directory changed less than this before, it may change again with the same time stamp. */
 const settledMs = 50;
 
 interface CachedList {
   readonly units: readonly LoadedUnit[];
-  readonly at: number;
+  readonly until: number;
   readonly exportsChanged: bigint;
 }
 
@@ -56,7 +58,7 @@ export class UnitList {
     const now = this.#clock.monotonic();
     const exportsChanged = this.#exportsChanged();
     const cached = this.#cached;
-    if (cached !== null && now - cached.at < maxAgeMs && exportsChanged === cached.exportsChanged) {
+    if (cached !== null && now < cached.until && exportsChanged === cached.exportsChanged) {
       return cached.units;
     }
     const invalidations = this.#invalidations;
@@ -71,7 +73,9 @@ export class UnitList {
       BigInt(this.#clock.now() - settledMs) * 1_000_000n > exportsChanged &&
       invalidations === this.#invalidations &&
       units.every((unit) => unit.job === null);
-    this.#cached = isSettled ? { units, at: now, exportsChanged } : null;
+    const mayGiveUp = units.some(({ subState }) => subState === 'auto-restart');
+    const until = now + (mayGiveUp ? maxAgeBeforeRestartMs : maxAgeMs);
+    this.#cached = isSettled ? { units, until, exportsChanged } : null;
     return units;
   }
 
