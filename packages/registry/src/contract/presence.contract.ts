@@ -37,6 +37,8 @@ export function describePresenceContract(name: string, make: () => Promise<Store
       await until('the state to be removed', () => view.snapshot().states.size === 0);
 
       await a.agent.publishStates(states);
+      // A state that is written again has to stay on the lease.
+      await a.agent.publishStates(states);
       await fixture.expire('a');
       await until('another session', () => {
         const now = a.agent.session();

@@ -53,6 +53,7 @@ test('a transaction has the same bytes as with the reference', () => {
       ],
       success: [
         { type: 'put', key, value, lease: id },
+        { type: 'put', key, value, lease: id, keepsLease: true },
         { type: 'delete', key },
       ],
       failure: [
@@ -70,6 +71,7 @@ test('a transaction has the same bytes as with the reference', () => {
         ],
         success: [
           { request_put: { ...of, value: Buffer.from(value), lease: id } },
+          { request_put: { ...of, value: Buffer.from(value), ignore_lease: true } },
           { request_delete_range: of },
         ],
         failure: [

@@ -42,8 +42,9 @@ function writeOp(writer: Writer, op: Put | Delete | Get): Writer {
   }
 }
 
-function writePut(writer: Writer, { key, value, lease }: Put): Writer {
+function writePut(writer: Writer, { key, value, lease, keepsLease }: Put): Writer {
   writer.uint32(sized(1)).string(key).uint32(sized(2)).string(value);
+  if (keepsLease === true) return writer.uint32(varint(6)).bool(true);
   return lease === null ? writer : writer.uint32(varint(3)).int64(toLong(lease));
 }
 

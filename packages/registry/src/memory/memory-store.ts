@@ -224,10 +224,11 @@ export class MemoryStore {
       if (written.has(op.key))
         throw new InvalidInputError('the store refused a write: duplicate key');
       written.add(op.key);
-      const lease = op.type === 'put' ? op.lease : null;
-      if (lease !== null && !this.#leases.has(lease)) {
+      if (op.type !== 'put' || op.lease === null) continue;
+      if (!this.#leases.has(op.lease))
         throw new LeaseGoneError('the lease does not exist any more');
-      }
+      if (op.keepsLease && this.#keys.get(op.key)?.lease !== op.lease)
+        throw new InvalidInputError('the store refused a write: the key is not on that lease');
     }
     const revision = this.#revision + 1;
     const gets: Page[] = [];

@@ -4,6 +4,7 @@ import { etcdLimits } from '../records/conditional-writes.ts';
 import { keysOf } from '../records/keys.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { StateWriter } from './state-writer.ts';
+import { get, oneKey, put, remove } from '../store/store.ts';
 import type { Store, Txn } from '../store/store.ts';
 import { report } from '../testing/fixture.ts';
 
@@ -22,6 +23,7 @@ type Fate = 'held' | 'answer lost';
 async function machine(): Promise<{
   writer: StateWriter;
   memory: MemoryStore;
+  sent: Txn[];
   next: (nextFate: Fate) => void;
   /** Delivers the delayed writes. */
   deliver: () => Promise<void>;
@@ -33,7 +35,9 @@ async function machine(): Promise<{
   await store.txn({ success: [{ type: 'put', key, value: '{}', lease }] });
   let nextFate: Fate | null = null;
   const held: Txn[] = [];
+  const sent: Txn[] = [];
   const txn: Store['txn'] = async (request) => {
+    sent.push(request);
     if (JSON.stringify(request).length > etcdLimits.maxBytes) throw new Error('too large');
     const isOfStates = request.success.some((op) => op.type !== 'get' && op.key === x);
     if (nextFate === null || !isOfStates) return store.txn(request);
@@ -46,6 +50,7 @@ async function machine(): Promise<{
   return {
     writer: new StateWriter({ store: { ...store, txn }, keys, machineId: 'a', presence }),
     memory,
+    sent,
     next: (what) => {
       nextFate = what;
     },
@@ -119,3 +124,32 @@ test('a machine writes fewer states at a time while it has very many', async () 
   await writesFor(2_000, null);
   expect(await writesFor(100, report('u.service'))).toBe(1);
 });
+
+test('only a new state is added to the lease', async () => {
+  const { writer, sent } = await machine();
+  const addedBy = async (states: Map<string, StateReport | null>): Promise<unknown> => {
+    await writer.publish(states);
+    return sent
+      .at(-1)
+      ?.success.flatMap((op) => (op.type === 'put' && !op.keepsLease ? op.key : []));
+  };
+  expect(await addedBy(reports(1))).toEqual([x]);
+  expect(await addedBy(reports(2))).toEqual([]);
+  expect(await addedBy(gone)).toEqual([]);
+  expect(await addedBy(reports(3))).toEqual([x]);
+});
+
+test.each([remove(x), put(x, '{}')])(
+  'after a $type by hand, the second attempt puts the state on the lease again',
+  async (op) => {
+    const { writer, memory } = await machine();
+    const byHand = memory.connect('operator');
+    await writer.publish(reports(1));
+    await byHand.txn({ success: [op] });
+    await expect(writer.publish(reports(2))).rejects.toThrow(StoreUnavailableError);
+    await writer.publish(reports(2));
+    const { gets } = await byHand.txn({ success: [get(oneKey(x))] });
+    expect(gets[0]?.keys).toMatchObject([{ lease: expect.any(String) }]);
+    expect(answerOf(memory)).toBe(2);
+  },
+);

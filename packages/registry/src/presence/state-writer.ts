@@ -37,6 +37,8 @@ export class StateWriter {
   #last: LastWrite | null = null;
   /** The keys of the states in etcd, as far as they are known. They only decide the size of writes. */
   #stored = new Set<string>();
+  /** The keys that the current sequence of writes has put on its lease. */
+  readonly #leased = new Set<string>();
 
   constructor(options: StateWriterOptions) {
     this.#options = options;
@@ -68,7 +70,14 @@ export class StateWriter {
     if (this.#last?.lease !== lease) await this.#startSequence(lease, []);
     for (const { key } of ops) this.#stored.add(key);
     const size = Math.min(statesPerTxn, maxLeasedPuts(this.#stored.size));
-    for (const part of inFittingParts(ops, size)) await this.#write(lease, part);
+    for (const { type, key } of ops) if (type === 'delete') this.#leased.delete(key);
+    for (const part of inFittingParts(ops, size)) {
+      await this.#write(
+        lease,
+        part.map((op) => (this.#leased.has(op.key) ? { keepsLease: true, ...op } : op)),
+      );
+      for (const { type, key } of part) if (type === 'put') this.#leased.add(key);
+    }
     for (const { type, key } of ops) if (type === 'delete') this.#stored.delete(key);
   }
 
@@ -82,6 +91,7 @@ export class StateWriter {
   async #startSequence(lease: string, reads: readonly Get[]): Promise<readonly Page[]> {
     const last = this.#last;
     this.#last = null;
+    this.#leased.clear();
     try {
       return await this.#write(lease, reads);
     } catch (error) {
@@ -96,8 +106,9 @@ export class StateWriter {
     const last = this.#last;
     this.#last = null;
     const value = JSON.stringify({ nonce: newNonce() });
+    const told = { keepsLease: last?.lease === lease, ...put(this.#key, value, lease) };
     try {
-      const result = await this.#send(lease, last, [...ops, put(this.#key, value, lease)]);
+      const result = await this.#send(lease, last, [...ops, told]);
       // An attempt whose answer was lost may have been applied.
       const found = result.succeeded ? undefined : result.gets[0]?.keys[0];
       if (!result.succeeded && found?.value !== value) throw this.#lostRecordError();
@@ -135,10 +146,12 @@ export class StateWriter {
   ): Promise<TxnResult> {
     const { store, keys, machineId } = this.#options;
     const follows = last === null ? null : { key: this.#key, equals: last.revision };
+    const kept = ops.flatMap((op) => (op.type === 'put' && op.keepsLease ? op.key : []));
+    const leased = [keys.machine(machineId), ...kept.filter((key) => key !== this.#key)];
     try {
       return await store.txn({
         compare: [
-          { target: 'lease', key: keys.machine(machineId), equals: lease },
+          ...leased.map((key) => ({ target: 'lease' as const, key, equals: lease })),
           ...(follows === null ? [] : [{ target: 'mod' as const, ...follows }]),
         ],
         success: ops,

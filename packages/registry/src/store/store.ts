@@ -112,6 +112,11 @@ export interface Put {
   readonly key: string;
   readonly value: string;
   readonly lease: string | null;
+  /**
+   * The key is on `lease` already, which the transaction's comparisons must ensure. etcd then does not
+   * check the writer's right to every other key of that lease.
+   */
+  readonly keepsLease?: boolean;
 }
 
 export interface Delete {
