@@ -1,10 +1,11 @@
-// lab: 180 s, busy
+// lab: 220 s, busy
 // needs: commit:c0c6acb commit:d7c09b0
 import { execFile } from 'node:child_process';
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
+import { maxMoves } from '@muster/core';
 import { Cluster, sleeper } from './lab/cluster.ts';
 import { Lab, waitFor } from './lab/lab.ts';
 import type { Ran } from './lab/lab.ts';
@@ -236,6 +237,40 @@ MinReadySec=1
         expect(await ctl('events db.service')).toContain('active (running)');
       });
     });
+  });
+
+  test('an old leader finishes a drain with more moves than it would begin itself', async () => {
+    const file = `[Service]
+ExecStart=sh -c 'echo up %n >>${SharedFile.path}; exec sleep infinity'
+ExecStopPost=sh -c 'echo down %n >>${SharedFile.path}'
+[X-Fleet]
+MinReadySec=30
+`;
+    const many = Array.from({ length: maxMoves + 5 }, (_, i) => `many-${i}.service`);
+    const ctl = (verb: string, machine: number): Promise<string> =>
+      musterctl('new', serverWith.new, `${verb} ${cluster.at(machine).name}`);
+    await makeLeader(cluster, serverWith.new, servers);
+    for (const server of servers) await ctl('cordon', server);
+    await cluster.launch(many.map((name) => ({ name, file })));
+    for (const server of servers) await ctl('uncordon', server);
+    await ctl('drain --no-block', worker);
+    await waitFor(
+      'all units to run twice at the same time',
+      async () => {
+        const lines = await log.lines();
+        const isSo = lines.length === 2 * many.length && lines.every((l) => l.startsWith('up'));
+        return isSo ? { done: true, value: undefined } : { done: false, saw: lines.join(', ') };
+      },
+      60_000,
+    );
+    await makeLeader(cluster, serverWith.old, servers);
+    await ctl('drain', worker);
+    const since = (await log.lines()).slice(2 * many.length);
+    expect(since.toSorted()).toEqual(many.map((name) => `down ${name}`).toSorted());
+    const running = await cluster.running(many);
+    expect(running.map(({ machine }) => machine !== worker)).toEqual(many.map(() => true));
+    await cluster.destroy(many);
+    await ctl('uncordon', worker);
   });
 
   test('the upgrade of the other servers, and the downgrade of the worker, restart no unit', async () => {
