@@ -8,6 +8,8 @@ import type { SimulatedCluster } from '../simulated-cluster.ts';
 const name = 'password';
 const file = `[Service]\nExecStart=/bin/sleep infinity\nLoadCredential=${name}\n[X-Fleet]\nMinReadySec=0\n`;
 const growth = 10;
+/** One round of the smaller size is so short that its CPU time varies by a quarter. */
+const smallRounds = 5;
 
 /** Compares a new credential for some instances of a template with one for ten times as many. */
 export async function credentialRows(cluster: SimulatedCluster, units: number): Promise<Row[]> {
@@ -17,15 +19,18 @@ export async function credentialRows(cluster: SimulatedCluster, units: number): 
   await cluster.leader.api.setCredential(name, Buffer.from('first'));
   // A cold leader would make the smaller size look more costly than it is.
   await renew(cluster, few);
-  const small = await renew(cluster, few);
+  const small: Cost[] = [];
+  while (small.length < smallRounds) small.push(await renew(cluster, few));
+  const mean = (of: (cost: Cost) => number): number =>
+    small.reduce((sum, cost) => sum + of(cost), 0) / smallRounds;
   const large = await renew(cluster, many);
   const row = (what: string, of: (cost: Cost) => number, show: (n: number) => string): Row => ({
     what: `a new credential for ${many} units, ${cluster.machines} machines: ${what}`,
     measured: show(of(large)),
-    floor: `${show(of(small))} (${few} units)`,
-    ratio: of(small) === 0 ? null : of(large) / of(small),
+    floor: `${show(mean(of))} (${few} units)`,
+    ratio: mean(of) === 0 ? null : of(large) / mean(of),
     target: `<= ${growth} x`,
-    isMet: of(large) <= growth * of(small),
+    isMet: of(large) <= growth * mean(of),
   });
   return [
     row('CPU time of the leader', ({ leaderCpuMs }) => leaderCpuMs, seconds),
