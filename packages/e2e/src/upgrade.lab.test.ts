@@ -1,11 +1,10 @@
-// lab: 220 s, busy
+// lab: 250 s, busy
 // needs: commit:c0c6acb commit:d7c09b0
 import { execFile } from 'node:child_process';
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { maxMoves } from '@muster/core';
 import { Cluster, sleeper } from './lab/cluster.ts';
 import { Lab, waitFor } from './lab/lab.ts';
 import type { Ran } from './lab/lab.ts';
@@ -239,14 +238,14 @@ MinReadySec=1
     });
   });
 
-  test('an old leader finishes a drain with more moves than it would begin itself', async () => {
+  test('an old leader finishes a drain with more than its own 50 moves at a time', async () => {
     const file = `[Service]
 ExecStart=sh -c 'echo up %n >>${SharedFile.path}; exec sleep infinity'
 ExecStopPost=sh -c 'echo down %n >>${SharedFile.path}'
 [X-Fleet]
-MinReadySec=30
+MinReadySec=60
 `;
-    const many = Array.from({ length: maxMoves + 5 }, (_, i) => `many-${i}.service`);
+    const many = Array.from({ length: 55 }, (_, i) => `many-${i}.service`);
     const ctl = (verb: string, machine: number): Promise<string> =>
       musterctl('new', serverWith.new, `${verb} ${cluster.at(machine).name}`);
     await makeLeader(cluster, serverWith.new, servers);
@@ -264,6 +263,7 @@ MinReadySec=30
       60_000,
     );
     await makeLeader(cluster, serverWith.old, servers);
+    expect(await log.text()).not.toContain('down');
     await ctl('drain', worker);
     const since = (await log.lines()).slice(2 * many.length);
     expect(since.toSorted()).toEqual(many.map((name) => `down ${name}`).toSorted());
@@ -271,7 +271,7 @@ MinReadySec=30
     expect(running.map(({ machine }) => machine !== worker)).toEqual(many.map(() => true));
     await cluster.destroy(many);
     await ctl('uncordon', worker);
-  });
+  }, 300_000);
 
   test('the upgrade of the other servers, and the downgrade of the worker, restart no unit', async () => {
     for (const machine of [1, 3]) await install('new', machine, machine === 3);

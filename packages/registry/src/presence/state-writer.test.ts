@@ -109,7 +109,7 @@ test('large states are written in transactions that etcd takes', async () => {
   expect(await writer.units()).toHaveLength(50);
 });
 
-test('a machine writes fewer states at a time while it has very many', async () => {
+test('a machine adds fewer states at a time while it has very many', async () => {
   const { writer, memory } = await machine();
   const writesFor = async (length: number, state: StateReport | null): Promise<number> => {
     const before = memory.revision;
@@ -120,8 +120,10 @@ test('a machine writes fewer states at a time while it has very many', async () 
   expect(await writesFor(500, report('u.service'))).toBe(5);
   expect(await writesFor(2_000, report('u.service'))).toBe(80);
   await writer.units();
+  expect(await writesFor(2_000, report('u.service'))).toBe(20);
+  expect(await writesFor(100, null)).toBe(1);
   expect(await writesFor(100, report('u.service'))).toBe(4);
-  await writesFor(2_000, null);
+  expect(await writesFor(2_000, null)).toBe(20);
   expect(await writesFor(100, report('u.service'))).toBe(1);
 });
 
@@ -137,6 +139,8 @@ test('only a new state is added to the lease', async () => {
   expect(await addedBy(reports(2))).toEqual([]);
   expect(await addedBy(gone)).toEqual([]);
   expect(await addedBy(reports(3))).toEqual([x]);
+  await writer.units();
+  expect(await addedBy(reports(4))).toEqual([]);
 });
 
 test.each([remove(x), put(x, '{}')])(

@@ -35,10 +35,8 @@ export class StateWriter {
   readonly #options: StateWriterOptions;
   /** null: the last write was not answered, or there was none yet. */
   #last: LastWrite | null = null;
-  /** The keys of the states in etcd, as far as they are known. They only decide the size of writes. */
-  #stored = new Set<string>();
-  /** The keys that the current sequence of writes has put on its lease. */
-  readonly #leased = new Set<string>();
+  /** The keys of the states that are known to be on the lease. Each sequence of writes has its own set. */
+  #leased = new Set<string>();
 
   constructor(options: StateWriterOptions) {
     this.#options = options;
@@ -49,8 +47,9 @@ export class StateWriter {
     const { keys, machineId } = this.#options;
     const lease = this.#session();
     const [page] = await this.#startSequence(lease, [get(keys.range('state', machineId))]);
-    this.#stored = new Set(page?.keys.map(({ key }) => key));
-    return [...this.#stored].flatMap((key) => {
+    const stored = page?.keys ?? [];
+    for (const each of stored) if (each.lease === lease) this.#leased.add(each.key);
+    return stored.flatMap(({ key }) => {
       const path = keys.path(key);
       return path.type === 'state' ? [path.unit] : [];
     });
@@ -60,25 +59,24 @@ export class StateWriter {
   async publish(reports: ReadonlyMap<string, StateReport | null>): Promise<void> {
     const { keys, machineId } = this.#options;
     const lease = this.#session();
-    const ops = [...reports].map(([unit, report]): Put | Delete => {
-      const key = keys.state(machineId, unit);
-      if (report === null) return remove(key);
-      return put(key, encodeState(report), lease);
-    });
     // This write contains no states. After it, every earlier write has either arrived or will be
     // refused.
     if (this.#last?.lease !== lease) await this.#startSequence(lease, []);
-    for (const { key } of ops) this.#stored.add(key);
-    const size = Math.min(statesPerTxn, maxLeasedPuts(this.#stored.size));
-    for (const { type, key } of ops) if (type === 'delete') this.#leased.delete(key);
+    const leased = this.#leased;
+    const ops = [...reports].map(([unit, report]): Put | Delete => {
+      const key = keys.state(machineId, unit);
+      if (report === null) return remove(key);
+      return { keepsLease: leased.has(key), ...put(key, encodeState(report), lease) };
+    });
+    const added = ops.filter((op) => op.type === 'put' && !op.keepsLease).length;
+    const maxAdded = maxLeasedPuts(leased.size + added);
+    const size = added <= maxAdded ? statesPerTxn : Math.min(statesPerTxn, maxAdded);
+    // A full etcd applies the deletes of a write that fails.
+    for (const { type, key } of ops) if (type === 'delete') leased.delete(key);
     for (const part of inFittingParts(ops, size)) {
-      await this.#write(
-        lease,
-        part.map((op) => (this.#leased.has(op.key) ? { keepsLease: true, ...op } : op)),
-      );
-      for (const { type, key } of part) if (type === 'put') this.#leased.add(key);
+      await this.#write(lease, part);
+      for (const { type, key } of part) if (type === 'put') leased.add(key);
     }
-    for (const { type, key } of ops) if (type === 'delete') this.#stored.delete(key);
   }
 
   #session(): string {
@@ -91,7 +89,7 @@ export class StateWriter {
   async #startSequence(lease: string, reads: readonly Get[]): Promise<readonly Page[]> {
     const last = this.#last;
     this.#last = null;
-    this.#leased.clear();
+    this.#leased = new Set();
     try {
       return await this.#write(lease, reads);
     } catch (error) {
@@ -147,6 +145,7 @@ export class StateWriter {
     const { store, keys, machineId } = this.#options;
     const follows = last === null ? null : { key: this.#key, equals: last.revision };
     const kept = ops.flatMap((op) => (op.type === 'put' && op.keepsLease ? op.key : []));
+    // For `told/<machine>`, the comparison of its revision also ensures its lease.
     const leased = [keys.machine(machineId), ...kept.filter((key) => key !== this.#key)];
     try {
       return await store.txn({

@@ -21,8 +21,8 @@ export function inFittingParts<T extends { readonly key: string; readonly value?
 const maxChecks = 50_000;
 
 /**
- * Returns how many keys one transaction may put on a lease that has so many. For each key that a
- * worker adds, etcd checks its right to every key of the lease.
+ * Returns how many keys one transaction may put on a lease with `leasedKeys` keys. For each put of a
+ * worker without `keepsLease`, etcd checks its right to every key of the lease.
  */
 export function maxLeasedPuts(leasedKeys: number): number {
   return Math.ceil(maxChecks / leasedKeys);

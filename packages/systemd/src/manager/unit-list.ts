@@ -1,5 +1,6 @@
 import { readlinkSync, statSync } from 'node:fs';
 import { isNativeError } from 'node:util/types';
+import { waitsForRestart } from '@muster/core';
 import type { Clock, LoadedUnit } from '@muster/core';
 
 /** The list is read again after this time, even if there is no sign of a change. */
@@ -31,7 +32,7 @@ export function exportedInvocation(exportDirectory: string, unit: string): strin
 /**
  * Caches the list of loaded units until there is a sign of a change. While a unit is up, systemd
  * keeps a link for it in /run/systemd/units. The time stamp of this directory therefore changes
- * when a unit starts or ends. Other changes are found after 10 s.
+ * when a unit starts or ends. Other changes are found within 10 s.
  *
  * Reading the time stamp costs PID 1 nothing. A list of 500 units takes 2 ms of this process and 1
  * ms of PID 1 and the bus.
@@ -73,7 +74,7 @@ export class UnitList {
       BigInt(this.#clock.now() - settledMs) * 1_000_000n > exportsChanged &&
       invalidations === this.#invalidations &&
       units.every((unit) => unit.job === null);
-    const mayGiveUp = units.some(({ subState }) => subState === 'auto-restart');
+    const mayGiveUp = units.some(({ subState }) => waitsForRestart(subState));
     const until = now + (mayGiveUp ? maxAgeBeforeRestartMs : maxAgeMs);
     this.#cached = isSettled ? { units, until, exportsChanged } : null;
     return units;
