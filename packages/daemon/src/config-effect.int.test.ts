@@ -110,6 +110,24 @@ function suite(): void {
     const next = `/fleet/v1/units?nextPageToken=${encodeURIComponent(first.nextPageToken)}`;
     expect(JSON.parse(await daemon.get(next))).toMatchObject({ units: [{ name: 'c.service' }] });
   });
+
+  test.each([
+    ['8s', 3],
+    ['16s', 5],
+    ['10m', 10],
+  ])('with machine.ttl of %s, the lease of the leader lasts %d s', async (ttl, seconds) => {
+    const directory = mkdtempSync(join(manager.scratch, 'd-'));
+    daemon = new TestDaemon({ directory, env: manager.env, args: ['--user'] });
+    daemon.configure(
+      `etcd: { endpoints: ["${etcd.endpoint}"], prefix: /${ttl} }\nmachine: { ttl: ${ttl} }`,
+    );
+    await daemon.start();
+    await daemon.says(({ msg }) => msg === 'won leadership');
+    const range = { key: `/${ttl}/leader`, end: null };
+    const { gets } = await store.txn({ success: [{ type: 'get', range }] });
+    const lease = await store.leaseLeft(gets[0]?.keys[0]?.lease ?? '');
+    expect(lease?.grantedSeconds).toBe(seconds);
+  });
 }
 
 const reason = noUserManagerReason();

@@ -16,8 +16,14 @@ interface SchedulerParts {
   readonly daemonStatus: { isLeading: boolean; readonly changed: () => void };
 }
 
-/** After a leader has died, another machine can lead when this time has passed. */
-const leaderTtlSeconds = 3;
+/**
+ * After a leader has died, another machine can lead when this time has passed. A cluster that allows
+ * its machines longer pauses allows the leader longer ones too. The lease is shorter than that of the
+ * machines, so that the next leader is in place when the units of the dead one have to move.
+ */
+function leaderTtlSeconds(machineTtlSeconds: number): number {
+  return Math.min(Math.max(3, Math.floor(machineTtlSeconds / 3)), 10);
+}
 
 /** Creates the scheduler, with the other work that only the leader does. */
 export function createScheduler(
@@ -34,7 +40,7 @@ export function createScheduler(
       get apiUrl() {
         return running.machine.apiUrl;
       },
-      ttlSeconds: leaderTtlSeconds,
+      ttlSeconds: leaderTtlSeconds(config.machine.ttlSeconds),
     }),
     openView: () => registry.units.cluster(),
     contact: registry.contact,

@@ -39,6 +39,7 @@ import { encodeTimer } from '../records/timer-codec.ts';
 import { encodeKeepers } from '../records/tree-codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
+import { renewEveryMs } from '../store/renewal-times.ts';
 import { isPermissionDenied, put, remove } from '../store/store.ts';
 import type { Compare, Store } from '../store/store.ts';
 import { addressWrites } from './address-writes.ts';
@@ -348,15 +349,16 @@ export class StoreLeadership implements Leadership {
   async #renew(): Promise<void> {
     const { store, clock, lease, ttlMs, log } = this.#options;
     const { signal } = this.#lost;
+    const everyMs = renewEveryMs(ttlMs);
     // The lease counts from the request, so a late answer must not delay the next one.
-    const untilDueMs = (): number => Math.max(0, this.#renewedAt + ttlMs / 3 - clock.monotonic());
+    const untilDueMs = (): number => Math.max(0, this.#renewedAt + everyMs - clock.monotonic());
     let pauseMs = untilDueMs();
     while (!signal.aborted) {
       await clock.sleep(pauseMs, signal);
       if (signal.aborted) return;
       const sentAt = clock.monotonic();
       try {
-        const { ttlSeconds, sentAfterMs } = await store.renewLease(lease, ttlMs / 3);
+        const { ttlSeconds, sentAfterMs } = await store.renewLease(lease, everyMs);
         if (ttlSeconds === 0) return this.#lose('its lease is gone');
         this.#renewedAt = sentAt + sentAfterMs;
         pauseMs = untilDueMs();
