@@ -3,8 +3,7 @@
 
 # make_tree ROOT: fills ROOT/usr for the selected architecture.
 make_tree() {
-  local usr=$1/usr etcd node name
-  etcd=$(etcd_files)
+  local usr=$1/usr etcd=${ETCD_FILES[$ARCH]} node name
   node=$(npm_files "node-linux-$ARCH")
   install -D -t "$usr/lib/muster" "$WORK/muster" "$etcd"/usr/bin/{etcd,etcdutl}
   mkdir "$usr/bin"
