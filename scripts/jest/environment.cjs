@@ -1,8 +1,10 @@
 const asyncHooks = require('node:async_hooks');
+const path = require('node:path');
 const { constants, createContext } = require('node:vm');
 const { ModernFakeTimers } = require('@jest/fake-timers');
 const { ModuleMocker } = require('jest-mock');
 const { installCommonGlobals } = require('jest-util');
+const createLoader = require('./load-modules.cjs');
 
 const { AsyncLocalStorage } = asyncHooks;
 
@@ -30,22 +32,41 @@ class SerialStorage {
 }
 
 /**
- * Gives each test file its own global object, like jest's environment `node`. That one wraps the
- * object in a proxy, so that each use of `Map` or `Promise` is a slow call. This one does not.
+ * Creates the global object of this worker's tests. jest's environment `node` would wrap it in a
+ * proxy, which makes each use of `Map` or `Promise` a slow call.
  */
-module.exports = class PlainEnvironment {
+function createGlobal({ cacheDirectory, globals }) {
+  const global = createContext(constants.DONT_CONTEXTIFY);
+  for (const name of Object.getOwnPropertyNames(globalThis)) {
+    if (!(name in global)) lend(global, name);
+  }
+  // Node's own functions return these types, so `instanceof` needs Node's constructors.
+  Object.assign(global, { global, ArrayBuffer, Uint8Array });
+  global.requireFrom = createLoader(global, path.join(cacheDirectory, 'muster-modules'));
+  // Node 20 adds these two symbols only to its own context.
+  global.Symbol.dispose ??= Symbol.dispose;
+  global.Symbol.asyncDispose ??= Symbol.asyncDispose;
+  installCommonGlobals(global, globals, 'off');
+  return { global, baseProcess: global.process };
+}
+
+let worker;
+
+/**
+ * All test files of a worker use one global object, so that they can share the loaded modules. Each
+ * file gets its own `process.env`, and the globals that it or jest has added are removed after it.
+ */
+module.exports = class SharedEnvironment {
+  #globalsBefore;
+
   constructor({ projectConfig }) {
-    const global = createContext(constants.DONT_CONTEXTIFY);
-    for (const name of Object.getOwnPropertyNames(globalThis)) {
-      if (!(name in global)) lend(global, name);
-    }
-    // Node's own functions return these types, so `instanceof` needs Node's constructors.
-    Object.assign(global, { global, ArrayBuffer, Uint8Array });
-    global.requireOnce = require;
-    // Node 20 adds these two symbols only to its own context.
-    global.Symbol.dispose ??= Symbol.dispose;
-    global.Symbol.asyncDispose ??= Symbol.asyncDispose;
-    installCommonGlobals(global, projectConfig.globals, 'off');
+    // With `--watch`, this process lives on, and the next run has to load the changed modules.
+    const run = process.env.TEST_RUN_DIRECTORY;
+    if (worker === undefined || worker.run !== run)
+      worker = { run, ...createGlobal(projectConfig) };
+    const { global, baseProcess } = worker;
+    this.#globalsBefore = new Set(Reflect.ownKeys(global));
+    global.process = Object.assign(Object.create(baseProcess), { env: { ...process.env } });
     this.global = global;
     this.context = global;
     this.moduleMocker = new ModuleMocker(global);
@@ -67,11 +88,10 @@ module.exports = class PlainEnvironment {
     this.fakeTimersModern?.dispose();
     this.fakeTimersModern = null;
     this.context = null;
-  }
-
-  /** With `source`, the packages of muster resolve to TypeScript files, and need no build. */
-  exportConditions() {
-    return ['source', 'node', 'require', 'default'];
+    this.moduleMocker.restoreAllMocks();
+    for (const key of Reflect.ownKeys(this.global)) {
+      if (!this.#globalsBefore.has(key)) Reflect.deleteProperty(this.global, key);
+    }
   }
 
   getVmContext() {
@@ -84,6 +104,8 @@ function lend(global, name) {
   Object.defineProperty(global, name, {
     configurable: true,
     get: () => globalThis[name],
-    set: (value) => Object.defineProperty(global, name, { value, writable: true }),
+    set(value) {
+      Object.defineProperty(global, name, { value, writable: true });
+    },
   });
 }

@@ -1,0 +1,79 @@
+const { readFileSync } = require('node:fs');
+const { default: TestRunner, EmittingTestRunner } = require('jest-runner');
+
+/** More labs than this exceed the kernel's default limits for inotify. */
+const maxLabLanes = 6;
+
+/** The duration of a lab file that does not state one. */
+const usualSeconds = 30;
+
+const isOfKind = (kind) => (test) => test.path.endsWith(`.${kind}.test.ts`);
+const longestFirst = (list) => list.toSorted((a, b) => b.seconds - a.seconds);
+
+/**
+ * Returns lists of lab files that must run one after the other, the longest list first, so that the
+ * lanes end together. The files that share a cluster are one list, and the busy ones `busyLists`.
+ * A file's comment `// lab: 90 s` or `// lab: 90 s, busy` says how long it takes.
+ */
+function chainsOf(tests, busyLists) {
+  const files = tests.map((test) => {
+    const text = readFileSync(test.path, 'utf8');
+    const [, seconds = usualSeconds, busy] = /^\/\/ lab: (\d+) s(, busy)?$/m.exec(text) ?? [];
+    return { test, seconds: Number(seconds), busy, isShared: text.includes('useSharedCluster(') };
+  });
+  const chains = new Map();
+  let busyFiles = 0;
+  for (const { test, seconds, busy, isShared } of longestFirst(files)) {
+    const key = isShared ? 'shared' : busy ? `busy ${busyFiles++ % busyLists}` : test.path;
+    const before = chains.get(key) ?? { tests: [], seconds: 0 };
+    chains.set(key, { tests: [...before.tests, test], seconds: before.seconds + seconds });
+  }
+  return longestFirst([...chains.values()]).map((chain) => chain.tests);
+}
+
+/**
+ * Runs three groups of files side by side: lab tests and integration tests, which mostly wait, and
+ * all others, which compute. The workers of a group that has ended go on with lab files.
+ */
+module.exports = class LanesRunner extends EmittingTestRunner {
+  #config;
+  #context;
+  #listeners = new Set();
+
+  constructor(globalConfig, context) {
+    super(globalConfig, context);
+    this.#config = globalConfig;
+    this.#context = context;
+  }
+
+  on(...listener) {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  async runTests(tests, watcher, { serial }) {
+    const run = async (files, workers) => {
+      if (files.length === 0) return;
+      const maxWorkers = Math.min(workers, files.length);
+      const runner = new TestRunner({ ...this.#config, maxWorkers }, this.#context);
+      for (const listener of this.#listeners) runner.on(...listener);
+      await runner.runTests(files, watcher, { serial });
+    };
+    if (serial) return run(tests, 1);
+
+    const cores = this.#config.maxWorkers;
+    const half = Math.ceil(cores / 2);
+    const [lab, integration] = ['lab', 'int'].map((kind) => tests.filter(isOfKind(kind)));
+    const computing = tests.filter((test) => !lab.includes(test) && !integration.includes(test));
+    const chains = chainsOf(lab, half);
+    const lane = async () => {
+      while (chains.length > 0) await run(chains.shift(), 1);
+    };
+    const computingWorkers = chains.length > half ? half : cores;
+    await Promise.all([
+      run(computing, computingWorkers).then(lane),
+      run(integration, computing.length + lab.length > 0 ? half : cores).then(lane),
+      ...Array.from({ length: Math.min(cores + half, maxLabLanes - 2) }, lane),
+    ]);
+  }
+};

@@ -1,0 +1,83 @@
+# What test files need, and how to get it. docs/internals/testing.md lists the needs.
+# shellcheck shell=bash
+
+# Prints the needs of a test file: the lab for lab tests, and what its line `// needs: …` names.
+needs_of() {
+  if [[ $1 == *.lab.test.ts ]]; then echo lab; fi
+  sed -n '1,5s|^// needs: ||p' "$1"
+}
+
+# Prints the programs behind a need, as PROGRAM:PACKAGE for scripts/setup.
+programs_of() {
+  case $1 in
+    lab)
+      echo systemctl:systemd systemd-nspawn:systemd-container dbus-daemon:dbus ip:iproute2 etcd:etcd-server \
+        "/usr/lib/$(uname -m)-linux-gnu/libnss_systemd.so.2:libnss-systemd"
+      ;;
+    systemd) echo systemctl:systemd dbus-daemon:dbus ;;
+    etcd) echo etcd:etcd-server ;;
+    etcdctl) echo etcdctl:etcd-client ;;
+    sshd) echo sshd:openssh-server ssh:openssh-client ;;
+    pebble) echo pebble-challtestsrv:pebble ;;
+    postgresql) echo pg_ctlcluster:postgresql ;;
+    promtool) echo promtool:prometheus ;;
+    caddy | chromium | curl | fish | git | haproxy | jq | nginx | openssl | strace | tmux | zsh) echo "$1:$1" ;;
+    packaged-etcd | deb | release:*) echo curl:curl ar:binutils xz:xz-utils ;;
+    root:*) echo debootstrap:debootstrap ;;
+    unshare | commit:*) ;;
+    *) die "a test file has the unknown need '$1'; scripts/test.d/needs.sh lists the known ones" ;;
+  esac
+}
+
+# Fails with the reason if no installation can meet the need here.
+check_possible() {
+  case $1 in
+    lab) scripts/lab --name "test-$$" check --kernel ;;
+    unshare) unshare --map-root-user --mount true 2>/dev/null || die 'unshare cannot make a user namespace' ;;
+    packaged-etcd | deb) [[ $(uname -m) == x86_64 ]] || die 'the packages can be built only on x64' ;;
+    release:* | commit:*) scripts/build-release --check "${1#*:}" ;;
+  esac
+}
+
+# Makes what takes too long for a test. Fails with the reason if the need is not met.
+provide() {
+  local pair
+  for pair in $(programs_of "$1"); do
+    # Other distributions keep libraries elsewhere, so only programs are looked for.
+    [[ $pair == /* ]] || command -v "${pair%%:*}" >/dev/null || die "${pair%%:*} is not installed"
+  done
+  case $1 in
+    root:*) scripts/lab --name "test-$$" prepare "${1#*:}" ;;
+    packaged-etcd) scripts/package --etcd >/dev/null ;;
+    deb) scripts/lab --name "test-$$" package >/dev/null ;;
+    release:*) scripts/build-release --deb "${1#*:}" >/dev/null ;;
+  esac
+}
+
+# leave_out_unless CMD: runs CMD with each need of FILES, all at once. The files for whose need it
+# fails are moved to LEFT_OUT, with the last line of its output.
+leave_out_unless() {
+  local need file why
+  local -A pids=() reasons=()
+  local -a kept=()
+  for need in $(all_needs); do
+    ("$1" "$need" 2>&1 | tee "$WORK/$need" | if [[ $1 == provide ]]; then cat; else cat >/dev/null; fi) &
+    pids[$need]=$!
+  done
+  for need in "${!pids[@]}"; do
+    wait "${pids[$need]}" || reasons[$need]=$(sed -n '$s/^[^:]*: //p' "$WORK/$need")
+  done
+  for file in "${FILES[@]}"; do
+    why=''
+    for need in ${NEEDS[$file]}; do
+      if [[ -v reasons[$need] ]]; then why+="${why:+; }${reasons[$need]:-$need is missing}"; fi
+    done
+    if [[ -z $why ]]; then kept+=("$file"); else LEFT_OUT+=("$file: $why"); fi
+  done
+  FILES=("${kept[@]}")
+}
+
+all_needs() {
+  local file
+  for file in "${FILES[@]}"; do printf '%s\n' "${NEEDS[$file]}"; done | tr -s ' \n' '\n' | sort -u
+}
