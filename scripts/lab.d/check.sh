@@ -4,10 +4,10 @@
 check_tools() {
   local pair missing=()
   for pair in systemd-nspawn:systemd-container dbus-daemon:dbus ip:iproute2 "$@"; do
-    command -v "${pair%%:*}" >/dev/null || missing+=("${pair##*:}")
+    command -v "${pair%%:*}" >/dev/null || missing+=("$pair")
   done
   ((${#missing[@]} == 0)) ||
-    die "missing Debian packages: ${missing[*]} (scripts/setup installs them)"
+    die "these programs are missing: ${missing[*]%%:*} (on Debian: apt-get install ${missing[*]##*:})"
 }
 
 check_kernel() {

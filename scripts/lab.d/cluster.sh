@@ -142,7 +142,7 @@ user_manager() { [[ -n ${XDG_RUNTIME_DIR:-} ]] && systemctl --user show --proper
 user_cluster_is_there() { systemctl --user --quiet is-active "$USER_UNIT.service"; }
 
 user_cluster_start() {
-  command -v etcd >/dev/null || die 'etcd is missing: apt-get install etcd-server (as root)'
+  command -v etcd >/dev/null || die 'etcd is missing; on Debian, root installs it with: apt-get install etcd-server'
   # The units have `ExecStart=node`. systemd looks for it in its own directories, not in PATH.
   PATH=$SYSTEMD_PATH command -v node >/dev/null ||
     die "systemd cannot find node for the example units: it looks in $SYSTEMD_PATH, but node is $(command -v node); create a link in /usr/local/bin"

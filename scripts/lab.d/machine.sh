@@ -96,14 +96,14 @@ machine_boot() {
 
 # Prints the pid of the machine's init on this system. Returns 1 if there is none.
 machine_leader() {
-  local nspawn child status
+  local nspawn child status newline=$'\n'
   local -a children
   nspawn=$(recorded_pid "$RUN/m$1/nspawn") || return 1
   { read -ra children <"/proc/$nspawn/task/$nspawn/children"; } 2>/dev/null || true
   for child in ${children[@]+"${children[@]}"}; do
     # Reads the file in one piece. `read` would seek back after each line, and the content changes.
     { status=$(<"/proc/$child/status"); } 2>/dev/null || continue
-    [[ $status =~ $'\n'NSpid:[[:space:]]+${child}[[:space:]]1$'\n' ]] || continue
+    [[ $status =~ ${newline}NSpid:[[:space:]]+${child}[[:space:]]1${newline} ]] || continue
     printf '%s' "$child"
     return
   done

@@ -39,13 +39,6 @@ system_title() { if [[ -n $1 ]]; then printf '%s' "$1"; else printf "this system
 system_has_podman() { [[ -n $SYSTEM && -x $SYSTEM_ROOT/usr/bin/podman ]]; }
 system_is_made() { system_is_known "$1" && [[ -d $(system_root "$1") ]]; }
 
-# Prints the Debian mirror that apt uses here.
-system_mirror() {
-  # shellcheck disable=SC2016
-  apt-get indextargets --format '$(ORIGIN)|$(LABEL)|$(COMPONENT)|$(SITE)' 'Created-By: Packages' 2>/dev/null |
-    sed -n 's/^Debian|Debian|main|//p' | sed -n 1p
-}
-
 # Creates the root of system $1 if there is none. If another process is already doing this, waits
 # for it.
 system_make() {
@@ -71,8 +64,9 @@ system_debootstrap() {
   local -a recipe
   t0=$(now_ms)
   check_tools debootstrap:debootstrap
-  mirror=$(system_mirror)
-  [[ -n $mirror ]] || die "cannot create the root of $1: apt has no Debian mirror here (apt-get update may help)"
+  mirror=$(debian_mirror) || exit
+  # Without the keys, debootstrap would only warn, and install packages that nobody has verified.
+  [[ -e $DEBIAN_KEYS ]] || die "cannot create the root of $1: install the package debian-archive-keyring"
   find "$SYSTEMS" -mindepth 1 -maxdepth 1 -type d \( -path "$draft" -o -name "$1-*" -mtime "+$SYSTEM_UNUSED_DAYS" \) \
     -exec rm -rf --one-file-system {} +
   mapfile -t recipe < <(system_recipe "$1")
@@ -82,7 +76,7 @@ system_debootstrap() {
   echo force-unsafe-io >"$draft/etc/dpkg/dpkg.cfg.d/unsafe-io"
   # debootstrap's mounts end with this namespace, even if it fails.
   if ! unshare --mount --propagation private \
-    env "http_proxy=$(system_proxy)" debootstrap "${recipe[@]}" "$draft" "$mirror" >"$log" 2>&1 </dev/null; then
+    env "http_proxy=$(debian_proxy)" debootstrap "${recipe[@]}" "$draft" "$mirror" >"$log" 2>&1 </dev/null; then
     tail -n 15 "$log" >&2
     die "cannot create the root of $1: $(sed -n 's/^E: //p' "$log" | tail -n 1) (full log: $log)"
   fi
@@ -90,13 +84,6 @@ system_debootstrap() {
   rm -f "$draft/etc/systemd/system/multi-user.target.wants/haproxy.service"
   mv "$draft" "$2"
   say "the root of $1 is ready after $(seconds_since "$t0")"
-}
-
-# Prints the proxy of apt or of the environment.
-system_proxy() {
-  local proxy=${http_proxy:-}
-  eval "$(apt-config shell proxy Acquire::http::Proxy)"
-  printf '%s' "$proxy"
 }
 
 verb_prepare() {

@@ -3,9 +3,10 @@
 
 verb_check() {
   (($# <= 1)) || die "check takes one system at most, not '$*'"
-  check_tools etcd:etcd-server
+  if [[ ${1:-} != --kernel ]]; then check_tools etcd:etcd-server; fi
   check_kernel
-  if (($#)); then system_is_made "$1" || die "the root of $1 does not exist yet (scripts/lab prepare $1 creates it)"; fi
+  [[ ${1:---kernel} == --kernel ]] || system_is_made "$1" ||
+    die "the root of $1 does not exist yet (scripts/lab prepare $1 creates it)"
 }
 
 verb_up() {

@@ -3,7 +3,7 @@
 # shellcheck shell=bash
 
 # inside ROOT COMMAND…
-inside() { http_proxy=$(system_proxy) DEBIAN_FRONTEND=noninteractive LC_ALL=C chroot "$@"; }
+inside() { http_proxy=$(debian_proxy) DEBIAN_FRONTEND=noninteractive LC_ALL=C chroot "$@"; }
 
 # Writes standard input to the file $1, and creates its directory.
 put() { mkdir -p "${1%/*}" && cat >"$1"; }
@@ -33,7 +33,7 @@ copy_bare_system() {
   local root=$1
   cp -a "$(system_root bare-trixie)" "$root"
   cp /etc/resolv.conf /etc/hosts "$root/etc/"
-  echo "deb $(system_mirror) trixie main" | put "$root/etc/apt/sources.list"
+  echo "deb $(debian_mirror) trixie main" | put "$root/etc/apt/sources.list"
   printf '#!/bin/sh\nexit 101\n' | put "$root/usr/sbin/policy-rc.d"
   chmod +x "$root/usr/sbin/policy-rc.d"
   echo COMPRESSLEVEL=1 | put "$root/etc/initramfs-tools/conf.d/vm"

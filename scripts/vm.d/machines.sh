@@ -78,10 +78,11 @@ install_cluster() {
   for n in "${jobs[@]}"; do wait "$n"; done
   say 'running init and join'
   # Both can be repeated, and their waits may be too short under emulation.
-  local init="musterctl init --address $(address_of 1)"
+  local init join
+  init="musterctl init --address $(address_of 1)"
   token=$(on 1 -n "$init || $init" | grep -o 'muster1_.*' | sed -n 2p)
   has_worker || return 0
-  local join="musterctl join --wait 10m $(address_of 1) $token"
+  join="musterctl join --wait 10m $(address_of 1) $token"
   on 2 -n "$join || $join"
 }
 

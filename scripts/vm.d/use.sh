@@ -13,7 +13,7 @@ has_kills() { [[ $(scrape | metric oom_kills_total "$1") == "$2" && $(ctl top "$
 # between WHAT VALUE LOW HIGH
 between() {
   say "$1 is ${2:-missing}; expected $3 to $4"
-  [[ -n $2 ]] && awk "BEGIN { exit !($3 <= $2 && $2 <= $4) }" || die 'these do not agree'
+  if [[ -z $2 ]] || ! awk "BEGIN { exit !($3 <= $2 && $2 <= $4) }"; then die 'these do not agree'; fi
 }
 
 # A service loops with a quota of 30%, after it has written and read 8 MB. Another one is killed
