@@ -15,10 +15,13 @@ defaults:
     shell: bash
 
 jobs:
+  test:
+    uses: ./.github/workflows/test.yml
+
   build:
     runs-on: ubuntu-24.04
-    # The build takes etcd from Debian, and needs its mirror and its keys.
-    container: node:20-bookworm
+    # The build takes etcd from the Debian mirror that apt uses.
+    container: node:24-bookworm
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
@@ -35,10 +38,9 @@ jobs:
         run: |
           git config --global --add safe.directory "$PWD"
           apt-get update
-          apt-get install -y debian-archive-keyring
-          npm run package
+          npm run package -- --pinned
           "dist/packages/muster-${GITHUB_REF_NAME#v}-linux-x64" --version
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: packages
           path: dist/packages
@@ -46,7 +48,7 @@ jobs:
 
   # Only this job has the key and may write. It installs and runs no npm package.
   release:
-    needs: build
+    needs: [test, build]
     runs-on: ubuntu-24.04
     environment: release
     timeout-minutes: 20
@@ -56,7 +58,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: packages
           path: dist/packages
