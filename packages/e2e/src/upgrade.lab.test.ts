@@ -1,383 +1,219 @@
-// lab: 250 s, busy
-// needs: commit:c0c6acb commit:d7c09b0
-import { execFile } from 'node:child_process';
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
-import { promisify } from 'node:util';
+// lab: 170 s, busy
+// needs: curl deb root:trixie release:e3ac9b08
+// oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
+import { putFiles } from './containers/podman-cluster.ts';
 import { Cluster, sleeper } from './lab/cluster.ts';
-import { Lab, waitFor } from './lab/lab.ts';
-import type { Ran } from './lab/lab.ts';
+import type { Running } from './lab/cluster.ts';
+import { Lab, longLease, untilText } from './lab/lab.ts';
+import { buildOf, currentBuild, makeLeader } from './lab/releases.ts';
 import { SharedFile } from './lab/shared-file.ts';
+import { sequenceIn } from './lab/testing/sequence.ts';
 
-// Runs released versions and this version in one cluster. Each test continues where the one before
-// has ended.
+// The last release sets up a cluster with files, routes, limits and a job. The machines are then
+// upgraded one after the other. packaging/old-releases.release.test.ts has the earlier releases.
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
-type Version = 'old' | 'new';
+const lastRelease = 'e3ac9b08';
+const lab = new Lab();
+const test = sequenceIn(lab);
 
-const repository = path.resolve(__dirname, '../../..');
-const directory = mkdtempSync(path.join(tmpdir(), 'muster-upgrade-'));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+/** In the mixed cluster, each rack has an old and a new machine. */
+const [oldServer, newServer, otherOldServer, newWorker] = [1, 2, 3, 4];
+const servers = [oldServer, newServer, otherOldServer];
+const entryMachines = [oldServer, newServer];
+const services = ['proxy', 'web@1', 'web@2', 'team-app@1', 'team-app@2'].map((n) => `${n}.service`);
 
-async function buildRelease(...args: readonly string[]): Promise<void> {
-  await promisify(execFile)(path.join(repository, 'scripts/build-release'), args);
-}
+const builds = { old: '', new: currentBuild };
+const current = { version: 1, password: 1 };
+let cluster: Cluster;
+/** Has a line for each run of the job. */
+let jobRuns: SharedFile;
 
-/** Stops the musterd of the other candidates until this machine leads. */
-async function makeLeader(
-  cluster: Cluster,
-  machine: number,
-  candidates: readonly number[],
-): Promise<void> {
-  if ((await cluster.settled()) === machine) return;
-  const others = candidates.filter((each) => each !== machine);
-  await Promise.all(others.map((each) => cluster.lab.sh(each, 'systemctl stop musterd')));
-  await cluster.settled(others);
-  await Promise.all(others.map((each) => cluster.lab.sh(each, 'systemctl start musterd')));
-  expect(await cluster.settled()).toBe(machine);
-}
+const musterctl = (machine: number, args: string): Promise<string> =>
+  lab.sh(machine, `musterctl ${args}`);
 
-describe('with d7c09b0, in a cluster that init has made', () => {
-  const lab = new Lab();
-  const dists = { old: path.join(directory, 'd7c09b0'), new: path.join(repository, 'dist') };
-  const [servers, worker] = [[1, 2, 3], 4];
-  const machines = [...servers, worker];
-  /** In the mixed cluster, these servers have the version. The worker is new, and server 3 is old. */
-  const serverWith = { old: 1, new: 2 };
-  const instances = machines.map((i) => `web@${i}.service`);
-  const names = [...instances, 'db.service', 'alone.service', 'everywhere.service'];
+const webServer = (version: number): string => `const fs = require('node:fs');
+const password = fs.readFileSync(process.env.CREDENTIALS_DIRECTORY + '/password');
+require('node:http').createServer((_, response) => response.end('v${version} ' + password))
+  .listen(process.env.PORT);
+`;
 
-  let cluster: Cluster;
-  let log: SharedFile;
-  /** The version of the project, and the value of the credential, that the instances should have. */
-  const current = { version: 1, password: 1 };
-
-  /** Writes the project, which has one instance for each machine. @returns its directory */
-  function writeProject(): string {
-    const files = {
-      'muster.yaml': `project: shop\nunits:\n  web@: ${instances.length}\n`,
-      'web@.service': `[Service]
+/** Writes both projects to a machine: `shop` is an ordinary one, and `team` has limits. */
+function writeProjects(machine: number, teamInstances = 2): Promise<void> {
+  return putFiles(lab, machine, {
+    '/srv/shop/muster.yaml': 'project: shop\nunits:\n  web@: 2\n',
+    '/srv/shop/app/web.cjs': webServer(current.version),
+    '/srv/shop/web@.service': `[Service]
+ExecStart=node /opt/app/web.cjs
 LoadCredential=password
-ExecStart=sh -c 'echo up %n v${current.version} $$(cat %d/password) >>${SharedFile.path}; exec sleep infinity'
-ExecStopPost=sh -c 'echo down %n >>${SharedFile.path}'
 [X-Fleet]
+Files=app:/opt/app
+Ports=auto
+Route=shop.test
+Check=/
+MachineMetadata=rack=r2
 Conflicts=web@*.service
-MinReadySec=1
+MinReadySec=0
+DrainSec=0
 `,
-    };
-    const project = path.join(directory, 'shop');
-    mkdirSync(project, { recursive: true });
-    for (const [name, text] of Object.entries(files)) writeFileSync(path.join(project, name), text);
-    return project;
+    '/srv/shop/migrate.service': `[Service]
+Type=oneshot
+ExecStart=sh -c 'echo ran >>${SharedFile.path}'
+[X-Fleet]
+Once=yes
+MachineID=${cluster.at(newWorker).id}
+`,
+    '/srv/team/muster.yaml': `project: team\nunits:\n  team-app@: ${teamInstances}\n`,
+    '/srv/team/data/version': `v${current.version}`,
+    '/srv/team/team-app@.service': `[Service]
+ExecStart=/bin/sleep infinity
+MemoryMax=64M
+CPUQuota=10%
+[X-Fleet]
+Files=data:/srv/team-data
+Conflicts=team-app@*.service
+MinReadySec=0
+`,
+  });
+}
+
+async function deploy(machine: number): Promise<void> {
+  await writeProjects(machine);
+  for (const project of ['shop', 'team']) await musterctl(machine, `apply --yes /srv/${project}`);
+}
+
+function setPassword(machine: number): Promise<string> {
+  return lab.sh(machine, `printf p${current.password} | musterctl credential set password`);
+}
+
+/** Expects the current version in all instances, and that the job has run only once. */
+async function expectCurrentVersion(): Promise<void> {
+  const page = `v${current.version} p${current.password}`;
+  for (const machine of entryMachines) {
+    const resolve = `shop.test:443:${cluster.at(machine).address}`;
+    const curl = ['curl', '-qksS', '--noproxy', '*', '--resolve', resolve, 'https://shop.test/'];
+    // The proxy takes the two instances in turn.
+    await untilText(async () => (await lab.net(...curl)) + (await lab.net(...curl)), page + page);
   }
-
-  function writePassword(): string {
-    const file = path.join(directory, 'password');
-    writeFileSync(file, `p${current.password}`);
-    return file;
-  }
-
-  /** Runs a version of musterctl against a machine. @returns its output @throws if it fails */
-  async function musterctl(version: Version, via: number, args: string): Promise<string> {
-    const { status, stdout, stderr } = await tryMusterctl(version, via, args);
-    if (status === 0) return stdout;
-    throw new Error(`the ${version} musterctl ${args} ended with ${status}:\n${stdout}${stderr}`);
-  }
-
-  function tryMusterctl(version: Version, via: number, args: string): Promise<Ran> {
-    return lab.musterctl(args.split(' '), via, { dist: dists[version] });
-  }
-
-  const pidOf = (machine: number, unit: string): Promise<string> =>
-    lab.sh(machine, `systemctl show -P MainPID ${unit}`);
-
-  async function untilEtcdIsNew(): Promise<void> {
-    await waitFor(
-      'all servers to run the packaged etcd',
-      async () => {
-        const api = await cluster.api(serverWith.new);
-        const [{ servers: rows }, { next }] = [await api.servers(), await api.etcdMaintenance()];
-        const saw = rows.map(({ member }) => member?.version ?? 'none');
-        const isNew = next === null && new Set(saw).size === 1 && saw[0] !== '3.5.16';
-        return isNew ? { done: true, value: undefined } : { done: false, saw: saw.join(' ') };
-      },
-      150_000,
+  const confined = await cluster.running(['team-app@1.service', 'team-app@2.service']);
+  expect(confined.map(({ machine }) => machine)).toEqual([oldServer, newServer]);
+  for (const { machine, mainPid } of confined) {
+    const seen = await lab.sh(
+      machine,
+      `cd /proc/${mainPid}; cat cgroup root/srv/team-data/version`,
     );
+    expect(seen).toContain('/confined-team.slice/');
+    expect(seen).toMatch(new RegExp(`^v${current.version}$`, 'm'));
   }
+  expect(await jobRuns.lines()).toEqual(['ran']);
+}
 
-  /**
-   * Installs a version's package, and expects that only musterd is restarted.
-   * @param isLastServer - all servers are new afterwards, so that they restart their etcd too
-   */
-  async function install(version: Version, machine: number, isLastServer = false): Promise<void> {
-    const etcds = (): Promise<string[]> =>
-      Promise.all(servers.map((server) => pidOf(server, 'muster-etcd')));
-    const before = { units: await cluster.running(names), etcds: await etcds() };
-    expect(before.units).toHaveLength(names.length + machines.length - 1);
-    const musterd = await pidOf(machine, 'musterd');
-    await lab.sh(machine, `dpkg --install ${dists[version]}/muster.deb`);
-    if (isLastServer) {
-      await untilEtcdIsNew();
-      before.etcds = await etcds();
-    }
-    await cluster.settled();
-    expect(await pidOf(machine, 'musterd')).not.toBe(musterd);
-    // The agent has looked at all its units when it has started and removed another one.
+/** Returns the processes of all services, after each of these agents has looked at all its units. */
+async function processes(...machines: readonly number[]): Promise<readonly Running[]> {
+  for (const machine of machines) {
     await cluster.launch([sleeper('probe.service', `MachineID=${cluster.at(machine).id}`)]);
     await cluster.destroy(['probe.service']);
-    expect({ units: await cluster.running(names), etcds: await etcds() }).toEqual(before);
-    expect(await log.lines()).toEqual([]);
   }
+  return cluster.running(services);
+}
 
-  /** Expects that each instance was restarted once and alone, and has the current values. */
-  async function expectOneRestartEach(): Promise<void> {
-    const lines = await log.lines();
-    const order = lines.filter((line) => line.startsWith('down')).map((line) => line.slice(5));
-    const values = `v${current.version} p${current.password}`;
-    expect(lines).toEqual(order.flatMap((name) => [`down ${name}`, `up ${name} ${values}`]));
-    expect(order.toSorted()).toEqual(instances);
+/** Installs a version on machines, and expects that only their musterd is restarted. */
+async function install(version: 'old' | 'new', ...machines: readonly number[]): Promise<void> {
+  const before = await processes();
+  expect(before).toHaveLength(services.length + entryMachines.length - 1);
+  for (const machine of machines) {
+    const musterd = (): Promise<string> => lab.sh(machine, 'systemctl show -P MainPID musterd');
+    const earlier = await musterd();
+    await lab.sh(machine, `dpkg --install ${builds[version]}/muster.deb`);
+    await cluster.settled();
+    expect(await musterd()).not.toBe(earlier);
   }
+  expect(await processes(...machines)).toEqual(before);
+  await expectCurrentVersion();
+}
 
-  beforeAll(async () => {
-    await buildRelease('--deb', 'd7c09b0', dists.old);
-    await lab.package();
-    const options = { servers: 3, dist: dists.old, binds: Object.values(dists) };
-    cluster = await Cluster.up(machines.length, options, lab);
-    log = await SharedFile.create(lab);
-    await musterctl('old', 1, `credential set password ${writePassword()}`);
-    await musterctl('old', 1, `apply --yes ${writeProject()}`);
-    // The sticky unit would rather be on the worker, so only its home keeps it on a server.
-    await cluster.launch([
-      sleeper('db.service', 'Sticky=yes\nPreferMetadata=muster-role=worker\nMinReadySec=0'),
-      sleeper('alone.service', 'OnPartition=stop'),
-      sleeper('everywhere.service', 'Global=true'),
-    ]);
-  }, 600_000);
-  beforeEach(() => log.clear());
-  afterAll(() => lab.down());
+afterAll(() => lab.down());
 
-  test('the upgrade of a server and a worker restarts neither a unit nor etcd', async () => {
-    for (const machine of [serverWith.new, worker]) await install('new', machine);
-    const sums = await Promise.all(machines.map((m) => lab.sh(m, 'cksum </usr/bin/musterd')));
-    expect(sums).toEqual([sums[0], sums[1], sums[0], sums[1]]);
-    expect(sums[0]).not.toBe(sums[1]);
-  });
-
-  describe.each<Version>(['old', 'new'])('while the %s musterd leads', (leading) => {
-    beforeEach(() => makeLeader(cluster, serverWith[leading], servers));
-
-    describe.each<[Version, Version]>([
-      ['old', 'new'],
-      ['new', 'old'],
-    ])('and the %s musterctl asks the %s musterd', (client, asked) => {
-      const ctl = (args: string): Promise<string> => musterctl(client, serverWith[asked], args);
-
-      test('a rolling change restarts each instance once and alone', async () => {
-        current.version += 1;
-        await ctl(`apply --yes ${writeProject()}`);
-        await expectOneRestartEach();
-      });
-
-      test('a new credential does so too, and waits for no unit that lacks another one', async () => {
-        const file = '[Service]\nLoadCredential=password\nLoadCredential=unset\nExecStart=true\n';
-        const waiting = Object.values(serverWith).map((machine) => ({
-          name: `waits-on-${machine}.service`,
-          file: `${file}[X-Fleet]\nMachineID=${cluster.at(machine).id}\n`,
-          desiredState: 'launched' as const,
-        }));
-        await (await cluster.api(serverWith[asked])).writeUnits(waiting);
-        await waitFor(
-          'an old and a new agent to wait for the credential',
-          async () => {
-            const saw = await ctl('list-units waits-on-*');
-            const isSaid = saw.match(/unset is not set: /g)?.length === waiting.length;
-            return isSaid ? { done: true, value: undefined } : { done: false, saw };
-          },
-          30_000,
-        );
-        current.password += 1;
-        await ctl(`credential set password ${writePassword()}`);
-        await expectOneRestartEach();
-        await cluster.destroy(waiting.map(({ name }) => name));
-      });
-
-      test('the sticky unit gets a new home by a move, and comes back to it', async () => {
-        const home = serverWith[asked];
-        await ctl(`move --yes db ${cluster.at(home).name}`);
-        await ctl('unload db');
-        expect(await cluster.running(['db.service'])).toEqual([]);
-        await ctl('start db');
-        expect(await cluster.running(['db.service'])).toMatchObject([{ machine: home }]);
-        await cluster.settled();
-        for (const via of Object.values(serverWith)) {
-          expect(await (await cluster.api(via)).homes()).toMatchObject([
-            { unit: 'db.service', machine: cluster.at(home).id },
-          ]);
-        }
-      });
-
-      test('a failure is reported from an old and a new agent, and all can be listed', async () => {
-        for (const machine of Object.values(serverWith)) {
-          const file = path.join(directory, 'missing.service');
-          const place = `[X-Fleet]\nMachineID=${cluster.at(machine).id}\n`;
-          writeFileSync(file, `[Service]\nExecStart=/no/such/program\n${place}`);
-          const ran = await tryMusterctl(client, serverWith[asked], `start ${file}`);
-          expect(`${ran.status} ${ran.stdout}${ran.stderr}`).toMatch(/^1 .*203\/EXEC/);
-          const listed = await ctl('list-units --no-legend --fields=active,failure missing');
-          expect(listed).toMatch(/^failed\s+203\/EXEC$/m);
-          await ctl('destroy missing');
-        }
-        const listed = await ctl('list-units --no-legend --fields=active');
-        expect(listed.match(/^active$/gm)).toHaveLength(names.length + machines.length - 1);
-        expect(await ctl('status')).toContain(`Machines: ${machines.length}`);
-        expect(await ctl('explain db')).toContain(cluster.at(serverWith[asked]).id.slice(0, 8));
-        expect(await ctl('events db.service')).toContain('active (running)');
-      });
-    });
-  });
-
-  test('an old leader finishes a drain with more than its own 50 moves at a time', async () => {
-    const file = `[Service]
-ExecStart=sh -c 'echo up %n >>${SharedFile.path}; exec sleep infinity'
-ExecStopPost=sh -c 'echo down %n >>${SharedFile.path}'
-[X-Fleet]
-MinReadySec=60
-`;
-    const many = Array.from({ length: 55 }, (_, i) => `many-${i}.service`);
-    const ctl = (verb: string, machine: number): Promise<string> =>
-      musterctl('new', serverWith.new, `${verb} ${cluster.at(machine).name}`);
-    await makeLeader(cluster, serverWith.new, servers);
-    for (const server of servers) await ctl('cordon', server);
-    await cluster.launch(many.map((name) => ({ name, file })));
-    for (const server of servers) await ctl('uncordon', server);
-    await ctl('drain --no-block', worker);
-    await waitFor(
-      'all units to run twice at the same time',
-      async () => {
-        const lines = await log.lines();
-        const isSo = lines.length === 2 * many.length && lines.every((l) => l.startsWith('up'));
-        return isSo ? { done: true, value: undefined } : { done: false, saw: lines.join(', ') };
-      },
-      60_000,
-    );
-    await makeLeader(cluster, serverWith.old, servers);
-    expect(await log.text()).not.toContain('down');
-    await ctl('drain', worker);
-    const since = (await log.lines()).slice(2 * many.length);
-    expect(since.toSorted()).toEqual(many.map((name) => `down ${name}`).toSorted());
-    const running = await cluster.running(many);
-    expect(running.map(({ machine }) => machine !== worker)).toEqual(many.map(() => true));
-    await cluster.destroy(many);
-    await ctl('uncordon', worker);
-  }, 300_000);
-
-  test('the upgrade of the other servers, and the downgrade of the worker, restart no unit', async () => {
-    for (const machine of [1, 3]) await install('new', machine, machine === 3);
-    await install('old', worker);
-  });
-
-  test('an old worker gets a new credential from new servers', async () => {
-    current.password += 1;
-    await musterctl('new', 1, `credential set password ${writePassword()}`);
-    await expectOneRestartEach();
-  });
-
-  test('a server goes back to the old version, which reads all that the new one has stored', async () => {
-    await install('old', 1);
-    expect(await (await cluster.api(1)).cluster()).toMatchObject({ corrupt: [] });
-  });
+test('the last release runs a shop behind a route, a job, and a project with limits', async () => {
+  builds.old = await buildOf(lastRelease, '--deb');
+  await lab.package();
+  const options = { servers: 3, dist: builds.old, binds: Object.values(builds), ...longLease };
+  cluster = await Cluster.up(4, { ...options, system: 'trixie' }, lab);
+  jobRuns = await SharedFile.create(lab);
+  await lab.sh(
+    oldServer,
+    `cd /srv; sed 's/^Global=true/&\\nMachineMetadata=rack=r1/' /usr/share/muster/proxy.service >proxy.service
+    musterctl start proxy.service`,
+  );
+  await musterctl(oldServer, 'limits set team --memory 1G --cpus 1 --units 2 --machines rack=r1');
+  await setPassword(oldServer);
+  await deploy(oldServer);
+  await expectCurrentVersion();
 });
 
-// All machines load musterd from the same directory, so the version of each musterd depends on when
-// it was started.
-describe('with c0c6acb, in a cluster that was set up by hand', () => {
-  const old = path.join(directory, 'c0c6acb');
-  const used = path.join(directory, 'used');
-  const built = ['musterd.cjs', 'musterctl.cjs'];
-  const machines = [1, 2, 3];
+test('the upgrade of a server and a worker restarts no unit and repeats no job', async () => {
+  await install('new', newServer, newWorker);
+  const sumOn = (machine: number): Promise<string> => lab.sh(machine, 'cksum </usr/bin/musterd');
+  expect(await sumOn(newWorker)).toBe(await sumOn(newServer));
+  expect(await sumOn(newServer)).not.toBe(await sumOn(oldServer));
+});
 
-  const units = [
-    sleeper('web@1.service', 'Conflicts=web@*.service'),
-    sleeper('web@2.service', 'Conflicts=web@*.service'),
-    sleeper('alone.service', 'OnPartition=stop'),
-    sleeper('everywhere.service', 'Global=true'),
-    // The new version writes a different file for this unit.
-    {
-      name: 'sticky.service',
-      file: '[Unit]\nRefuseManualStop=yes\n[Service]\nExecStart=/bin/sleep 9999\n',
-    },
-  ];
-  const names = units.map(({ name }) => name);
+for (const [leads, leader, asked] of [
+  ['old', oldServer, newServer],
+  ['new', newServer, oldServer],
+] as const) {
+  test(`while the ${leads} version leads, the other one deploys files and a credential, and enforces the quota`, async () => {
+    await makeLeader(cluster, leader, servers);
+    current.version += 1;
+    await deploy(asked);
+    await expectCurrentVersion();
+    current.password += 1;
+    await setPassword(asked);
+    await expectCurrentVersion();
+    await writeProjects(asked, 3);
+    const refused = await lab.try(asked, 'musterctl apply --yes /srv/team');
+    expect(refused).toMatchObject({ status: 1, stderr: expect.stringContaining('quota') });
+  });
+}
 
-  let cluster: Cluster;
-
-  function install(version: Version): void {
-    const from = version === 'new' ? path.join(repository, 'dist') : old;
-    for (const file of built) copyFileSync(path.join(from, file), path.join(used, file));
+test('each version can read a backup of the other', async () => {
+  for (const [from, to] of [
+    [oldServer, newServer],
+    [newServer, oldServer],
+  ] as const) {
+    await musterctl(from, 'backup /var/lib/muster/own.backup');
+    await lab.net('cp', `${lab.stateOf(from)}/own.backup`, `${lab.stateOf(to)}/other.backup`);
+    const listed = await musterctl(to, 'restore /var/lib/muster/other.backup --dry-run');
+    expect(listed).toMatch(/Files: [1-9]\d* trees/);
   }
+});
 
-  /** Restarts musterd on a machine in this version, and waits until the cluster is settled. */
-  async function restartAs(version: Version, machine: number): Promise<void> {
-    install(version);
-    await cluster.lab.sh(machine, 'systemctl restart musterd');
-    await cluster.settled();
+test('the upgrade of the other servers, and the way back, restart no unit and repeat no job', async () => {
+  await install('new', otherOldServer, oldServer);
+  await install('old', oldServer);
+  expect(await (await cluster.api(oldServer)).cluster()).toMatchObject({ corrupt: [] });
+});
+
+test('the new version restores the backup of the old one, whole and without a restart', async () => {
+  const stored = (): Promise<string> =>
+    lab.sh(
+      newServer,
+      `set -e; musterctl list-unit-files --fields=unit,hash,dstate,target; musterctl limits
+      musterctl credential list --fields=name,bytes; musterctl rollout history shop -o json`,
+    );
+  const before = { stored: await stored(), processes: await processes() };
+  await musterctl(newServer, 'restore /var/lib/muster/other.backup --force --yes');
+  for (const machine of [oldServer, otherOldServer]) {
+    await untilText(
+      () => lab.sh(machine, 'systemctl show -P StatusText musterd'),
+      /musterctl join/,
+    );
+    await musterctl(machine, `join ${cluster.at(newServer).address}`);
   }
-
-  beforeAll(async () => {
-    mkdirSync(used);
-    await buildRelease('c0c6acb', old);
-    install('old');
-    cluster = await Cluster.up(machines.length, { dist: used });
-    await cluster.launch(units);
-  });
-  afterAll(() => cluster?.lab.down());
-
-  test('an upgrade of one machine after the other, and a downgrade, affect no process', async () => {
-    const before = await cluster.running(names);
-    expect(before).toHaveLength(names.length + machines.length - 1);
-    for (const machine of machines) {
-      await restartAs('new', machine);
-      expect(await cluster.running(names)).toEqual(before);
-    }
-    await restartAs('old', 1);
-    expect(await cluster.running(names)).toEqual(before);
-    const { id } = cluster.at(1);
-    await expect((await cluster.api(2)).cordon(id, {})).rejects.toThrow(
-      new RegExp(`the musterd of machine ${id} \\(.*\\) is too old and would ignore this`),
-    );
-    await restartAs('new', 1);
-    expect(await cluster.running(names)).toEqual(before);
-  });
-
-  test('the new version can stop, restart and destroy units that the old one has started', async () => {
-    const api = await cluster.api();
-    const { revision } = await api.writeUnits([{ name: 'web@1.service', restart: true }]);
-    await cluster.wait(['web@1.service'], { until: 'launched', afterRevision: revision });
-    await cluster.destroy(['sticky.service']);
-    expect(await cluster.running(['sticky.service'])).toEqual([]);
-  });
-
-  test('a machine that shuts down hands its units over even if the leader has the old version', async () => {
-    await restartAs('old', 1);
-    install('new');
-    await makeLeader(cluster, 1, machines);
-    const [alone] = await cluster.running(['alone.service']);
-    if (alone === undefined) throw new Error('alone.service runs nowhere');
-    const victim = alone.machine === 1 ? 2 : alone.machine;
-    const lost = (await cluster.running(names)).filter(({ machine }) => machine === victim);
-    const moved = lost.map(({ unit }) => unit).filter((unit) => unit !== 'everywhere.service');
-    await cluster.lab.sh(victim, 'systemctl poweroff');
-    await waitFor(
-      `${moved.join(' and ')} to run elsewhere`,
-      async () => {
-        const found = (await cluster.running(moved)).filter(({ machine }) => machine !== victim);
-        return found.length === moved.length
-          ? { done: true, value: undefined }
-          : { done: false, saw: JSON.stringify(found) };
-      },
-      60_000,
-    );
-  });
+  await musterctl(newServer, 'accept --yes');
+  await cluster.settled();
+  const after = { processes: await processes(...servers, newWorker), stored: await stored() };
+  expect(after).toEqual(before);
+  await expectCurrentVersion();
 });
