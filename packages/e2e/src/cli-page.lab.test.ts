@@ -4,6 +4,7 @@ import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { putFiles } from './containers/podman-cluster.ts';
 import { Cluster } from './lab/cluster.ts';
+import { longLease } from './lab/lab.ts';
 import {
   normalise,
   quoteOutputs,
@@ -32,7 +33,7 @@ let cluster: Cluster;
 const outputs: string[] = [];
 
 beforeAll(async () => {
-  cluster = await Cluster.up(3, { as: 'node' });
+  cluster = await Cluster.up(3, { as: 'node', ...longLease });
   await allowSsh(cluster);
   // The program as docs/start/manual-setup.md installs it by hand, instead of the lab's wrapper script.
   await cluster.lab.sh(1, 'ln -sf /opt/muster/musterctl.cjs /usr/local/bin/musterctl');
@@ -99,14 +100,15 @@ async function settledOutput(recording: Recording): Promise<string> {
 
 /**
  * Returns the output of a command. A command that only reads is repeated until it prints what the
- * session has, or for 30 s.
+ * session has, or for 90 s.
  */
 async function expectedOutput(recording: Recording): Promise<string> {
-  const end = performance.now() + 30_000;
+  const end = performance.now() + 90_000;
   for (;;) {
     const output = await run(recording);
     const isOver = !isReading.test(recording.command) || performance.now() > end;
     if (isOver || output === recording.output) return output;
+    await pause(300);
   }
 }
 

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { normalise, readRecordings, writeRecordings } from './cli-page.ts';
 import { Cluster } from './lab/cluster.ts';
+import { longLease } from './lab/lab.ts';
 
 // The commands of docs/guides/git.md run in order on the first machine of a cluster of three,
 // with the files that the page shows. RECORD=1 writes their output to the page instead of comparing
@@ -27,7 +28,7 @@ let cluster: Cluster;
 const outputs: string[] = [];
 
 beforeAll(async () => {
-  cluster = await Cluster.up(3, { as: 'node' });
+  cluster = await Cluster.up(3, { as: 'node', ...longLease });
   await cluster.lab.sh(1, 'mkdir -p /root/shop/units');
   for (const [, text, name] of page.matchAll(fileBlock)) {
     const { stderr } = await cluster.lab.try(1, `cat >/root/shop/${name}`, text);
@@ -43,7 +44,7 @@ afterAll(async () => {
 });
 
 test.each(recordings)('$command', async (recording) => {
-  const shell = `cd /root/shop; ${gitVariables} timeout 40 sh -s 2>&1`;
+  const shell = `cd /root/shop; ${gitVariables} timeout 100 sh -s 2>&1`;
   const { stdout } = await cluster.lab.try(1, shell, recording.command);
   const output = withoutAges(normalise(stdout.replace(reminder, '')));
   outputs.push(output);

@@ -1,3 +1,4 @@
+// needs: systemd
 import { appendFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Systemd } from '@muster/core';

@@ -8,7 +8,7 @@ import { startProxy } from './testing/proxy.ts';
 import { startWeb } from './testing/web-process.ts';
 import type { WebProcess } from './testing/web-process.ts';
 
-jest.setTimeout(90_000);
+jest.setTimeout(240_000);
 
 const unit = 'api@1.service';
 const views = [

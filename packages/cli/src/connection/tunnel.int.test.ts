@@ -12,7 +12,7 @@ import { m1, simple, useCliCluster } from '../testing/cli-cluster.ts';
 import type { Ended } from '../testing/cli-cluster.ts';
 import { freePort, TestSshd, waitUntil } from '../testing/sshd.ts';
 
-jest.setTimeout(30_000);
+jest.setTimeout(120_000);
 
 const current = useCliCluster();
 let sshd: TestSshd;

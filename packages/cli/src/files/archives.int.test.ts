@@ -128,8 +128,10 @@ async function isReadLikeGnuTar(archive: Uint8Array): Promise<boolean> {
   clear('out');
   const options = ['--no-same-owner', '--same-permissions', '--warning=none'];
   spawnSync('tar', ['-xf', at('a.tar'), '-C', at('out'), ...options]);
-  run('find', 'out', '-type', 'd', '-exec', 'chmod', 'u+rwx', '{}', ';');
-  run('chmod', '-R', 'u+r', 'out');
+  if (process.getuid?.() !== 0) {
+    run('find', 'out', '-type', 'd', '-exec', 'chmod', 'u+rwx', '{}', ';');
+    run('chmod', '-R', 'u+r', 'out');
+  }
   expect(tree.manifest.entries).toEqual((await readSource(root, 'out')).manifest.entries);
   return true;
 }

@@ -1,3 +1,4 @@
+// needs: packaged-etcd
 import { urlOf } from '../config/membership.ts';
 import { LoopbackMembers } from '../testing/loopback-members.ts';
 import { moveMember } from './record-address.ts';

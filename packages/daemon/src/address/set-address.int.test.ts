@@ -1,3 +1,4 @@
+// needs: packaged-etcd
 import { join } from 'node:path';
 import { loadConfig } from '../config/config.ts';
 import { readFacts } from '../machine/facts.ts';

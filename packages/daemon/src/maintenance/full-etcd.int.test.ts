@@ -1,4 +1,4 @@
-// needs: etcd
+// needs: etcd packaged-etcd
 import { StoreFullError } from '@muster/core';
 import type { Assignment, ClusterView } from '@muster/core';
 import { EtcdMaintenance } from '../../../registry/src/members/etcd-maintenance.ts';

@@ -1,4 +1,4 @@
-// needs: etcd
+// needs: etcd packaged-etcd
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { put, remove } from '../../../registry/src/store/store.ts';

@@ -1,4 +1,4 @@
-// needs: unshare
+// needs: unshare packaged-etcd
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createApiClient } from '@muster/client';

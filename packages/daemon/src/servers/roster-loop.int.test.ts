@@ -1,3 +1,4 @@
+// needs: packaged-etcd
 import { MemoryKnownStore, openRegistryOn } from '@muster/registry';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';

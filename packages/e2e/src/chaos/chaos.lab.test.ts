@@ -1,4 +1,5 @@
 // lab: 135 s, busy
+// needs: root:bare-trixie deb
 import { Lab, testLabName } from '../lab/lab.ts';
 import { countsOf } from './counts.ts';
 import type { TimedFault } from './faults/fault.ts';

@@ -1,3 +1,4 @@
+// needs: root:trixie
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseUnitName } from '@muster/core';

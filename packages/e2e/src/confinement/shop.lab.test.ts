@@ -1,5 +1,5 @@
 // lab: 120 s, busy
-// needs: postgresql haproxy
+// needs: postgresql haproxy root:trixie packaged-etcd
 import { execSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { userOf } from '@muster/core/confinement';

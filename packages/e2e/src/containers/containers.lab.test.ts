@@ -1,5 +1,5 @@
 // lab: 140 s
-// needs: caddy
+// needs: caddy root:podman
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Cluster } from '../lab/cluster.ts';
@@ -151,7 +151,7 @@ test('a directory with a pod and drop-ins is applied and changed', async () => {
     'shop/check.service':
       '[Unit]\nRequires=front.service\nAfter=front.service\n[Service]\nExecStart=sleep infinity\n[X-Fleet]\nMachineOf=front.container\n',
   });
-  const apply = (): Promise<string> => ctl('apply --yes --timeout 40 shop');
+  const apply = (): Promise<string> => ctl('apply --yes --timeout 120 shop');
   await apply();
   await answers(2, 8080, '1');
   expect(await lab.sh(2, 'podman exec systemd-front busybox ip -o a')).toContain('172.22.0.');

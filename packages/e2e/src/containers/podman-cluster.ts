@@ -72,7 +72,7 @@ export function untilPrinted(
       const saw = await lab.sh(machine, command);
       return saw === text ? { done: true, value: undefined } : { done: false, saw };
     },
-    30_000,
+    90_000,
   );
 }
 

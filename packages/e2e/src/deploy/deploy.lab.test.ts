@@ -1,5 +1,5 @@
 // lab: 120 s
-import { Lab, untilText } from '../lab/lab.ts';
+import { Lab, longLease, untilText } from '../lab/lab.ts';
 import { openNamedShop } from './named-shop.ts';
 import { databaseDown } from './programs.ts';
 import { machines } from './shop.ts';
@@ -14,6 +14,7 @@ beforeAll(async () => {
   shop = await openNamedShop(
     lab,
     'Check=/up\nCheckStartSec=10s\nCheckRestartSec=4s\nMinReadySec=1s',
+    longLease,
   );
 });
 afterAll(() => lab.down());

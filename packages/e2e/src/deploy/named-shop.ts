@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { monotonicMs } from '../discovery/name-clients.ts';
 import { Cluster } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';
-import type { Lab, Probed } from '../lab/lab.ts';
+import type { Lab, Probed, UpOptions } from '../lab/lab.ts';
 import { writing } from '../os-updates/fake-os.ts';
 import { client } from './programs.ts';
 import type { Request } from './programs.ts';
@@ -19,8 +19,8 @@ WantedBy=multi-user.target`;
 export const namedPort = 'Ports=8080';
 
 /** Opens a shop on three machines, each of which has a client of `web.muster`. */
-export async function openNamedShop(lab: Lab, options: string): Promise<Shop> {
-  const cluster = await Cluster.up(machines.length, {}, lab);
+export async function openNamedShop(lab: Lab, options: string, up: UpOptions = {}): Promise<Shop> {
+  const cluster = await Cluster.up(machines.length, up, lab);
   const files = writing({
     '/opt/client.cjs': client,
     '/etc/systemd/system/client.service': clientUnit,

@@ -1,4 +1,5 @@
 // lab: 110 s
+// needs: root:trixie
 import { Cluster } from '../lab/cluster.ts';
 import { Lab, labSystems, untilText } from '../lab/lab.ts';
 import type { Ran } from '../lab/lab.ts';

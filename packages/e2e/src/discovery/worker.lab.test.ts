@@ -1,4 +1,4 @@
-// needs: etcdctl
+// needs: etcdctl root:trixie
 import { putFiles } from '../containers/podman-cluster.ts';
 import { FreshMachines } from '../install/fresh-machines.ts';
 import { Lab, untilText } from '../lab/lab.ts';

@@ -71,10 +71,16 @@ describe('launching', () => {
     for (const machine of [1, 2, 3]) {
       const left = await cluster.lab.sh(
         machine,
-        `find / -xdev -name 'gone*' -not -path '/proc/*' 2>/dev/null; find /run -name 'gone*';
+        `find /run -name 'gone*';
          systemctl list-units --all --plain --no-legend 'gone*'; ls /run/muster/units | grep gone; true`,
       );
-      expect({ machine, left }).toEqual({ machine, left: '' });
+      const onDisk = await cluster.lab.net(
+        'find',
+        cluster.lab.changesOf(machine),
+        '-name',
+        'gone*',
+      );
+      expect({ machine, left, onDisk }).toEqual({ machine, left: '', onDisk: '' });
     }
   });
 

@@ -1,4 +1,5 @@
 // lab: 90 s
+// needs: root:trixie
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Cluster } from '../lab/cluster.ts';
@@ -127,6 +128,7 @@ describe.each(labSystems)('on %s', (system) => {
     expect(first?.at).toBeGreaterThan(lastSign);
     await cluster.lab.boot(machine);
     await cluster.settled();
+    await cluster.destroy(units);
   });
 
   test('a job with Once=yes is not repeated by a reboot, or by a service that requires it', async () => {

@@ -1,9 +1,10 @@
 // lab: 80 s
+// needs: root:podman
 import { parseUnitFile, serializeUnitFile } from '@muster/core';
 import { layoutOf, pathExpander, placeFiles } from '@muster/core/files';
 import { countReloads, putFiles, untilPrinted } from '../containers/podman-cluster.ts';
 import { Cluster } from '../lab/cluster.ts';
-import { labSystems } from '../lab/lab.ts';
+import { labSystems, longLease } from '../lab/lab.ts';
 
 // Tests what muster relies on when systemd and podman give a unit its files.
 
@@ -48,7 +49,7 @@ describe.each(labSystems.map((each) => (each === 'trixie' ? 'podman' : each)))(
       untilPrinted(cluster.lab, 1, command, text);
 
     beforeAll(async () => {
-      cluster = await Cluster.up(1, { system });
+      cluster = await Cluster.up(1, { system, ...longLease });
       await put({
         'dist/web': program(1),
         'dist/a.env': 'A=below\n',

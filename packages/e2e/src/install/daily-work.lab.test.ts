@@ -1,4 +1,5 @@
 // lab: 50 s
+// needs: root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { putFiles } from '../containers/podman-cluster.ts';
 import { Cluster } from '../lab/cluster.ts';

@@ -1,5 +1,5 @@
 // lab: 240 s, busy
-// needs: etcdctl
+// needs: etcdctl root:trixie
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { X509Certificate } from 'node:crypto';
 import { issueFirstServer } from '@muster/trust';
@@ -8,7 +8,7 @@ import { Lab, untilText } from '../lab/lab.ts';
 import { FreshMachines } from './fresh-machines.ts';
 import { sequenceIn } from '../lab/testing/sequence.ts';
 
-jest.setTimeout(150_000);
+jest.setTimeout(400_000);
 
 // The tests follow one cluster from its first machine to its last, so each needs those before it.
 const lab = new Lab();

@@ -1,4 +1,5 @@
 // lab: 90 s
+// needs: root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import type { Running } from '../lab/cluster.ts';

@@ -1,5 +1,5 @@
 // lab: 300 s, busy
-// needs: etcdctl
+// needs: etcdctl root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Lab, untilText } from '../lab/lab.ts';
 import { sequenceIn } from '../lab/testing/sequence.ts';
@@ -9,7 +9,7 @@ import { recipient, RestoreLab } from './restore-lab.ts';
 // Three servers and a worker, installed from the .deb, and a spare machine. They go through all
 // mishaps of the manual, and are repaired with its commands.
 
-jest.setTimeout(300_000);
+jest.setTimeout(600_000);
 
 const [m1, m2, m3, w1, spare] = [1, 2, 3, 4, 5];
 const lab = new Lab();

@@ -1,4 +1,4 @@
-// needs: etcdctl
+// needs: etcdctl root:trixie
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';

@@ -190,12 +190,13 @@ export class Cluster {
   /** Returns which of these units systemd runs, on all machines that are on. */
   async running(units: readonly string[]): Promise<readonly Running[]> {
     const on = (await this.lab.status()).machines.filter(({ state }) => state === 'running');
-    const show = `for unit in ${units.map(quote).join(' ')}; do
-      pid=$(systemctl show -P MainPID -- "$unit") || exit; echo "\${pid:-0}"
-    done`;
+    // `Id` gives a paragraph also to the units that have no MainPID.
+    const show = `systemctl show -p Id -p MainPID -- ${units.map(quote).join(' ')}`;
     const found: Running[] = [];
-    for (const { machine } of on) {
-      const pids = (await this.lab.sh(machine, show)).split('\n').map(Number);
+    for (const { machine } of units.length === 0 ? [] : on) {
+      const paragraphs = (await this.lab.sh(machine, show)).split('\n\n');
+      if (paragraphs.length !== units.length) throw new Error(`${show}: ${paragraphs.join()}`);
+      const pids = paragraphs.map((text) => Number(/^MainPID=(\d+)$/m.exec(text)?.[1] ?? 0));
       const copies = units.map((unit, i) => ({ unit, machine, mainPid: pids[i] ?? 0 }));
       found.push(...copies.filter(({ mainPid }) => mainPid !== 0));
     }

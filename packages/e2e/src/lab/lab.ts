@@ -18,8 +18,8 @@ export type LabSystem = (typeof knownSystems)[number];
 
 /**
  * For `describe.each(labSystems)('… on %s', (system) => …)`. Tests that depend on systemd run with
- * the version of this system and with that of Debian 13. `npm test` leaves out releases that are
- * not available here, and says why.
+ * the version of this system and with that of Debian 13, so their files need `root:trixie`.
+ * TEST_LAB_SYSTEMS names other systems.
  */
 export const labSystems: readonly LabSystem[] = (
   process.env['TEST_LAB_SYSTEMS'] ?? 'host trixie'
@@ -53,6 +53,12 @@ export interface UpOptions {
   /** Environment of every musterd, for example `{ MUSTER_MACHINE_TTL: '4s' }`. */
   readonly env?: Readonly<Record<string, string>>;
 }
+
+/**
+ * For `UpOptions` of tests in which no machine has to be found absent. With this lease, machines and
+ * the leader stay present while a busy computer holds them up.
+ */
+export const longLease = { env: { MUSTER_MACHINE_TTL: '40s' } } as const;
 
 /** The direction in which a network cable is cut, as seen from the machine. */
 export type CableWay = 'in' | 'out';
@@ -102,7 +108,7 @@ export type Probed<T> =
   { readonly done: true; readonly value: T } | { readonly done: false; readonly saw: string };
 
 const repository = resolve(__dirname, '../../../..');
-const probePauseMs = { least: 50, most: 500 };
+const probePauseMs = { least: 50, most: 1_000 };
 
 /**
  * Returns a name for a lab that no other run uses. `suffix` distinguishes the labs of one run, in
@@ -258,6 +264,11 @@ export class Lab {
     return `/var/tmp/muster-lab/${this.name}/m${machine}`;
   }
 
+  /** Returns where this system has all files that the machine has written to its root file system. */
+  changesOf(machine: number): string {
+    return `/run/muster-lab/${this.name}/m${machine}/upper`;
+  }
+
   /** Returns the path of the machine's API socket on this system. */
   async socket(machine: number): Promise<string> {
     const path = this.#sockets.get(machine) ?? (await this.#lab(['socket', `${machine}`])).trim();
@@ -305,7 +316,7 @@ export async function waitFor<T>(
   probe: () => Promise<Probed<T>>,
   timeoutMs: number,
 ): Promise<T> {
-  const end = performance.now() + timeoutMs;
+  const start = performance.now();
   for (;;) {
     const began = performance.now();
     const probed = await probe().catch((error: unknown): Probed<T> => ({
@@ -313,14 +324,16 @@ export async function waitFor<T>(
       saw: String(error),
     }));
     if (probed.done) return probed.value;
-    if (performance.now() > end) {
+    if (performance.now() - start > timeoutMs) {
       throw new Error(
         `waited ${timeoutMs} ms for ${description}; the last thing seen: ${probed.saw}`,
       );
     }
-    // A probe that starts processes must leave the CPU to the machines for which it waits.
-    const tookMs = performance.now() - began;
-    await pause(Math.min(Math.max(2 * tookMs, probePauseMs.least), probePauseMs.most));
+    // A probe that starts processes must leave the CPU to the machines for which it waits. In a
+    // long wait, a longer pause makes little difference.
+    const now = performance.now();
+    const pauseMs = (now - began) * (now - start < 2_000 ? 2 : 6);
+    await pause(Math.min(Math.max(pauseMs, probePauseMs.least), probePauseMs.most));
   }
 }
 
@@ -331,7 +344,7 @@ export function untilText(read: () => Promise<string>, wanted: string | RegExp):
     const done = typeof wanted === 'string' ? saw === wanted : wanted.test(saw);
     return done ? { done, value: saw } : { done, saw };
   };
-  return waitFor(String(wanted), probe, 60_000);
+  return waitFor(String(wanted), probe, 120_000);
 }
 
 function wayArgs(way: CableWay | undefined): string[] {

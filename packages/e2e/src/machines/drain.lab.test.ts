@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Cluster } from '../lab/cluster.ts';
-import { waitFor } from '../lab/lab.ts';
+import { longLease, waitFor } from '../lab/lab.ts';
 import type { Ran } from '../lab/lab.ts';
 import { server } from '../os-updates/update-lab.ts';
 import { ServicePoller } from '../lab/service-poller.ts';
@@ -10,7 +10,7 @@ jest.setTimeout(300_000);
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await Cluster.up(5);
+  cluster = await Cluster.up(5, longLease);
 });
 afterAll(() => cluster?.lab.down());
 
@@ -26,8 +26,8 @@ async function uncordon(machine: number): Promise<void> {
 test('five machines are drained in turn, and no service misses a poll', async () => {
   const group = [1, 2, 3, 4, 5, 6].map((i) => `web@${i}.service`);
   await cluster.launch([
-    server('single.service', '8000'),
-    ...group.map((name) => server(name, '800%i', 'MaxUnavailable=0')),
+    server('single.service', '8000', 'MinReadySec=1s'),
+    ...group.map((name) => server(name, '800%i', 'MaxUnavailable=0\nMinReadySec=1s')),
   ]);
   const { machines } = await cluster.lab.status();
   const ports = [8000, 8001, 8002, 8003, 8004, 8005, 8006];

@@ -1,6 +1,6 @@
 // lab: 70 s
 import { Cluster, sleeper } from '../lab/cluster.ts';
-import { untilText, waitFor } from '../lab/lab.ts';
+import { longLease, untilText, waitFor } from '../lab/lab.ts';
 
 jest.setTimeout(180_000);
 
@@ -8,7 +8,7 @@ const file = '/etc/muster/musterd.yaml';
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await Cluster.up(3);
+  cluster = await Cluster.up(3, longLease);
 });
 afterAll(() => cluster?.lab.down());
 
@@ -106,7 +106,10 @@ test('units leave a machine before its agent is disabled, and never run twice', 
   await waitFor(
     'every unit to run on machine 1 or 3',
     async () => {
-      const running = await cluster.running(names);
+      // Machine 2 is read last, so that a unit that moves between two reads is not counted twice.
+      const arrived = (await cluster.running(names)).filter(({ machine }) => machine !== 2);
+      const staying = (await cluster.running(names)).filter(({ machine }) => machine === 2);
+      const running = [...arrived, ...staying];
       const copies = names.map((name) => running.filter(({ unit }) => unit === name).length);
       mostCopies = Math.max(mostCopies, ...copies);
       const isDone = copies.every((n) => n === 1) && running.every(({ machine }) => machine !== 2);

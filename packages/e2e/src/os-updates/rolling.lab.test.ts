@@ -1,5 +1,5 @@
 // lab: 100 s
-import { Lab } from '../lab/lab.ts';
+import { Lab, longLease } from '../lab/lab.ts';
 import { stageUpdate } from './fake-os.ts';
 import { ports, rackOf, services, turnOn } from './five-machines.ts';
 import { isOut, UpdateLab } from './update-lab.ts';
@@ -8,7 +8,7 @@ const lab = new Lab();
 afterAll(() => lab.down(), 60_000);
 
 test('five machines in three zones boot once each, and no service misses a poll', async () => {
-  const site = await UpdateLab.up(lab, 5);
+  const site = await UpdateLab.up(lab, 5, longLease);
   await site.onAll((machine) => stageUpdate(lab, machine, '2.0', 'flatcar'));
   await site.cluster.launch(services);
   await site.musterctl(...turnOn, `window=${(new Date().getUTCHours() + 12) % 24}:00/1h`);

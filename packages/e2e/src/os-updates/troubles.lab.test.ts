@@ -1,4 +1,5 @@
 // lab: 130 s
+// needs: root:trixie
 import { Lab, labSystems, waitFor } from '../lab/lab.ts';
 import { downtimesOf, stageUpdate } from './fake-os.ts';
 import { server, UpdateLab } from './update-lab.ts';

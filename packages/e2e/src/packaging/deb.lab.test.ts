@@ -1,3 +1,4 @@
+// needs: root:trixie deb
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { Lab, labSystems, testLabName } from '../lab/lab.ts';

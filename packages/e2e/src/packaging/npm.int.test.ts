@@ -41,7 +41,7 @@ test.each([
   });
 });
 
-// These download all dependencies several times, which is too slow for `npm test`.
+// These download all dependencies several times, which is too slow for `npm run test:lab`.
 for (const major of builds === undefined ? [] : [10, 11]) {
   describe(`npm ${major}`, () => {
     let npm: string;

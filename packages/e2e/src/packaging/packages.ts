@@ -11,7 +11,7 @@ export const previousVersion = '0.0.1';
 
 /**
  * The directory in which `npm run test:packages` has made the builds `current`, `again` and
- * `previous`. It is undefined in `npm test`, where the tests build the little that they need.
+ * `previous`. It is undefined in `npm run test:lab`, where the tests build the little that they need.
  */
 export const builds = process.env['TEST_PACKAGES'];
 

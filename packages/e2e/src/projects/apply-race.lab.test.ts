@@ -1,9 +1,8 @@
-// lab: 70 s, busy
 // needs: git
 import type { ProjectRequest } from '@muster/protocol';
 import { Cluster } from '../lab/cluster.ts';
 import { holdApply } from './held-apply.ts';
-import { waitFor } from '../lab/lab.ts';
+import { longLease, waitFor } from '../lab/lab.ts';
 import { UnitRepository } from './unit-repository.ts';
 
 jest.setTimeout(180_000);
@@ -15,7 +14,7 @@ let cluster: Cluster;
 let repositories: UnitRepository[] = [];
 beforeAll(async () => {
   repositories = [new UnitRepository(), new UnitRepository()];
-  cluster = await Cluster.up(2);
+  cluster = await Cluster.up(2, longLease);
 });
 afterAll(async () => {
   for (const repository of repositories) repository.remove();

@@ -1,4 +1,5 @@
 // lab: 240 s
+// needs: root:trixie deb
 import type { Observation, Shop } from '../deploy/shop.ts';
 import { monotonicMs } from '../discovery/name-clients.ts';
 import { Cluster } from '../lab/cluster.ts';
@@ -28,7 +29,8 @@ beforeAll(async () => {
     entries,
     hosts: [1, 2, 3],
     proxyLines: `Certificates=${pebble.directory}`,
-    shopLines: 'CheckTimeoutSec=5s\nMinReadySec=1s',
+    shopLines:
+      'CheckTimeoutSec=5s\nMinReadySec=1s\n[Service]\nEnvironment=START_MS=1500\n[X-Fleet]',
   });
   shop = site.shop;
   await site.open();
@@ -111,6 +113,7 @@ test('no request fails in a scale-down, and the WebSocket of another unit is sti
 });
 
 test('routes answer without musterd and etcd, after a restart of HAProxy and after a boot', async () => {
+  site.visitors.stop();
   // A machine saves its assignments only every few seconds.
   if ((await shop.machineOfFirst()) === 2)
     await untilText(() => lab.sh(2, 'cat /var/lib/muster/assignments.json'), /web@1/);

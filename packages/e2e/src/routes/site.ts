@@ -57,7 +57,7 @@ export class Site {
     const { cluster } = this.shop;
     const text = `[Service]
 ExecStart=node /opt/server.cjs
-Environment=VERSION=${host}
+Environment=VERSION=${host} START_MS=0
 SetCredential=key:none
 [X-Fleet]
 MachineID=${cluster.at(machine).id}

@@ -21,6 +21,11 @@ export class Visitors implements Clients {
     this.#start = start;
   }
 
+  /** Ends the requests, which would cost CPU in a test that does not look at them. */
+  stop(): void {
+    this.#program?.child.kill();
+  }
+
   async untilServed(right: string, copies: number): Promise<void> {
     this.#program ??= await this.#start();
     const since = monotonicMs();

@@ -42,7 +42,7 @@ test('a unit moves to the only machine with its program, and shows the reason', 
   await cluster.launch([sleeper('x.service', here), sleeper('y.service', here)]);
   await submit(
     'picky.service',
-    '[Service]\nExecStart=/run/the-program infinity\n[X-Fleet]\nReschedule=on-failure\nRescheduleDelaySec=3s\n',
+    '[Service]\nExecStart=/run/the-program infinity\n[X-Fleet]\nReschedule=on-failure\nRescheduleDelaySec=6s\n',
   );
   expect(await listed('picky.service', '203/EXEC')).toBe('picky.service failed 203/EXEC');
   expect(await cluster.waitForActive('picky.service', [2], 30_000, 1)).toBe(2);

@@ -1,13 +1,13 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { Cluster } from '../lab/cluster.ts';
-import { waitFor } from '../lab/lab.ts';
+import { longLease, waitFor } from '../lab/lab.ts';
 
 jest.setTimeout(400_000);
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await Cluster.up(2);
+  cluster = await Cluster.up(2, longLease);
 });
 afterAll(() => cluster?.lab.down());
 

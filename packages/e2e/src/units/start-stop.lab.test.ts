@@ -1,6 +1,7 @@
 // lab: 70 s
+// needs: root:trixie
 import { Cluster } from '../lab/cluster.ts';
-import { labSystems, waitFor } from '../lab/lab.ts';
+import { labSystems, longLease, waitFor } from '../lab/lab.ts';
 import type { Ran } from '../lab/lab.ts';
 
 // `start` and `stop` refer to what runs now, even if a unit was started or stopped without muster.
@@ -49,7 +50,7 @@ const daemon = '[Service]\nExecStart=/bin/sleep infinity\n';
 
 describe.each(labSystems)('on %s', (system) => {
   beforeAll(async () => {
-    cluster = await Cluster.up(2, { system });
+    cluster = await Cluster.up(2, { system, ...longLease });
     // The units run on machine 2, and the requests go to machine 1, which knows only the stored
     // states.
     here = `[X-Fleet]\nMachineID=${cluster.at(2).id}\n`;

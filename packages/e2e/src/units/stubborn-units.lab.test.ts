@@ -1,4 +1,5 @@
 // lab: 80 s
+// needs: root:trixie
 import { createHash } from 'node:crypto';
 import { fetchMetrics, total } from '../bench-scale/prometheus.ts';
 import { Cluster, sleeper } from '../lab/cluster.ts';

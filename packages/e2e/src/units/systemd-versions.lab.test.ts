@@ -1,4 +1,5 @@
 // lab: 110 s
+// needs: root:trixie
 import { resolve } from 'node:path';
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import { labSystems, waitFor } from '../lab/lab.ts';
@@ -43,7 +44,7 @@ describe.each(labSystems)('on machines of %s', (system) => {
       30_000,
     );
 
-  // On the host, `npm test` runs these suites anyway.
+  // On the host, these suites run anyway.
   if (system !== 'host') {
     test('the contract suites of packages/systemd pass', async () => {
       const jest = 'node node_modules/jest/bin/jest.js "packages/systemd/.*int.test"';

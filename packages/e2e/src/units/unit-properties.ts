@@ -19,6 +19,12 @@ const setProperties: ReadonlySet<string> = new Set(
   Triggers UpheldBy Upholds WantedBy Wants`.split(/\s+/),
 );
 
+/** Returns the D-Bus path of a unit. systemd loads the unit when the path is used. */
+function objectPathOf(unit: string): string {
+  const escaped = unit.replace(/^\d|[^A-Za-z\d]/g, (c) => `_${c.charCodeAt(0).toString(16)}`);
+  return `/org/freedesktop/systemd1/unit/${escaped}`;
+}
+
 /**
  * Reads all properties of units, after systemd has read their files again.
  * @throws if systemd does not return them for one of the units
@@ -31,13 +37,15 @@ export async function readProperties(
   const script = `
     systemctl daemon-reload
     bus=org.freedesktop.systemd1
-    while read -r unit; do
-      path=$(busctl --json=short call $bus /org/freedesktop/systemd1 $bus.Manager LoadUnit s "$unit" |
-        sed 's|.*"\\(/org/.*\\)".*|\\1|')
+    while read -r unit path; do
       printf '%s ' "$unit"
       busctl --json=short call $bus "$path" org.freedesktop.DBus.Properties GetAll s ''
     done`;
-  const ran = await lab.try(machine, script, units.map((unit) => `${unit}\n`).join(''));
+  const ran = await lab.try(
+    machine,
+    script,
+    units.map((unit) => `${unit} ${objectPathOf(unit)}\n`).join(''),
+  );
   const found = new Map<string, ReadonlyMap<string, string>>();
   for (const line of ran.stdout.split('\n')) {
     const [unit, json] = splitOnce(line, ' ');

@@ -1,15 +1,13 @@
-import { labSystems } from '../lab.ts';
 import type { Lab } from '../lab.ts';
 
 /**
- * Returns jest's `test` for tests on Debian 13 of which each needs those before it. The first failure
+ * Returns jest's `test` for tests of which each needs those before it. The first failure
  * gets the logs of all machines, and the tests after it fail at once.
  */
 export function sequenceIn(lab: Lab): (name: string, body: () => Promise<void>) => void {
-  const define = labSystems.includes('trixie') ? test : test.skip;
   let isBroken = false;
   return (name, body) =>
-    define(name, async () => {
+    test(name, async () => {
       if (isBroken) throw new Error('an earlier test of this file has failed');
       isBroken = true;
       try {

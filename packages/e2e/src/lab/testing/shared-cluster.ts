@@ -1,5 +1,5 @@
 import { Cluster } from '../cluster.ts';
-import { Lab, testLabName, waitFor } from '../lab.ts';
+import { Lab, longLease, testLabName, waitFor } from '../lab.ts';
 
 const machines = [1, 2];
 
@@ -9,7 +9,7 @@ const inventory = `find /etc/systemd/system /run/systemd/system ! -type d | sort
 
 /**
  * Gives the tests of a file the cluster of two machines that several files use in turn.
- * scripts/jest-runner.cjs recognises these files by this call, and never runs two of them at once.
+ * scripts/jest/runner.cjs recognises these files by this call, and never runs two of them at once.
  *
  * The tests may restart etcd and musterd, but the file fails unless it leaves the cluster as it has
  * found it. The next file then gets a new cluster. Files in /root are removed for it.
@@ -20,7 +20,7 @@ export function useSharedCluster(use: (cluster: Cluster) => void | Promise<void>
 
   beforeAll(async () => {
     // A lab that is up already stays as it is.
-    const cluster = await Cluster.up(machines.length, {}, lab);
+    const cluster = await Cluster.up(machines.length, longLease, lab);
     const found = await describeCluster(cluster);
     handOver = () => untilAsFound(cluster, found);
     await use(cluster);
@@ -30,7 +30,7 @@ export function useSharedCluster(use: (cluster: Cluster) => void | Promise<void>
     let isKept = false;
     try {
       await handOver?.();
-      // Only `npm test` removes the lab at its end.
+      // Only scripts/test removes the lab at its end.
       isKept = handOver !== undefined && process.env['TEST_LAB_NAME'] !== undefined;
     } finally {
       if (!isKept) await lab.down();
