@@ -1,10 +1,21 @@
 # What test files need, and how to get it. docs/internals/testing.md lists the needs.
 # shellcheck shell=bash
 
+# header_of FILE KEY [DEFAULT]: prints the value of the comment `// KEY: VALUE` in the first five lines.
+header_of() {
+  local -a lines
+  local line
+  mapfile -t -n 5 lines <"$1"
+  for line in "${lines[@]}"; do
+    if [[ $line == "// $2: "* ]]; then echo "${line#*: }" && return; fi
+  done
+  echo "${3:-}"
+}
+
 # Prints the needs of a test file: the lab for lab tests, and what its line `// needs: …` names.
 needs_of() {
   if [[ $1 == *.lab.test.ts ]]; then echo lab; fi
-  sed -n '1,5s|^// needs: ||p' "$1"
+  header_of "$1" needs
 }
 
 # Prints the programs behind a need, as PROGRAM:PACKAGE for scripts/setup.

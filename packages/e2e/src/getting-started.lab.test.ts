@@ -1,5 +1,6 @@
 // lab: 130 s
 // needs: curl haproxy postgresql
+// suite: quick
 import { execFile } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -36,8 +36,9 @@ function runTests(args: readonly string[], CI = '') {
 test('each file belongs to one of the two commands, and a path selects from both', () => {
   write({ 'a.test.ts': passing, 'b.int.test.ts': passing.repeat(2) });
   expect(runTests([])).toMatchObject({ status: 0, total: '1 passed, 0 failed' });
-  expect(runTests(['--lab'])).toMatchObject({ status: 0, total: '2 passed, 0 failed' });
-  expect(runTests(['packages/a'])).toMatchObject({ status: 0, total: '3 passed, 0 failed' });
+  write({ 'c.test.ts': `// suite: lab\n${passing.repeat(4)}` });
+  expect(runTests(['--lab'])).toMatchObject({ status: 0, total: '6 passed, 0 failed' });
+  expect(runTests(['packages/a'])).toMatchObject({ status: 0, total: '7 passed, 0 failed' });
 });
 
 test('a file that cannot run and a skipped test are named, and fail the run in CI', () => {

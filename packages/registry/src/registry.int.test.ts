@@ -1,4 +1,5 @@
 // needs: etcd
+// suite: quick
 import { EtcdStore } from './etcd/etcd-store.ts';
 import { MemoryKnownStore, silentLog } from './fake-registry.ts';
 import { realClock } from './store/real-clock.ts';

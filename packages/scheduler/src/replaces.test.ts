@@ -1,3 +1,4 @@
+// suite: lab
 import { globMatches } from '@muster/core';
 import fc from 'fast-check';
 import { buildModel } from './planner/incremental-model.ts';

@@ -1,4 +1,5 @@
 // needs: systemd
+// suite: quick
 import { appendFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Systemd } from '@muster/core';

@@ -1,3 +1,4 @@
+// suite: lab
 import type { Crash } from '@muster/core';
 import { createExplainer } from '../explain/explainer.ts';
 import { unusedFiles } from '../leader/garbage-collection.ts';

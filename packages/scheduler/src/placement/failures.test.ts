@@ -1,3 +1,4 @@
+// suite: lab
 import fc from 'fast-check';
 import type { PlacementFailures, UnitState } from '@muster/core';
 import type { Plan } from './plan.ts';
