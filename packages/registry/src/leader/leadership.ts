@@ -63,8 +63,8 @@ export interface LeadershipOptions {
   readonly closing: AbortSignal;
 }
 
-/** This process gives up its leadership this long before etcd can end the lease. */
-const marginMs = 500;
+/** The leadership ends this part of its lease early, because etcd's clock may run faster. */
+const marginShare = 1 / 6;
 const retryMs = 250;
 
 /**
@@ -332,7 +332,7 @@ export class StoreLeadership implements Leadership {
   }
 
   #endsAt(): number {
-    return this.#renewedAt + this.#options.ttlMs - marginMs;
+    return this.#renewedAt + this.#options.ttlMs * (1 - marginShare);
   }
 
   #isLeading(): boolean {
