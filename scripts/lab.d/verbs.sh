@@ -141,7 +141,6 @@ clear_away() {
     umount "${mounts[i]}" 2>/dev/null || umount -l "${mounts[i]}"
   done
   rm -rf --one-file-system -- "$RUN" "$DATA"
-  rmdir --ignore-fail-on-non-empty -- "${RUN%/*}" "${DATA%/*}" 2>/dev/null || true
 }
 
 verb_sh() {
