@@ -10,6 +10,8 @@ debian_mirror() {
   if [[ -z $mirror ]] && command -v apt-get >/dev/null; then
     # shellcheck disable=SC2016
     mirror=$(apt-get indextargets --format '$(LABEL)|$(SITE)' | sed -n 's/^Debian|//p' | sed -n 1p)
+    # Debian's cloud images name a file with a list of mirrors.
+    if [[ $mirror == mirror+file:* ]]; then mirror=$(grep -om 1 '^http[^[:space:]]*' "${mirror#*:}") || true; fi
   fi
   [[ -n $mirror ]] || die 'no Debian mirror is known here: set DEBIAN_MIRROR to the URL of one, or on Debian run apt-get update'
   printf '%s' "${mirror%/}"

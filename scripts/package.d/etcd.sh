@@ -39,7 +39,7 @@ fetch_pinned_etcd() {
   [[ $found == "$2" ]] || die "$url has the checksum $found, but packaging/downloads expects $2"
 }
 
-# Prints the directory with the etcd that Debian's release $1 has at present.
+# Prints the directory with the etcd that Debian's release $1 had when the cache was filled.
 release_etcd_files() { cached "etcd-$1-$DEBIAN_ARCH" download_release_etcd "$1"; }
 
 # apt checks Debian's signatures. It gets a state directory of its own, so this system's package
@@ -94,7 +94,7 @@ copy_etcd() {
   local version license=$1/LICENSE
   install -D -t usr/bin "$1"/{etcd,etcdutl}
   # The program may be for another architecture, so its version is read from Go's list of modules.
-  version=$(grep -aoPm 1 'go\.etcd\.io/etcd/server/v3\tv\K[0-9.]+' usr/bin/etcd | sed -n 1p) ||
+  version=$(grep -aoPm 1 'go\.etcd\.io/etcd/api/v3\tv\K[0-9.]+' usr/bin/etcd | sed -n 1p) ||
     version=$(usr/bin/etcd --version 2>/dev/null | sed -n 's/^etcd Version: //p') || true
   printf 'Package: etcd\nVersion: %s\n' "${version:-unknown}" | put DEBIAN/control
   # etcd has the same licence as muster.

@@ -25,7 +25,7 @@ const mirror = createServer((request, reply) => {
 function writePrograms(directory: string, version: string, machine = elfMachine.x64): string {
   const header = Buffer.alloc(20);
   header.writeUInt16LE(machine, 18);
-  const text = Buffer.concat([header, Buffer.from(`\ngo.etcd.io/etcd/server/v3\tv${version}\n`)]);
+  const text = Buffer.concat([header, Buffer.from(`\ngo.etcd.io/etcd/api/v3\tv${version}\n`)]);
   fs.mkdirSync(directory, { recursive: true });
   for (const name of ['etcd', 'etcdutl']) fs.writeFileSync(join(directory, name), text);
   return directory;
@@ -63,7 +63,7 @@ afterAll(() => once(mirror.close(), 'close'));
 
 beforeEach(async () => {
   top = fs.mkdtempSync(join(tmpdir(), 'muster-etcd-source-'));
-  for (const name of ['package.json', 'packaging', 'scripts'])
+  for (const name of ['LICENSE', 'package.json', 'packaging', 'scripts'])
     fs.cpSync(join(repository, name), join(top, name), { recursive: true });
   pinned = fs.readFileSync(await writeDeb('3.5.30-2'));
   const checksum = createHash('sha256').update(pinned).digest('hex');
