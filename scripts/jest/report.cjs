@@ -1,9 +1,10 @@
-// node report.cjs RESULT [LEFT-OUT…]: prints the end of a test run from jest's JSON, and from a line
-// for each file that could not run. In CI, what did not run counts as failed.
+// node report.cjs RESULT STATUS FILES [LEFT-OUT…]: prints the end of a test run from jest's JSON and
+// exit status, the number of files that it was given, and a line for each file that could not run.
+// In CI, what did not run counts as failed.
 const { readFileSync, writeFileSync } = require('node:fs');
 const path = require('node:path');
 
-const [file, ...leftOutFiles] = process.argv.slice(2);
+const [file, status, expectedFiles, ...leftOutFiles] = process.argv.slice(2);
 const result = JSON.parse(readFileSync(file, 'utf8'));
 const print = (line) => process.stdout.write(`${line}\n`);
 
@@ -20,7 +21,7 @@ if (slowest.length > 1) {
 
 const skipped = result.testResults.flatMap(({ name, assertionResults }) =>
   assertionResults
-    .filter(({ status }) => status !== 'passed' && status !== 'failed')
+    .filter((test) => test.status !== 'passed' && test.status !== 'failed')
     .map(({ fullName }) => `${path.relative('', name)}: ${fullName}`),
 );
 const leftOut = [...leftOutFiles, ...skipped];
@@ -30,7 +31,10 @@ const isCi = !['', 'false', '0'].includes(process.env.CI ?? '');
 const missing = isCi ? leftOut.length : 0;
 if (missing > 0) print('test: CI is set, so what was left out counts as failed');
 const passed = result.numPassedTests;
-const failed = result.numFailedTests + result.numRuntimeErrorTestSuites + missing;
+const lost = Number(expectedFiles) - result.testResults.length;
+if (lost > 0) print(`test: ${lost} files have no result`);
+const failures = result.numFailedTests + result.numRuntimeErrorTestSuites + missing + lost;
+const failed = Math.max(failures, status === '0' ? 0 : 1);
 writeFileSync(file.replace(/\.json$/, '.total'), `${passed} ${failed}\n`);
 print(`${passed} passed, ${failed} failed`);
 if (failed > 0) process.exitCode = 1;

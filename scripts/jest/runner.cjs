@@ -2,12 +2,12 @@ const { readFileSync } = require('node:fs');
 const { default: TestRunner, EmittingTestRunner } = require('jest-runner');
 
 /** More labs than this exceed the kernel's default limits for inotify. */
-const maxLabLanes = 6;
+const maxLanes = 6;
 
 /** The duration of a lab file that does not state one. */
 const usualSeconds = 30;
 
-const isOfKind = (kind) => (test) => test.path.endsWith(`.${kind}.test.ts`);
+const isOfKind = (kind) => (test) => new RegExp(`\\.${kind}\\.test\\.ts$`).test(test.path);
 const longestFirst = (list) => list.toSorted((a, b) => b.seconds - a.seconds);
 
 /**
@@ -32,8 +32,8 @@ function chainsOf(tests, busyLists) {
 }
 
 /**
- * Runs three groups of files side by side: lab tests and integration tests, which mostly wait, and
- * all others, which compute. The workers of a group that has ended go on with lab files.
+ * Runs the lab files side by side, one for each core, beside the files that only compute. The
+ * integration tests come last. More at a time would not be faster, because the cores are then busy.
  */
 module.exports = class LanesRunner extends EmittingTestRunner {
   #config;
@@ -63,17 +63,22 @@ module.exports = class LanesRunner extends EmittingTestRunner {
 
     const cores = this.#config.maxWorkers;
     const half = Math.ceil(cores / 2);
-    const [lab, integration] = ['lab', 'int'].map((kind) => tests.filter(isOfKind(kind)));
-    const computing = tests.filter((test) => !lab.includes(test) && !integration.includes(test));
+    const [lab, integration, release] = ['lab', 'int', 'release'].map((kind) =>
+      tests.filter(isOfKind(kind)),
+    );
+    const computing = tests.filter((test) => !isOfKind('(lab|int|release)')(test));
     const chains = chainsOf(lab, half);
-    const lane = async () => {
-      while (chains.length > 0) await run(chains.shift(), 1);
-    };
     const computingWorkers = chains.length > half ? half : cores;
-    await Promise.all([
-      run(computing, computingWorkers).then(lane),
-      run(integration, computing.length + lab.length > 0 ? half : cores).then(lane),
-      ...Array.from({ length: Math.min(cores + half, maxLabLanes - 2) }, lane),
-    ]);
+    const jobs = [
+      () => run(computing, computingWorkers),
+      ...chains.map((chain) => () => run(chain, 1)),
+      () => run(integration, cores + half),
+    ];
+    const lane = async () => {
+      while (jobs.length > 0) await jobs.shift()();
+    };
+    await Promise.all(Array.from({ length: Math.min(cores + 1, maxLanes) }, lane));
+    // These measure the packages, so nothing runs beside them.
+    await run(release, 1);
   }
 };

@@ -32,7 +32,7 @@ programs_of() {
     pebble) echo pebble-challtestsrv:pebble ;;
     postgresql) echo pg_ctlcluster:postgresql ;;
     promtool) echo promtool:prometheus ;;
-    caddy | chromium | curl | fish | git | haproxy | jq | nginx | openssl | strace | tmux | zsh) echo "$1:$1" ;;
+    caddy | chromium | curl | fish | git | haproxy | jq | nginx | strace | tmux | zsh) echo "$1:$1" ;;
     packaged-etcd | deb | release:*) echo curl:curl ar:binutils xz:xz-utils ;;
     root:*) echo debootstrap:debootstrap ;;
     unshare | commit:*) ;;

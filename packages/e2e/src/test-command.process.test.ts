@@ -27,7 +27,7 @@ function write(files: Record<string, string>): void {
 }
 
 function runTests(args: readonly string[], CI = '') {
-  const env = { PATH: process.env['PATH'], TMPDIR: checkout, CI };
+  const env = { PATH: process.env['PATH'], HOME: checkout, TMPDIR: checkout, CI };
   const ran = spawnSync('scripts/test', args, { cwd: checkout, env, encoding: 'utf8' });
   const total = ran.stdout.trim().split('\n').at(-1);
   return { status: ran.status, total, output: ran.stdout + ran.stderr };
