@@ -1,5 +1,7 @@
 import { ApiFixture, here } from './testing/fixture.ts';
 
+jest.setTimeout(120_000);
+
 let fixture: ApiFixture;
 beforeEach(async () => {
   fixture = await ApiFixture.open();

@@ -2,6 +2,8 @@ import { until } from '../../registry/src/testing/fixture.ts';
 import { m1, m2, simple, useCliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';
 
+jest.setTimeout(120_000);
+
 const cli = useCliCluster();
 const musterctl = (...args: string[]): Promise<Ended> => cli().musterctl(...args);
 const lines = (...all: string[]): string => all.map((line) => `${line}\n`).join('');

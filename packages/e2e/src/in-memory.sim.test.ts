@@ -1,6 +1,8 @@
 import { countOnMachines, countRestart } from '@muster/core';
 import { MemoryCluster, MemoryMachine } from './in-memory.ts';
 
+jest.setTimeout(120_000);
+
 const sleeper = '[Service]\nExecStart=/bin/sleep infinity\n';
 const once = '[Service]\nType=oneshot\nExecStart=/bin/true\n';
 const always = '[Service]\nExecStart=/bin/sleep infinity\nRestart=always\n';

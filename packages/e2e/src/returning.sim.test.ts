@@ -1,3 +1,4 @@
+// suite: quick
 import { MemoryCluster } from './in-memory.ts';
 
 const unit = 'a.service';

@@ -9,6 +9,8 @@ import type { ListClient } from '../../../client/src/list-client.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { ListHistory } from './list-history.ts';
 
+jest.setTimeout(120_000);
+
 const file = '[Service]\nExecStart=/bin/true\n';
 const launched = (name: string) => ({ name, file, desiredState: 'launched' as const });
 

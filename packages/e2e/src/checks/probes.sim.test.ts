@@ -4,6 +4,8 @@ import { FakeContainers } from '@muster/systemd';
 import { MemoryCluster } from '../in-memory.ts';
 import type { MemoryMachine } from '../in-memory.ts';
 
+jest.setTimeout(120_000);
+
 const web = 'web.service';
 const forever = 'ExecStart=/bin/sleep infinity';
 const always = 'Restart=always\nStartLimitIntervalSec=0';

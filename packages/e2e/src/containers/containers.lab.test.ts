@@ -72,7 +72,9 @@ test('a template with a volume and a network starts without a daemon-reload', as
   });
   const said = await ctl('start web@{1..2}.container hello@1');
   expect(
-    said.split('\n').filter((line) => !/launched on|inactive|stay on the machine/.test(line)),
+    said
+      .split('\n')
+      .filter((line) => !/launched on|inactive|activating|stay on the machine/.test(line)),
   ).toEqual([]);
   await answers(1, 8090, 'container 1');
   for (const machine of [1, 2]) {

@@ -57,6 +57,9 @@ test('a unit fails, and its log says why', async () => {
   pids = await pidsOnWorker();
   await lab.sh(m1, "echo '[Service]\nExecStart=/usr/bin/report' >/root/report.service");
   await lab.try(m1, 'musterctl start /root/report.service');
+  // If the process exits before journald reads its line, the line belongs to no unit.
+  const reason = 'musterctl journal report | grep "No such file" || musterctl restart report';
+  await untilText(() => lab.sh(m1, reason), /No such file/);
   await follow('A unit has failed');
   await lab.sh(m1, 'musterctl destroy report');
 });

@@ -1,6 +1,7 @@
 // lab: 70 s
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import { longLease, untilText, waitFor } from '../lab/lab.ts';
+import { SharedFile } from '../lab/shared-file.ts';
 
 jest.setTimeout(180_000);
 
@@ -95,23 +96,26 @@ test('a cordoned machine keeps its units and gets no others, even after a reboot
 test('units leave a machine before its agent is disabled, and never run twice', async () => {
   const { lab } = cluster;
   const names = Array.from({ length: 6 }, (_, i) => `u${i}.service`);
-  await cluster.launch([
-    ...names.map((name, i) => sleeper(name, i % 2 === 0 ? '' : 'OnPartition=stop')),
-    sleeper('all.service', 'Global=true'),
-  ]);
+  const log = await SharedFile.create(lab);
+  const logging = (name: string, i: number) => ({
+    name,
+    file: `[Service]
+ExecStartPre=sh -c 'echo up %n >>${SharedFile.path}'
+ExecStart=/bin/sleep infinity
+ExecStopPost=sh -c 'echo down %n >>${SharedFile.path}'
+[X-Fleet]
+${i % 2 === 0 ? '' : 'OnPartition=stop'}
+`,
+  });
+  await cluster.launch([...names.map(logging), sleeper('all.service', 'Global=true')]);
   const before = await cluster.running(names);
   expect(before.map(({ machine }) => machine)).toContain(2);
   await lab.sh(2, `printf 'agent: { enabled: false }\\n' >>${file}; systemctl reload musterd`);
-  let mostCopies = 0;
   await waitFor(
     'every unit to run on machine 1 or 3',
     async () => {
-      // Machine 2 is read last, so that a unit that moves between two reads is not counted twice.
-      const arrived = (await cluster.running(names)).filter(({ machine }) => machine !== 2);
-      const staying = (await cluster.running(names)).filter(({ machine }) => machine === 2);
-      const running = [...arrived, ...staying];
+      const running = await cluster.running(names);
       const copies = names.map((name) => running.filter(({ unit }) => unit === name).length);
-      mostCopies = Math.max(mostCopies, ...copies);
       const isDone = copies.every((n) => n === 1) && running.every(({ machine }) => machine !== 2);
       return isDone
         ? { done: true, value: undefined }
@@ -119,7 +123,13 @@ test('units leave a machine before its agent is disabled, and never run twice', 
     },
     60_000,
   );
-  expect(mostCopies).toBe(1);
+  const lines = await log.lines();
+  for (const { unit, machine } of before) {
+    const events = machine === 2 ? ['up', 'down', 'up'] : ['up'];
+    expect(lines.filter((line) => line.endsWith(` ${unit}`))).toEqual(
+      events.map((event) => `${event} ${unit}`),
+    );
+  }
   await waitForListed(2, null);
   expect((await cluster.running(['all.service'])).map(({ machine }) => machine)).toEqual([1, 3]);
   // After another start there is nothing left to remove, and the machine still does not join.

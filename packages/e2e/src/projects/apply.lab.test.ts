@@ -1,6 +1,5 @@
 // lab: 130 s, busy
-// needs: git
-// needs: etcdctl
+// needs: etcdctl git
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';

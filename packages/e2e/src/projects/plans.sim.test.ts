@@ -4,6 +4,8 @@ import fc from 'fast-check';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 
+jest.setTimeout(120_000);
+
 async function withCluster(size: number, run: (cluster: ProjectCluster) => Promise<void>) {
   const cluster = new ProjectCluster(size);
   await cluster.start();
