@@ -46,15 +46,15 @@ cgroup_enter() {
 
 # Moves the calling shell into a cgroup of machine I, next to its services.
 cgroup_enter_machine() {
-  local h top
-  while read -r h; do
-    top=$h/$CGROUP/m$1
+  local top
+  for top in /sys/fs/cgroup{,/*}"/$CGROUP/m$1"; do
+    [[ -d $top ]] || continue
     # With cgroups v2, systemd-nspawn puts the machine's own tree below `payload`.
     if [[ -d $top/payload ]]; then top+=/payload; fi
     [[ -d $top/lab-sh ]] || mkdir -p "$top/lab-sh"
     cgroup_open "$top/lab-sh"
     echo 0 >"$top/lab-sh/cgroup.procs"
-  done < <(cgroup_hierarchies)
+  done
 }
 
 # Prints the pids in the lab's cgroup PATH and below.

@@ -63,18 +63,20 @@ lock() {
 # would miss lines while other labs mount and unmount. `cat` reads larger pieces.
 mount_lines() { cat /proc/self/mountinfo; }
 
-# Prints the fields of /proc/PID/stat after the command's name. The first one is the state.
-proc_stat() {
+# Sets the caller's array `stat` to the fields of /proc/PID/stat after the command's name. The first
+# one is the state.
+read_stat() {
   local line
   { line=$(<"/proc/$1/stat"); } 2>/dev/null || return 1
-  printf '%s' "${line##*) }"
+  read -ra stat <<<"${line##*) }"
+  ((${#stat[@]} > 19))
 }
 
 # Prints the pid and the start time of a process. Together they identify it, even if its pid is used
 # again.
 proc_record() {
   local -a stat
-  read -ra stat < <(proc_stat "$1") || [[ ${#stat[@]} -gt 19 ]] || return 1
+  read_stat "$1" || return 1
   printf '%s %s\n' "$1" "${stat[19]}"
 }
 
@@ -83,7 +85,7 @@ recorded_pid() {
   local pid start
   { read -r pid start <"$1"; } 2>/dev/null || return 1
   local -a stat
-  read -ra stat < <(proc_stat "$pid") || [[ ${#stat[@]} -gt 19 ]] || return 1
+  read_stat "$pid" || return 1
   [[ ${stat[0]} != Z && ${stat[19]} == "$start" ]] || return 1
   printf '%s' "$pid"
 }
@@ -94,7 +96,7 @@ until_true() {
   shift
   until "$@"; do
     (($(now_ms) < end)) || return 1
-    sleep 0.02
+    sleep 0.05
   done
 }
 

@@ -8,7 +8,7 @@ hide() {
   local path
   for path in "$@"; do
     [[ -e $SYSTEM_ROOT$path || -L $SYSTEM_ROOT$path ]] || continue
-    mkdir -p "$M/upper${path%/*}"
+    [[ -d $M/upper${path%/*} ]] || mkdir -p "$M/upper${path%/*}"
     mknod "$M/upper$path" c 0 0
   done
 }

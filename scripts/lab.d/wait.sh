@@ -50,6 +50,6 @@ wait_ready() {
       for thing in "${pending[@]}"; do names+="${names:+, }$(title_of "$thing")"; done
       give_up "${pending[0]}" "waited $(seconds_since "$t0") for $names to answer (system bus, etcd's /health)"
     fi
-    sleep 0.05
+    sleep 0.2
   done
 }
