@@ -8,6 +8,8 @@ const maxLanes = 6;
 const usualSeconds = 30;
 
 const isOfKind = (kind) => (test) => new RegExp(`\\.${kind}\\.test\\.ts$`).test(test.path);
+const needsWholeComputer = (test) =>
+  isOfKind('release')(test) || readFileSync(test.path, 'utf8').startsWith('// lab: alone\n');
 const longestFirst = (list) => list.toSorted((a, b) => b.seconds - a.seconds);
 
 /**
@@ -32,8 +34,8 @@ function chainsOf(tests, busyLists) {
 }
 
 /**
- * Runs the lab files side by side, one for each core, beside the files that only compute. The
- * integration tests come last. More at a time would not be faster, because the cores are then busy.
+ * Runs the integration tests, and then one lab file for each core beside the files that only compute.
+ * More at a time would not be faster, because the cores are then busy.
  */
 module.exports = class LanesRunner extends EmittingTestRunner {
   #config;
@@ -63,22 +65,25 @@ module.exports = class LanesRunner extends EmittingTestRunner {
 
     const cores = this.#config.maxWorkers;
     const half = Math.ceil(cores / 2);
-    const [lab, integration, release] = ['lab', 'int', 'release'].map((kind) =>
-      tests.filter(isOfKind(kind)),
-    );
+    const alone = tests.filter(needsWholeComputer);
+    const lab = tests.filter(isOfKind('lab')).filter((test) => !alone.includes(test));
+    const integration = tests.filter(isOfKind('int'));
     const computing = tests.filter((test) => !isOfKind('(lab|int|release)')(test));
     const chains = chainsOf(lab, half);
-    const computingWorkers = chains.length > half ? half : cores;
+    const hasFewLabs = chains.length <= half;
+    const integrating = run(integration, cores + half);
+    if (!hasFewLabs) await integrating;
     const jobs = [
-      () => run(computing, computingWorkers),
+      () => run(computing, hasFewLabs ? cores : half),
       ...chains.map((chain) => () => run(chain, 1)),
-      () => run(integration, cores + half),
     ];
     const lane = async () => {
       while (jobs.length > 0) await jobs.shift()();
     };
-    await Promise.all(Array.from({ length: Math.min(cores + 1, maxLanes) }, lane));
-    // These measure the packages, so nothing runs beside them.
-    await run(release, 1);
+    await Promise.all([
+      integrating,
+      ...Array.from({ length: Math.min(cores + 1, maxLanes) }, lane),
+    ]);
+    await run(alone, 1);
   }
 };

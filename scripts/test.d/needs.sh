@@ -35,7 +35,7 @@ programs_of() {
     caddy | chromium | curl | fish | git | haproxy | jq | nginx | strace | tmux | zsh) echo "$1:$1" ;;
     packaged-etcd | deb | release:*) echo curl:curl ar:binutils xz:xz-utils ;;
     root:*) echo debootstrap:debootstrap ;;
-    unshare | commit:*) ;;
+    unshare | compiled | commit:*) ;;
     *) die "a test file has the unknown need '$1'; scripts/test.d/needs.sh lists the known ones" ;;
   esac
 }
@@ -58,6 +58,7 @@ provide() {
     [[ $pair == /* ]] || command -v "${pair%%:*}" >/dev/null || die "${pair%%:*} is not installed"
   done
   case $1 in
+    compiled) npx tsc -b ;;
     root:*) scripts/lab --name "test-$$" prepare "${1#*:}" ;;
     packaged-etcd) scripts/package --etcd >/dev/null ;;
     deb) scripts/lab --name "test-$$" package >/dev/null ;;

@@ -2,6 +2,8 @@ import { fit } from './output/live-screen.ts';
 import { m1, m2, simple, useCliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';
 
+jest.setTimeout(60_000);
+
 const cli = useCliCluster();
 const musterctl = (...args: string[]): Promise<Ended> => cli().musterctl(...args);
 const ok = (out: string, err = ''): Ended => ({ status: 0, out, err });

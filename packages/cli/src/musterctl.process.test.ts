@@ -4,6 +4,8 @@ import path from 'node:path';
 import { clock, m1, m2, simple, useCliCluster } from './testing/cli-cluster.ts';
 import type { CliCluster, Ended } from './testing/cli-cluster.ts';
 
+jest.setTimeout(60_000);
+
 const cli = useCliCluster();
 let cluster: CliCluster['cluster'];
 let server: CliCluster['server'];

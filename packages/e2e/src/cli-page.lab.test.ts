@@ -1,3 +1,4 @@
+// lab: 120 s
 // needs: sshd
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -18,7 +19,7 @@ import type { Recording } from './cli-page.ts';
 // directory with the example units. RECORD=1 writes their output to the session and to the pages of
 // the manual that quote it, instead of comparing it.
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 const repository = path.resolve(__dirname, '../../..');
 const sessionPath = path.join(__dirname, 'cli-session.md');

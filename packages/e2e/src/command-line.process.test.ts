@@ -1,3 +1,4 @@
+// needs: compiled
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 

@@ -1,4 +1,4 @@
-// lab: 130 s
+// lab: 100 s
 // needs: curl haproxy postgresql
 // suite: quick
 import { execFile } from 'node:child_process';

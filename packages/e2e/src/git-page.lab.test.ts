@@ -9,7 +9,7 @@ import { longLease } from './lab/lab.ts';
 // with the files that the page shows. RECORD=1 writes their output to the page instead of comparing
 // it.
 
-jest.setTimeout(120_000);
+jest.setTimeout(300_000);
 
 const pagePath = path.resolve(__dirname, '../../../docs/guides/git.md');
 const page = readFileSync(pagePath, 'utf8');

@@ -1,4 +1,4 @@
-// lab: 170 s, busy
+// lab: 230 s, busy
 // needs: curl deb root:trixie release:e3ac9b08
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { putFiles } from './containers/podman-cluster.ts';

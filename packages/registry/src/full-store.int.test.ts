@@ -9,6 +9,8 @@ import { startEtcd } from './testing/etcd.ts';
 import type { TestEtcd } from './testing/etcd.ts';
 import { facts, placing, report, unitWrite, until } from './testing/fixture.ts';
 
+jest.setTimeout(60_000);
+
 let etcd: TestEtcd;
 let registry: Registry;
 let watchFailures = 0;

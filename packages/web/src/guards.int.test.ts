@@ -9,6 +9,8 @@ import { pageBytes } from './testing/page-size.ts';
 import { startWeb } from './testing/web-process.ts';
 import type { WebProcess } from './testing/web-process.ts';
 
+jest.setTimeout(60_000);
+
 const name = 'api@1.service';
 const restart = { units: [{ name, restart: true }] };
 const started: WebProcess[] = [];

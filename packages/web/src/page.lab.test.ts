@@ -7,7 +7,7 @@ import { billingUnit } from './testing/lab-units.ts';
 import { startWeb } from './testing/web-process.ts';
 import type { WebProcess } from './testing/web-process.ts';
 
-jest.setTimeout(120_000);
+jest.setTimeout(300_000);
 
 const lab = new Lab(testLabName('w'));
 let cluster: Cluster;

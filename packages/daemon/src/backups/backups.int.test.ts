@@ -286,4 +286,4 @@ test('another member stands in for this one, also without a majority', async () 
   expect([manifest?.lacksMajority, trees.length]).toEqual([true, 2]);
   await etcd.kill(2);
   await expect(save('none')).rejects.toThrow('no member of etcd can give a backup');
-});
+}, 120_000);

@@ -1,4 +1,4 @@
-// needs: etcd
+// needs: compiled etcd
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';

@@ -1,4 +1,4 @@
-// lab: 135 s, busy
+// lab: alone
 // needs: root:bare-trixie deb
 import { Lab, testLabName } from '../lab/lab.ts';
 import { countsOf } from './counts.ts';

@@ -3,7 +3,7 @@ import type { EventBody } from '@muster/protocol';
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 /** A client that follows the events during all tests, even if its musterd stops. */
 class EventFollower {

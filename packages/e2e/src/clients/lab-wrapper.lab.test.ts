@@ -8,7 +8,7 @@ import path from 'node:path';
 import type { Cluster } from '../lab/cluster.ts';
 import { useSharedCluster } from '../lab/testing/shared-cluster.ts';
 
-jest.setTimeout(120_000);
+jest.setTimeout(300_000);
 
 const wrapper = path.resolve(__dirname, '../../../../scripts/musterctl');
 const ownNetwork = readlinkSync('/proc/self/ns/net');

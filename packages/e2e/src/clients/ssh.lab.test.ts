@@ -12,7 +12,7 @@ import { waitFor } from '../lab/lab.ts';
 import type { MachineStatus } from '../lab/lab.ts';
 import { useSharedCluster } from '../lab/testing/shared-cluster.ts';
 
-jest.setTimeout(120_000);
+jest.setTimeout(300_000);
 
 const repository = path.resolve(__dirname, '../../../..');
 

@@ -14,7 +14,7 @@ import type { View } from './systemd-view.ts';
 const rounds = Number(process.env['MUSTER_FUZZ_ROUNDS'] ?? 1);
 const seed = Number(process.env['MUSTER_TEST_SEED'] ?? 1);
 const unitsInRound = 50;
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 const limits = {
   project: 'my-shop',

@@ -1,4 +1,4 @@
-// lab: 120 s, busy
+// lab: 140 s, busy
 // needs: postgresql haproxy root:trixie packaged-etcd
 import { execSync } from 'node:child_process';
 import { resolve } from 'node:path';

@@ -1,4 +1,4 @@
-// lab: 140 s
+// lab: 190 s
 // needs: caddy root:podman
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -17,7 +17,7 @@ import {
   untilPrinted,
 } from './podman-cluster.ts';
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 const lab = new Lab(testLabName('pod'));
 let cluster: Cluster;

@@ -1,4 +1,4 @@
-// lab: 120 s
+// lab: 150 s
 import { Lab, longLease, untilText } from '../lab/lab.ts';
 import { openNamedShop } from './named-shop.ts';
 import { databaseDown } from './programs.ts';

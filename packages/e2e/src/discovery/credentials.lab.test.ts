@@ -1,11 +1,11 @@
-// lab: 110 s
+// lab: 150 s
 // needs: root:trixie
 import { Cluster } from '../lab/cluster.ts';
 import { Lab, labSystems, untilText } from '../lab/lab.ts';
 import type { Ran } from '../lab/lab.ts';
 import { SharedFile } from '../lab/shared-file.ts';
 
-jest.setTimeout(120_000);
+jest.setTimeout(300_000);
 
 const storage = SharedFile.path;
 const machines = [1, 2, 3];

@@ -1,4 +1,4 @@
-// lab: 60 s, busy
+// lab: 200 s, busy
 // needs: caddy nginx
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import { untilPrinted } from '../containers/podman-cluster.ts';
@@ -7,7 +7,7 @@ import { interruptWrites } from './interrupted-writes.ts';
 import { failuresOf } from './name-clients.ts';
 import { examples, NamedService } from './named-service.ts';
 
-jest.setTimeout(120_000);
+jest.setTimeout(300_000);
 
 const lab = new Lab();
 let cluster: Cluster;

@@ -3,7 +3,7 @@ import { putFiles } from '../containers/podman-cluster.ts';
 import { FreshMachines } from '../install/fresh-machines.ts';
 import { Lab, untilText } from '../lab/lab.ts';
 
-jest.setTimeout(120_000);
+jest.setTimeout(300_000);
 
 const lab = new Lab();
 let machines: FreshMachines;

@@ -1,9 +1,9 @@
-// lab: 130 s
+// lab: 120 s
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 /** By this time the leader regards a machine as absent. */
 const beyondTtlMs = 12_000;

@@ -1,10 +1,10 @@
-// lab: 90 s
+// lab: 100 s
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import type { Running } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 const offlineMs = 6_000;
 /** By this time the leader regards a machine as absent. */

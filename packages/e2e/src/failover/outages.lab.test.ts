@@ -1,4 +1,4 @@
-// lab: 100 s
+// lab: 110 s
 import { checkAnswers, checkFence } from '../chaos/checks/check-store.ts';
 import { checkRequests, preparationUser } from '../chaos/checks/check-requests.ts';
 import { sendRequests } from '../chaos/client.ts';
@@ -14,7 +14,7 @@ import { history } from '../chaos/testing/history.ts';
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';
 
-jest.setTimeout(120_000);
+jest.setTimeout(300_000);
 
 const machines = [1, 2, 3];
 /** Units for which there are no requests. */

@@ -1,8 +1,8 @@
-// lab: 100 s
+// lab: 90 s
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 /**
  * A service that logs every 50 ms that it runs, with the time of the clock that all machines share.

@@ -1,4 +1,4 @@
-// lab: 140 s
+// lab: 130 s
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import type { Running } from '../lab/cluster.ts';

@@ -1,4 +1,4 @@
-// lab: 90 s
+// lab: 140 s
 // needs: root:trixie
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';

@@ -1,4 +1,4 @@
-// lab: 60 s
+// lab: 100 s
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { putFiles } from '../containers/podman-cluster.ts';
 import { Cluster } from '../lab/cluster.ts';
@@ -6,7 +6,7 @@ import { Lab, untilText } from '../lab/lab.ts';
 import { sequenceIn } from '../lab/testing/sequence.ts';
 import { askExampleWeb, putExampleWeb } from './example-web.ts';
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 // The tests follow one project through its revisions, so each needs those before it.
 const lab = new Lab();

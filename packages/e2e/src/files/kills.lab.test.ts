@@ -1,4 +1,4 @@
-// lab: 40 s
+// lab: 70 s
 import { setTimeout as delay } from 'node:timers/promises';
 import { randomFor, whole } from '../chaos/draw.ts';
 import { putFiles } from '../containers/podman-cluster.ts';

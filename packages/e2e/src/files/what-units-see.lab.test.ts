@@ -1,4 +1,4 @@
-// lab: 80 s
+// lab: 120 s
 // needs: root:podman
 import { parseUnitFile, serializeUnitFile } from '@muster/core';
 import { layoutOf, pathExpander, placeFiles } from '@muster/core/files';
@@ -8,7 +8,7 @@ import { labSystems, longLease } from '../lab/lab.ts';
 
 // Tests what muster relies on when systemd and podman give a unit its files.
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 /** Prints its version, and what it has been given. */
 const program = (version: number): string => `#!/bin/sh

@@ -8,7 +8,7 @@ import { sequenceIn } from '../lab/testing/sequence.ts';
 
 // A server and a worker have the .deb, so these verbs meet TLS, a worker's rights and the packaged Node.
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 const lab = new Lab();
 const test = sequenceIn(lab);

@@ -1,4 +1,4 @@
-// lab: 240 s, busy
+// lab: 360 s, busy
 // needs: etcdctl root:trixie
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { X509Certificate } from 'node:crypto';

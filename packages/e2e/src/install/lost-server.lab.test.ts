@@ -1,4 +1,4 @@
-// lab: 95 s, busy
+// lab: 160 s, busy
 // needs: root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { fetchMetrics } from '../bench-scale/prometheus.ts';

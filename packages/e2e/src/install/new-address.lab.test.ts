@@ -1,4 +1,4 @@
-// lab: 90 s
+// lab: 130 s
 // needs: root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Cluster, sleeper } from '../lab/cluster.ts';
@@ -9,7 +9,7 @@ import { killAfterEachStep } from './fresh-machines.ts';
 
 // The only server and a worker, installed from the .deb.
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 const lab = new Lab();
 const test = sequenceIn(lab);

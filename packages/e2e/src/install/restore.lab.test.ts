@@ -1,4 +1,4 @@
-// lab: 300 s, busy
+// lab: 330 s, busy
 // needs: etcdctl root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Lab, untilText } from '../lab/lab.ts';

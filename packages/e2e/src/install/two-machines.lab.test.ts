@@ -1,3 +1,4 @@
+// lab: 200 s
 // needs: etcdctl root:trixie
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { readFileSync } from 'node:fs';
@@ -6,7 +7,7 @@ import { Lab, untilText } from '../lab/lab.ts';
 import { FreshMachines } from './fresh-machines.ts';
 import { sequenceIn } from '../lab/testing/sequence.ts';
 
-jest.setTimeout(120_000);
+jest.setTimeout(300_000);
 
 const lab = new Lab();
 const test = sequenceIn(lab);

@@ -1,4 +1,4 @@
-// lab: 70 s
+// lab: 120 s
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, fstatSync, openSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { Lab, testLabName, waitFor } from './lab.ts';
 import type { CableWay } from './lab.ts';
 import { networkNamespaces, tracesOf } from './traces.ts';
 
-jest.setTimeout(120_000);
+jest.setTimeout(300_000);
 
 const bootId = 'cat /proc/sys/kernel/random/boot_id';
 

@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 let cluster: Cluster;
 let api: string;

@@ -1,7 +1,7 @@
 import { askExampleWeb, putExampleWeb } from '../files/example-web.ts';
 import { Lab, waitFor } from '../lab/lab.ts';
 
-jest.setTimeout(120_000);
+jest.setTimeout(300_000);
 
 const lab = new Lab();
 // The lab's own musterd is removed with its configuration and state, so that --dev starts from

@@ -3,7 +3,7 @@ import { waitFor } from '../lab/lab.ts';
 
 /** musterd is restarted, as by an upgrade, while it cannot write. */
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 const state = '/var/lib/muster';
 const units = ['full', 'read-only', 'run', 'bound'].map((name) => `${name}.service`);

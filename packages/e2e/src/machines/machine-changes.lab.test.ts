@@ -3,7 +3,7 @@ import { Cluster, sleeper } from '../lab/cluster.ts';
 import { longLease, untilText, waitFor } from '../lab/lab.ts';
 import { SharedFile } from '../lab/shared-file.ts';
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 const file = '/etc/muster/musterd.yaml';
 

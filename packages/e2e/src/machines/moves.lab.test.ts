@@ -1,7 +1,7 @@
 import { Cluster } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 /** The machine that is asked. It is never cut off, so its answers are not outdated. */
 const via = 3;

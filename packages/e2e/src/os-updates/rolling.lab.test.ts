@@ -1,4 +1,4 @@
-// lab: 100 s
+// lab: 150 s
 import { Lab, longLease } from '../lab/lab.ts';
 import { stageUpdate } from './fake-os.ts';
 import { ports, rackOf, services, turnOn } from './five-machines.ts';

@@ -1,4 +1,4 @@
-// lab: 130 s
+// lab: 180 s
 // needs: root:trixie
 import { Lab, labSystems, waitFor } from '../lab/lab.ts';
 import { downtimesOf, stageUpdate } from './fake-os.ts';

@@ -1,3 +1,4 @@
+// lab: 100 s
 // needs: root:trixie deb
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

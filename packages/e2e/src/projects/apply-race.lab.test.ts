@@ -1,3 +1,4 @@
+// lab: 80 s
 // needs: git
 import type { ProjectRequest } from '@muster/protocol';
 import { Cluster } from '../lab/cluster.ts';
@@ -5,7 +6,7 @@ import { holdApply } from './held-apply.ts';
 import { longLease, waitFor } from '../lab/lab.ts';
 import { UnitRepository } from './unit-repository.ts';
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 // In each race, two applies that have planned from the same revision reach two musterd at once.
 

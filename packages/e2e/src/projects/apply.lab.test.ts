@@ -1,4 +1,4 @@
-// lab: 130 s, busy
+// lab: 370 s, busy
 // needs: etcdctl git
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,9 +1,10 @@
+// lab: 120 s
 // needs: git sshd
 import { putFiles, untilPrinted } from '../containers/podman-cluster.ts';
 import { waitFor } from '../lab/lab.ts';
 import { SyncedCluster } from './synced-cluster.ts';
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 let synced: SyncedCluster;
 beforeAll(async () => {

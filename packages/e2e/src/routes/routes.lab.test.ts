@@ -1,4 +1,4 @@
-// lab: 240 s
+// lab: 160 s
 // needs: root:trixie deb
 import type { Observation, Shop } from '../deploy/shop.ts';
 import { monotonicMs } from '../discovery/name-clients.ts';

@@ -1,3 +1,4 @@
+// needs: compiled
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';

@@ -1,4 +1,4 @@
-// lab: 70 s
+// lab: 50 s
 import { lstatSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseUnitFile, parseUnitName, serializeUnitFile, unitTypes } from '@muster/core';

@@ -4,7 +4,7 @@ import type { Cluster } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';
 import { useSharedCluster } from '../lab/testing/shared-cluster.ts';
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 let cluster: Cluster;
 useSharedCluster((shared) => {

@@ -6,7 +6,7 @@ import { Cluster } from '../lab/cluster.ts';
 import { Lab, testLabName, untilText } from '../lab/lab.ts';
 import type { Ran } from '../lab/lab.ts';
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 // musterctl runs on machine 1, and all units on machine 2.
 const lab = new Lab(testLabName('run'));

@@ -1,4 +1,4 @@
-// lab: 70 s
+// lab: 110 s
 // needs: root:trixie
 import { Cluster } from '../lab/cluster.ts';
 import { labSystems, longLease, waitFor } from '../lab/lab.ts';
@@ -6,7 +6,7 @@ import type { Ran } from '../lab/lab.ts';
 
 // `start` and `stop` refer to what runs now, even if a unit was started or stopped without muster.
 
-jest.setTimeout(120_000);
+jest.setTimeout(300_000);
 
 let cluster: Cluster;
 let here: string;

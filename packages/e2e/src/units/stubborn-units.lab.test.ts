@@ -1,4 +1,4 @@
-// lab: 80 s
+// lab: 100 s
 // needs: root:trixie
 import { createHash } from 'node:crypto';
 import { fetchMetrics, total } from '../bench-scale/prometheus.ts';
@@ -7,7 +7,7 @@ import { labSystems, waitFor } from '../lab/lab.ts';
 
 /** Units that systemd does not simply start or stop on request. */
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 let cluster: Cluster;
 

@@ -1,4 +1,4 @@
-// lab: 110 s
+// lab: 240 s
 // needs: root:trixie
 import { resolve } from 'node:path';
 import { Cluster, sleeper } from '../lab/cluster.ts';
@@ -6,7 +6,7 @@ import { labSystems, waitFor } from '../lab/lab.ts';
 
 // Tests everything that muster uses of systemd, with each version of systemd that the lab has.
 
-jest.setTimeout(180_000);
+jest.setTimeout(300_000);
 
 const repository = resolve(__dirname, '../../../..');
 

@@ -1,4 +1,4 @@
-// lab: 70 s
+// lab: 40 s
 import { Cluster } from '../lab/cluster.ts';
 import { untilText } from '../lab/lab.ts';
 

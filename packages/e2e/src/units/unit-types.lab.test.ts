@@ -5,7 +5,7 @@ import type { Cluster } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';
 import { useSharedCluster } from '../lab/testing/shared-cluster.ts';
 
-jest.setTimeout(120_000);
+jest.setTimeout(300_000);
 
 /** Some kernels have no automounts. The machines use the kernel of this system. */
 const hasAutofs = /\bautofs$/m.test(readFileSync('/proc/filesystems', 'utf8'));

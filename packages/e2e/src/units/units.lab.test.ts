@@ -4,7 +4,7 @@ import { waitFor } from '../lab/lab.ts';
 import type { Ran } from '../lab/lab.ts';
 import { useSharedCluster } from '../lab/testing/shared-cluster.ts';
 
-jest.setTimeout(120_000);
+jest.setTimeout(300_000);
 
 let cluster: Cluster;
 useSharedCluster((shared) => {

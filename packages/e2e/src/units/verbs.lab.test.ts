@@ -5,7 +5,7 @@ import { useSharedCluster } from '../lab/testing/shared-cluster.ts';
 
 // Tests musterctl's verbs as a user types them, on machines with a real systemd.
 
-jest.setTimeout(120_000);
+jest.setTimeout(300_000);
 
 let cluster: Cluster;
 let ids: readonly string[];

@@ -186,7 +186,7 @@ test('no event is lost if the connection is cut while the watch catches up', asy
   proxy.block(false);
   await until('3000 keys', () => watched.content.size === 3001);
   await assertComplete();
-}, 30_000);
+}, 120_000);
 
 test('keys that were created and removed while it was cut off are absent afterwards, without a full read', async () => {
   await putMany(0, 3);
