@@ -67,7 +67,8 @@ mount_lines() { cat /proc/self/mountinfo; }
 # one is the state.
 read_stat() {
   local line
-  { line=$(<"/proc/$1/stat"); } 2>/dev/null || return 1
+  # With `set -e`, a failed $(<file) would end bash 5.2, even in a condition.
+  { read -r line <"/proc/$1/stat"; } 2>/dev/null || return 1
   read -ra stat <<<"${line##*) }"
   ((${#stat[@]} > 19))
 }
