@@ -12,7 +12,13 @@ let cluster: MaintainedServers;
 beforeAll(async () => {
   cluster = await MaintainedServers.up({ voters: 3, hasLearner: true });
 });
-afterEach(() => cluster.stopLoops());
+afterEach(async () => {
+  await cluster.stopLoops();
+  // The leader can give a turn for work whose end it has not seen yet. A running server would give it
+  // back, but the next test may not start that server's loop.
+  const { turn } = await cluster.admin.roster.read();
+  if (turn !== undefined) await cluster.admin.turns.end(turn);
+});
 afterAll(() => cluster.down());
 
 const outdate = (server: TestServer): Promise<void> =>
@@ -106,7 +112,7 @@ test('a turn that has waited for its musterd is given back if a voter is down by
   cluster.maintain(cluster.server(1));
   await until(
     'it has the turn',
-    async () => (await cluster.admin.roster.read()).turn !== undefined,
+    async () => (await cluster.admin.roster.read()).turn?.machine === holder.name,
   );
   await other.stop();
   const maintainer = cluster.maintain(holder);

@@ -89,6 +89,7 @@ export class MaintainedServers {
   readonly #directory: string;
   #stopping = new AbortController();
   #loops: Promise<void>[] = [];
+  #reports: Promise<void>[] = [];
 
   private constructor(servers: TestServer[], admin: EtcdAdmin, programs: string, dir: string) {
     this.servers = servers;
@@ -168,7 +169,7 @@ export class MaintainedServers {
       view: (): Promise<ClusterView> => this.registry.units.cluster(),
       clock: realClock(),
       log: { ...silentLog(), info },
-      report: (due) => void this.report(server, due).catch(() => undefined),
+      report: (due) => void this.#reports.push(this.report(server, due).catch(() => undefined)),
       survey: () => this.#survey(),
       isOwnMember: () => Promise.resolve(true),
       quotaBytes: () => new LocalEtcd(state).runningQuotaBytes(),
@@ -205,6 +206,7 @@ export class MaintainedServers {
   async stopLoops(): Promise<void> {
     this.#stopping.abort();
     await Promise.all(this.#loops.splice(0));
+    await Promise.all(this.#reports.splice(0));
     this.#stopping = new AbortController();
   }
 

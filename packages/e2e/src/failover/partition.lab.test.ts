@@ -1,4 +1,4 @@
-// lab: 90 s
+// lab: alone
 import { Cluster, sleeper } from '../lab/cluster.ts';
 import { waitFor } from '../lab/lab.ts';
 

@@ -3,7 +3,7 @@
 import { hash } from 'node:crypto';
 import { putFiles } from '../containers/podman-cluster.ts';
 import { Cluster } from '../lab/cluster.ts';
-import { Lab, testLabName, untilText } from '../lab/lab.ts';
+import { Lab, longLease, testLabName, untilText } from '../lab/lab.ts';
 import type { Ran } from '../lab/lab.ts';
 
 jest.setTimeout(300_000);
@@ -23,7 +23,7 @@ const waiting = (name: string): string =>
   `sh -c 'echo start >>/srv/${name}; until test -e /srv/${name}.end; do sleep 0.1; done; exit 7'`;
 
 beforeAll(async () => {
-  cluster = await Cluster.up(2, {}, lab);
+  cluster = await Cluster.up(2, longLease, lab);
   const postgres = await there('ls -d /usr/lib/postgresql/*/bin | tail -n 1');
   await putFiles(lab, 1, {
     '/srv/shop/muster.yaml': 'project: shop\nunits:\n  db@: 1\n',
