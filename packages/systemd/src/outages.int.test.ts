@@ -125,7 +125,7 @@ function suite(): void {
   });
 
   test('a bus that does not answer within the time limit counts as unavailable', async () => {
-    const silent = createServer(() => undefined);
+    const silent = createServer((socket) => socket.on('error', () => undefined).resume());
     const path = join(manager.scratch, 'silent');
     await new Promise<void>((resolve) => silent.listen(path, resolve));
     const deaf = open(`unix:path=${path}`);

@@ -4,10 +4,11 @@ import path from 'node:path';
 import type { ProgramName } from '../args/program-name.ts';
 import { useCliCluster } from '../testing/cli-cluster.ts';
 import { fillForCompletion, hostile } from '../testing/completion-units.ts';
-import { linesOf, mark, prompt, runShell, openShell } from '../testing/shell.ts';
+import { linesOf, mark, prompt, runShell, closeShells, openShell } from '../testing/shell.ts';
 
 jest.setTimeout(60_000);
 
+afterEach(closeShells);
 const current = useCliCluster();
 beforeEach(() => fillForCompletion(current()));
 

@@ -5,10 +5,11 @@ import path from 'node:path';
 import type { ProgramName } from '../args/program-name.ts';
 import { useCliCluster } from '../testing/cli-cluster.ts';
 import { fillForCompletion, hostile } from '../testing/completion-units.ts';
-import { prompt, argumentPrinter, openShell } from '../testing/shell.ts';
+import { prompt, argumentPrinter, closeShells, openShell } from '../testing/shell.ts';
 
 jest.setTimeout(60_000);
 
+afterEach(closeShells);
 const current = useCliCluster();
 beforeEach(() => fillForCompletion(current()));
 

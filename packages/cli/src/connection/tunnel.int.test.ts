@@ -344,7 +344,8 @@ describe('one sentence reports a problem with', () => {
 describe('a host that does not answer', () => {
   let silent: Server;
   beforeEach(async () => {
-    silent = createServer(() => {});
+    // A socket that is not read never sees that its peer has closed it.
+    silent = createServer((socket) => socket.on('error', () => undefined).resume());
     silent.listen(0, '127.0.0.1');
     await once(silent, 'listening');
   });

@@ -46,15 +46,14 @@ interface TypedShell {
 }
 
 const open: ChildProcessWithoutNullStreams[] = [];
-if (typeof afterEach === 'function') {
-  afterEach(async () => {
-    await Promise.all(open.splice(0).map(hangUp));
-  });
+
+export async function closeShells(): Promise<void> {
+  await Promise.all(open.splice(0).map(hangUp));
 }
 
 /**
  * Starts a shell on a pseudo-terminal. The command has to set `prompt` as prompt, and replace the
- * programs with `argumentPrinter`. The shell ends with the test.
+ * programs with `argumentPrinter`. Call `closeShells` after the test.
  */
 export async function openShell(command: string, place: Place): Promise<TypedShell> {
   const child = spawn('script', ['-qfec', command, '/dev/null'], { ...place, stdio: 'pipe' });
