@@ -67,7 +67,8 @@ test('one server frees it alone if the musterd of a second is stopped, and the t
 test('an etcd that is full of data says so, and recovers when some is removed', async () => {
   cluster = await MaintainedServers.up({ voters: 1, quotaBytes: 8 << 20 });
   const { store } = cluster.admin;
-  await fill((i) => `/data/${i}`);
+  // Larger values can leave so many free pages that a defragmentation makes enough room.
+  await fill((i) => `/data/${i}`, 50_000);
   const maintainer = cluster.maintain(cluster.server(1), { patienceMs: 500 });
   await until('it gives up', async () => JSON.stringify(await maintainer.plan()).includes('80 %'));
   const { gets } = await store.txn({ success: [get(keysUnder('/data/'))] });
