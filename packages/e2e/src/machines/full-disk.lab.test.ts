@@ -1,5 +1,6 @@
+// lab: alone
 import { Cluster, sleeper } from '../lab/cluster.ts';
-import { longLease, waitFor } from '../lab/lab.ts';
+import { waitFor } from '../lab/lab.ts';
 
 /** musterd is restarted, as by an upgrade, while it cannot write. */
 
@@ -31,7 +32,7 @@ async function expectToStop(unit: string): Promise<void> {
 }
 
 beforeAll(async () => {
-  cluster = await Cluster.up(1, longLease);
+  cluster = await Cluster.up(1);
   await sh(`systemctl stop musterd; cp -a ${state} /root/state
     mount -t tmpfs -o size=1M,mode=700 disk ${state}; cp -a /root/state/. ${state}
     systemctl start musterd`);
@@ -75,10 +76,10 @@ test('with a full /run, units are stopped, and those with OnPartition=stop run o
     `systemctl stop musterd; mount -o remount,size=12M /run; cat /dev/zero >/run/fill 2>/dev/null; systemctl start musterd`,
   );
   await until('cannot write /run/muster: no space left on device', status);
-  // The graceful stop has left a deadline of minutes, which is too late for the new lease of 40 s.
+  // The graceful stop has left a deadline of minutes, which is too late for the new lease.
   const left =
     'read stop _ </run/muster/lease; read up _ </proc/uptime; echo $((stop / 100 - ${up%.*}))';
-  expect(Number(await sh(left))).toBeLessThan(42);
+  expect(Number(await sh(left))).toBeLessThan(10);
   await expectToStop('run.service');
   expect(await cluster.running(['bound.service'])).toEqual(before);
 });
