@@ -45,3 +45,12 @@ test.each([
     ]);
   }
 });
+
+test('with Ports=auto, instances of two templates with the same file each avoid their own', () => {
+  const both = ['web@1.service', 'front@1.service'];
+  const cluster = new PlannedCluster();
+  for (const name of both) cluster.unit(name, 'Ports=auto');
+  const { specs } = buildModel(cluster.snapshot(), new Map());
+  const avoided = both.map((name) => specs.get(name)?.requirements.preferences?.avoidUnits);
+  expect(avoided).toEqual([['web@*.service'], ['front@*.service']]);
+});

@@ -11,6 +11,7 @@ import {
   parseUnitFile,
   parseUnitName,
   reachablePorts,
+  templateOf,
 } from '@muster/core';
 import { readMark } from '@muster/core/confinement';
 import { machineKeyOf } from '../constraints/machine.ts';
@@ -57,11 +58,13 @@ function sharedContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content
   const { name, hash } = unit;
   const isOrdinary = name.endsWith('.service') && networkNames(name) !== null;
   if (!isOrdinary || text.includes('%')) return parseContent(unit, text);
-  const known = shared.get(hash);
+  // With `Ports=auto`, an instance avoids the others of its own template.
+  const key = text.includes('auto') ? `${hash} ${templateOf(name)}` : hash;
+  const known = shared.get(key);
   if (known !== undefined && !known.requirements.machineOf.includes(name)) return known;
   const content = parseContent(unit, text);
   if (shared.size >= maxShared) shared.clear();
-  if (typeof content !== 'string') shared.set(hash, content);
+  if (typeof content !== 'string') shared.set(key, content);
   return content;
 }
 
