@@ -100,6 +100,7 @@ export {
   isInOpenChange,
   lastGoodFile,
 } from './status/failed-change.ts';
+export { nextAfterStop } from './status/after-stop.ts';
 export { failureOfNewFile, fileWithoutCopy, goodFileOf, heldFile } from './status/held-file.ts';
 export type { Probe } from './model/probe.ts';
 export { lacksCheck } from './options/health-check.ts';
@@ -302,6 +303,7 @@ export { explainedFailure } from './status/explained-failure.ts';
 export { maxNotifyAfterMs, notifyFormats } from './model/notify.ts';
 export type { CauseChange, Notified, NotifySettings, OpenCause } from './model/notify.ts';
 export type { NotifyRegistry } from './interfaces/notify-registry.ts';
+export { runContentOf } from './unit-facts/run-content.ts';
 export type { UnitFacts } from './unit-facts/unit-facts.ts';
 export { printable } from './text/printable.ts';
 export { conditionNotMet } from './interfaces/systemd.ts';

@@ -1,4 +1,4 @@
-import { factsOf, isJobDone, templateOf } from '@muster/core';
+import { factsOf, isJobDone, runContentOf, templateOf } from '@muster/core';
 import type { UnitChangeBody } from '@muster/protocol';
 import type { Draft } from './draft.ts';
 
@@ -12,7 +12,8 @@ export function withOnceNotes(draft: Draft, changes: readonly UnitChangeBody[]):
     if (to !== 'launched' || text?.includes('Type=oneshot') !== true) return change;
     const facts = factsOf(unit, text);
     const runs = facts.isOnce ? draft.snapshot.runs.get(unit)?.runs : undefined;
-    const run = runs?.findLast(({ content }) => content === facts.jobContent);
+    const content = runContentOf(draft.snapshot, unit, facts);
+    const run = runs?.findLast((each) => each.content === content);
     if (run !== undefined && run.outcome !== 'open') {
       const how = isJobDone(run.outcome) ? 'has run before' : 'has failed before';
       const warning = `this content ${how}, and with Once=yes only \`musterctl restart ${unit}\` runs it again`;

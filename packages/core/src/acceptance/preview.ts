@@ -12,6 +12,7 @@ import { isOfHold } from '../recovery/restore.ts';
 import { isDown } from '../status/activity.ts';
 import { failureOfNewFile } from '../status/held-file.ts';
 import { isReleased, keptCopiesOf, keptDifference } from '../status/kept-copies.ts';
+import { runContentOf } from '../unit-facts/run-content.ts';
 import { factsOf, storedFacts } from '../unit-facts/unit-facts.ts';
 import { heldUndos } from './held-undos.ts';
 import type { HeldUndos } from './held-undos.ts';
@@ -293,7 +294,8 @@ function isFinished(snapshot: ClusterSnapshot, unit: string, hash: string): bool
   const { rerun = 0 } = snapshot.units.get(unit) ?? {};
   const facts = storedFacts(snapshot, unit, hash);
   if (!facts.isOnce) return false;
-  const run = snapshot.runs.get(unit)?.runs.findLast(({ content }) => content === facts.jobContent);
+  const content = runContentOf(snapshot, unit, facts);
+  const run = snapshot.runs.get(unit)?.runs.findLast((each) => each.content === content);
   if (run === undefined || run.rerun < rerun) return false;
   // An open run can begin only in the boot to which it was given.
   const isOpen =

@@ -12,8 +12,18 @@ import { wordsOf } from './directories.ts';
 
 export type SandboxLimits = Pick<ProjectLimits, 'project' | 'ports' | 'denyAddresses'>;
 
-/** Clouds serve a machine's metadata, and with it their keys, at a link-local address. */
-export const defaultDenyAddresses: readonly string[] = ['link-local'];
+/**
+ * Clouds serve a machine's metadata, and with it their keys, at these addresses. The source is the
+ * list of data sources of cloud-init. Azure's 168.63.129.16 is also its DNS server, so it stays open.
+ */
+export const defaultDenyAddresses: readonly string[] = [
+  'link-local',
+  '100.100.100.200', // Alibaba
+  'fd00:ec2::254', // AWS
+  'fd00:42::42', // Scaleway
+  'fd00:c1::a9fe:a9fe', // Oracle
+  'fd00:a9fe:a9fe::1', // Akamai
+];
 
 export const unprivilegedPorts: PortSpan = { first: 1024, last: 65_535 };
 
@@ -117,6 +127,14 @@ export function sandboxLimitsIn(project: string, { options }: UnitFile): Sandbox
     })
     .filter(({ first, last }) => first <= last && coversPorts([unprivilegedPorts], first, last));
   return { project, ports, denyAddresses: values('IPAddressDeny').filter(isDenyAddress) };
+}
+
+/** Returns a confined service without the lines that depend on the limits or the version of muster. */
+export function withoutSandbox(project: string, file: UnitFile): UnitFile {
+  const keyOf = ({ section, name, value }: UnitOption): string => `[${section}]${name}=${value}`;
+  const forced = new Set(sandboxOf('service', file, sandboxLimitsIn(project, file)).map(keyOf));
+  const isMark = ({ name }: UnitOption): boolean => name === 'Confined';
+  return { options: file.options.filter((each) => !forced.has(keyOf(each)) && !isMark(each)) };
 }
 
 /** Whether each port from `first` to `last` is in one of the spans. */

@@ -20,6 +20,8 @@ export interface Run {
   readonly machine: string;
   readonly bootId: string;
   readonly outcome: (typeof runOutcomes)[number];
+  /** Only for a confined job: its `UnitFacts.ownContent`. Older versions did not store it. */
+  readonly ownContent?: string;
 }
 
 /**

@@ -1,3 +1,5 @@
+import { readMark } from '../confinement/mark.ts';
+import { withoutSandbox } from '../confinement/sandbox.ts';
 import { filesSection, mayHaveTrees } from '../files/section.ts';
 import { boundSources } from '../files/tree-lines.ts';
 import type { BoundSource } from '../files/tree-lines.ts';
@@ -14,7 +16,6 @@ import { runtimeHash } from '../unit-file/compare.ts';
 import { mayNameCredentials, namedCredentials } from '../unit-file/named-credentials.ts';
 import type { NamedCredential } from '../unit-file/named-credentials.ts';
 import { optionValues, parseIfValid } from '../unit-file/parser.ts';
-import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
 
 /** The facts for which a file has to be parsed. */
@@ -24,6 +25,7 @@ interface Reading {
   readonly trees: readonly BoundSource[];
   readonly data: readonly string[];
   readonly jobContent: string | null;
+  readonly ownContent: string | null;
   readonly endsWhenDone: boolean;
   readonly after: readonly string[];
   readonly before: readonly string[];
@@ -147,6 +149,11 @@ export class UnitFacts {
     return this.#read().jobContent;
   }
 
+  /** Like `jobContent`, without the lines of the sandbox. null: the unit is no confined oneshot. */
+  get ownContent(): string | null {
+    return this.#read().ownContent;
+  }
+
   /** The amounts that the unit reserves on its machine. */
   get needs(): readonly Need[] {
     const { text } = this.#source;
@@ -204,7 +211,7 @@ export class UnitFacts {
     const key = `${hash} ${name}`;
     const known = cache.get(key);
     if (known !== undefined) return known;
-    const reading = read(name, parseIfValid(text) ?? { options: [] });
+    const reading = read(name, text);
     if (cache.size >= maxCached) cache.clear();
     cache.set(key, reading);
     return reading;
@@ -221,7 +228,8 @@ const repetitions = [
   'OnTimezoneChange',
 ];
 
-function read(name: string, file: UnitFile): Reading {
+function read(name: string, text: string): Reading {
+  const file = parseIfValid(text) ?? { options: [] };
   const unitsIn = (option: string): string[] =>
     optionValues(file, 'Unit', option).flatMap((value) =>
       expandSpecifiers(value, name).split(/\s+/),
@@ -230,12 +238,14 @@ function read(name: string, file: UnitFile): Reading {
   const isJob = name.endsWith('.service') && isOneshot(file);
   const hasTrees = file.options.some(({ section }) => section === filesSection);
   const options = isJob ? file.options.filter(({ section }) => section !== 'X-Fleet') : null;
+  const mark = options && readMark(text);
   return {
     requirements: parseRequirements(file, name).requirements,
     credentials: namedCredentials(file, name),
     trees: hasTrees ? (boundSources(file) ?? []) : [],
     data: localData(file, name).map(({ source }) => source),
     jobContent: options && runtimeHash({ options }),
+    ownContent: mark && runtimeHash(withoutSandbox(mark.project, { options })),
     endsWhenDone: mayEnd(file),
     after: unitsIn('After'),
     before: unitsIn('Before'),

@@ -22,6 +22,7 @@ export function readRun(f: Fields): Run {
     machine: f.text('machine'),
     bootId: f.text('bootId'),
     outcome: f.oneOf('outcome', runOutcomes),
+    ...f.optionalTexts('ownContent'),
   };
 }
 

@@ -1,4 +1,4 @@
-import { isHolder, outcomeOf, storedFacts } from '@muster/core';
+import { isHolder, outcomeOf, runContentOf, storedFacts } from '@muster/core';
 import type { Assignment, ClusterSnapshot, PlacementChange, Run, Unit } from '@muster/core';
 import { answeringState } from '../hosts/unit-status.ts';
 import type { PlanState } from './plan-state.ts';
@@ -49,7 +49,9 @@ export function decideRuns(
     if (run !== null) runs.set(content, run);
     return { ...next, run };
   });
-  const kept = withoutReplaced([...new Set([...known, ...runs.values()])]).slice(-maxRuns);
+  const kept = withoutReplaced([...new Set([...known, ...runs.values()])])
+    .slice(-maxRuns)
+    .map((run) => withOwnContent(snapshot, run, all));
   if (JSON.stringify(kept) === JSON.stringify(record?.runs ?? [])) return { assignments };
   return { assignments, runs: { unit: name, runs: kept, modRevision: record?.modRevision ?? 0 } };
 }
@@ -68,6 +70,13 @@ export function isSameRun(a: Assignment['run'], b: Assignment['run']): boolean {
   return a == null || b == null ? a === b : a.id === b.id && a.outcome === b.outcome;
 }
 
+/** Lets the run be found with any later sandbox, also when the revision with its file has expired. */
+function withOwnContent(snapshot: ClusterSnapshot, run: Run, all: readonly Next[]): Run {
+  const next = all.find((each) => contentOf(snapshot, each) === run.content);
+  const ownContent = next && storedFacts(snapshot, next.unit, next.hash).ownContent;
+  return ownContent == null ? run : { ...run, ownContent };
+}
+
 /** A run replaces those before it only when it is decided, because it may turn out never to begin. */
 function withoutReplaced(runs: readonly Run[]): Run[] {
   const lastDecided = new Map(
@@ -83,7 +92,7 @@ function isUndecided({ outcome }: Run): boolean {
 /** null: the file of the assignment does not have `Once=yes`. */
 function contentOf(snapshot: ClusterSnapshot, { unit, hash }: Next): string | null {
   const facts = storedFacts(snapshot, unit, hash);
-  return facts.isOnce ? facts.jobContent : null;
+  return facts.isOnce ? runContentOf(snapshot, unit, facts) : null;
 }
 
 function storedRun(
