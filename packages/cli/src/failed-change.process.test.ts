@@ -7,16 +7,16 @@ const cli = useCliCluster();
 const run = (line: string): Promise<Ended> => cli().musterctl(...line.split(' '));
 
 /** Leaves web@1 failed with a new file, for which web@2 waits. */
-async function failChange(invocationId: string | null = null): Promise<void> {
+async function failChange(invocationId: string | null = null, instances = '1,2'): Promise<void> {
   const { cluster } = cli();
   // A state counts only if it is of its machine's present boot.
   cluster.addMachine(m1, '10.0.0.1', { bootId: 'boot' });
   cli().unitFile('web@.service', simple);
-  await run('start web@{1,2}');
+  await run(`start web@{${instances}}`);
   const old = (await cluster.unit('web@1.service'))?.hash ?? '';
   cluster.behaviour = (unit) => (unit.name === 'web@1.service' ? 'fails' : 'is-unplaced');
   cli().unitFile('web@.service', '[Service]\nExecStart=/bin/false\n');
-  await run('start --replace --rolling --no-block web@{1,2}');
+  await run(`start --replace --rolling --no-block web@{${instances}}`);
   const { hash = '', rolling } = (await cluster.unit('web@1.service')) ?? {};
   const request = { id: rolling?.id ?? '' };
   const copy = { unit: 'web@1.service', machine: m1, invocationId };
@@ -77,7 +77,7 @@ test('a rolling change that has failed shows the journal of that run', async () 
 });
 
 test('a stop of the failed instance says who is next, and asks on a terminal', async () => {
-  await failChange();
+  await failChange(null, '1,2,3');
   expect(await cli().onTerminal('musterctl', ['stop', 'web@1'], {}, 'n\n')).toMatch(
     /web@2\.service is next.*Stop it\?.*nothing was changed/s,
   );

@@ -21,12 +21,13 @@ export {
   proxyCredentials,
 } from './routes/proxy-credentials.ts';
 export type { CertificateCredential } from './routes/proxy-credentials.ts';
-export { copiesByRoute, routeKey, tableOf } from './routes/tables.ts';
+export { copiesByRoute, getsRequests, routeKey, tableOf } from './routes/tables.ts';
 export type { RouteCopy } from './routes/tables.ts';
 export { hostUses, hostUsesOf } from './routes/host-uses.ts';
 export type { HostUse } from './routes/host-uses.ts';
 export { findProxy, haproxyMismatch } from './routes/proxy-unit.ts';
 export { certificateStates } from './status/certificate-status.ts';
+export { hasLapsed } from './status/condition.ts';
 export { proxyStates } from './status/proxy-status.ts';
 export { routesStatus } from './status/route-status.ts';
 export type { RouteStatus } from './status/route-status.ts';

@@ -11,6 +11,8 @@ export interface RoutePath {
   readonly path: string;
   /** The route has `http://`, so port 80 serves it instead of redirecting to HTTPS. */
   readonly isPlain: boolean;
+  /** Only in `RouteHost`: the path was plain before, and stays so while its host has no certificate. */
+  readonly wasPlain?: true;
 }
 
 /** One line `Route=` of a unit. */

@@ -234,7 +234,8 @@ function backends(served: ServedHost, tables: ProxyTables, directives: Line): st
     certificate === null
       ? answer(503, 'This host has no certificate yet.')
       : 'http-request redirect scheme https code 308';
-  return paths.map(({ path, isPlain }) => {
+  return paths.map(({ path, wasPlain = false, ...scheme }) => {
+    const isPlain = scheme.isPlain || (wasPlain && certificate === null);
     const name = backendOf(routeKey({ host, path }));
     const enabled = enabledServers(tables[name]);
     return section(`backend ${name}`, [

@@ -36,3 +36,16 @@ export function tableOf(copies: readonly RouteCopy[]): RouteCopy[] {
   const up = usable.filter(({ isUp }) => isUp);
   return up.length > 0 ? up : usable.filter(({ isFailing }) => isFailing);
 }
+
+/** Whether proxies send requests to a copy. The scheduler asks this before it stops one. */
+export function getsRequests(
+  addresses: ReadonlyMap<string, ReadonlyMap<string, Address>>,
+  { unit, machine }: Pick<Address, 'unit' | 'machine'>,
+): boolean {
+  const routes = addresses.get(unit)?.get(machine)?.routes ?? [];
+  if (routes.length === 0) return false;
+  const copies = copiesByRoute([...addresses.values()].flatMap((of) => [...of.values()]));
+  return routes
+    .flatMap((route) => tableOf(copies.get(routeKey(route)) ?? []))
+    .some((copy) => copy.unit === unit && copy.machine === machine);
+}

@@ -101,6 +101,11 @@ export function isServing(
   );
 }
 
+/** Whether a copy is active and fails its check, which it has passed before in this run. */
+export function hasLapsed(state: UnitState | null): boolean {
+  return isActive(state) && state?.check?.status === 'failing' && state.check.hasPassed;
+}
+
 /** Whether a copy in this condition needs the attention of a person. */
 export function isWrong(condition: Condition): boolean {
   return outcomes[condition] === 'failed';

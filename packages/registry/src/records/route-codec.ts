@@ -4,7 +4,7 @@ import type { AcmeAccount, ProxyReport, RouteHost, RoutePath } from '@muster/cor
 import type { StoredKey } from '../store/store.ts';
 
 export function readRoutePath(f: Fields): RoutePath {
-  return { path: f.text('path'), isPlain: f.flag('isPlain') };
+  return { path: f.text('path'), isPlain: f.flag('isPlain'), ...f.marks('wasPlain') };
 }
 
 export function encodeRouteHost(

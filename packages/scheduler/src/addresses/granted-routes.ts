@@ -34,9 +34,11 @@ export function withGrantedRoutes(
 /** Whether the routes in a unit's addresses may change although none of its own records does. */
 export function hasOpenRoutes(snapshot: ClusterSnapshot, name: string): boolean {
   const stored = storedRoutes(snapshot, name);
+  const uses = hostUsesOf(snapshot, name);
+  const named = new Set(uses.map(routeKey));
   return (
-    stored.some(({ port }) => port === autoPort) ||
-    hostUsesOf(snapshot, name).some(
+    stored.some((route) => route.port === autoPort || !named.has(routeKey(route))) ||
+    uses.some(
       ({ host, project }) =>
         project === undefined || snapshot.routes.get(host)?.project !== project,
     )

@@ -6,6 +6,7 @@ import { addressOf } from '../model/copy-address.ts';
 import type { AddressContent } from '../model/copy-address.ts';
 import type { Model } from '../model/model.ts';
 import { withGrantedRoutes } from './granted-routes.ts';
+import { withHandedRoutes } from './handed-routes.ts';
 import { keptAddresses } from './kept-addresses.ts';
 
 export interface Circumstances {
@@ -29,7 +30,11 @@ export function addressChange(
   const isDestroyed = all.length === 0 && !model.snapshot.units.has(unit);
   const listed = isDestroyed
     ? untilSuccessor([...(stored?.values() ?? [])], circumstances)
-    : withGrantedRoutes(model.snapshot, unit, all);
+    : withGrantedRoutes(
+        model.snapshot,
+        unit,
+        all.map((each) => withHandedRoutes(model.snapshot, each)),
+      );
   const machines = new Set(listed.map(({ machine }) => machine));
   const put = listed.filter((address) => !isSame(stored?.get(address.machine), address));
   const remove = [...(stored?.keys() ?? [])].filter((machine) => !machines.has(machine));

@@ -188,6 +188,13 @@ describe.each(['', `${checked}\nRollback=no`])('after a failure with %j', (optio
   });
 });
 
+test('stopping each instance that fails never gives the file to the last good one', () => {
+  begin('');
+  roll('broken').run(1_000);
+  for (const name of web.slice(0, -1)) cluster.byHand(name, 'loaded').run(5_000);
+  expect(cluster.versions()).toEqual(['broken', 'broken', 'broken', 'v1']);
+});
+
 test('the failure of the only instance stays when it is stopped', () => {
   begin('', ['app.service']);
   roll('broken').run(1_000).byHand('app.service', 'loaded').run(5_000);

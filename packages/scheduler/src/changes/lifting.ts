@@ -1,5 +1,5 @@
-import { hasCountersOf, isHolder, storedFacts, waitsForTurn } from '@muster/core';
-import type { Assignment, ChangeFailure, Unit } from '@muster/core';
+import { hasCountersOf, isHolder, nextAfterStop, storedFacts, waitsForTurn } from '@muster/core';
+import type { Assignment, ChangeFailure } from '@muster/core';
 import { hasArrived } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { PlanState } from '../placement/plan-state.ts';
@@ -37,19 +37,10 @@ export function recoveredCopy(plan: PlanState, failure: ChangeFailure): Assignme
   return upTimer.hasLasted(model.snapshot, copy, ms) ? copy : null;
 }
 
-/**
- * Whether a user has stopped the failed instance, so that the change goes on with the others. With a
- * check only `rollout retry` does that.
- * @param held - the units that the failure holds back
- */
-export function isSetAside(
-  { snapshot }: Model,
-  { unit, hash }: ChangeFailure,
-  held: readonly Unit[],
-): boolean {
-  if (snapshot.units.get(unit)?.desiredState !== 'loaded') return false;
-  if (storedFacts(snapshot, unit, hash).requirements.check !== null) return false;
-  return held.some(({ desiredState }) => desiredState === 'launched');
+/** Whether a user has stopped the failed instance, so that the change goes on with the others. */
+export function isSetAside({ snapshot }: Model, failure: ChangeFailure): boolean {
+  const isStopped = snapshot.units.get(failure.unit)?.desiredState === 'loaded';
+  return isStopped && nextAfterStop(snapshot, failure) !== null;
 }
 
 /** Whether the failed copy is on its way up again, so that the change may go on in a moment. */

@@ -166,7 +166,7 @@ function afterLifting(
     const held = units.filter((unit) => failureAmong(all, unit) === failure);
     if (held.length === 0) return false;
     if (failure.code === 'companion') return hasCause(model, failure);
-    if (isSetAside(model, failure, held)) return false;
+    if (isSetAside(model, failure)) return false;
     const copy = recoveredCopy(plan, failure);
     const crash = copy && unforgivenCrash(model, copy);
     if (crash !== null) forgiven.push(crash.invocationId ?? '');
@@ -212,7 +212,7 @@ function withFaults(
     const fault = vanishingOf(plan, record, copy.machine) ?? judge(model, member);
     if (fault === null) continue;
     note(unit, copy.machine, fault);
-    if (copy.modRevision < since || !mayRollBack(model, member, members)) continue;
+    if (copy.modRevision < since || !mayRollBack(model, member, { ...members, failures })) continue;
     failures = withRollback(failures, member);
     rollbacks.push(member);
   }

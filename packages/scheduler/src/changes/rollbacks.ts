@@ -1,24 +1,55 @@
-import { failureAmong, goodFileOf, movesUnderWay } from '@muster/core';
+import { failureAmong, goodFileOf, movesUnderWay, unitsThatMayBeDown } from '@muster/core';
 import type { ChangeFailure } from '@muster/core';
-import { conditionOn, hasFailedOn } from '../hosts/unit-status.ts';
+import { conditionOn, hasClients, hasFailedOn } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { groupOf } from '../moves/departure.ts';
 import { requirementsOf } from './faults.ts';
-import { isCurrent } from './members.ts';
+import { hasAgent, isCurrent } from './members.ts';
 import type { Member, Members } from './members.ts';
 
 /** Whether a copy that has failed the change is rolled back now. */
-export function mayRollBack(model: Model, member: Member, { waiting }: Members): boolean {
+export function mayRollBack(
+  model: Model,
+  member: Member,
+  group: Members & { readonly failures: readonly ChangeFailure[] },
+): boolean {
   const { unit, copy } = member;
   if (requirementsOf(model, copy).replacement.goesBack !== 'at-once') return false;
   // A move that fails gives the clients back to the old copy.
   const isMoving = movesUnderWay(model.snapshot.moves).some(({ units }) => {
     return units.includes(unit.name);
   });
-  if (isMoving || !hasWayBack(model, member)) return false;
+  if (isMoving || !hasWayBack(model, member) || !mayBeStopped(model, member, group)) return false;
   // If the old file is no better, the cause is elsewhere.
-  const old = waiting.filter((each) => model.hosts.has(each.copy.machine));
+  const old = group.waiting.filter((each) => model.hosts.has(each.copy.machine));
   return old.length === 0 || !old.every((each) => isUnhealthy(model, each));
+}
+
+/**
+ * A copy that has clients goes back only within `MaxUnavailable=`, and the last one of several only
+ * when another is up again. If the cause is elsewhere, no restarted copy would get requests.
+ */
+function mayBeStopped(
+  model: Model,
+  { copy }: Member,
+  { waiting, updated, failures }: Parameters<typeof mayRollBack>[2],
+): boolean {
+  if (!hasClients(model, copy.unit, copy.machine)) return true;
+  const goesBack = ({ unit, machine, hash }: Member['copy']): boolean =>
+    failures.some(
+      (failure) =>
+        failure.hash === hash &&
+        failure.rolledBack.some((each) => each.unit === unit && each.machine === machine),
+    );
+  const others = [...waiting, ...updated]
+    .map((each) => each.copy)
+    .filter((other) => other !== copy && hasAgent(model, other.machine));
+  const down = others.filter(
+    (each) => goesBack(each) || !hasClients(model, each.unit, each.machine),
+  );
+  const { maxUnavailable } = requirementsOf(model, copy).availability;
+  const most = Math.min(unitsThatMayBeDown(maxUnavailable, others.length + 1), others.length);
+  return down.length < Math.max(1, most);
 }
 
 function hasWayBack({ snapshot }: Model, { unit }: Member): boolean {

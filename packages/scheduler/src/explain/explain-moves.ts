@@ -8,7 +8,11 @@ import { DownBudget, unspent } from '../moves/down-budget.ts';
 import { startOfMove } from '../moves/move-group.ts';
 import { jobsOfMove } from '../moves/move-progress.ts';
 import { isAtWork, nextPause, triggeredJobs } from '../moves/triggered-jobs.ts';
+import { waitsForUnhealthy } from '../moves/unhealthy-successor.ts';
 import { isStarting } from '../reboots/staying-units.ts';
+
+const unhealthyReason =
+  'both copies fail their check, and the old one gets the requests until the new one has passed; --force stops it';
 
 /**
  * Says how the units of a machine leave it when it is drained; sorted by unit. The model is
@@ -32,6 +36,8 @@ export function explainDrain(
     // The leader writes `drained` before it removes the last moves, which are complete by then.
     if (isOfDrain && task?.state === 'drained') continue;
     for (const unit of units) found.set(unit, { unit, type: 'moves', to, order, reason });
+    for (const unit of units.filter((each) => waitsForUnhealthy(model, each, move)))
+      found.set(unit, { unit, type: 'waits', to, order, reason: unhealthyReason });
     const job = nextPause(model, jobsOfMove(model, move)).waitsFor;
     if (job !== null) found.set(job.unit, { ...job, type: 'waits', to, order });
   }

@@ -18,6 +18,7 @@ import type {
   Unit,
   UnitState,
 } from '@muster/core';
+import { getsRequests, hasLapsed } from '@muster/core/routes';
 import type { UnitSpec } from './unit-spec.ts';
 
 interface WithSnapshot {
@@ -149,8 +150,26 @@ export function isOver(model: WithSpecs, name: string, machine: string): boolean
  */
 export function isRunning(model: WithSnapshot, name: string, machine: string): boolean {
   const state = presentState(model, name, machine);
-  if (state === null || !isServing(state)) return false;
-  const assignment = model.snapshot.assignments.get(name)?.get(machine);
+  return state !== null && isServing(state) && keepsRunning(model, state);
+}
+
+/**
+ * Whether a copy fails its check, but proxies send it requests because no copy of its route is up.
+ * A copy that starts now would get none before it has passed, so this one must not simply be stopped.
+ */
+export function servesWhileFailing(model: WithSnapshot, unit: string, machine: string): boolean {
+  const state = presentState(model, unit, machine);
+  if (state === null || !hasLapsed(state) || !keepsRunning(model, state)) return false;
+  return getsRequests(model.snapshot.addresses, { unit, machine });
+}
+
+/** Whether clients would lose something if this copy were stopped. */
+export function hasClients(model: WithSnapshot, name: string, machine: string): boolean {
+  return isRunning(model, name, machine) || servesWhileFailing(model, name, machine);
+}
+
+function keepsRunning(model: WithSnapshot, state: UnitState): boolean {
+  const assignment = model.snapshot.assignments.get(state.unit)?.get(state.machine);
   if (assignment === undefined || assignment.isLeaving === true) return false;
   return assignment.role === 'released' || answers(model, state, assignment);
 }

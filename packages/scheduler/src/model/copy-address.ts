@@ -1,6 +1,6 @@
-import { isActive, isDown, isServing, reachablePorts, storedFacts } from '@muster/core';
+import { isDown, isServing, reachablePorts, storedFacts } from '@muster/core';
 import type { Address, Assignment, ClusterSnapshot, UnitState } from '@muster/core';
-import { autoPort } from '@muster/core/routes';
+import { autoPort, hasLapsed, routeKey } from '@muster/core/routes';
 import { presentState } from '../hosts/unit-status.ts';
 import type { Model } from './model.ts';
 import { specOn } from './rolling-units.ts';
@@ -25,7 +25,19 @@ export function addressOf(
   if (offer === undefined) return null;
   const isStopping = isLeaving === true || present.isShuttingDown === true;
   const { address: ip, hostname } = present;
-  return { unit, machine, ip, hostname, ...reachOf(offer, state, isStopping) };
+  const stored = model.snapshot.addresses.get(unit)?.get(machine);
+  const isUnchecked = state?.check?.isOutdated === true || hasLapsed(state);
+  const checked = stored !== undefined && isUnchecked ? withPortsOf(stored, offer) : offer;
+  return { unit, machine, ip, hostname, ...reachOf(checked, state, isStopping) };
+}
+
+/** Another number in `Ports=` restarts nothing, so the old port stays until the check has passed. */
+function withPortsOf(stored: Offer, { routes }: Offer): Offer {
+  const ports = new Map(stored.routes?.map((route) => [routeKey(route), route.port]));
+  return {
+    ports: stored.ports,
+    routes: routes?.map((route) => ({ ...route, port: ports.get(routeKey(route)) ?? route.port })),
+  };
 }
 
 /**
@@ -69,8 +81,7 @@ export function reachOf(
     ? offer.ports.map(resolve).filter(({ port }) => port !== autoPort)
     : offer.ports;
   if (offer.routes === undefined) return { ports, isUp };
-  const hasLapsed = state?.check?.status === 'failing' && state.check.hasPassed;
-  const isFailing = isOpen && !isUp && isActive(state) && hasLapsed;
+  const isFailing = isOpen && !isUp && hasLapsed(state);
   return { ports, isUp, routes: offer.routes.map(resolve), ...(isFailing && { isFailing }) };
 }
 

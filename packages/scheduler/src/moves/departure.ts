@@ -5,7 +5,13 @@ import { evictionReason, rejectionReason } from '../constraints/filter.ts';
 import { missingResources } from '../constraints/resources.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
-import { checkStatusOn, isOver, isRunning, presentState } from '../hosts/unit-status.ts';
+import {
+  checkStatusOn,
+  isOver,
+  isRunning,
+  presentState,
+  servesWhileFailing,
+} from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import { renewalOf } from '../model/rolling-units.ts';
@@ -172,7 +178,7 @@ function isMisplaced(model: Model, unit: UnitSpec, host: Host): boolean {
 }
 
 /**
- * - `up`: it runs.
+ * - `up`: it runs, or still gets requests although it is unhealthy.
  * - `down`: it should run but does not, is unhealthy, or is only loaded.
  * - `job`: it does work that comes to an end.
  * - `finished`: its work is done. Without `Once=yes` it would run again on another machine.
@@ -228,7 +234,10 @@ function standingOf(
   if (activity === 'failed' || (state.problem !== null && !isActive(state)))
     return { type: 'down' };
   const check = checkStatusOn(model, name, host.id);
-  if (check === 'failing') return { type: 'down' };
+  if (check === 'failing') {
+    const isForced = snapshot.maintenance.get(host.id)?.task?.isForced === true;
+    return { type: !isForced && servesWhileFailing(model, name, host.id) ? 'up' : 'down' };
+  }
   if (check === 'pending') return { type: 'job', reason: `${name} has not passed its check yet` };
   if (isOver(model, name, host.id)) return { type: 'finished' };
   if (isRunning(model, name, host.id)) {

@@ -11,6 +11,7 @@ import {
 import {
   answeringState,
   checkStatusOn,
+  hasClients,
   hasFinished,
   isAtRest,
   isRunning,
@@ -103,7 +104,7 @@ export class DownBudget {
    */
   rebootRefusal(unit: UnitSpec, machine: string, leaving: ReadonlySet<string>): string | null {
     const { name, requirements } = unit;
-    if (!isRunning(this.#model, name, machine)) return null;
+    if (!hasClients(this.#model, name, machine)) return null;
     const forRoutes =
       routedCopyRefusal(this.#model, name, machine) ?? proxyCopyRefusal(this.#model, unit, machine);
     if (forRoutes !== null) return forRoutes;
@@ -128,7 +129,7 @@ export class DownBudget {
     const { size, down } = this.#groupOf(name);
     const names = this.#model.instances.get(templateOf(name) ?? '') ?? [name];
     const staying = [...names].filter((each) => !leaving.has(each));
-    const here = new Set(staying.filter((each) => isRunning(this.#model, each, machine)));
+    const here = new Set(staying.filter((each) => hasClients(this.#model, each, machine)));
     const others = [...down].filter((each) => !here.has(each) && !leaving.has(each));
     return { size, here: here.size, down: others };
   }

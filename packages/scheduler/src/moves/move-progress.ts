@@ -30,6 +30,7 @@ import { withStage } from './move-slots.ts';
 import { isCalledOff, keepSuccessors, prepareSuccessors } from './successors.ts';
 import { nextPause, triggeredJobs } from './triggered-jobs.ts';
 import type { TriggeredJobs } from './triggered-jobs.ts';
+import { waitsForUnhealthy } from './unhealthy-successor.ts';
 import { changeRevision } from '../model/credential-index.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 
@@ -168,11 +169,8 @@ function hasLostItsDrain({ snapshot }: Model, move: StartedMove | RequestedMove)
   return snapshot.maintenance.get(move.asker.machine)?.task?.state !== 'draining';
 }
 
-function stepOf(
-  model: Model,
-  { from, to, revisions, units }: StartedMove,
-  { unit, i }: { readonly unit: string; readonly i: number },
-): Step {
+function stepOf(model: Model, move: StartedMove, { unit, i }: { unit: string; i: number }): Step {
+  const { from, to, revisions, units } = move;
   const { snapshot, specs, unreadableUnits } = model;
   if (!isWanted(model, unit) || unreadableUnits.has(unit) || !specs.has(unit)) return 'gone';
   const assignments = presentAssignments(model, unit);
@@ -181,7 +179,8 @@ function stepOf(
   const isAsDecided = holder.modRevision === revisions[i] || holder.isPaused === true;
   if (holder.machine === from && isAsDecided) return 'waits';
   if (holder.machine !== to) return 'gone';
-  if (hasFailedOn(model, unit, to) || hasFailedItsChange(model, holder)) return 'failed';
+  if (hasFailedItsChange(model, holder)) return 'failed';
+  if (hasFailedOn(model, unit, to) && !waitsForUnhealthy(model, unit, move)) return 'failed';
   const reporting = [...(snapshot.states.get(unit)?.keys() ?? [])];
   const isAlone = assignments.length === 1 && reporting.every((machine) => machine === to);
   return isAlone && hasArrived(model, unit, to) ? 'there' : 'arrives';

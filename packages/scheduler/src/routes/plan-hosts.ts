@@ -1,7 +1,7 @@
 import { failureOfNewFile } from '@muster/core';
 import type { AddressChange, ClusterSnapshot } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
-import { hostUses } from '@muster/core/routes';
+import { certificateFinder, hostUses } from '@muster/core/routes';
 import type { HostUse, RouteHost, RoutePath } from '@muster/core/routes';
 import type { AddressContent } from '../model/copy-address.ts';
 
@@ -29,6 +29,8 @@ export function planHosts(
 ): HostPlan {
   const allUses = hostUses(snapshot, routed);
   const allCopies = copyPaths(snapshot, routed, changes);
+  // The time decides only which certificate a host has, and not whether it has one.
+  const certificateOf = certificateFinder(snapshot.credentials, 0);
   const writes: RouteHost[] = [];
   const unused: RouteHost[] = [];
   for (const host of new Set([...snapshot.routes.keys(), ...allUses.keys()])) {
@@ -37,7 +39,10 @@ export function planHosts(
     const [uses = [], copies = []] = [allUses.get(host), allCopies.get(host)];
     const project = ownerOf(snapshot, stored, uses);
     const wanted = uses.filter((use) => use.project === project && isInForce(snapshot, use));
-    const paths = pathsOf(stored?.paths ?? [], wanted, copies);
+    const before = stored?.paths ?? [];
+    const planned = pathsOf(before, wanted, copies);
+    const mayStayPlain = stored?.project === project && certificateOf(host) === null;
+    const paths = mayStayPlain ? planned.map((path) => withPlainPast(path, before)) : planned;
     if (stored?.project !== project || JSON.stringify(paths) !== JSON.stringify(stored.paths))
       writes.push({ host, modRevision: 0, ...stored, project, paths });
     else if (uses.length + copies.length === 0) unused.push(stored);
@@ -85,6 +90,13 @@ function pathsOf(
     .filter(([path]) => listed.has(path) || up.has(path) || !isCovered(path))
     .map(([path, isPlain]) => ({ path, isPlain }))
     .sort((a, b) => (a.path < b.path ? -1 : 1));
+}
+
+/** Turning HTTPS on must not take a path off the air until the host has a certificate. */
+function withPlainPast(next: RoutePath, stored: readonly RoutePath[]): RoutePath {
+  const before = stored.find(({ path }) => path === next.path);
+  const wasPlain = before !== undefined && (before.isPlain || before.wasPlain === true);
+  return wasPlain && !next.isPlain ? { ...next, wasPlain } : next;
 }
 
 /** Returns path → `isPlain`. If units disagree, HTTPS wins. */

@@ -29,6 +29,8 @@ export class MovingCluster {
   isUnhealthy: (copy: Assignment, text: string) => boolean = () => false;
   /** `unit machine` → the invocation id of a copy with `Check=`. */
   readonly #runs = new Map<string, string>();
+  /** `unit machine` of the copies whose present run has passed its check. */
+  readonly #passed = new Set<string>();
   /** `unit machine` → the file and the number of restarts with which the unit was last started. */
   readonly #contents = new Map<string, string>();
   /** When the leader plans again, in boot-clock ms; null: only when something changes. */
@@ -130,7 +132,9 @@ export class MovingCluster {
     if (!wasRunning) this.#runs.set(key, `run-${this.cluster.revision}`);
     const verdict = this.isUnhealthy(copy, text) ? 'failing' : 'passing';
     const status = wasRunning ? verdict : 'pending';
-    const check = { status, hasPassed: status === 'passing' } as const;
+    if (!wasRunning) this.#passed.delete(key);
+    if (status === 'passing') this.#passed.add(key);
+    const check = { status, hasPassed: this.#passed.has(key) } as const;
     const fault = { code: 'refused', question: 'connect to port 80', answer: 'refused' };
     return {
       check: status === 'failing' ? { ...check, fault } : check,

@@ -57,6 +57,10 @@ export function textOf(fleet: string): string {
 
 /** A cluster in memory. Tests make plans from it and write them back. */
 export class PlannedCluster {
+  #projects: Pick<ClusterSnapshot, 'projects' | 'projectRevisions'> = {
+    projects: new Map(),
+    projectRevisions: new Map(),
+  };
   serverTurn: ClusterSnapshot['serverTurn'] = null;
   readonly units = new Map<string, Unit>();
   readonly files = new Map<string, string>();
@@ -196,6 +200,44 @@ export class PlannedCluster {
     return this;
   }
 
+  /** Makes all units the second revision of a project, whose rollout is under way. */
+  rollOut(name: string): void {
+    const project = { name, revision: 2 };
+    for (const unit of this.units.values())
+      this.units.set(unit.name, { ...unit, project, modRevision: this.revision++ });
+    const units = new Map(
+      [...this.units].map(([unit, { hash, desiredState }]) => [
+        unit,
+        { hash, desiredState, since: 2 },
+      ]),
+    );
+    const content = {
+      units,
+      dropped: new Map(),
+      adopted: new Map(),
+      needRoom: [],
+      planned: new Map(),
+    };
+    const revision = {
+      project: name,
+      number: 2,
+      origin: { by: 'kim' },
+      createRevision: 1,
+      ...content,
+    };
+    const record = {
+      ...project,
+      written: 2,
+      unwritten: [],
+      done: [1],
+      modRevision: this.revision++,
+    };
+    this.#projects = {
+      projects: new Map([[name, record]]),
+      projectRevisions: new Map([[name, new Map([[2, revision]])]]),
+    };
+  }
+
   snapshot(): ClusterSnapshot {
     const { revision, units, files, machines, placements, assignments, states, corrupt } = this;
     return {
@@ -237,8 +279,7 @@ export class PlannedCluster {
       releases: new Map(),
       limits: this.limits,
       updateGroups: this.updateGroups,
-      projects: new Map(),
-      projectRevisions: new Map(),
+      ...this.#projects,
     };
   }
 

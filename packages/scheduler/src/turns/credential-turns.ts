@@ -110,7 +110,8 @@ class Decision {
       copies('changing', 'troubled', 'up').flatMap((copy) => newerCredentials(model, copy)),
     );
     for (const copy of copies('idle')) this.#decideIdle(copy, awaited);
-    for (const copy of copies('troubled')) this.#decideCopy(copy, this.#queued(copy, 'trial'));
+    for (const copy of copies('troubled'))
+      this.#decideCopy(copy, this.#queued(copy, 'trial') ?? this.#successorFirst(copy));
     for (const copy of this.#movesLast(copies('up'))) {
       this.#decideCopy(copy, this.#obstacleOf(copy));
       if (this.#blocked(copy) === null) this.passedOver.push(copy.unit);
@@ -184,14 +185,19 @@ class Decision {
       const reason = `${unit} has to move because of MaxUnavailable=0`;
       return this.#unlessRenewed(unit) ?? { type: 'move', unit, reason };
     }
-    const host = this.#model.hosts.get(copy.machine);
-    const move = host && successorObstacle(this.#model, spec, host);
-    if (move != null) return this.#unlessRenewed(unit) ?? move;
+    const move = this.#successorFirst(copy);
+    if (move !== null) return move;
     // The copies of a global unit are its group, and the queue has all of them.
     const refusal = isGlobal ? null : this.#budget.refusal(spec);
     if (refusal === null) return null;
     const limit = limitOf(spec.requirements);
     return { type: 'down', units: this.#budget.downWith(unit), reason: refusal.reason, limit };
+  }
+
+  #successorFirst({ unit, machine }: Assignment): Obstacle | null {
+    const [spec, host] = [this.#model.specs.get(unit), this.#model.hosts.get(machine)];
+    const move = spec && host && successorObstacle(this.#model, spec, host);
+    return move == null ? null : (this.#unlessRenewed(unit) ?? move);
   }
 
   /** A move would give the unit its new file as well, out of turn. */

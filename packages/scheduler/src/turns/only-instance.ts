@@ -2,7 +2,7 @@ import { isServing, movesUnderWay, storedFacts, templateOf } from '@muster/core'
 import type { RestartWay } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { presentState } from '../hosts/unit-status.ts';
+import { presentState, servesWhileFailing } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { renewedGroupOf } from '../moves/departure.ts';
 import { orderFor } from '../moves/move-group.ts';
@@ -54,12 +54,16 @@ export function restartWay(
 export function successorObstacle(model: Model, next: UnitSpec, host: Host): Obstacle | null {
   // Thousands of such copies may get their turn in one plan, and `restartWay` looks at all siblings.
   const { isDefault } = next.requirements.availability.maxUnavailable;
-  if (isDefault !== true || !isServing(presentState(model, next.name, host.id))) return null;
+  if (isDefault !== true || !serves(model, next.name, host.id)) return null;
   const way = restartWay(model, next, host);
   if (way?.order !== 'successor-first') return null;
   if (way.waitsFor !== undefined)
     return { type: 'busy', reason: `${next.name} needs a machine, and ${way.waitsFor} is moving` };
   return { type: 'move', unit: next.name, reason: `${next.name} starts on another machine first` };
+}
+
+function serves(model: Model, name: string, machine: string): boolean {
+  return isServing(presentState(model, name, machine)) || servesWhileFailing(model, name, machine);
 }
 
 function inPlace(reason: string): Way {
@@ -69,14 +73,14 @@ function inPlace(reason: string): Way {
 /** The copies of any other unit are old ones that are about to end. */
 function isAnotherUp(model: Model, { name, requirements }: UnitSpec, host: Host): boolean {
   const { units, assignments } = model.snapshot;
-  const serves = (unit: string, except?: string): boolean =>
+  const isUp = (unit: string, except?: string): boolean =>
     units.get(unit)?.desiredState === 'launched' &&
     [...(assignments.get(unit)?.keys() ?? [])].some(
-      (machine) => machine !== except && isServing(presentState(model, unit, machine)),
+      (machine) => machine !== except && serves(model, unit, machine),
     );
-  if (requirements.isGlobal) return serves(name, host.id);
+  if (requirements.isGlobal) return isUp(name, host.id);
   for (const other of model.instances.get(templateOf(name) ?? '') ?? [])
-    if (other !== name && serves(other)) return true;
+    if (other !== name && isUp(other)) return true;
   return false;
 }
 
@@ -89,7 +93,7 @@ function reasonToStay(model: Model, unit: UnitSpec, host: Host): string | null {
   if (unreadableUnits.has(name)) return 'cannot be read';
   if (endsWhenDone && requirements.check === null) return 'is a job';
   const isLaunched = snapshot.units.get(name)?.desiredState === 'launched';
-  if (!isLaunched || !isServing(presentState(model, name, host.id))) return 'is not up';
+  if (!isLaunched || !serves(model, name, host.id)) return 'is not up';
   // A move begins only when older copies have ended, and nobody ends this one.
   const stray = [...(snapshot.states.get(name)?.keys() ?? [])].find(
     (machine) => machine !== host.id && (hosts.get(machine)?.rank ?? -1) < 0,

@@ -30,7 +30,7 @@ import {
 } from './turn-context.ts';
 import type { Obstacle, TurnContext } from './turn-context.ts';
 import { decideCredentialTurns } from './credential-turns.ts';
-import { checkStatusOn, hasFailedOn } from '../hosts/unit-status.ts';
+import { checkStatusOn, hasFailedOn, servesWhileFailing } from '../hosts/unit-status.ts';
 import { copyKey, copyOf } from '../hosts/copy-key.ts';
 
 /** Units of one template that were changed with one request. */
@@ -319,6 +319,7 @@ class Turns {
 function rankOf(model: Model, { next, host }: Waiting): number {
   const { name } = next;
   if (isDownOn(model, name, host.id)) return 0;
+  if (servesWhileFailing(model, name, host.id)) return 4;
   if (checkStatusOn(model, name, host.id) === 'failing') return 1;
   if (hasFailedOn(model, name, host.id)) return 2;
   if (!isUpOn(model, name, host.id)) return 3;

@@ -1,12 +1,12 @@
 import { lastGoodFile, templateOf, unitsThatMayBeDown } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { checkStatusOn } from '../hosts/unit-status.ts';
+import { checkStatusOn, servesWhileFailing } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 
 /**
  * Decides about the turn of a copy that is active but does not pass its check. It counts as down, yet
  * may answer most requests, so only `MaxUnavailable=` of them are replaced at a time. Back to the last
- * good file they all go at once.
+ * good file they all go at once, except those that get the requests of a route.
  * @param group - its size, and how many of it have had their turn and are not proven yet
  * @returns null: the copy is not in this condition
  */
@@ -19,7 +19,9 @@ export function unwellTurn(
   const status = checkStatusOn(model, next.name, machine);
   if (status === null || status === 'passing') return null;
   const most = unitsThatMayBeDown(next.requirements.availability.maxUnavailable, group.size);
-  return group.busy < Math.max(1, most) || isWayBack(model, next, machine) ? 'goes' : 'waits';
+  if (group.busy < Math.max(1, most)) return 'goes';
+  const mayGo = isWayBack(model, next, machine) && !servesWhileFailing(model, next.name, machine);
+  return mayGo ? 'goes' : 'waits';
 }
 
 /** Whether the copy is to get a file that has worked before. */
