@@ -125,3 +125,9 @@ test('containers are asked at the same moments', () => {
     5_000, 5_000, 5_000,
   ]);
 });
+
+test('a failed probe is repeated early, unless the file names the interval', () => {
+  const span = { began: 0, ended: 10 };
+  expect(nextProbeAt(after('-'), check, span)).toBe(500);
+  expect(nextProbeAt(after('-'), { ...check, isIntervalGiven: true }, span)).toBe(2_010);
+});

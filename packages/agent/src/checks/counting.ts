@@ -115,7 +115,8 @@ export function nextProbeAt(count: Count, check: Check, { began, ended }: Span):
   }
   if (isPending) return ended + (type === 'exec' ? 1_000 : 250);
   const isInDoubt = count.state.status === 'passing' || count.state.isOutdated === true;
-  return isInDoubt && count.streak > 0 ? began + 500 : ended + check.intervalMs;
+  const isHurried = isInDoubt && count.streak > 0 && check.isIntervalGiven !== true;
+  return isHurried ? began + 500 : ended + check.intervalMs;
 }
 
 /** Returns the time limit of a probe. A long one must not carry a start far past `CheckStartSec=`. */

@@ -102,7 +102,7 @@ export class ProbeLoops {
   /** After a stall, the time limit may run out before an answer that has long arrived is read. */
   async #probe({ unit, checked, count }: ProbedRun, signal: AbortSignal): Promise<ProbeResult> {
     const { prober, clock } = this.#options;
-    const { check, text } = checked;
+    const { check, text, route } = checked;
     let beatAt = clock.monotonic();
     let hasStalled = false;
     const beat = (): void => {
@@ -115,7 +115,7 @@ export class ProbeLoops {
       while (!over.signal.aborted) await clock.sleep(beatMs, over.signal).then(beat);
     })();
     const timeoutMs = timeoutOf(count, check, beatAt);
-    const result = await prober.probe({ unit, text, probe: check.probe, timeoutMs }, signal);
+    const result = await prober.probe({ unit, text, probe: check.probe, timeoutMs, route }, signal);
     over.abort('over');
     beat();
     const isSpoilt = hasStalled && result.type === 'failed' && result.fault.code === 'timeout';

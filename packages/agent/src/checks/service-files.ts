@@ -1,10 +1,10 @@
 import { factsOf, lastOption, parseIfValid, quadletTypeIn } from '@muster/core';
-import type { AgentRegistry, Check, Log } from '@muster/core';
+import type { AgentRegistry, Check, Log, ProbeRequest } from '@muster/core';
 import { checkMarkedText, readMark } from '@muster/core/confinement';
 import type { UnitInput } from '../decide/unit-task.ts';
 
 /** A check, with the text of the file that has it. */
-export interface Checked {
+export interface Checked extends Pick<ProbeRequest, 'route'> {
   readonly check: Check;
   readonly text: string;
   /** Changes with everything that can change the result of a probe. */
@@ -84,8 +84,9 @@ function checkIn(unit: string, text: string): Checked | null {
   // A text that is refused must not get its command run because a unit of its name is active.
   if (readMark(text) !== null && checkMarkedText(unit, text).length > 0) return null;
   if (/^Check=/m.test(text) || factsOf(unit, text).routing.routes !== undefined) {
-    const { check } = factsOf(unit, text).requirements;
-    return check && { check, text, key: JSON.stringify([check.probe, check.timeoutMs]) };
+    const { check, routes } = factsOf(unit, text).requirements;
+    const key = JSON.stringify([check?.probe, check?.timeoutMs]);
+    return check && { check, text, key, route: routes?.[0] };
   }
   const file = text.includes('\nHealthCmd=') ? parseIfValid(text) : null;
   if (file === null || quadletTypeIn(file) !== 'container') return null;

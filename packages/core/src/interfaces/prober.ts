@@ -1,5 +1,6 @@
 import type { CheckFault } from '../model/check-state.ts';
 import type { Probe } from '../model/probe.ts';
+import type { Route } from '../model/route.ts';
 
 /** One question to the copy of a unit on this machine. */
 export interface ProbeRequest {
@@ -8,6 +9,8 @@ export interface ProbeRequest {
   readonly text: string;
   readonly probe: Probe;
   readonly timeoutMs: number;
+  /** The unit's first route. An HTTP probe looks like a request that a proxy passes on for it. */
+  readonly route?: Pick<Route, 'host' | 'isPlain'> | undefined;
 }
 
 /**

@@ -17,6 +17,8 @@ import { isOneshot } from './service-type.ts';
 export interface Check {
   readonly probe: Probe;
   readonly intervalMs: number;
+  /** The file has `CheckIntervalSec=`, so a failed probe is not repeated sooner either. */
+  readonly isIntervalGiven?: true;
   readonly timeoutMs: number;
   /** How long an active copy may take to pass. */
   readonly startMs: number;
@@ -83,8 +85,10 @@ export function readCheck(
   if (typeof probe === 'string' && written !== null) problems.push(`Check=${text} ${probe}`);
   const usualMs = typeof probe === 'object' && probe.type === 'exec' ? 10_000 : 2_000;
   const isNever = /^(?:never|infinity)$/.test(valueOf('CheckRestartSec') ?? '');
+  const intervalMs = span('CheckIntervalSec', 500);
   const times = {
-    intervalMs: span('CheckIntervalSec', 500) ?? usualMs,
+    intervalMs: intervalMs ?? usualMs,
+    ...(intervalMs !== null && { isIntervalGiven: true as const }),
     timeoutMs: span('CheckTimeoutSec', 100) ?? usualMs,
     startMs: span('CheckStartSec', 1_000) ?? 30_000,
     restartMs: isNever ? null : span('CheckRestartSec', 1_000),

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import type { RequestListener } from 'node:http';
+import type { IncomingHttpHeaders, RequestListener } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { createServer as createTcpServer } from 'node:net';
 import type { Server } from 'node:net';
@@ -140,4 +140,22 @@ test('containers share one podman ps, whose failure does not count', async () =>
   expect(readFileSync(`${podman}.calls`, 'utf8')).toBe('\n');
   writeFileSync(podman, '#!/bin/sh\nexit 125\n');
   expect(await about('a')).toMatchObject({ type: 'void' });
+});
+
+test.each<[string, (headers: IncomingHttpHeaders) => boolean]>([
+  ['only through the proxy', (h) => h.host === 'blog.test' && h['x-forwarded-proto'] === 'https'],
+  ['only outside of its public host', ({ host }) => host !== 'blog.test'],
+])('a unit with a route passes if it answers %s', async (_, answers) => {
+  const port = await listen(
+    createServer(({ headers }, response) => response.writeHead(answers(headers) ? 200 : 400).end()),
+  );
+  const route = { host: 'blog.test', isPlain: false };
+  const request = {
+    unit: 'web.service',
+    text: '',
+    probe: { ...http, port },
+    timeoutMs: 20_000,
+    route,
+  };
+  expect(await prober.probe(request, new AbortController().signal)).toEqual({ type: 'passed' });
 });

@@ -39,11 +39,11 @@ export class MachineProber implements Prober {
   }
 
   async probe(request: ProbeRequest, signal: AbortSignal): Promise<ProbeResult> {
-    const { probe, timeoutMs } = request;
+    const { probe } = request;
     try {
       if (probe.type === 'exec') return await this.#run(request, probe.command, signal);
       if (probe.type === 'container') return await this.#askPodman(request);
-      return await this.#connect(probe, timeoutMs, signal);
+      return await this.#connect(probe, request, signal);
     } catch (error) {
       return { type: 'void', reason: messageOf(error) };
     }
@@ -72,7 +72,7 @@ export class MachineProber implements Prober {
 
   async #connect(
     probe: NetworkProbe,
-    timeoutMs: number,
+    { timeoutMs, route }: ProbeRequest,
     signal: AbortSignal,
   ): Promise<ProbeResult> {
     const published = this.#options.address();
@@ -80,7 +80,7 @@ export class MachineProber implements Prober {
     const usual = published !== null && this.#isOwn(published) ? published : '127.0.0.1';
     const named = probe.address;
     const address = named === '::' ? '::1' : (named ?? usual);
-    if (this.#isOwn(address)) return probeNetwork(probe, { address, timeoutMs }, signal);
+    if (this.#isOwn(address)) return probeNetwork(probe, { address, timeoutMs, route }, signal);
     const answer = 'that is no address of this machine';
     return {
       type: 'failed',

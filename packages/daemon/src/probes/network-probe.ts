@@ -4,7 +4,7 @@ import { request as httpsRequest } from 'node:https';
 import { connect, isIP, isIPv6 } from 'node:net';
 import type { Socket } from 'node:net';
 import { formatTimeSpan, printable } from '@muster/core';
-import type { Probe, ProbeResult } from '@muster/core';
+import type { Probe, ProbeRequest, ProbeResult } from '@muster/core';
 import { errorCode } from '../runtime/error-code.ts';
 
 export type NetworkProbe = Extract<Probe, { port: number }>;
@@ -31,10 +31,31 @@ export function questionOf(probe: NetworkProbe, address: string): string {
   return `GET ${probe.isTls ? 'https' : 'http'}://${target}${probe.path}${host}`;
 }
 
-/** Opens a new connection to `address`, and closes it again. Never rejects. */
+interface Target extends Pick<ProbeRequest, 'timeoutMs' | 'route'> {
+  readonly address: string;
+}
+
+/**
+ * Opens a new connection to `address`, and closes it again. Never rejects. A unit with a route is
+ * asked as the proxy would ask it. Some serve their check only outside of their public host, so a
+ * plain request follows if they refuse that.
+ */
 export async function probeNetwork(
   probe: NetworkProbe,
-  { address, timeoutMs }: { readonly address: string; readonly timeoutMs: number },
+  { route, ...target }: Target,
+  signal: AbortSignal,
+): Promise<ProbeResult> {
+  if (probe.type !== 'http' || route === undefined) return probeOnce(probe, target, signal);
+  const asProxy = { ...probe, host: probe.host ?? route.host };
+  const first = await probeOnce(asProxy, { ...target, route }, signal);
+  if (first.type !== 'failed' || ['timeout', 'refused'].includes(first.fault.code)) return first;
+  const plain = await probeOnce(probe, target, signal);
+  return plain.type === 'passed' ? plain : first;
+}
+
+async function probeOnce(
+  probe: NetworkProbe,
+  { address, timeoutMs, route }: Target,
   signal: AbortSignal,
 ): Promise<ProbeResult> {
   const { promise, end } = outcome();
@@ -43,7 +64,7 @@ export async function probeNetwork(
   const connection =
     probe.type === 'tcp'
       ? open(address, probe.port, end)
-      : get(probe, address, (response) => {
+      : get(probe, { address, route }, (response) => {
           const finish = readAnswer(response, end);
           clearTimeout(timer);
           timer = setTimeout(finish, maxBodyMs);
@@ -79,10 +100,14 @@ function open(host: string, port: number, end: (answer: Answer) => void): Socket
 
 function get(
   { isTls, host, port, path }: Extract<Probe, { type: 'http' }>,
-  address: string,
+  { address, route }: Omit<Target, 'timeoutMs'>,
   onResponse: (response: IncomingMessage) => void,
 ) {
-  const headers = { 'user-agent': 'muster-check', ...(host === null ? {} : { host }) };
+  const headers = {
+    'user-agent': 'muster-check',
+    ...(host === null ? {} : { host }),
+    ...(route && { 'x-forwarded-proto': route.isPlain ? 'http' : 'https' }),
+  };
   const options = { host: address, port, path, headers, agent: false };
   // The connection never leaves this machine, and the certificate is for the names of clients.
   const tls = { rejectUnauthorized: false, servername: host === null || isIP(host) ? '' : host };
