@@ -4,12 +4,14 @@ import {
   confineUnit,
   hasPrefix,
   limitsIn,
+  machinesMismatch,
   prefixOf,
   readMark,
   sandboxLimitsIn,
 } from '@muster/core/confinement';
 import type { ProjectLimits } from '@muster/core/confinement';
 import type { LimitsRequest } from '@muster/protocol';
+import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import { HttpError } from '../http/http-error.ts';
 import { liveFiles } from './live-files.ts';
@@ -41,6 +43,8 @@ export function decideLimits(
     if (readMark(unit.text)?.project === project) assertStillAllowed(limits, unit);
     else assertNotInUse(limits, stored, unit);
   }
+  if (request.machines !== undefined && request.force !== true)
+    assertNoneStranded(snapshot, limits);
   return { limits, warnings: warningsOf(snapshot, limits, stored) };
 }
 
@@ -80,6 +84,33 @@ function assertStillAllowed(limits: ProjectLimits, { name, text }: UnitText): vo
   if (option == null) return;
   refuse(
     `${name} has ${option.name}=${option.value}, which these limits would forbid: first apply ${limits.project} without it`,
+  );
+}
+
+/** A unit leaves a machine that the limits exclude at once, whatever `MaxUnavailable=` says. */
+function assertNoneStranded(snapshot: ClusterSnapshot, limits: ProjectLimits): void {
+  const { machines, settings, units, assignments, homes } = snapshot;
+  const allowed = [...machines.values()]
+    .filter(
+      (each) => machinesMismatch(limits, mergedMetadata(each, settings.get(each.id))) === null,
+    )
+    .map(({ id }) => id);
+  const stranded = [...units.values()]
+    .filter(
+      ({ project, desiredState }) =>
+        project?.name === limits.project && desiredState === 'launched',
+    )
+    .map(({ name }) => name)
+    .filter((name) => {
+      if (![...(assignments.get(name)?.keys() ?? [])].some((id) => machines.has(id))) return false;
+      const home = homes.get(name)?.machine;
+      return home === undefined ? allowed.length === 0 : !allowed.includes(home);
+    });
+  if (stranded.length === 0) return;
+  const why =
+    allowed.length === 0 ? 'no present machine matches' : 'their data are on other machines';
+  refuse(
+    `--machines would stop ${some(stranded.sort())}, because ${why}: correct it, or say --force`,
   );
 }
 

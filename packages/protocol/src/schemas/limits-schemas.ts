@@ -15,7 +15,10 @@ const quota = {
 const lists = {
   hosts: texts(1000, 'The hosts that `Route=` may name.'),
   machines: texts(32, 'Conditions as in `MachineMetadata=`. Empty: every machine.'),
-  denyAddresses: texts(32, 'The words of `IPAddressDeny=`. At first: `link-local`.'),
+  denyAddresses: texts(
+    32,
+    'The words of `IPAddressDeny=`. At first: `link-local` and other addresses of cloud metadata.',
+  ),
 };
 
 export const limitsRequest = request(
@@ -27,6 +30,11 @@ export const limitsRequest = request(
     hosts: Type.Optional(lists.hosts),
     machines: Type.Optional(lists.machines),
     denyAddresses: Type.Optional(lists.denyAddresses),
+    force: Type.Optional(
+      Type.Boolean({
+        description: 'Accepts `machines` that leave running units without a machine.',
+      }),
+    ),
   },
   { description: 'A field that is left out stays as it is. New limits need the first three.' },
 );

@@ -61,7 +61,8 @@ export function addLimits(program: Command, context: Context): void {
     .option('--ports <list>', 'its ports, such as 8000-8099,5432', addPorts)
     .option('--hosts <list>', 'the hosts that Route= may name', addWords)
     .option('--machines <condition>', 'as in MachineMetadata=; can be repeated', addCondition)
-    .option('--deny-addresses <list>', 'what it cannot reach (at first: link-local)', addWords)
+    .option('--deny-addresses <list>', 'what it cannot reach (at first: cloud metadata)', addWords)
+    .option('--force', 'accept --machines that stops running units')
     .addOption(dataOption())
     .action((project: string, options: SetOptions) => set(context, project, options));
   limits
@@ -78,7 +79,7 @@ export function addLimits(program: Command, context: Context): void {
 
 async function set(context: Context, project: string, options: SetOptions): Promise<void> {
   const { terminal, connect } = context;
-  const { output, memory, cpus, units, ports, hosts, machines, denyAddresses } = options;
+  const { output, memory, cpus, units, ports, hosts, machines, denyAddresses, force } = options;
   const all = {
     memoryBytes: memory,
     milliCpus: cpus,
@@ -92,7 +93,7 @@ async function set(context: Context, project: string, options: SetOptions): Prom
   if (given.length === 0)
     throw new UsageError('say what to set, as in --memory 8G --cpus 4 --units 20');
   const body = await connect()
-    .setLimits(project, Object.fromEntries(given))
+    .setLimits(project, { ...Object.fromEntries(given), ...(force && { force }) })
     .catch(explainOldVersion);
   if (output !== 'text') await printData(terminal, output, body);
   else terminal.print(`Project ${project} is confined. Its names begin with ${prefixOf(project)}.`);
