@@ -42,6 +42,7 @@ export function refusalOf(answer: Answer, now: number): OrderError {
     type,
     retryAfterMs: askedMs ?? (isLimit ? 0 : undefined),
     isTransient: status >= 500,
+    isNotFound: status === 404,
   });
 }
 

@@ -243,3 +243,22 @@ test('a chain has to be in order, and loses all that is no certificate', async (
   );
   expect(() => checkChain(leaf + ca, { key, host })).toThrow('have not signed each other');
 });
+
+test.each(['/authz', '/order', '/finalize', '/cert'])(
+  'a 404 for %s from a replica that lags is retried',
+  async (path) => {
+    const replies = {
+      '/new': [orderIs('pending')],
+      '/order': [orderIs('ready'), orderIs('ready')],
+    };
+    const usual = path === '/order' ? replies['/order'] : [];
+    await expect(
+      order({ ...replies, [path]: [problem(404, 'malformed'), ...usual] }),
+    ).resolves.toHaveProperty('pem');
+  },
+);
+
+test('an order that a replica still calls ready is polled again', async () => {
+  await order({ '/finalize': [orderIs('processing')], '/order': [orderIs('ready')] });
+  expect([count('/finalize'), count('/order')]).toEqual([1, 2]);
+});

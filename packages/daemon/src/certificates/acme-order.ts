@@ -30,21 +30,23 @@ async function carryOut(requests: AcmeRequests, host: string): Promise<Issued> {
   if (statusOf(answer) === 'pending') {
     for (const each of order((f) => f.listOfTexts('authorizations')))
       await authorize(requests, each);
-    answer = await pollWhile('pending', requests, { url });
+    answer = await pollWhile(['pending'], requests, { url });
   }
   const key = createKey();
   if (statusOf(answer) === 'ready') {
     const csr = (await createHostRequest(key, host)).toString('base64url');
     const finalize = order((f) => f.text('finalize'));
     answer = await requests.post(finalize, { csr }).catch(async (error: unknown) => {
-      if (!(error instanceof OrderError && error.facts.isTransient)) throw error;
+      if (!(error instanceof OrderError)) throw error;
+      if (!error.facts.isTransient && !error.facts.isNotFound) throw error;
       // Perhaps only the answer was lost, and the certificate exists.
       await requests.pauseOrThrow(error, 1);
       const present = await requests.read(url);
       return statusOf(present) === 'ready' ? requests.post(finalize, { csr }) : present;
     });
   }
-  answer = await pollWhile('processing', requests, { url, last: answer });
+  // A replica of the CA may still say `ready` after the order was finalized.
+  answer = await pollWhile(['processing', 'ready'], requests, { url, last: answer });
   if (statusOf(answer) !== 'valid') {
     const reason = order(errorIn) ?? `the order is ${statusOf(answer)}`;
     throw new OrderError(`the CA has issued no certificate: ${reason}`);
@@ -84,12 +86,12 @@ function notValidated(reason: string): OrderError {
 }
 
 async function pollWhile(
-  status: string,
+  statuses: readonly string[],
   requests: AcmeRequests,
   { url, last }: { readonly url: string; readonly last?: Answer },
 ): Promise<Answer> {
   let answer = last ?? (await requests.read(url));
-  for (let polls = 1; statusOf(answer) === status; polls += 1) {
+  for (let polls = 1; statuses.includes(statusOf(answer)); polls += 1) {
     await requests.pauseAfter(answer, polls);
     answer = await requests.read(url);
   }

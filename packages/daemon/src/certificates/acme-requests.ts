@@ -78,9 +78,12 @@ export class AcmeRequests {
     }
   }
 
-  /** Also repeats the request if the CA is busy or does not answer, so it may arrive twice. */
+  /**
+   * Also repeats the request if the CA is busy or does not answer, so it may arrive twice. A CA that
+   * reads from replicas may not know a URL yet that it has just named.
+   */
   ask(url: string, content: object | null): Promise<Answer> {
-    return this.#repeating(() => this.post(url, content));
+    return this.#repeating(() => this.post(url, content), true);
   }
 
   read(url: string): Promise<Answer> {
@@ -102,13 +105,14 @@ export class AcmeRequests {
   }
 
   /** Only for requests that may be made twice. */
-  async #repeating(request: () => Promise<Answer>): Promise<Answer> {
+  async #repeating(request: () => Promise<Answer>, mayLag = false): Promise<Answer> {
     for (let tries = 1; ; tries += 1) {
       try {
         return await request();
       } catch (error) {
         if (!(error instanceof OrderError) || tries > maxRepeats) throw error;
-        if (!error.facts.isTransient && !error.facts.retryAfterMs) throw error;
+        const { isTransient, retryAfterMs, isNotFound } = error.facts;
+        if (!isTransient && !retryAfterMs && !(mayLag && isNotFound)) throw error;
         await this.pauseOrThrow(error, tries);
       }
     }

@@ -17,6 +17,8 @@ interface ExchangeOptions extends Pick<https.RequestOptions, 'method' | 'ca'> {
 }
 
 const maxBytes = 256 * 1024;
+/** Node would give each address of a name but the last only 250 ms, which is too little for a far host. */
+const connecting = { autoSelectFamilyAttemptTimeout: 2000 };
 
 /** Makes one HTTP request on a connection of its own. It follows no redirect. */
 export function exchange(
@@ -27,6 +29,7 @@ export function exchange(
     const request = (url.protocol === 'https:' ? https : http).request(url, {
       ...options,
       agent: false,
+      ...connecting,
       headers: {
         'user-agent': `muster/${version} node/${process.versions.node}`,
         ...options.headers,

@@ -31,6 +31,7 @@ interface OrderErrorFacts {
   readonly retryAfterMs?: number | undefined;
   /** The CA has not answered, or had a fault of its own. It may have carried out the request. */
   readonly isTransient?: boolean;
+  readonly isNotFound?: boolean;
 }
 
 export class OrderError extends Error {

@@ -26,18 +26,46 @@ export function createSender({ registry, clusterName, runUnit }: SenderOptions):
     const stored = await registry.read();
     if (stored === null) return 'notifications are off';
     const { unit, format } = stored.settings;
-    const body = messageFor(await clusterName(), record, format);
-    if (unit !== null)
-      return failureOf(unit, await runUnit({ unit, input: body, timeoutMs: unitLimitMs, signal }));
+    const cluster = await clusterName();
+    if (unit !== null) {
+      const input = messageFor(cluster, record, format);
+      return failureOf(unit, await runUnit({ unit, input, timeoutMs: unitLimitMs, signal }));
+    }
     const headers = { 'content-type': contentTypes[format] };
-    return call('webhook', stored.urls.webhook, { method: 'POST', headers, body, signal });
+    return postInParts(record, (part) => {
+      const body = messageFor(cluster, part, format);
+      return call('webhook', stored.urls.webhook, { method: 'POST', headers, body, signal });
+    });
   };
-  const beat: Sender['beat'] = async (signal) =>
-    call('heartbeat', (await registry.read())?.urls.heartbeat ?? null, { method: 'GET', signal });
+  const beat: Sender['beat'] = async (signal) => {
+    const url = (await registry.read())?.urls.heartbeat ?? null;
+    return (await call('heartbeat', url, { method: 'GET', signal }))?.why ?? null;
+  };
   return {
     send: (record, signal) => send(record, signal).catch(messageOf),
     beat: (signal) => beat(signal).catch(messageOf),
   };
+}
+
+interface Failure {
+  readonly why: string;
+  readonly status?: number;
+}
+
+/** Receivers have limits of size, such as Discord's 2,000 characters. A refused call is halved. */
+async function postInParts(
+  record: Notified,
+  post: (part: Notified) => Promise<Failure | null>,
+): Promise<string | null> {
+  const failure = await post(record);
+  const { unsent } = record;
+  const mayBeTooLarge = failure?.status === 400 || failure?.status === 413;
+  if (!mayBeTooLarge || unsent.length < 2) return failure?.why ?? null;
+  const half = Math.floor(unsent.length / 2);
+  return (
+    (await postInParts({ ...record, unsent: unsent.slice(0, half) }, post)) ??
+    postInParts({ ...record, unsent: unsent.slice(half), dropped: 0 }, post)
+  );
 }
 
 function failureOf(unit: string, result: RunResult): string | null {
@@ -53,16 +81,16 @@ async function call(
   what: string,
   url: string | null,
   request: Omit<Parameters<typeof exchange>[1], 'limitMs'>,
-): Promise<string | null> {
-  if (url === null) return `no ${what} is set`;
+): Promise<Failure | null> {
+  if (url === null) return { why: `no ${what} is set` };
   try {
     // The body of the answer is not shown, because it may repeat the URL.
     const { status } = await exchange(new URL(url), { ...request, limitMs });
     if (status >= 200 && status < 300) return null;
     const hint = status < 400 ? ', and redirects are not followed' : '';
-    return `the ${what} has answered with status ${status}${hint}`;
+    return { why: `the ${what} has answered with status ${status}${hint}`, status };
   } catch (error) {
     // Node's own errors have a code, and their messages name the host.
-    return `the call of the ${what} has failed: ${Object(error).code ?? messageOf(error)}`;
+    return { why: `the call of the ${what} has failed: ${Object(error).code ?? messageOf(error)}` };
   }
 }
