@@ -3,7 +3,7 @@ import type { ApiClient } from '@muster/client';
 import { selectedFiles, selectFiles } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest } from '@muster/core/files';
 import { inflate, packFiles } from '@muster/files';
-import { isEnvFile, isPrivateKey } from '../files/content-checks.ts';
+import { mayHoldSecret } from '../files/content-checks.ts';
 import type { LocalTrees } from '../files/local-tree.ts';
 import { mostFiles } from './change-lines.ts';
 import { compareTrees, pairKey } from './compare-trees.ts';
@@ -64,7 +64,7 @@ async function readChange(pair: TreePair, access: TreeAccess): Promise<TreeChang
     if (was === undefined || is === undefined) return file;
     // A secret that may travel still does not belong in the journal, or in the log of a CI job.
     const names = file.path === '' ? [pair.place, source ?? ''] : [file.path];
-    if (names.some(isEnvFile) || [was, is].some((each) => isPrivateKey('', each))) return file;
+    if (names.some((name) => mayHoldSecret(name, was) || mayHoldSecret(name, is))) return file;
     const diff = textDiff(was, is);
     return diff ? { ...file, diff } : file;
   });

@@ -16,6 +16,12 @@ export function isEnvFile(path: string): boolean {
   return envName.test(path) && !exampleName.test(path) && !inLibrary.test(path);
 }
 
+/** Whether a plan must not show the lines of a file. This is stricter than the refusal of secrets. */
+export function mayHoldSecret(path: string, content: Buffer): boolean {
+  const hasKey = content.includes(keyMark) || content.includes('AGE-SECRET-KEY-');
+  return hasKey || isEnvFile(path) || /(?:^|[/.])env$/.test(path);
+}
+
 export function isPrivateKey(path: string, content: Buffer): boolean {
   if (!content.includes(keyMark) || content.includes(0) || inLibrary.test(path)) return false;
   return privateKey.test(content.toString('latin1'));

@@ -26,7 +26,8 @@ const otherFormats: Readonly<Record<string, string>> = {
   '504b0304': 'zip',
   fd377a585a00: 'xz',
   '28b52ffd': 'zstd',
-  '425a6839314159': 'bzip2',
+  // The fourth byte is the level of compression.
+  '425a683': 'bzip2',
   [gzipMagic]: 'gzip twice',
 };
 const sparse = 'has a sparse file';

@@ -5,6 +5,9 @@ export const mergedFormats = ['short', 'short-iso', 'cat', 'json'];
 
 const months = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
 
+// oxlint-disable-next-line no-control-regex -- such a code begins with the escape character
+const colourCode = /\x1b\[[\d;]*m/g;
+
 /** Formats an entry like journalctl, in the local time zone. */
 export function entryText(
   { at, fields, machine }: JournalEntry,
@@ -19,6 +22,7 @@ export function entryText(
   const first = (...names: string[]): string =>
     textOf(names.map((name) => fields[name]).find((value) => value != null));
   const lines = first('MESSAGE')
+    .replace(colourCode, '')
     .replace(/\r?\n$/, '')
     .split('\n')
     .map(escaped);
