@@ -1,6 +1,6 @@
 import { isRolledOut, storedFacts, wantedRevision } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import { routeKey } from '@muster/core/routes';
+import { autoPort, routeKey } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
 import type { AddressContent } from '../model/copy-address.ts';
 
@@ -10,11 +10,22 @@ export function withHandedRoutes(
   address: AddressContent,
 ): AddressContent {
   const { unit, machine, routes = [] } = address;
-  const own = new Set(routes.map(routeKey));
-  const kept = (snapshot.addresses.get(unit)?.get(machine)?.routes ?? []).filter(
-    (route) => !own.has(routeKey(route)) && awaitsOtherUnit(snapshot, unit, route),
-  );
+  const stored = snapshot.addresses.get(unit);
+  const seen = new Set(routes.map(routeKey));
+  // A copy that replaces another one inherits its routes.
+  const kept = [stored?.get(machine), ...(stored?.values() ?? [])]
+    .flatMap((each) => each?.routes ?? [])
+    .filter((route) => seen.size < seen.add(routeKey(route)).size)
+    .filter((route) => awaitsOtherUnit(snapshot, unit, route))
+    .map((route) => ({ ...route, port: portFor(route, address) }));
   return kept.length === 0 ? address : { ...address, routes: [...routes, ...kept] };
+}
+
+/** The unit may listen elsewhere by now. With `autoPort` the route gets no requests. */
+function portFor({ port }: Route, { routes = [], ports }: AddressContent): number {
+  const open = new Set([...routes, ...ports].map((each) => each.port));
+  if (open.has(port)) return port;
+  return (open.size === 1 ? [...open][0] : undefined) ?? autoPort;
 }
 
 function awaitsOtherUnit(snapshot: ClusterSnapshot, name: string, route: Route): boolean {

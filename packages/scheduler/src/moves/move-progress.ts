@@ -30,7 +30,7 @@ import { withStage } from './move-slots.ts';
 import { isCalledOff, keepSuccessors, prepareSuccessors } from './successors.ts';
 import { nextPause, triggeredJobs } from './triggered-jobs.ts';
 import type { TriggeredJobs } from './triggered-jobs.ts';
-import { waitsForUnhealthy } from './unhealthy-successor.ts';
+import { mayPassSoon } from './unhealthy-successor.ts';
 import { changeRevision } from '../model/credential-index.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 
@@ -69,6 +69,8 @@ type Step = 'waits' | 'leaves' | 'arrives' | 'failed' | 'there' | 'gone';
 function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): MoveProgress {
   const { model } = plan;
   const steps = new Map(move.units.map((unit, i) => [unit, stepOf(model, move, { unit, i })]));
+  for (const [unit, step] of steps)
+    if (step === 'failed' && mayPassSoon(plan, unit, move)) steps.set(unit, 'arrives');
   const at = (...wanted: readonly Step[]): string[] => {
     return move.units.filter((unit) => wanted.some((step) => steps.get(unit) === step));
   };
@@ -87,11 +89,11 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   const [failed] = at('failed');
   if (failed !== undefined) {
     const reason = failurePhrase(model, failed, move.to);
-    return {
-      type: 'fails',
-      reason,
-      isReverted: revertMove(plan, move, { reason, except: at('gone') }),
-    };
+    const isReverted = revertMove(plan, move, { reason, except: at('gone') });
+    // A shutdown says nothing about the change, so the unit gets another turn.
+    const isShutDown = model.snapshot.machines.get(move.to)?.isShuttingDown === true;
+    if (isReverted && isShutDown && isRolling(move)) return { type: 'void' };
+    return { type: 'fails', reason, isReverted };
   }
   if (at('waits').length > 0) {
     const isUntouched = at('leaves', 'arrives', 'there').length === 0;
@@ -180,7 +182,7 @@ function stepOf(model: Model, move: StartedMove, { unit, i }: { unit: string; i:
   if (holder.machine === from && isAsDecided) return 'waits';
   if (holder.machine !== to) return 'gone';
   if (hasFailedItsChange(model, holder)) return 'failed';
-  if (hasFailedOn(model, unit, to) && !waitsForUnhealthy(model, unit, move)) return 'failed';
+  if (hasFailedOn(model, unit, to)) return 'failed';
   const reporting = [...(snapshot.states.get(unit)?.keys() ?? [])];
   const isAlone = assignments.length === 1 && reporting.every((machine) => machine === to);
   return isAlone && hasArrived(model, unit, to) ? 'there' : 'arrives';

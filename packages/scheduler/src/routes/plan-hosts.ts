@@ -2,7 +2,7 @@ import { failureOfNewFile } from '@muster/core';
 import type { AddressChange, ClusterSnapshot } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
 import { certificateFinder, hostUses } from '@muster/core/routes';
-import type { HostUse, RouteHost, RoutePath } from '@muster/core/routes';
+import type { CertificateCredential, HostUse, RouteHost, RoutePath } from '@muster/core/routes';
 import type { AddressContent } from '../model/copy-address.ts';
 
 export interface HostPlan {
@@ -41,13 +41,25 @@ export function planHosts(
     const wanted = uses.filter((use) => use.project === project && isInForce(snapshot, use));
     const before = stored?.paths ?? [];
     const planned = pathsOf(before, wanted, copies);
-    const mayStayPlain = stored?.project === project && certificateOf(host) === null;
+    const mayStayPlain = stored?.project === project && !isLoaded(snapshot, certificateOf(host));
     const paths = mayStayPlain ? planned.map((path) => withPlainPast(path, before)) : planned;
     if (stored?.project !== project || JSON.stringify(paths) !== JSON.stringify(stored.paths))
       writes.push({ host, modRevision: 0, ...stored, project, paths });
     else if (uses.length + copies.length === 0) unused.push(stored);
   }
   return { writes, unused };
+}
+
+function isLoaded(
+  { proxies }: ClusterSnapshot,
+  certificate: CertificateCredential | null,
+): boolean {
+  if (certificate === null) return false;
+  return [...proxies.values()].every(
+    ({ revision, refused }) =>
+      revision >= certificate.modRevision &&
+      !refused.some(({ credential }) => credential === certificate.name),
+  );
 }
 
 /** An owner keeps a host while it uses it. Then the host goes to the owner of its oldest unit. */
