@@ -30,6 +30,16 @@ export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgres
   const failure = unit.desiredState === 'launched' ? holdingFailure(snapshot, unit) : null;
   const copy = failure && [failure, ...failure.rolledBack].find((each) => each.unit === unit.name);
   if (failure === null || copy == null) return presentProgress(snapshot, unit);
+  // The leader lifts this failure by itself when the copy is up again, which may take a boot's time.
+  if (
+    failure.code === 'vanished' &&
+    failure.rolledBack.length === 0 &&
+    hasAgent(snapshot, copy.machine)
+  ) {
+    const isBack = snapshot.assignments.get(unit.name)?.get(copy.machine)?.hash === failure.hash;
+    if (isBack && presentProgress(snapshot, unit).state !== 'failed')
+      return progress('changing', [copy.machine], 'its machine is back, and it has to stay up');
+  }
   const reason = copy === failure ? failure.reason : `it was rolled back after ${failure.unit}`;
   return progress('failed', [copy.machine], reason);
 }

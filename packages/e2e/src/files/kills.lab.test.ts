@@ -82,7 +82,8 @@ test(`after ${kills} kills during an apply, no unit has seen a part of a tree, a
     ]);
     await cluster.settled();
     const again = await lab.try(1, apply);
-    expect({ version, victim, machine, afterMs, ...again }).toMatchObject({ status: 0 });
+    const failure = again.status === 0 ? null : { version, victim, machine, afterMs, ...again };
+    expect(failure).toBeNull();
     await expectEverywhere(version);
   }
 });

@@ -1,4 +1,5 @@
 // suite: lab
+import { unitProgress } from '@muster/core';
 import type { Crash } from '@muster/core';
 import { createExplainer } from '../explain/explainer.ts';
 import { unusedFiles } from '../leader/garbage-collection.ts';
@@ -302,6 +303,19 @@ describe('a global unit', () => {
     expect(cluster.lose('m1').run(60_000).given).toHaveLength(given);
     expect(failures()).toMatchObject([{ code: 'vanished', machine: 'm1' }]);
     expect(cluster.machine('m1').run(20_000).versions()).toEqual(['v2', 'v2', 'v2', 'v2']);
+  });
+
+  test('is not stuck any more when that machine is back, although its copy is not up yet', () => {
+    const state = (): string | undefined => {
+      const snapshot = cluster.snapshot();
+      const unit = snapshot.units.get('firewall.service');
+      return unit && unitProgress(snapshot, unit).state;
+    };
+    begin('Global=true\nMinReadySec=3s', firewall);
+    roll('v2').run(500).lose('m1').run(60_000);
+    expect(state()).toBe('failed');
+    cluster.machine('m1');
+    expect(state()).toBe('changing');
   });
 
   test('waits for an absent machine that does not count as lost yet', () => {
