@@ -80,6 +80,9 @@ function unfinished(view: ClusterView): Difference[] {
     );
     // After a late crash, a failure is lifted only after 10 minutes.
     if (failures.some(({ code }) => code === 'crashed') && units.length > 0) continue;
+    // A failed restart holds the other instances until a retry, also if the failed one is destroyed.
+    const isOrphaned = failures.some(({ isRestart, unit }) => isRestart && !world.units.has(unit));
+    if (isOrphaned && units.length > 0) continue;
     const specs = units.flatMap(([unit]) => world.contentOf(unit) ?? []);
     if (failures.length === 0 && specs.some((spec) => isRollingHeld(view, spec))) continue;
     if (units.every(([unit, { hash }]) => isFine(unit, hash)))

@@ -104,5 +104,7 @@ export const invariants = {
   X2: 'a table does not end with the copies that serve, or a change of copies has caused a reload',
   X3: 'a host has two owners, or two copies on a machine have one port',
   X4: 'the CA was asked before the stored time',
+  /** A copy serves if it has passed its check in this run, even if it fails it now. */
+  X5: 'a move or a rollback has taken the last copy that serves a route',
 } as const;
 export type Invariant = keyof typeof invariants;

@@ -13,7 +13,7 @@ export interface SimEtcdOptions {
   readonly random: Random;
   readonly say: Say;
   readonly count: (what: string) => void;
-  /** Called when etcd has been without a leader for `shortElectionMs`. @returns ends the outage */
+  /** Called when etcd loses its majority, or has had no leader for `shortElectionMs`. @returns ends the outage */
   readonly onOutage: () => () => void;
 }
 
@@ -232,11 +232,12 @@ export class SimEtcd {
   #vacate(): void {
     const { clock, say, count, onOutage } = this.#options;
     say('etcd', `has lost its leader ${this.leader ?? '-'}`);
-    if (this.#voters().length === 0) count('etcd: losses of the majority');
+    const lacksMajority = this.#voters().length === 0;
+    if (lacksMajority) count('etcd: losses of the majority');
     this.#leader = null;
     const vacancy: Vacancy = { since: clock.monotonic(), endedAt: null, elections: 0 };
     this.vacancy = vacancy;
-    clock.after(shortElectionMs, () => {
+    clock.after(lacksMajority ? 0 : shortElectionMs, () => {
       if (vacancy.endedAt === null) this.#endOutage = onOutage();
     });
   }

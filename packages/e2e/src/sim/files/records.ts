@@ -18,6 +18,9 @@ interface Fields {
   readonly routes?: readonly Route[];
   readonly ports?: readonly number[];
   readonly isUp?: boolean;
+  readonly isShuttingDown?: boolean;
+  readonly activeState?: string;
+  readonly check?: { readonly hasPassed?: boolean };
   readonly isFailing?: true;
   readonly failures?: readonly { readonly machine: string }[];
 }

@@ -45,6 +45,22 @@ export function injectFault(scene: RoutesScene, random: Random): Revert {
   };
 }
 
+/** A dependency is down, so that all checks fail while requests still work. */
+export function failDependency({ sites, say, count }: RoutesScene): Revert {
+  const answer = (value: 'fails' | null): void => {
+    for (const { prober } of sites)
+      for (const unit of ['web@1.service', 'web@2.service', 'web@3.service', apiUnit, blogUnit])
+        prober.set(unit, value);
+  };
+  say('fault', 'a dependency is down');
+  count('fault dependency down');
+  answer('fails');
+  return () => {
+    say('fault', 'the dependency is back');
+    answer(null);
+  };
+}
+
 function carryOut(
   { network, store }: RoutesScene,
   kind: keyof typeof faults,

@@ -1,6 +1,11 @@
+import type { Campaign } from '@muster/core';
+import { withDefect } from '../faults/planted.ts';
+import type { Defect } from '../faults/planted.ts';
+import { requestForMachine } from '../machine-requests.ts';
+import { failDependency } from './faults.ts';
 import { RoutesSimulation } from './simulation.ts';
-import type { Plant } from './simulation.ts';
-import { contestedHost } from './units.ts';
+import type { Plant, Script } from './simulation.ts';
+import { blogUnit, contestedHost } from './units.ts';
 
 // A run takes less than a second, but much longer if the machine is busy.
 jest.setTimeout(120_000);
@@ -28,6 +33,52 @@ test('nothing is violated, although copies stop, proxies reload and the CA is as
 
 test('a new musterd lets the proxies leave a copy that has lost its address meanwhile', async () => {
   for (const seed of [3715, 3956]) expect((await run(seed)).violation).toBeNull();
+});
+
+describe('a drain while a dependency is down', () => {
+  const script: Script = async (scene, advance) => {
+    const { records, sites, clock } = scene;
+    await advance(10_000);
+    const revert = failDependency(scene);
+    await advance(15_000);
+    const site = sites.find(({ id }) => records.order(id, blogUnit).isToRun);
+    if (!site?.machine.registry) throw new Error(`${blogUnit} has no machine`);
+    const target = { unit: blogUnit, machine: site.id };
+    void requestForMachine('drain', { units: site.machine.registry.units, clock }, target);
+    await advance(30_000);
+    revert();
+    await advance(30_000);
+  };
+  const drain = (plant?: Plant) =>
+    new RoutesSimulation(
+      { seed: 2, minutes: 1, without: new Set(), print: null, machines: 2 },
+      plant,
+    ).run(script);
+
+  test('moves the last copy only when its successor has passed', async () => {
+    const { violation, counts } = await drain();
+    expect(violation).toBeNull();
+    expect(counts['moves and rollbacks of copies that served']).toBeGreaterThan(0);
+  });
+
+  test('X5 notices a leader that takes an unhealthy copy for one that is down', async () => {
+    const { violation } = await drain(({ parts, scene: { records } }) => {
+      const defect: Defect = (change) => {
+        if (!change.assign.some(({ role }) => role === 'released')) return change;
+        const failing = records
+          .names(`address/${change.unit}`)
+          .filter((machine) => records.fields(`address/${change.unit}/${machine}`).isFailing);
+        const assign = change.assign.filter(({ machine }) => !failing.includes(machine));
+        return {
+          ...change,
+          assign,
+          withdraw: failing.map((machine) => ({ machine, reason: 'down' })),
+        };
+      };
+      Object.assign(parts, { alterCampaign: (campaign: Campaign) => withDefect(campaign, defect) });
+    });
+    expect(violation?.invariant).toBe('X5');
+  });
 });
 
 test('a seed gives the same run again', async () => {

@@ -18,11 +18,12 @@ import type { Outcome, SimulationOptions } from '../run.ts';
 import type { Revert } from '../scene.ts';
 import { Trace } from '../trace.ts';
 import { CountingAuthority } from './authority.ts';
-import { injectFault } from './faults.ts';
+import { failDependency, injectFault } from './faults.ts';
 import { FakeHaproxy } from './haproxy.ts';
 import { routeRequests, sendRequest } from './requests.ts';
 import { checkOwner, checkReload, tableFault } from './route-checks.ts';
 import type { RoutesScene, Site } from './scene.ts';
+import { ServingChecker } from './serving-checker.ts';
 import { StopChecker } from './stop-checker.ts';
 import { fixedPortsOf, proxyUnit } from './units.ts';
 
@@ -43,6 +44,8 @@ const limitMs = 3 * minuteMs;
 const calmMs = 1_000;
 /** One of so many seeds compares each plan of the leader with one from scratch. */
 const thoroughEvery = 25;
+/** In one of so many seeds, a dependency of all units goes down. */
+const dependencyEvery = 3;
 /** The trace shows these fields of records. */
 const shownFields = 'project paths isUp isFailing ports port routes host path order attempts'.split(
   ' ',
@@ -57,6 +60,7 @@ export class RoutesSimulation {
   readonly #trace: Trace;
   readonly #scene: RoutesScene;
   readonly #stops: StopChecker;
+  readonly #serving: ServingChecker;
   readonly #authority: CountingAuthority;
   readonly #counts: Record<string, number> = {};
   #violation: Violation | null = null;
@@ -84,6 +88,7 @@ export class RoutesSimulation {
       },
     };
     this.#stops = new StopChecker(this.#scene);
+    this.#serving = new ServingChecker(this.#scene);
     this.#authority = new CountingAuthority(this.#scene, random.fork('authority'));
     const etcd = new SimEtcd({ ...this.#scene, servers: [], random, onOutage: () => nothing });
     const [size, entries] = [
@@ -197,6 +202,7 @@ export class RoutesSimulation {
       if (/^(?:route|address|proxied)\//.test(key))
         say('store', `${by ?? '-'}: ${key} ${JSON.stringify(records.fields(key), shownFields)}`);
       this.#stops.committed(key);
+      this.#serving.committed(key);
       this.#authority.committed(key, by);
     }
     if (keys.some((key) => /^(?:route|address|unit)\//.test(key))) checkOwner(this.#scene);
@@ -222,13 +228,16 @@ export class RoutesSimulation {
     every('calendar', 5_000, (random) =>
       clock.setWallClock(random.pick([5, 14, 16, 45]) * minuteMs),
     );
-    every('faults', this.#random.pick([3_000, 8_000, 60_000]), (random) => {
+    const inject = (fault: typeof injectFault, leastMs: number) => (random: Random) => {
       const number = this.#drawn++;
       if (this.#options.skip?.has(number) === true) return;
-      const revert = injectFault(scene, random);
+      const revert = fault(scene, random);
       reverts.add(revert);
-      clock.after(random.spread(500, 25_000), () => void (reverts.delete(revert) && revert()));
-    });
+      clock.after(random.spread(leastMs, 25_000), () => void (reverts.delete(revert) && revert()));
+    };
+    every('faults', this.#random.pick([3_000, 8_000, 60_000]), inject(injectFault, 500));
+    if (this.#options.seed % dependencyEvery === 0)
+      every('dependency', 10_000, inject(failDependency, 10_000));
     await this.#advance(ms);
     say('sim', 'all faults are reverted');
     for (const revert of reverts) revert();
