@@ -8,8 +8,6 @@ import {
   allowNoUnits,
   readFleetctlEnvironment,
 } from './help/fleetctl-options.ts';
-import { addHelp } from './help/add-help.ts';
-import { otherVerbs } from './help/help.ts';
 import { addSshOptions } from './connection/ssh-arguments.ts';
 import { preferDottedServices } from './units/dotted-names.ts';
 import { versionLine } from './args/version.ts';
@@ -39,18 +37,14 @@ export async function defineProgram(
   argv: readonly string[] = [],
 ): Promise<Command> {
   const { programName } = context;
+  const helpVerb = new Command('help').argument('[verb]').description('show the help of a verb');
   program
     .name(programName)
     .usage('[options] VERB …')
     .description('Runs systemd units on a cluster of machines.')
     .version(versionLine(programName), '-v, --version', 'print the version of this program')
     .helpOption('-h, --help', 'show help')
-    .addHelpCommand(
-      new Command('help')
-        .argument('[verb]')
-        .description('show the help of a verb')
-        .helpGroup(otherVerbs),
-    )
+    .addHelpCommand(helpVerb)
     .exitOverride()
     .showSuggestionAfterError()
     .addHelpText('after', exitStatusHelp[programName])
@@ -78,7 +72,12 @@ export async function defineProgram(
     if (waits) verb.setOptionValue('timeout', program.getOptionValue('timeout'));
     return preferDottedServices(context, verb);
   });
-  addHelp(program, context);
+  // A verb with verbs of its own shows its help if none follows. Other runs need not load the texts.
+  const hasVerbs = program.commands.some(({ commands }) => commands.length > 0);
+  if (only === null || hasVerbs || argv.some((word) => /^(?:-\w*h|--h)/.test(word))) {
+    helpVerb.helpGroup((await import('./help/help.ts')).otherVerbs);
+    (await import('./help/add-help.ts')).addHelp(program, context);
+  }
   if (programName === 'fleetctl') {
     addFleetctlOptions(program);
     allowNoUnits(program);
