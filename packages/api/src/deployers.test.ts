@@ -131,6 +131,8 @@ test('no route gives more of another project than a reader gets, or its secrets'
     [
       ...aboutOwnTrees,
       ...['PUT', 'DELETE'].map((method) => `${method} /v1/credentials/{credential}`),
+      'POST /v1/credentials/{credential}/undo',
+      'DELETE /v1/credentials/{credential}/previous',
       ...['plan', 'retry', 'revisions'].map((end) => `POST /v1/projects/{project}/${end}`),
       ...['', '/journal', '/run-place', '/status'].map((end) => `GET /v1/units/{name}${end}`),
       ...['', '/destroy', '/{name}/retry', '/{name}/runs'].map((end) => `POST /v1/units${end}`),

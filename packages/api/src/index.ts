@@ -22,6 +22,7 @@ export { writeDrain } from './machines/write-drain.ts';
 export { planUnits } from './units/explain-units.ts';
 export { destroyUnits } from './units/destroy-units.ts';
 export { writeUnits } from './units/write-units.ts';
+export { setCredential, undoCredential } from './credentials/write-credential.ts';
 export { applyProject, planProject } from './projects/apply-project.ts';
 export { retryChange } from './changes/retry-change.ts';
 export { waitForUnits } from './units/wait.ts';

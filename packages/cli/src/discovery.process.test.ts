@@ -162,8 +162,16 @@ describe('credentials', () => {
 
   test.each<[Partial<StateReport>, number, string]>([
     [{}, 0, 'a.service restarted (1 of 1)'],
-    [{ activeState: 'failed', result: 'exit-code' }, 1, 'set the old one again'],
-    [{ activeState: 'activating', subState: 'auto-restart' }, 1, 'set the old one again'],
+    [
+      { activeState: 'failed', result: 'exit-code' },
+      1,
+      '"musterctl credential undo" brings the previous one back',
+    ],
+    [
+      { activeState: 'activating', subState: 'auto-restart' },
+      1,
+      '"musterctl credential undo" brings the previous one back',
+    ],
     [{ problem: 'b is not set: musterctl credential set b' }, 0, 'not restarted now: b is not set'],
   ])('set follows a restart that ends in %j', async (state, status, text) => {
     await cli.musterctl('start', cli.unitFile('a.service', loading));

@@ -25,10 +25,18 @@ export function discoveryClient({ json }: Calls) {
       (await json<HomesBody>('GET', '/v1/homes').catch(nullFor('no-such-path')))?.homes ?? [],
     credentials: () => json<CredentialListBody>('GET', '/v1/credentials'),
     /** Does not wait for the restarts. */
-    setCredential: (name: string, value: Uint8Array, options?: { readonly restart: boolean }) => {
+    setCredential: (
+      name: string,
+      value: Uint8Array,
+      options?: { readonly restart: boolean; readonly keepPrevious?: false },
+    ) => {
       const body = { value: Buffer.from(value).toString('base64'), ...options };
       return json<CredentialWrittenBody>('PUT', pathOf(name), body);
     },
+    undoCredential: (name: string, force: boolean) =>
+      json<CredentialWrittenBody>('POST', `${pathOf(name)}/undo`, { force }),
+    discardPreviousValue: (name: string) =>
+      json<CredentialWrittenBody>('DELETE', `${pathOf(name)}/previous`),
     removeCredential: (name: string) => json<CredentialWrittenBody>('DELETE', pathOf(name)),
     /** @param afterRevision - the answer is at least as new as this revision */
     credentialRestarts: (name: string, afterRevision: number) =>

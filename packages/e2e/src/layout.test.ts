@@ -9,7 +9,7 @@ const packages = resolve(__dirname, '../..');
  */
 const order: Readonly<Record<string, string>> = {
   core: 'runtime text model unit-file quadlet files recovery interfaces options confinement lint unit-facts routes status names projects acceptance updates',
-  registry: 'store etcd memory records view history presence leader members discovery',
+  registry: 'store etcd memory records view history presence discovery leader members',
   systemd: 'dbus files lease-guard commands fake manager podman host runs analyze',
   agent: 'decide credentials prepare act checks report outages',
   scheduler:

@@ -1,8 +1,10 @@
 import {
   factsOf,
   firstFewSentences,
+  isServing,
   loadedCredentials,
   maxCredentialBytes,
+  olderMachines,
   parseIfValid,
   some,
   storedFacts,
@@ -19,6 +21,21 @@ export function copiesThatName(snapshot: ClusterSnapshot, credential: string): A
         ({ name }) => name === credential,
       ),
     );
+}
+
+/** Whether all checks pass with the present value, so that a failure can be blamed on a new one. */
+export function canJudgeValue(snapshot: ClusterSnapshot, credential: string): boolean {
+  const checked = copiesThatName(snapshot, credential).filter(
+    ({ unit, hash, machine, desiredState }) =>
+      desiredState === 'launched' &&
+      snapshot.machines.has(machine) &&
+      storedFacts(snapshot, unit, hash).requirements.check !== null,
+  );
+  return (
+    checked.length > 0 &&
+    checked.every(({ unit, machine }) => isServing(snapshot.states.get(unit)?.get(machine))) &&
+    olderMachines(snapshot, 'trials').length === 0
+  );
 }
 
 /** Returns whether a machine may have the value. The proxy gets its credentials without naming them. */

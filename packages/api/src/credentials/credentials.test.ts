@@ -185,3 +185,25 @@ test.each(['route-acme.shop.test', 'route-tls.shop', 'route-haproxy.global'])(
     await expect(asWorker.credentialValue(name)).rejects.toMatchObject(forbidden);
   },
 );
+
+test('two values of the largest size are kept, until one is discarded or both are removed', async () => {
+  const { root, placed } = cluster;
+  const valueKeys = async (): Promise<number | undefined> => {
+    const { gets } = await placed.store
+      .connect('test')
+      .txn({ success: [get(keysUnder('/muster.credentials/'))] });
+    return gets[0]?.keys.length;
+  };
+  const fills = async (): Promise<number | undefined> =>
+    (await placed.units.credentials.read('spare'))?.value[0];
+  for (const fill of [1, 2, 3])
+    await root.setCredential('spare', Buffer.alloc(maxCredentialBytes, fill));
+  expect(await root.undoCredential('spare', false)).toMatchObject({ result: 'updated' });
+  expect([await fills(), await valueKeys()]).toEqual([2, 2]);
+  expect(await root.discardPreviousValue('spare')).toMatchObject({ result: 'removed' });
+  expect([await fills(), await valueKeys()]).toEqual([2, 1]);
+  await expect(root.undoCredential('spare', false)).rejects.toMatchObject({ code: 'not-found' });
+  await root.setCredential('spare', secret);
+  await root.removeCredential('spare');
+  expect(await valueKeys()).toBe(0);
+});

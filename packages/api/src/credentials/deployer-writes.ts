@@ -1,4 +1,4 @@
-import type { ClusterSnapshot, CredentialWrite, UnitRegistry } from '@muster/core';
+import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { hasPrefix } from '@muster/core/confinement';
 import type { CredentialWrittenBody } from '@muster/protocol/schemas/discovery-schemas';
 import { ownsName } from '../access/deployer-rights.ts';
@@ -6,6 +6,7 @@ import type { Budget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { unitsByCredential } from './credential-uses.ts';
 import { setCredential } from './write-credential.ts';
+import type { NewValue } from './write-credential.ts';
 
 const maxCredentials = 32;
 const catchUpMs = 5000;
@@ -17,19 +18,13 @@ const catchUpMs = 5000;
 export async function setOwnCredential(
   registry: UnitRegistry,
   project: string,
-  write: Omit<CredentialWrite, 'previous'>,
+  write: NewValue,
   budget?: Budget,
 ): Promise<CredentialWrittenBody> {
   const { name } = write;
   const view = await registry.cluster();
   const before = view.snapshot();
-  // As an `EnvironmentFile=`, the value would run code with the rights of that unit.
-  const users = [...(unitsByCredential(before).get(name) ?? [])];
-  const other = users.find((unit) => !ownsName(before, project, unit));
-  if (other !== undefined) {
-    const message = `${other} names ${name} and is not in project ${project}, so this needs an admin`;
-    throw new HttpError(403, 'forbidden', message);
-  }
+  assertOwnUsers(before, project, name);
   if (!before.credentials.has(name) && isFull(before, project, name)) throw tooMany(project);
   const written = await setCredential(registry, write, budget);
   if (written.result !== 'created') return written;
@@ -43,6 +38,15 @@ export async function setOwnCredential(
     if ((await registry.credentials.remove(name, left.modRevision)) !== null) break;
   }
   throw tooMany(project);
+}
+
+/** As an `EnvironmentFile=`, a value would run code with the rights of the unit that names it. */
+export function assertOwnUsers(snapshot: ClusterSnapshot, project: string, name: string): void {
+  const users = [...(unitsByCredential(snapshot).get(name) ?? [])];
+  const other = users.find((unit) => !ownsName(snapshot, project, unit));
+  if (other === undefined) return;
+  const message = `${other} names ${name} and is not in project ${project}, so this needs an admin`;
+  throw new HttpError(403, 'forbidden', message);
 }
 
 function isFull({ credentials }: ClusterSnapshot, project: string, wanted: string): boolean {

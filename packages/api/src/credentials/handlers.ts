@@ -1,7 +1,11 @@
 import { InvalidInputError, maxCredentialBytes } from '@muster/core';
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { isProxyCredential } from '@muster/core/routes';
-import { credentialName, credentialRequest } from '@muster/protocol/schemas/discovery-schemas';
+import {
+  credentialName,
+  credentialRequest,
+  undoRequest,
+} from '@muster/protocol/schemas/discovery-schemas';
 import { writerOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
@@ -12,27 +16,39 @@ import type { HandlersOf } from '../http/router.ts';
 import { answersFrom } from '../lists/answer-list.ts';
 import { checkBody, fits } from '../v1/check-body.ts';
 import { mayFetch } from './credential-uses.ts';
-import { setOwnCredential } from './deployer-writes.ts';
+import { assertOwnUsers, setOwnCredential } from './deployer-writes.ts';
 import type { credentialOperations } from './operations.ts';
 import { contentToStore } from './proxy-values.ts';
 import { renderCredentials, renderRestarts } from './render-credentials.ts';
 import { renderLoading } from './render-loading.ts';
-import { notSet, removeCredential, setCredential } from './write-credential.ts';
+import {
+  discardPrevious,
+  notSet,
+  removeCredential,
+  setCredential,
+  undoCredential,
+} from './write-credential.ts';
+import type { NewValue } from './write-credential.ts';
 
 const catchUpMs = 5000;
 
 export function credentialHandlers(context: ApiContext): HandlersOf<typeof credentialOperations> {
   const { units, explainer, clock } = context;
   const { list } = answersFrom(context);
+  const ownName = async (exchange: Exchange): Promise<string> => {
+    const [name, { project }] = [nameIn(exchange), exchange.caller];
+    if (project !== undefined) assertOwnUsers((await units.cluster()).snapshot(), project, name);
+    return name;
+  };
   return {
     '/v1/credentials': { GET: list(renderCredentials) },
     '/v1/credentials/{credential}': {
       GET: (exchange) => getValue(exchange, units),
       PUT: async (exchange) => {
         const { origin } = writerOf(exchange, context);
-        const { value, restartsUnits } = await readValue(exchange);
+        const { value, ...how } = await readValue(exchange);
         const name = nameIn(exchange);
-        const write = { ...contentToStore(name, value, clock.now()), name, origin, restartsUnits };
+        const write = { ...contentToStore(name, value, clock.now()), name, origin, ...how };
         const { project } = exchange.caller;
         const written =
           project === undefined
@@ -42,6 +58,18 @@ export function credentialHandlers(context: ApiContext): HandlersOf<typeof crede
       },
       DELETE: async (exchange) =>
         sendJson(exchange.res, 200, await removeCredential(units, nameIn(exchange))),
+    },
+    '/v1/credentials/{credential}/undo': {
+      POST: async (exchange) => {
+        const { origin } = writerOf(exchange, context);
+        const { force = false } = checkBody(undoRequest, await readJson(exchange));
+        const undo = { name: await ownName(exchange), origin, isForced: force };
+        sendJson(exchange.res, 200, await undoCredential(units, undo, exchange.budget));
+      },
+    },
+    '/v1/credentials/{credential}/previous': {
+      DELETE: async (exchange) =>
+        sendJson(exchange.res, 200, await discardPrevious(units, await ownName(exchange))),
     },
     '/v1/credentials/{credential}/restarts': {
       GET: list((snapshot, exchange) => {
@@ -83,7 +111,9 @@ async function getValue(exchange: Exchange, registry: UnitRegistry): Promise<voi
 }
 
 /** The usual messages about a body quote parts of it, so there is one of its own for all faults. */
-async function readValue(exchange: Exchange): Promise<{ value: Buffer; restartsUnits: boolean }> {
+async function readValue(
+  exchange: Exchange,
+): Promise<Pick<NewValue, 'restartsUnits' | 'keepsPrevious'> & { value: Buffer }> {
   const body = await readJson(exchange, 3 * maxCredentialBytes).catch((error: unknown) => {
     if (error instanceof InvalidInputError) return null;
     throw error;
@@ -92,9 +122,13 @@ async function readValue(exchange: Exchange): Promise<{ value: Buffer; restartsU
     const value = Buffer.from(body.value, 'base64');
     // Node skips characters that are not base64, which would store another value.
     if (value.toString('base64') === body.value)
-      return { value, restartsUnits: body.restart ?? true };
+      return {
+        value,
+        restartsUnits: body.restart ?? true,
+        keepsPrevious: body.keepPrevious ?? true,
+      };
   }
   throw new InvalidInputError(
-    'the body must be JSON with "value" in base64 on one line, and may have "restart": false',
+    'the body must be JSON with "value" in base64 on one line, and may have "restart": false or "keepPrevious": false',
   );
 }

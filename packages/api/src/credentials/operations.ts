@@ -34,6 +34,24 @@ export const credentialOperations = {
       errors: ['conflict', 'in-use', 'not-found'],
     },
   },
+  '/v1/credentials/{credential}/undo': {
+    POST: {
+      changesUnits: true,
+      deployers: 'credential',
+      summary: 'Exchanges the value and the previous one, and restarts the units that name it.',
+      body: schemas.undoRequest,
+      answers: { 200: schemas.credentialWrittenAnswer },
+      errors: ['conflict', 'not-found', 'store-full'],
+    },
+  },
+  '/v1/credentials/{credential}/previous': {
+    DELETE: {
+      deployers: 'credential',
+      summary: 'Removes the previous value, so that it cannot come back.',
+      answers: { 200: schemas.credentialWrittenAnswer },
+      errors: ['conflict', 'not-found', 'store-full'],
+    },
+  },
   '/v1/credentials/{credential}/restarts': {
     GET: {
       roles: ['reader'],

@@ -69,10 +69,21 @@ export function renderRestarts(
     return { state: turn?.isStuck === true ? 'stuck' : 'waiting', reason: turn?.reason ?? null };
   };
   const copies = holders.map((copy) => {
-    const { minReadyMs } = storedFacts(snapshot, copy.unit, copy.hash).requirements.availability;
-    return { unit: copy.unit, machine: copy.machine, ...progressOf(copy), minReadyMs };
+    const { unit, machine, hash } = copy;
+    const { availability, check, replacement } = storedFacts(snapshot, unit, hash).requirements;
+    const progress = progressOf(copy);
+    const mayRollBack = credential.isOnTrial && check !== null && !replacement.refusesRollback;
+    const state = mayRollBack && progress.state === 'failed' ? 'restarting' : progress.state;
+    return { unit, machine, ...progress, state, minReadyMs: availability.minReadyMs };
   });
-  return { revision: snapshot.revision, copies };
+  const { rollback } = credential;
+  if (rollback === undefined) return { revision: snapshot.revision, copies };
+  // An older musterctl does not know `rollback`, and must not report a success.
+  const reason = `${rollback}, so the previous value is back`;
+  const marked = copies.map((copy, i) =>
+    i > 0 ? copy : { ...copy, state: 'failed' as const, reason },
+  );
+  return { revision: snapshot.revision, copies: marked, rollback };
 }
 
 function afterTurn(snapshot: ClusterSnapshot, copy: Assignment, credential: string): Progress {

@@ -1,43 +1,121 @@
 import { ConflictError, NotFoundError } from '@muster/core';
-import type { CredentialWrite, UnitRegistry } from '@muster/core';
+import type { Credential, CredentialWrite, UnitRegistry } from '@muster/core';
 import { isProxyCredential } from '@muster/core/routes';
 import type { CredentialWrittenBody } from '@muster/protocol/schemas/discovery-schemas';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import type { Budget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { sizeWarnings, unitsByCredential } from './credential-uses.ts';
+import { canJudgeValue, sizeWarnings, unitsByCredential } from './credential-uses.ts';
+import { contentToStore } from './proxy-values.ts';
 
 /** How often to try again when another client has changed the credential in the meantime. */
 const maxAttempts = 5;
 const maxNamedUnits = 10;
 
-/** Stores a value. The same value again writes nothing, so a job may set it at each run. */
+export interface NewValue extends Pick<
+  CredentialWrite,
+  'name' | 'value' | 'certificate' | 'origin' | 'restartsUnits'
+> {
+  /** false: the value that this one replaces has leaked, and must not come back. */
+  readonly keepsPrevious: boolean;
+}
+
+/** Stores a value. The same value again restarts nothing, so a job may set it at each run. */
 export async function setCredential(
   registry: UnitRegistry,
-  write: Omit<CredentialWrite, 'previous'>,
+  write: NewValue,
   budget?: Budget,
 ): Promise<CredentialWrittenBody> {
-  const { name, value } = write;
+  const { name, value, keepsPrevious, restartsUnits } = write;
   const snapshot = (await registry.cluster()).snapshot();
   assertHeeded(snapshot, isProxyCredential(name) ? 'routes' : 'credentials');
   const warnings = sizeWarnings(snapshot, name, value.length);
   const about = { name, ...(warnings.length === 0 ? {} : { warnings }) };
+  const mayBeTried = restartsUnits && canJudgeValue(snapshot, name);
   for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
     const stored = await registry.credentials.read(name);
+    const previous = stored?.credential ?? null;
     // An older musterd stores a certificate without its facts.
-    const lacksFacts = write.certificate !== undefined && !stored?.credential.certificate;
-    if (stored?.value.equals(value) === true && !lacksFacts)
-      return { revision: stored.credential.modRevision, ...about, result: 'unchanged' };
-    // etcd has the value in base64.
-    budget?.spend('etcd', Math.ceil(value.length / 3) * 4);
-    const written = await registry.credentials.set({
-      ...write,
-      previous: stored?.credential ?? null,
-    });
+    const lacksFacts = write.certificate !== undefined && !previous?.certificate;
+    if (stored?.value.equals(value) === true && !lacksFacts) {
+      const revision = await confirmValue(registry, stored, keepsPrevious);
+      if (revision !== null) return { revision, ...about, result: 'unchanged' };
+      continue;
+    }
+    // A value that no check has passed does not take the place of the last good one.
+    const isUnproven = previous?.isOnTrial === true;
+    const former = keepsPrevious ? (isUnproven ? 'same' : stored?.value) : undefined;
+    const isOnTrial = former !== undefined && (mayBeTried || (isUnproven && restartsUnits));
+    spend(budget, value.length);
+    const written = await registry.credentials.set({ ...write, former, isOnTrial, previous });
     const result = stored === null ? 'created' : 'updated';
     if (written !== null) return { revision: written.modRevision, ...about, result };
   }
   throw busy(name);
+}
+
+/**
+ * Exchanges the value and the one before it, and restarts the units.
+ * @param isForced - also if the leader has rolled back, so that the value that failed is tried again
+ */
+export async function undoCredential(
+  registry: UnitRegistry,
+  { name, origin, isForced }: Pick<NewValue, 'name' | 'origin'> & { readonly isForced: boolean },
+  budget?: Budget,
+): Promise<CredentialWrittenBody> {
+  const stored = await registry.credentials.read(name);
+  if (stored === null) throw notSet(name);
+  const { credential: previous } = stored;
+  if (previous.rollback !== undefined && !isForced)
+    return { revision: previous.modRevision, name, result: 'unchanged' };
+  if (previous.formerSlot === undefined)
+    throw new NotFoundError(`no previous value of ${name} is kept: set the value again`);
+  const value = await registry.credentials.readFormer(previous);
+  if (value === null) throw busy(name);
+  const snapshot = (await registry.cluster()).snapshot();
+  spend(budget, value.length);
+  const written = await registry.credentials.set({
+    ...contentToStore(name, value, origin.at ?? 0),
+    name,
+    origin,
+    restartsUnits: true,
+    former: stored.value,
+    isOnTrial: previous.rollback !== undefined && canJudgeValue(snapshot, name),
+    previous,
+  });
+  if (written === null) throw busy(name);
+  return { revision: written.modRevision, name, result: 'updated' };
+}
+
+/** Removes the value that is kept for an undo. No unit is restarted. */
+export async function discardPrevious(
+  registry: UnitRegistry,
+  name: string,
+): Promise<CredentialWrittenBody> {
+  const stored = await registry.credentials.read(name);
+  if (stored === null) throw notSet(name);
+  const revision = await confirmValue(registry, stored, false);
+  if (revision === null) throw busy(name);
+  return { revision, name, result: stored.credential.formerSlot ? 'removed' : 'unchanged' };
+}
+
+/** Notes that a user wants the stored value. Returns the record's revision, or null after a conflict. */
+async function confirmValue(
+  { credentials }: UnitRegistry,
+  { credential, value }: { readonly credential: Credential; readonly value: Buffer },
+  keepsPrevious: boolean,
+): Promise<number | null> {
+  const { name, origin, certificate, rollback, formerSlot } = credential;
+  if (rollback === undefined && (keepsPrevious || formerSlot === undefined))
+    return credential.modRevision;
+  const former = keepsPrevious ? 'same' : undefined;
+  const same = { name, value, origin, certificate, restartsUnits: false };
+  return (await credentials.set({ ...same, former, previous: credential }))?.modRevision ?? null;
+}
+
+/** etcd has values in base64. */
+function spend(budget: Budget | undefined, bytes: number): void {
+  budget?.spend('etcd', Math.ceil(bytes / 3) * 4);
 }
 
 /** A unit that is stored at the same moment does not start until the credential is set again. */

@@ -1,20 +1,29 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { RecordChange } from '@muster/core';
 import { shortId, transition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 
+/** Returns null when the value is the same, as at the end of its trial. */
 export function credentialEvent({
   name,
+  before,
   after,
-}: Extract<RecordChange, { readonly type: 'credential' }>): EventContent {
+}: Extract<RecordChange, { readonly type: 'credential' }>): EventContent | null {
   const restartsUnits = after !== null && after.restartRevision === after.modRevision;
+  const wasKeeping = before?.formerSlot !== undefined && !restartsUnits;
+  if (wasKeeping && isDeepStrictEqual(before.origin, after?.origin)) return null;
   const common = { unit: null, machine: null, reason: null, details: { name, restartsUnits } };
   if (after === null) {
     const text = `the credential ${name} is removed`;
     return { ...common, type: 'credential-removed', time: null, by: null, text };
   }
   const { by, at: time = null } = after.origin;
-  const text = `${by} has set the credential ${name}${restartsUnits ? '' : ', without restarts'}`;
-  return { ...common, type: 'credential-set', time, by, text };
+  const { rollback: reason = null } = after;
+  const text =
+    reason === null
+      ? `${by} has set the credential ${name}${restartsUnits ? '' : ', without restarts'}`
+      : `the credential ${name} is rolled back: ${reason}`;
+  return { ...common, type: 'credential-set', time, by, reason, text };
 }
 
 /** Returns null when the machine is the same as before. */

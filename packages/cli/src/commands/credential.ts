@@ -1,5 +1,5 @@
 import { credentialNameProblem } from '@muster/core';
-import type { CredentialListBody } from '@muster/protocol';
+import type { CredentialListBody, CredentialWrittenBody } from '@muster/protocol';
 import type { Command } from 'commander';
 import { UsageError } from '../args/errors.ts';
 import { readSecret } from '../args/read-secret.ts';
@@ -19,6 +19,11 @@ import type { WaitOptions } from '../progress/follow.ts';
 interface SetOptions extends DataOptions, WaitOptions {
   readonly restart: boolean;
   readonly allowEmpty?: boolean;
+  readonly discardPrevious?: boolean;
+}
+
+interface UndoOptions extends DataOptions, WaitOptions {
+  readonly force?: boolean;
 }
 
 const fields = ['name', 'bytes', 'set', 'by', 'units'];
@@ -46,10 +51,29 @@ export function addCredential(program: Command, context: Context): void {
     .option('--no-restart', 'units get the value at their next start')
     .option('--no-block', 'do not wait for the restarts')
     .option('--allow-empty', 'accept an empty value')
+    .option('--discard-previous', 'do not keep the present value for an undo, as after a leak')
     .addOption(dataOption())
     .action((name: string, file: string | undefined, options: SetOptions) =>
       set(context, options, checkedName(name), file),
     );
+  credential
+    .command('undo')
+    .description('bring the previous value back, and restart the units that load it')
+    .argument('<name>', 'name of a credential')
+    .option('--force', 'try a value again that was rolled back')
+    .option('--no-block', 'do not wait for the restarts')
+    .addOption(dataOption())
+    .action((name: string, options: UndoOptions) => undo(context, options, checkedName(name)));
+  credential
+    .command('discard')
+    .description('remove the previous value, so that it cannot come back')
+    .argument('<name>', 'name of a credential')
+    .addOption(dataOption())
+    .action(async (name: string, { output }: DataOptions) => {
+      const done = await connect().discardPreviousValue(checkedName(name)).catch(explainOldVersion);
+      if (output === 'text') terminal.print(`No previous value of ${name} is kept.`);
+      else await printData(terminal, output, done);
+    });
   withListOptions(credential.command('list'), fields)
     .description('list the credentials, without their values')
     .action(async (options: ListOptions) => {
@@ -79,13 +103,9 @@ function checkedName(name: string): string {
   return name;
 }
 
-async function set(
-  { terminal, connect }: Context,
-  { restart, block, allowEmpty, output, timeout }: SetOptions,
-  name: string,
-  file = '-',
-): Promise<void> {
-  const client = connect();
+async function set(context: Context, options: SetOptions, name: string, file = '-'): Promise<void> {
+  const { restart, allowEmpty, discardPrevious } = options;
+  const client = context.connect();
   const value = await readSecret(name, file);
   // A program that fails at the other end of a pipe must not wipe a password.
   if (value.length === 0 && allowEmpty !== true) {
@@ -93,7 +113,28 @@ async function set(
       `the value of ${name} is empty, and was not stored: say --allow-empty if you mean it`,
     );
   }
-  const written = await client.setCredential(name, value, { restart }).catch(explainOldVersion);
+  const how = { restart, ...(discardPrevious && { keepPrevious: false as const }) };
+  const written = await client.setCredential(name, value, how).catch(explainOldVersion);
+  await followValue(context, options, written);
+}
+
+async function undo(context: Context, options: UndoOptions, name: string): Promise<void> {
+  const { terminal, connect } = context;
+  const { force = false, output } = options;
+  const written = await connect().undoCredential(name, force).catch(explainOldVersion);
+  if (written.result !== 'unchanged')
+    return followValue(context, { ...options, restart: true }, written);
+  if (output !== 'text') return printData(terminal, output, written);
+  terminal.print(`${name} is rolled back already. --force tries the value that has failed again.`);
+}
+
+/** Says what a value that was just stored leads to, and waits for that. */
+async function followValue(
+  { terminal, connect }: Context,
+  { restart, block, output, timeout }: SetOptions,
+  written: CredentialWrittenBody,
+): Promise<void> {
+  const [client, { name }] = [connect(), written];
   for (const warning of written.warnings ?? [])
     terminal.printError(`warning: ${printable(warning)}`);
   if (output !== 'text') await printData(terminal, output, written);

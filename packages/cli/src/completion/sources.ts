@@ -146,6 +146,8 @@ export const operandSources: Readonly<Record<string, readonly (readonly Source[]
   'metadata remove': [[machines], [metadataKeys('')]],
   ssh: [[machines, units(isPlaced)]],
   'credential set': [[credentials], ['file']],
+  'credential undo': [[credentials]],
+  'credential discard': [[credentials]],
   'credential remove': [[credentials]],
   'token create': [[words(accessRoles)], []],
   'limits set': [[projects]],

@@ -27,12 +27,21 @@ export const discoveryHelp = {
   'credential set': {
     group,
     details:
-      'A file or a pipe is stored byte for byte, up to 1 MiB. At a terminal it asks for one line, without showing it. Units are restarted one at a time, and the restarts stop if one fails. An unchanged value restarts nothing. Ctrl-C ends only the waiting.',
+      'A file or a pipe is stored byte for byte, up to 1 MiB. At a terminal it asks for one line, without showing it. Units are restarted one at a time, and the restarts stop if one fails. If a unit with a check fails first, the previous value comes back. An unchanged value restarts nothing. Ctrl-C ends only the waiting.',
     examples: [
       ['credential set db-password password.txt', 'stores a file for LoadCredential=db-password'],
       ['credential set --no-restart shop.env shop.env', 'leaves running units alone'],
       ['credential set route-tls.shop shop.pem', 'gives the proxy a key with its chain'],
     ],
+  },
+  'credential undo': {
+    group,
+    details: 'One previous value is kept, so a second undo brings the newer value back.',
+    examples: [['credential undo db-password', 'takes a wrong value back']],
+  },
+  'credential discard': {
+    group,
+    examples: [['credential discard db-password', 'forgets the value before the present one']],
   },
   'credential list': {
     group,

@@ -31,13 +31,16 @@ test('a copy counts once, when it has stayed up without a break', () => {
 test.each<[Copy['state'][], string | null]>([
   [
     ['failed', 'stuck'],
-    'w@0: why, so 1 of 2 is not restarted. If the value is wrong, set the old one again. Otherwise repair w@0, and the restarts go on',
+    'w@0: why, so 1 of 2 is not restarted. If the value is wrong, "musterctl credential undo" brings the previous one back. Otherwise repair w@0, and the restarts go on',
   ],
   [
     ['stuck', 'stuck'],
     '2 of 2 are not restarted: why. The value is stored, and "musterctl restart" gives it to a unit at once',
   ],
-  [['failed'], 'w@0: why. If the value is wrong, set the old one again'],
+  [
+    ['failed'],
+    'w@0: why. If the value is wrong, "musterctl credential undo" brings the previous one back',
+  ],
   [['failed', 'waiting'], null],
   [['skipped'], null],
 ])('%j ends with the failure %s', (states, failure) => {

@@ -34,7 +34,11 @@ export async function waitForRestarts(waiting: Waiting): Promise<void> {
   };
   await followToEnd({
     ...waiting,
-    isOver: ({ copies }) => {
+    isOver: ({ copies, rollback }) => {
+      if (rollback !== undefined) {
+        const text = `${rollback}, so the previous value is back. "musterctl credential undo --force" tries the new one again. Of values that belong together, set all but the last with --no-restart`;
+        throw new OperationError(printable(text));
+      }
       const { lines, waitsFor, failure } = progress.next(copies, performance.now());
       for (const line of lines) print(printable(line));
       if (lines.length > 0) saidAt = performance.now();

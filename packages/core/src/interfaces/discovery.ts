@@ -34,6 +34,10 @@ export interface CredentialWrite {
   /** false: units get the value at their next start. */
   readonly restartsUnits: boolean;
   readonly certificate?: Credential['certificate'];
+  /** The value to keep for an undo. `same`: the one that `previous` has kept. Absent: none. */
+  readonly former?: Uint8Array | 'same' | undefined;
+  readonly isOnTrial?: boolean;
+  readonly rollback?: string;
   /** The record that this was decided from. null: there must be none. */
   readonly previous: Credential | null;
 }
@@ -47,6 +51,8 @@ export interface CredentialRegistry {
   record(name: string): Promise<Credential | null>;
   /** Reads the record and the value at one revision. null: the credential is not set. */
   read(name: string): Promise<{ readonly credential: Credential; readonly value: Buffer } | null>;
+  /** Returns the value that this record keeps for an undo. null: it keeps none, or has changed. */
+  readFormer(credential: Credential): Promise<Buffer | null>;
   /**
    * Returns the new record. null: the stored one is not `previous`, and nothing was written.
    * @throws {InvalidInputError} when the name is not valid or the value too large

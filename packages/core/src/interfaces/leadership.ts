@@ -16,6 +16,7 @@ import type { Revision } from '../model/unit.ts';
 import type { Release, ReleaseWrite } from '../recovery/kept.ts';
 import type { Restore } from '../recovery/restore.ts';
 import type { CertificateStore } from './certificate-store.ts';
+import type { CredentialRegistry } from './discovery.ts';
 import type { HomeWrite, UnitWrite } from './unit-registry.ts';
 
 /**
@@ -104,6 +105,7 @@ export interface Leadership {
   /** Aborts when leadership ends. This process decides that by its own clock, also without etcd. */
   readonly signal: AbortSignal;
   readonly certificates: CertificateStore;
+  readonly credentials: CredentialRegistry;
   /**
    * Writes changes in the given order, in as few transactions as possible. If a transaction fails,
    * it is split, so that one conflict does not keep the other changes from being written.

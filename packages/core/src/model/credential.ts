@@ -19,6 +19,12 @@ export interface Credential {
   readonly predatesImports?: true;
   /** Only for `route-tls.NAME` and `route-acme.HOST`, whose values are a key with its chain. */
   readonly certificate?: RouteCertificate | undefined;
+  /** Where the value before this one is kept. Absent: there is none, or it was discarded. */
+  readonly formerSlot?: 'a' | 'b';
+  /** No copy has passed its check with this value yet. If one fails first, the leader rolls back. */
+  readonly isOnTrial?: true;
+  /** Why the leader has brought this value back. The one that failed is now the former value. */
+  readonly rollback?: string | undefined;
   readonly modRevision: Revision;
 }
 

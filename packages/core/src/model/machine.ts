@@ -40,8 +40,9 @@ export interface Capacity {
  * - 10: `route/<host>`, `acme`, `proxy/` and `proxied/`; routes in addresses, and ports in states
  * - 11: `notify` and `notified`
  * - 12: `limits/<project>`, and confined units
+ * - 13: `isOnTrial` in `credential/<name>`, and the format `chat` in `notify`
  */
-export const recordVersion = 12;
+export const recordVersion = 13;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so

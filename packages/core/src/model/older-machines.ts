@@ -19,6 +19,8 @@ const firstVersions = {
   routes: 10,
   notify: 11,
   limits: 12,
+  trials: 13,
+  chat: 13,
 } as const;
 
 export type Feature = keyof typeof firstVersions;

@@ -14,6 +14,8 @@ export interface Replacement {
    * - `never`: the new version may have converted its data, or it is a job that would run again.
    */
   readonly goesBack: 'at-once' | 'elsewhere' | 'never';
+  /** The file says `Rollback=no`, so that its failure does not bring a credential back either. */
+  readonly refusesRollback?: true;
   /** The first of `Check` and these options in the file. Older versions ignore all of them. */
   readonly newerOption?: string;
 }
@@ -58,6 +60,7 @@ export function readReplacement(
     drainMs: drainMs ?? (traits.hasCheck || traits.isRouted ? 30_000 : null),
     canaryMs: Math.max(canaryMs ?? 0, traits.minReadyMs),
     goesBack: wayBack(isYes === isNo ? null : isYes, traits),
+    ...(isNo && { refusesRollback: true as const }),
     ...(newerOption === undefined ? {} : { newerOption }),
   };
   const warnings: string[] = [];

@@ -108,25 +108,27 @@ describe.each(labSystems)('credentials and an instance that leads on %s', (syste
     expect(order.toSorted()).toEqual(instances);
   });
 
-  test('a wrong value takes down one instance, and a right one brings it back', async () => {
+  test('a wrong value takes down one instance, and an undo brings it back', async () => {
     expect(await set('wrong')).toMatchObject({ status: 1 });
     expect(await cluster.running(instances)).toHaveLength(5);
     const [down, ...more] = new Set(await lines());
     expect([down, more]).toEqual([expect.stringMatching(/^down/), []]);
-    expect(await set('third', '--no-block')).toMatchObject({ status: 0 });
-    await untilLines(/^down (\S+)\n(?:down \1\n)*up \1 third/);
-    await untilLines(/(?:up \S+ third.*){6}/s);
+    expect(await lab.try(1, 'musterctl credential undo --no-block password')).toMatchObject({
+      status: 0,
+    });
+    await untilLines(/^down (\S+)\n(?:down \1\n)*up \1 second/);
+    await untilLines(/(?:up \S+ second.*){6}/s);
   });
 
   test('a machine that boots without etcd starts its units with their credentials', async () => {
     const { id } = cluster.at(2);
     const own = (await cluster.states()).filter(({ machine }) => machine === id);
     expect(own).not.toEqual([]);
-    await untilText(() => lab.sh(2, 'cat /run/credstore/password'), 'third');
+    await untilText(() => lab.sh(2, 'cat /run/credstore/password'), 'second');
     await lab.etcd('kill');
     await lab.kill(2);
     await lab.boot(2);
-    const expected = own.map(({ unit }) => `up ${unit} third`).sort();
+    const expected = own.map(({ unit }) => `up ${unit} second`).sort();
     await untilText(() => lab.sh(2, `sort ${storage}`), expected.join('\n'));
   });
 });

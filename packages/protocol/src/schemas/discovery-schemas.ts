@@ -87,8 +87,16 @@ export const credentialRequest = request(
     restart: Type.Optional(
       Type.Boolean({ description: 'false: units get it at their next start.', default: true }),
     ),
+    keepPrevious: Type.Optional(
+      Type.Boolean({ description: 'false: no undo or rollback is possible.', default: true }),
+    ),
   },
   { title: 'CredentialRequest' },
+);
+
+export const undoRequest = request(
+  { force: Type.Optional(Type.Boolean({ description: 'Tries a rolled-back value again.' })) },
+  { title: 'CredentialUndoRequest' },
 );
 
 export const credentialWrittenAnswer = Type.Object(
@@ -142,6 +150,7 @@ export const restartsAnswer = Type.Object(
       }),
       { description: 'The copies on machines that name the credential, by unit.' },
     ),
+    rollback: Type.Optional(Type.String({ description: 'Why the previous value is back.' })),
     proxy: Type.Optional(proxyLoading),
     silentSince,
   },

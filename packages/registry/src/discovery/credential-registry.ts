@@ -11,19 +11,21 @@ import type {
   Revision,
   UnitWriteResult,
 } from '@muster/core';
-import type { ConditionalWrite } from '../records/conditional-writes.ts';
-import { encodeCredential, parseCredential } from '../records/discovery-codec.ts';
+import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
+import { encodeCredential, formerSlotOf, parseCredential } from '../records/discovery-codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
 import { get, oneKey, put, remove } from '../store/store.ts';
-import type { StoredKey } from '../store/store.ts';
+import type { Store, StoredKey } from '../store/store.ts';
 import type { StoreIdentityCheck } from '../view/store-identity.ts';
 
 interface CredentialRegistryOptions {
-  readonly identity: StoreIdentityCheck;
+  readonly identity: Pick<StoreIdentityCheck, 'read'>;
   readonly keys: Keys;
   readonly write: (change: ConditionalWrite, changesUnits: boolean) => Promise<UnitWriteResult>;
 }
+
+const slots = ['a', 'b'] as const;
 
 /** Values are stored in base64. The largest one then still fits into a request to etcd. */
 export class StoreCredentialRegistry implements CredentialRegistry {
@@ -48,8 +50,17 @@ export class StoreCredentialRegistry implements CredentialRegistry {
     return { credential, value };
   }
 
+  async readFormer({ name, formerSlot, modRevision }: Credential): Promise<Buffer | null> {
+    if (formerSlot === undefined) return null;
+    const keys = [this.#options.keys.credential(name), this.#formerKey(name, formerSlot)];
+    const [record, stored] = await this.#get(keys);
+    return record?.modRevision === modRevision && stored
+      ? Buffer.from(stored.value, 'base64')
+      : null;
+  }
+
   async set(write: CredentialWrite): Promise<Credential | null> {
-    const { name, value, previous } = write;
+    const { name, value, previous, former } = write;
     const problem = credentialNameProblem(name);
     if (problem !== null) throw new InvalidInputError(problem);
     if (value.length > maxCredentialBytes) {
@@ -61,15 +72,20 @@ export class StoreCredentialRegistry implements CredentialRegistry {
     const key = keys.credential(name);
     const nonce = newNonce();
     const record = encodeCredential(write, nonce);
-    const encoded = Buffer.from(value).toString('base64');
-    const result = await this.#options.write(
-      {
-        expect: new Map([[key, previous?.modRevision ?? 0]]),
-        ops: [put(key, record), put(keys.credentialValue(name), encoded)],
-        nonce,
-      },
-      write.restartsUnits,
-    );
+    const expect = new Map([[key, previous?.modRevision ?? 0]]);
+    const slot = formerSlotOf(write);
+    // Two values may not fit into one request. No record points to this slot before the second write.
+    if (slot !== undefined && typeof former === 'object') {
+      const ops = [put(this.#formerKey(name, slot), base64(former))];
+      const kept = await this.#options.write({ expect, ops, nonce: null }, write.restartsUnits);
+      if (kept.type === 'conflict') return null;
+    }
+    const ops = [
+      put(key, record),
+      put(keys.credentialValue(name), base64(value)),
+      ...slots.flatMap((each) => (each === slot ? [] : remove(this.#formerKey(name, each)))),
+    ];
+    const result = await this.#options.write({ expect, ops, nonce }, write.restartsUnits);
     if (result.type === 'conflict') return null;
     return this.#parse(name, { value: record, modRevision: result.revision });
   }
@@ -77,15 +93,18 @@ export class StoreCredentialRegistry implements CredentialRegistry {
   async remove(name: string, expect: Revision): Promise<Revision | null> {
     const { keys, write } = this.#options;
     const key = keys.credential(name);
-    const result = await write(
-      {
-        expect: new Map([[key, expect]]),
-        ops: [remove(key), remove(keys.credentialValue(name))],
-        nonce: null,
-      },
-      true,
-    );
+    const values = [
+      keys.credentialValue(name),
+      ...slots.map((each) => this.#formerKey(name, each)),
+    ];
+    const ops = [key, ...values].map((each) => remove(each));
+    const result = await write({ expect: new Map([[key, expect]]), ops, nonce: null }, true);
     return result.type === 'written' ? result.revision : null;
+  }
+
+  /** No credential's name begins with a dot, so no unit can load this value. */
+  #formerKey(name: string, slot: string): string {
+    return this.#options.keys.credentialValue(`.former-${slot}/${name}`);
   }
 
   async #get(keys: readonly string[]): Promise<(StoredKey | undefined)[]> {
@@ -105,4 +124,23 @@ export class StoreCredentialRegistry implements CredentialRegistry {
       `the credential ${name} is damaged in etcd: delete ${key} there, and set it again`,
     );
   }
+}
+
+/** @param write - compares the leader's fence */
+export function leaderCredentials(
+  { store, keys }: { readonly store: Store; readonly keys: Keys },
+  write: (changes: readonly ConditionalWrite[]) => Promise<readonly WriteOutcome[]>,
+): CredentialRegistry {
+  return new StoreCredentialRegistry({
+    keys,
+    identity: { read: (success) => store.txn({ success }) },
+    write: async (change) => {
+      const [outcome] = await write([change]);
+      return outcome?.type === 'written' ? outcome : { type: 'conflict' };
+    },
+  });
+}
+
+function base64(value: Uint8Array): string {
+  return Buffer.from(value).toString('base64');
 }

@@ -22,6 +22,7 @@ import type { Digest } from '@muster/core/files';
 import type { Release, ReleaseWrite, Restore } from '@muster/core/recovery';
 import { proxyCredentials } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
+import { leaderCredentials } from '../discovery/credential-registry.ts';
 import { etcdLimits, recordWrite, removal, writeChanges } from '../records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
 import { encodeChange } from '../records/change-codec.ts';
@@ -44,6 +45,7 @@ import { isPermissionDenied, put, remove } from '../store/store.ts';
 import type { Compare, Store } from '../store/store.ts';
 import { addressWrites } from './address-writes.ts';
 import { certificateStore } from './certificate-store.ts';
+import { toResult } from './commit-result.ts';
 import { endOfLoss, taskChange } from './machine-writes.ts';
 import { placementWrite, sizeOf, splitChange } from './placement-writes.ts';
 
@@ -74,6 +76,7 @@ const retryMs = 250;
 export class StoreLeadership implements Leadership {
   readonly fence: Revision;
   readonly certificates: Leadership['certificates'];
+  readonly credentials: Leadership['credentials'];
   readonly #options: LeadershipOptions;
   readonly #lost = new AbortController();
   /** Boot-clock ms at which the last answered renewal was sent. */
@@ -86,6 +89,7 @@ export class StoreLeadership implements Leadership {
     this.#renewedAt = options.renewedAt;
     this.fence = options.fence;
     this.certificates = certificateStore(options, (change) => this.#one(change));
+    this.credentials = leaderCredentials(options, (changes) => this.#enqueueWrites(changes));
   }
 
   get signal(): AbortSignal {
@@ -373,16 +377,5 @@ export class StoreLeadership implements Leadership {
     if (this.#lost.signal.aborted) return;
     this.#options.log.info({ fence: this.fence, reason }, 'leadership ended');
     this.#lost.abort();
-  }
-}
-
-function toResult(outcome: WriteOutcome): CommitResult {
-  switch (outcome.type) {
-    case 'written':
-      return 'committed';
-    case 'conflict':
-      return 'conflict';
-    case 'fenced':
-      return 'not-leader';
   }
 }

@@ -61,7 +61,7 @@ export function parseHome(unit: string, stored: StoredKey): Parsed<Home> {
 
 /** A write cannot know its own revision. An absent `restartRevision` stands for it. */
 export function encodeCredential(write: CredentialWrite, nonce: string): string {
-  const { value, origin, restartsUnits, certificate, previous } = write;
+  const { value, origin, restartsUnits, certificate, previous, isOnTrial, rollback } = write;
   const restartRevision = restartsUnits ? undefined : (previous?.restartRevision ?? 0);
   const restartsImports = restartsUnits || !previous?.predatesImports ? true : undefined;
   return JSON.stringify({
@@ -70,8 +70,17 @@ export function encodeCredential(write: CredentialWrite, nonce: string): string 
     restartRevision,
     restartsImports,
     certificate,
+    formerSlot: formerSlotOf(write),
+    isOnTrial: isOnTrial === true || undefined,
+    rollback,
     nonce,
   });
+}
+
+/** A new former value goes to the slot that the present record does not point to. */
+export function formerSlotOf({ former, previous }: CredentialWrite): Credential['formerSlot'] {
+  if (former === 'same') return previous?.formerSlot;
+  return former && (previous?.formerSlot === 'a' ? 'b' : 'a');
 }
 
 export function parseCredential(
@@ -90,6 +99,9 @@ export function parseCredential(
       notAfter: each.amount('notAfter'),
       source: each.text('source'),
     })),
+    ...(f.has('formerSlot') && { formerSlot: f.oneOf('formerSlot', ['a', 'b']) }),
+    ...f.marks('isOnTrial'),
+    ...f.optionalTexts('rollback'),
     modRevision: stored.modRevision,
   }));
 }

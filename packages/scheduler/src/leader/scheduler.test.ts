@@ -27,6 +27,7 @@ async function lead(
   const leadership: Leadership = {
     signal: stop.signal,
     certificates: {} as Leadership['certificates'],
+    credentials: {} as Leadership['credentials'],
     writeBrake: () => Promise.resolve('committed'),
     writeRebalance: () => Promise.resolve('committed'),
     writeMoves: () => Promise.resolve('committed' as const),

@@ -45,6 +45,7 @@ import { catchUpMs } from './until-seen.ts';
 import { writeAddresses } from './write-addresses.ts';
 import { writeLosses } from './write-losses.ts';
 import type { LossesStep } from './write-losses.ts';
+import { endTrials } from './end-trials.ts';
 
 const resyncMs = 30_000;
 const savedRestMs = 100;
@@ -263,6 +264,7 @@ export class Scheduler {
     await readYourWrites.catchUp(signal);
     if (signal.aborted) return;
     if (isHeld(view.snapshot().restore)) return wakeTimer.set(await restores.hold(planner.read()));
+    await endTrials(this.#options, { view, planner, leadership });
     const rolloutsAt = await rollouts.advance(signal);
     const { plan, revision, addresses, ...rest } = await failureDetector.check(
       () => planner.read(),

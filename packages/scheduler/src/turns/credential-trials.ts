@@ -1,0 +1,66 @@
+import { activityOf, storedFacts } from '@muster/core';
+import type { Assignment, Credential } from '@muster/core';
+import { answeringState, hasFailedOn, isRunning } from '../hosts/unit-status.ts';
+import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
+import type { Model } from '../model/model.ts';
+import { failedMoveOf } from './turn-context.ts';
+
+/** The end of the trial of a new value. */
+export interface Verdict {
+  readonly credential: Credential;
+  /** Why the former value comes back. Absent: the new one stays. */
+  readonly rollback?: string;
+}
+
+/** A failure after this time, as after a restore or a long absence, is not blamed on the value. */
+const trialMs = 3_600_000;
+
+/**
+ * Decides about the credentials that are on trial. The first copy that passes its check with the new
+ * value ends the trial, and one that fails before that brings the former value back.
+ * @param now - in ms since the epoch
+ */
+export function decideTrials(model: Model, now: number): Verdict[] {
+  return [...model.snapshot.credentials.values()].flatMap((credential) => {
+    if (credential.isOnTrial !== true) return [];
+    const checked = checkedCopies(model, credential.name);
+    const hasTried = (copy: Assignment): boolean =>
+      !newerCredentials(model, copy).includes(credential.name);
+    const hasPassed = checked
+      .filter(hasTried)
+      .some(
+        ({ unit, machine }) =>
+          answeringState(model, unit, machine) && isRunning(model, unit, machine),
+      );
+    const isOver = Math.abs(now - (credential.origin.at ?? 0)) > trialMs;
+    if (hasPassed || isOver || checked.length === 0) return { credential };
+    // A successor that has failed is gone after the plan, and only the record of its move is left.
+    const failed = checked
+      .filter((copy) => !requirementsOf(model, copy).replacement.refusesRollback)
+      .find(
+        (copy) => (hasTried(copy) && hasFailed(model, copy)) || failedMoveOf(model, [copy.unit]),
+      );
+    return failed ? { credential, rollback: `${failed.unit} has failed with the new value` } : [];
+  });
+}
+
+function checkedCopies(model: Model, credential: string): Assignment[] {
+  return [...model.credentials.usersOf(credential)]
+    .sort()
+    .flatMap((unit) => [...(model.snapshot.assignments.get(unit)?.values() ?? [])])
+    .filter((copy) => copy.desiredState === 'launched' && copy.role !== 'released')
+    .filter((copy) => credentialsOf(model, copy).includes(credential))
+    .filter((copy) => requirementsOf(model, copy).check !== null);
+}
+
+function requirementsOf({ snapshot }: Model, { unit, hash }: Assignment) {
+  return storedFacts(snapshot, unit, hash).requirements;
+}
+
+/** One crash is enough, as it is for `musterctl credential set`. */
+function hasFailed(model: Model, { unit, machine }: Assignment): boolean {
+  const state = answeringState(model, unit, machine);
+  return (
+    state !== null && (activityOf(state) === 'restarting' || hasFailedOn(model, unit, machine))
+  );
+}
