@@ -53,7 +53,7 @@ test('a stuck rollout is one cause with its failed unit, and a drain is none', a
     '      203/EXEC: its program cannot be run',
     '      The rollout of shop is stuck at revision 1.',
     '      Read its log: musterctl journal --machine aaaaaaaa shop.service',
-    '      Apply a correction, or go back: musterctl rollout undo shop',
+    '      Apply a correction.',
   ]);
 });
 

@@ -19,6 +19,7 @@ import { registerMachine } from './presence/register.ts';
 import { MachineProber } from './probes/machine-prober.ts';
 import { LocalHaproxy } from './proxy/local-haproxy.ts';
 import { ProxyKeeper } from './proxy/proxy-keeper.ts';
+import { connectOverTcp } from './proxy/reachability.ts';
 import { Retirement } from './presence/retirement.ts';
 import type { RunningConfig } from './reload/reload.ts';
 import { PortFile } from './state-files/port-file.ts';
@@ -229,6 +230,7 @@ function createProxyKeeper({ config, clock, log }: DaemonParts, registry: Regist
     host: new LocalHaproxy({ config, clock }),
     registry,
     fetch: valueFetcher(config, registry),
+    connect: connectOverTcp,
     clock,
     log: log.child({ component: 'proxy' }),
   });

@@ -56,6 +56,16 @@ test.each<[string, () => unknown, string[]]>([
   expect(await causes()).toMatchObject(codes.map((code) => ({ code, machines: [idOf(1)] })));
 });
 
+test('a copy that a proxy cannot reach is a cause for as long as the copy is up', async () => {
+  routed.serveShop();
+  routed.load(1, { unreachable: [{ unit: 'shop@2.service', machine: idOf(2), port: 20_419 }] });
+  expect(await causes()).toMatchObject([
+    { code: 'proxy-cannot-connect', machines: [idOf(1)], why: has('port 20419 of shop@2.service') },
+  ]);
+  routed.setCopy(2, { isUp: false });
+  expect(await causes()).toEqual([]);
+});
+
 test('a unit without an address is wanted, and an unhealthy copy is the last resort', async () => {
   routed.serveShop();
   made.addUnit('other.service', 0, { fleet: `Ports=auto\nRoute=${shop}` });

@@ -97,9 +97,17 @@ export interface ProxyReport {
   readonly thumbprint?: string | undefined;
   /** Credentials whose present values HAProxy has refused. Their last good values stay in use. */
   readonly refused: readonly { readonly credential: string; readonly message: string }[];
+  /** Copies in its tables to which this machine cannot connect. Absent: there are none. */
+  readonly unreachable?: readonly UnreachableCopy[] | undefined;
   /** One sentence: why musterd cannot keep the proxy current. */
   readonly problem?: string | undefined;
   readonly modRevision: Revision;
+}
+
+export interface UnreachableCopy {
+  readonly unit: string;
+  readonly machine: string;
+  readonly port: number;
 }
 
 /** A host is part of the names of credentials, which have up to 200 characters. */

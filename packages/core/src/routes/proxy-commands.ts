@@ -48,7 +48,9 @@ export function commandText(command: ProxyCommand): string {
   if (command.type === 'leave') return 'add acl #1 yes';
   if (command.type === 'stay') return 'del acl #1 yes';
   const { type, backend, server } = command;
-  return `${type} server ${backend}/${server}${type === 'add' ? ` ${server} ${poolDefaults}` : ''}`;
+  if (type !== 'add') return `${type} server ${backend}/${server}`;
+  // Only the second command gives the new server its cookie in HAProxy 2.6, if the host has cookies.
+  return `add server ${backend}/${server} ${server} ${poolDefaults};enable dynamic-cookie backend ${backend}`;
 }
 
 /** The hash comes last, so an answer that has it is complete. */

@@ -66,7 +66,7 @@ test('an old server is disabled only once the new one is enabled', () => {
   };
   const server = `server ${backend}/10.0.0.1:81`;
   expect(commandsFor({})).toEqual([
-    `add ${server} 10.0.0.1:81 pool-max-conn -1 pool-purge-delay 5s`,
+    `add ${server} 10.0.0.1:81 pool-max-conn -1 pool-purge-delay 5s;enable dynamic-cookie backend ${backend}`,
     `enable ${server}`,
   ]);
   expect(commandsFor({ '10.0.0.1:81': false })).toEqual([`enable ${server}`]);

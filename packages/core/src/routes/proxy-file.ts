@@ -117,7 +117,8 @@ function sections(
   return [
     section('global', [
       `description ${hash}`,
-      'maxconn 9000',
+      // Of two such lines, HAProxy keeps the first.
+      ownLimit(own) === undefined && `maxconn ${maxConnections}`,
       'hard-stop-after 24h',
       `stats socket '${site.runtime}/admin.sock' mode 600 level admin`,
       `crt-base '${site.certificates}'`,
@@ -130,15 +131,26 @@ function sections(
       'option http-keep-alive',
       ...binds(structure, site),
       ...ownPaths(structure),
-      ...routing(hosts),
+      ...routing(hosts, own),
     ]),
-    section('backend newest', [`server newest '${site.runtime}/newest.sock' send-proxy-v2`]),
+    section('backend newest', [
+      // The second pass through the frontend logs the request, and has the timeouts of its host.
+      'http-request set-log-level silent',
+      'timeout server 24d',
+      `server newest '${site.runtime}/newest.sock' send-proxy-v2`,
+    ]),
     section('backend unknown', [answer(404, 'No route has this host and path.')]),
     ...hosts.flatMap((each) => backends(each, tables, own.get(each.host))),
     // No request gets here. A mistake is thus found when it is made, and not when its host comes.
     ...unused.map((host) => section(`backend unused:${host}`, [own.get(host)])),
     `${own.get('sections') ?? ''}\n`,
   ].join('\n');
+}
+
+const maxConnections = 9000;
+
+function ownLimit(directives: ReadonlyMap<string, string>): string | undefined {
+  return /^[ \t]*maxconn[ \t]+(\S+)/m.exec(directives.get('global') ?? '')?.[1];
 }
 
 type Line = string | false | undefined;
@@ -203,7 +215,29 @@ function ownPaths({ thumbprint, isPartial }: ProxyStructure): Line[] {
   ];
 }
 
-function routing(hosts: readonly ServedHost[]): Line[] {
+/**
+ * If a copy closes without a response, HAProxy 2 closes a client's reused connection too, and the
+ * client repeats its POST. For the first request of a connection it answers 502, so these requests
+ * pass through the frontend again. Directives that read the client's connection would not work then.
+ */
+function relayOfPosts(directives: ReadonlyMap<string, string>): Line[] {
+  const direct = [...directives]
+    .filter(([host]) => routeHostProblem(host) === null)
+    .filter(([, text]) => /\b(?:ssl_[cf]|fc_|so_)|%(?:ssl|ft)/.test(text))
+    .map(
+      ([host]) => `http-request set-var(txn.direct) bool(1) if { var(txn.host) -m str ${host} }`,
+    );
+  // The second pass needs a connection too, so first passes must not take all of them.
+  const hasRoom = `{ fe_conn lt ${Math.floor((Number(ownLimit(directives)) || maxConnections) / 2)} }`;
+  return [
+    '.if version_before(3.0)',
+    ...direct,
+    `use_backend newest if !METH_GET !METH_OPTIONS !relayed !leaving ${hasRoom} !{ var(txn.direct) -m found }`,
+    '.endif',
+  ];
+}
+
+function routing(hosts: readonly ServedHost[], directives: ReadonlyMap<string, string>): Line[] {
   return [
     'acl relayed so_name newest',
     'http-request del-header x-forwarded- -m beg unless relayed',
@@ -214,6 +248,7 @@ function routing(hosts: readonly ServedHost[]): Line[] {
     'http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower',
     // Many programs do not understand `GET http://host/path`.
     'http-request set-uri %[pathq] if !{ url_beg / } { path_beg / }',
+    ...relayOfPosts(directives),
     // The tables of an old worker cannot be changed.
     'use_backend newest if { stopping } !leaving',
     ...hosts.flatMap(({ host, paths }) =>
@@ -243,7 +278,14 @@ function backends(served: ServedHost, tables: ProxyTables, directives: Line): st
       isClosed && answer(503, 'The directives of this host are not loaded.'),
       ...[...enabled].map((server) => server !== holdServer && `server ${server} ${server}`),
       `server ${holdServer} 127.0.0.1:1 backup${enabled.has(holdServer) ? '' : ' disabled'}`,
-      directives,
+      directives && withDynamicCookie(directives, host),
     ]);
   });
+}
+
+/** The servers come and go at run time and have no cookie values, so HAProxy has to derive them. */
+function withDynamicCookie(directives: string, host: string): string {
+  if (!/^[ \t]*cookie[ \t]/m.test(directives)) return directives;
+  const text = directives.replace(/^[ \t]*cookie[ \t]+\S+(?=\s|$)(?!.*\sdynamic\b)/m, '$& dynamic');
+  return /^[ \t]*dynamic-cookie-key\s/m.test(text) ? text : `${text}\ndynamic-cookie-key ${host}`;
 }

@@ -23,6 +23,7 @@ import {
   proxyProblems,
   refusedCredentials,
   unattendedProxies,
+  unreachableCopies,
 } from './route-causes.ts';
 import { waitingMaintenance } from './maintenance-causes.ts';
 import { failedJobs } from './timer-causes.ts';
@@ -95,6 +96,7 @@ const finders = {
   'proxy-down': noProxy,
   'proxy-unattended': unattendedProxies,
   'proxy-problem': proxyProblems,
+  'proxy-cannot-connect': unreachableCopies,
   'proxy-refuses': refusedCredentials,
   'route-certificate-missing': missingCertificates,
   'route-certificate-expired': expiredRouteCertificates,
@@ -110,16 +112,30 @@ const finders = {
   'unit-skipped': skippedAfterBeingUp,
   'job-failed': failedJobs,
   'unit-pending': unitsWithoutMachine,
+  'credential-rolled-back': ({ snapshot: { credentials } }) =>
+    [...credentials.values()].flatMap(({ name, rollback, origin }) => {
+      if (rollback === undefined) return [];
+      return {
+        subject: name,
+        title: `The credential ${name} is rolled back`,
+        why: `${rollback}, so the previous value is in use.`,
+        remedy: `Set a correct value, or stay with this one: musterctl credential discard ${name}`,
+        since: origin.at ?? null,
+      };
+    }),
   'rebalance-failed': ({ snapshot: { rebalance } }) =>
     rebalance?.end?.type === 'failed'
       ? [{ title: 'The rebalance has failed', why: rebalance.end.reason }]
       : [],
-  'rollout-stuck': ({ stuckRollouts }) =>
+  'rollout-stuck': ({ stuckRollouts, snapshot: { projects } }) =>
     stuckRollouts.map(({ project, number, why, since = null, stuckAt }) => ({
       subject: project,
       title: `The rollout of ${project} is stuck at revision ${number}`,
       why: why ?? '',
-      remedy: `Apply a correction, or go back: musterctl rollout undo ${project}`,
+      remedy:
+        projects.get(project)?.done.length === 0
+          ? 'Apply a correction.'
+          : `Apply a correction, or go back: musterctl rollout undo ${project}`,
       project,
       since,
       causedBy: stuckAt?.unit ?? null,

@@ -1,5 +1,6 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
-import type { ProxyReport } from '../model/route.ts';
+import type { ProxyReport, UnreachableCopy } from '../model/route.ts';
+import { some } from '../text/first-few.ts';
 import { isServing } from './condition.ts';
 
 /**
@@ -12,6 +13,8 @@ import { isServing } from './condition.ts';
 export const proxyStates = ['up', 'down', 'away', 'absent'] as const;
 
 export interface ProxyStatus extends Pick<ProxyReport, 'machine' | 'refused'> {
+  /** Only those copies that are still up. Absent: there are none. */
+  readonly unreachable?: readonly UnreachableCopy[];
   readonly state: (typeof proxyStates)[number];
   readonly problem: string | null;
   /** Sentences for people: why it is not up, or not current. */
@@ -22,13 +25,31 @@ export interface ProxyStatus extends Pick<ProxyReport, 'machine' | 'refused'> {
 export function proxyStatus(snapshot: ClusterSnapshot, unit: string, machine: string): ProxyStatus {
   const { problem = null, refused = [] } = snapshot.proxies.get(machine) ?? {};
   const { state, why } = judge(snapshot, unit, machine);
+  const unreachable = (snapshot.proxies.get(machine)?.unreachable ?? []).filter(
+    (copy) =>
+      state === 'up' &&
+      snapshot.machines.has(copy.machine) &&
+      snapshot.addresses.get(copy.unit)?.get(copy.machine)?.isUp === true,
+  );
   const phrases = [
     ...(why === undefined ? [] : [why]),
     ...(problem === null ? [] : [`is not current: ${problem}`]),
     ...refused.map(({ credential, message }) => `refuses ${credential}: ${message}`),
+    ...(unreachable.length === 0 ? [] : [`cannot connect to ${portsPhrase(unreachable)}.`]),
   ];
   const notes = phrases.map((phrase) => `The proxy on ${machine} ${phrase}`);
-  return { machine, state, problem, refused, notes };
+  return {
+    machine,
+    state,
+    problem,
+    refused,
+    notes,
+    ...(unreachable.length > 0 && { unreachable }),
+  };
+}
+
+export function portsPhrase(copies: readonly UnreachableCopy[]): string {
+  return some(copies.map(({ unit, machine, port }) => `port ${port} of ${unit} on ${machine}`));
 }
 
 function judge(

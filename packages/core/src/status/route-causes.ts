@@ -3,6 +3,7 @@ import { some } from '../text/first-few.ts';
 import type { CertificateStatus } from './certificate-status.ts';
 import { isRecent } from './finding.ts';
 import type { Evidence, Finder, Finding } from './finding.ts';
+import { portsPhrase } from './proxy-status.ts';
 import { routesStatus } from './route-status.ts';
 import type { RoutesStatus, RouteStatus } from './route-status.ts';
 
@@ -54,6 +55,19 @@ export const proxyProblems: Finder = (evidence) =>
       title: `The proxy on ${machine} is not current`,
       why: problem,
       remedy: 'The log of its musterd says more: journalctl -u musterd',
+      machines: [machine],
+    };
+  });
+
+export const unreachableCopies: Finder = (evidence) =>
+  statusOf(evidence).proxies.flatMap(({ machine, unreachable }) => {
+    if (unreachable === undefined) return [];
+    return {
+      subject: machine,
+      title: `The proxy on ${machine} cannot connect to some copies`,
+      why: `There is no connection to ${portsPhrase(unreachable)}, so requests may fail.`,
+      remedy:
+        'Open these ports in the firewalls between the machines. Ports=auto needs 20000 to 29999.',
       machines: [machine],
     };
   });

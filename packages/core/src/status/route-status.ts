@@ -39,6 +39,8 @@ export interface RouteStatus extends RoutePath, Pick<RouteHost, 'host' | 'projec
 export interface RoutesStatus {
   readonly routes: readonly RouteStatus[];
   readonly proxyUnit: string | null;
+  /** As in `Routing.proxy`. Absent: there is no such unit. */
+  readonly certificates?: string;
   /** One for each entry machine. */
   readonly proxies: readonly ProxyStatus[];
   /** For people: why there is no entry machine, with the remedy. null: there is one. */
@@ -84,6 +86,7 @@ export function routesStatus(snapshot: ClusterSnapshot, now: number): RoutesStat
   return {
     routes,
     proxyUnit: proxy?.unit.name ?? null,
+    ...(proxy && { certificates: proxy.certificates }),
     proxies: proxies.map((each) => withLag(each, routes)),
     note: proxies.length === 0 ? whyNoEntry(proxy) : null,
   };

@@ -30,6 +30,11 @@ export function copiesThat(condition: Condition, verbs: Verbs, { isRefused = fal
         subject,
         title: `${clause(unit, units.length, verbs)} on ${some(machines, 2)}`,
         why: explainedFailure(first) ?? '',
+        // Java ends with 128 + SIGTERM after an orderly stop.
+        ...(first.exit?.status === 143 && {
+          remedy:
+            'If it ends like this when it is stopped, add SuccessExitStatus=143 to [Service].',
+        }),
         units,
         machines,
         since: isUndated ? null : group.reduce((at, { since }) => Math.min(at, since), Infinity),

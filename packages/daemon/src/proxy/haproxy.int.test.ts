@@ -1,7 +1,8 @@
 // needs: haproxy
 import { once } from 'node:events';
-import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { connect } from 'node:http2';
 import type { Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
@@ -145,6 +146,50 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     expect(await entry.ask(`${a}crash`)).toBe(502);
     expect(copies.flatMap(({ requests }) => requests)).toHaveLength(answers.length + 1);
     expect(entry.host.reloads).toBe(0);
+  });
+
+  test('a POST that its copy drops gets 502 on a reused connection, so no client repeats it', async () => {
+    await entry.start();
+    const agent = new Agent({ keepAlive: true });
+    expect(await entry.ask(a, { agent })).toBe('first');
+    expect(await entry.ask(`${a}crash`, { agent, method: 'POST' })).toBe(502);
+    expect(first.requests.map(({ method }) => method)).toEqual(['GET', 'POST']);
+    agent.destroy();
+  });
+
+  test('a cookie pins a client, also to a copy that came later, and maxconn can be raised', async () => {
+    records.set('route-haproxy.a.test', 'cookie SRV insert indirect');
+    records.set('route-haproxy.global', 'maxconn 123');
+    await entry.start();
+    await entry.loaded();
+    const later = await entry.program('later');
+    records.copy('later', later.port);
+    let cookie = '';
+    await entry.until(async () => {
+      const [response] = (await once(entry.request(a).end(), 'response')) as [IncomingMessage];
+      cookie = response.headers['set-cookie']?.[0]?.split(';')[0] ?? '';
+      return (await text(response)) === 'later';
+    });
+    for (let i = 0; i < 4; i += 1)
+      expect(await entry.ask(a, { headers: { cookie } })).toBe('later');
+    expect(readFileSync(`${entry.files}/haproxy.cfg`, 'utf8').match(/^ +maxconn.*/gm)).toEqual([
+      '  maxconn 123',
+    ]);
+  });
+
+  test('a path that was plain stays so until its host has a certificate', async () => {
+    const paths = [{ path: '/', isPlain: false, wasPlain: true as const }];
+    records.routes.put('a.test', {
+      host: 'a.test',
+      project: null,
+      paths,
+      modRevision: records.revision,
+    });
+    await entry.start();
+    expect(await entry.ask(a)).toBe('first');
+    records.set('route-acme.a.test', (await certificate('a.test')).pem, ['a.test']);
+    await entry.loaded();
+    expect(await entry.ask(a)).toBe(308);
   });
 
   test('a connection to a copy is kept only with a directive, and ends when the copy leaves', async () => {

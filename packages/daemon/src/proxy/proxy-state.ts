@@ -10,8 +10,14 @@ import type {
   WatchedRecords,
   WatchedSnapshot,
 } from '@muster/core';
-import type { ProxyRegistry, RunningProxy, StructureRecords } from '@muster/core/routes';
+import type {
+  ProxyRegistry,
+  ProxyServer,
+  RunningProxy,
+  StructureRecords,
+} from '@muster/core/routes';
 import type { ProxyHost, StoredProxy } from './proxy-host.ts';
+import type { Connect } from './reachability.ts';
 
 export interface ProxyParts {
   readonly host: ProxyHost;
@@ -22,6 +28,8 @@ export interface ProxyParts {
     readonly proxy: Pick<ProxyRegistry, 'routes' | 'acme' | 'publish'>;
   };
   readonly fetch: FetchValue;
+  /** Absent: all servers count as reachable. */
+  readonly connect?: Connect;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -41,6 +49,7 @@ export class ProxyState {
   unit: ProxyUnit | null = null;
   /** As of the last look. null: HAProxy did not answer. */
   running: RunningProxy | null = null;
+  unreachable: readonly ProxyServer[] = [];
   readonly #parts: ProxyParts;
   readonly #problems = new Map<string, string>();
   #stored: StoredProxy;

@@ -4,6 +4,7 @@ import { within } from './within.ts';
 
 /** A new server waits this long for etcd to list its port. */
 const patienceMs = 1_000;
+const maxUnreachable = 100;
 
 /** Writes `proxy/` and `proxied/`, one write at a time. The next pass of the tables repeats a failed one. */
 export class Reporter {
@@ -40,7 +41,7 @@ export class Reporter {
 
   async #write(): Promise<void> {
     const { registry, log } = this.#parts;
-    const { unit, running, stored, problem } = this.#state;
+    const { unit, running, stored, problem, unreachable } = this.#state;
     const servers = this.#due;
     this.#due = null;
     if (servers === null) return;
@@ -50,6 +51,11 @@ export class Reporter {
       thumbprint: stored.structure.thumbprint ?? undefined,
       refused: stored.refused.map(({ credential, message }) => ({ credential, message })),
       problem,
+      ...(unreachable.length > 0 && {
+        unreachable: unreachable
+          .slice(0, maxUnreachable)
+          .map((each) => ({ unit: each.unit, machine: each.machine, port: each.port })),
+      }),
     };
     const isStopped = running === null && unit?.isLaunched === false && !unit.hasProcesses;
     try {

@@ -10,6 +10,7 @@ import {
 } from '@muster/core/routes';
 import type { ProxyCommand, ProxyServer, ProxyTables, RunningProxy } from '@muster/core/routes';
 import type { ProxyParts, ProxyState } from './proxy-state.ts';
+import { Reachability } from './reachability.ts';
 import type { Reporter } from './reporter.ts';
 
 /** The time between two looks at HAProxy and its connections while something is under way. */
@@ -29,6 +30,7 @@ export class TableKeeper {
   readonly #parts: ProxyParts;
   readonly #state: ProxyState;
   readonly #reporter: Reporter;
+  readonly #reachability: Reachability | undefined;
   /** They are ahead of the file while that cannot be written. */
   #tables: ProxyTables;
   /** By `keyOf`. */
@@ -43,6 +45,8 @@ export class TableKeeper {
     this.#parts = parts;
     this.#state = state;
     this.#reporter = reporter;
+    this.#reachability =
+      parts.connect && new Reachability(parts.clock, parts.connect, () => this.loop.kick());
     this.#tables = state.stored.tables;
     this.#listed = serversIn(this.#tables);
     for (const server of state.stored.draining) this.#listed.set(keyOf(server), server);
@@ -97,6 +101,7 @@ export class TableKeeper {
     await this.#command().catch(note);
     await this.#release(used, wasReloading).then(save).catch(note);
     this.#state.setProblem('tables', problems[0] ?? null);
+    this.#state.unreachable = this.#reachability?.look([...used.values()]) ?? [];
     this.#reporter.publish([...this.#listed.values()]);
     this.loop.setResync(problems.length > 0 ? troubleMs : this.#pauseMs(used.size));
   }

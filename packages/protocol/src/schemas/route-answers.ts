@@ -64,6 +64,11 @@ const proxy = Type.Object(
     refused: Type.Array(Type.Object({ credential: Type.String(), message: Type.String() }), {
       description: 'Credentials whose present values HAProxy has refused.',
     }),
+    unreachable: Type.Optional(
+      Type.Array(Type.Object({ unit: Type.String(), machine, port: count() }), {
+        description: 'Copies that are up, and to which its machine cannot connect.',
+      }),
+    ),
     notes: Type.Array(Type.String(), { description: 'For people: why it is not up or current.' }),
   },
   { title: 'Proxy' },
@@ -74,6 +79,9 @@ export const routesAnswer = Type.Object(
     revision,
     routes: Type.Array(route, { description: 'Sorted by host and path.' }),
     proxyUnit: nullable(Type.String(), { description: 'The unit with `Proxy=`.' }),
+    certificates: Type.Optional(
+      Type.String({ description: 'Its `Certificates=`. Absent: there is no such unit.' }),
+    ),
     proxies: Type.Array(proxy, { description: 'One for each entry machine.' }),
     note: nullable(Type.String(), { description: 'For people: why there is no entry machine.' }),
     silentSince,

@@ -49,6 +49,13 @@ export function parseProxyReport(machine: string, stored: StoredKey): Parsed<Pro
       .objects('refused')
       .map((each) => ({ credential: each.text('credential'), message: each.text('message') })),
     ...f.optionalTexts('thumbprint', 'problem'),
+    ...(f.has('unreachable') && {
+      unreachable: f.objects('unreachable').map((each) => ({
+        unit: each.text('unit'),
+        machine: each.text('machine'),
+        port: each.count('port'),
+      })),
+    }),
     modRevision: stored.modRevision,
   }));
 }

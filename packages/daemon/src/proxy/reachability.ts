@@ -1,0 +1,68 @@
+import { connect } from 'node:net';
+import type { Clock } from '@muster/core';
+import { serverName } from '@muster/core/routes';
+import type { ProxyServer } from '@muster/core/routes';
+
+/** Returns whether a TCP connection can be opened. It never rejects. */
+export type Connect = (server: Pick<ProxyServer, 'ip' | 'port'>) => Promise<boolean>;
+
+interface Probe {
+  /** Boot-clock ms. Infinity: an attempt is under way. */
+  dueAt: number;
+  failures: number;
+}
+
+const connectMs = 2_000;
+const healthyMs = 60_000;
+const failingMs = 3_000;
+const maxAtOnce = 100;
+
+export const connectOverTcp: Connect = ({ ip: host, port }) =>
+  new Promise((resolve) => {
+    const socket = connect({ host, port, timeout: connectMs }).unref();
+    const end = (isOpen: boolean) => (): void => {
+      socket.destroy();
+      resolve(isOpen);
+    };
+    socket.on('connect', end(true)).on('timeout', end(false)).on('error', end(false));
+  });
+
+/**
+ * Finds the servers to which this machine cannot connect, as behind a firewall. A copy's own check
+ * cannot show that, because it runs on the copy's machine. The result changes no table.
+ */
+export class Reachability {
+  readonly #clock: Clock;
+  readonly #connect: Connect;
+  readonly #onChange: () => void;
+  #probes = new Map<string, Probe>();
+
+  constructor(clock: Clock, connectTo: Connect, onChange: () => void) {
+    this.#clock = clock;
+    this.#connect = connectTo;
+    this.#onChange = onChange;
+  }
+
+  /** Begins the attempts that are due, and returns the servers that have never answered or have failed twice. */
+  look(servers: readonly ProxyServer[]): ProxyServer[] {
+    const before = this.#probes;
+    const now = this.#clock.monotonic();
+    let begun = 0;
+    this.#probes = new Map();
+    return servers.filter((server) => {
+      const name = serverName(server);
+      const probe = before.get(name) ?? { dueAt: now, failures: 1 };
+      this.#probes.set(name, probe);
+      if (probe.dueAt <= now && begun++ < maxAtOnce) void this.#attempt(server, probe);
+      return probe.failures >= 2;
+    });
+  }
+
+  async #attempt(server: ProxyServer, probe: Probe): Promise<void> {
+    const before = probe.failures;
+    probe.dueAt = Infinity;
+    probe.failures = (await this.#connect(server)) ? 0 : Math.min(2, before + 1);
+    probe.dueAt = this.#clock.monotonic() + ([healthyMs, 0][probe.failures] ?? failingMs);
+    if (probe.failures !== before) this.#onChange();
+  }
+}
