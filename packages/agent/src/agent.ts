@@ -370,7 +370,7 @@ export class Agent {
       awaited: this.#jobs.awaited,
       marksAtRequest: this.#jobs.marksAtRequest,
       isHeld,
-      beforeStops: (units) => this.#publisher.announceStops(units),
+      beforeStops: (units) => this.#publisher.announceStops(units, this.leaving.cut),
     });
     this.#healed = new Set(outcome.healed);
     const more = all.length > tasks.length || outcome.doneWithoutJob > 0;

@@ -38,6 +38,8 @@ const firstPassMs = 10_000;
  * `Publisher` reports such a copy as stopping, and the leader then takes it out of its names.
  */
 export class Leaving {
+  /** As in the last `LeavePlan`. */
+  cut: LeavePlan['cut'] = new Set();
   readonly #options: LeavingOptions;
   readonly #running: RunningFiles;
   readonly #onChange: () => void;
@@ -110,7 +112,9 @@ export class Leaving {
     this.#files.keepOnly(pass.inputs);
     const isEnding = goesDown || sorted.ready.some(endsUnit);
     const drains: Drains = isEnding ? await this.#readDrains(sorted.ready, pass) : new Map();
-    const { leaving, held, waitsEnd } = await this.#plan(sorted.ready, pass, { goesDown, drains });
+    const plan = await this.#plan(sorted.ready, pass, { goesDown, drains });
+    const { leaving, held, waitsEnd } = plan;
+    this.cut = plan.cut;
     await this.#record(leaving, pass);
     this.#askProxies(leaving, drains);
     this.#wakeAt(waitsEnd);

@@ -68,6 +68,8 @@ export interface LeavePlan {
   readonly held: ReadonlySet<string>;
   /** For each copy that still waits, when that ends unless a name changes. */
   readonly waitsEnd: readonly number[];
+  /** The copies whose wait has run out while a proxy still uses them. */
+  readonly cut: ReadonlySet<string>;
 }
 
 /**
@@ -115,6 +117,7 @@ export function planLeave(
   );
   const leaving = new Map<string, number>();
   const waits = new Map<string, number>();
+  const cut = new Set<string>();
   for (const { unit, checkpoint, loaded } of inputs) {
     const copy = copies.get(unit);
     // A proxy that crashes in its wait is back before a load balancer has noticed.
@@ -128,13 +131,14 @@ export function planLeave(
     const until = checkpoint.leavesUntil ?? Math.ceil(now + copy.drainMs);
     const end = copy.drainMs === 0 ? now : Math.min(until, clientsGoneAt(copy));
     if (end > now) waits.set(unit, end);
+    else if (checkpoint.leavesUntil !== undefined && copy.proxies?.isUsed === true) cut.add(unit);
     if (end > now || checkpoint.leavesUntil !== undefined) leaving.set(unit, until);
   }
   const reversed = passed.map(([cause, follower]): Bond => [follower, cause]);
   const causes = [...withFollowers(waits.keys(), reversed)].filter((unit) => ending.has(unit));
   // A follower that went ahead would be restarted twice.
   const held = withFollowers(causes, passed);
-  return { leaving, held, waitsEnd: [...waits.values()] };
+  return { leaving, held, waitsEnd: [...waits.values()], cut };
 }
 
 function withFollowers(units: Iterable<string>, bonds: readonly Bond[]): ReadonlySet<string> {

@@ -75,18 +75,21 @@ export class Publisher {
   /**
    * Publishes that listed units are stopping, before systemd is asked to stop them. The leader then
    * takes them out of their names. Never rejects.
+   * @param cut - the units that still have requests
    */
-  async announceStops(units: readonly string[]): Promise<void> {
+  async announceStops(units: readonly string[], cut: ReadonlySet<string>): Promise<void> {
     const { registry, clock, log, addresses } = this.#options;
     const reports = new Map<string, StateReport>();
     for (const unit of units) {
       const published = this.#published.get(unit);
-      if (published === undefined || addresses?.isListed(unit) !== true) continue;
+      if (published === undefined || !(cut.has(unit) || addresses?.isListed(unit) === true))
+        continue;
       const report = {
         ...published.report,
         activeState: 'deactivating',
         subState: 'stop',
         since: clock.now(),
+        ...(cut.has(unit) && { cutsRequests: true as const }),
       };
       reports.set(unit, report);
       this.#published.set(unit, { ...published, report });

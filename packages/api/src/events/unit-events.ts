@@ -168,6 +168,11 @@ export function stateEvent(
     const what = reason === null ? 'no longer there' : `not known any more, ${reason}`;
     return { ...common, time: null, reason, text: `${place}: ${what}${was}` };
   }
+  if (after.cutsRequests === true && before?.cutsRequests !== true) {
+    const reason = 'its wait for open requests has run out';
+    const text = `${place}: is stopped, because ${reason}`;
+    return { ...common, type: 'requests-cut', time: after.since, reason, text };
+  }
   const [was, is] = [before?.check?.status, after.check?.status];
   if (is === 'failing' && was !== is) {
     const reason = checkNote(after);

@@ -45,6 +45,8 @@ export interface UnitState {
    * set it.
    */
   readonly crash?: Crash;
+  /** Only while it is stopped: a proxy still used the copy when its wait for clients ran out. */
+  readonly cutsRequests?: true;
   /** The port that the machine has given the copy for `Ports=auto`. */
   readonly port?: number;
   /** Only for a job with `Once=yes`: how far its latest run has come on this machine. */

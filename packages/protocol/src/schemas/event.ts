@@ -26,6 +26,7 @@ export const eventTypes = [
   'unit-reassigned',
   'unit-withdrawn',
   'unit-state',
+  'requests-cut',
   'unit-unhealthy',
   'unit-healthy',
   'change-failed',
@@ -129,7 +130,7 @@ type EventDetails =
       readonly details: Transition<AssignmentFacts>;
     }
   | {
-      readonly type: 'unit-state' | 'unit-unhealthy' | 'unit-healthy';
+      readonly type: 'unit-state' | 'requests-cut' | 'unit-unhealthy' | 'unit-healthy';
       readonly details: Transition<StateFacts>;
     }
   | {

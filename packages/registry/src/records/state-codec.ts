@@ -18,6 +18,7 @@ export function encodeState(s: StateReport): string {
     fetching: s.fetching,
     check: s.check,
     crash: s.crash,
+    cutsRequests: s.cutsRequests,
     port: s.port,
     mark: s.mark,
     timer: s.timer,
@@ -53,6 +54,7 @@ export function parseState(
     ...(f.isMarked('isSkipped') ? { isSkipped: true } : {}),
     ...f.optionalPart('exit', readExit),
     ...readFlapping(f.optionalCount('flapping')),
+    ...f.marks('cutsRequests'),
     ...f.optionalCounts('port'),
     ...f.optionalTexts('pulling'),
     ...f.optionalPart('fetching', (each) => ({

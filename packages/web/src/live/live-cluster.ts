@@ -9,7 +9,7 @@ import { MachineMemory } from './machine-memory.ts';
 import { sleep, whileVisible } from './waiting.ts';
 
 /** These events change only the list of states. */
-const stateTypes = ['unit-state', 'unit-unhealthy', 'unit-healthy'];
+const stateTypes = ['unit-state', 'requests-cut', 'unit-unhealthy', 'unit-healthy'];
 
 const minIntervalMs = 400;
 /** Not every change has an event, and the stream can be refused or broken. */

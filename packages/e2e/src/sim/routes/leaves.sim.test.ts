@@ -90,6 +90,19 @@ test('a new musterd that cannot read the file of a destroyed copy at first lets 
     await until(() => !hasBlog(home));
   }));
 
+test.each([true, false])('a stop says whether it cuts off requests: %s', (hasRequest) =>
+  play(1, async () => {
+    if (!hasRequest) entry.haproxy.disconnect(found(servers()[0]));
+    const before = scene.store.revision;
+    deploy('after-1', true);
+    await advance(40_000);
+    const states = JSON.stringify(
+      scene.store.backup().history.filter(({ revision }) => revision > before),
+    );
+    expect(states.includes('cutsRequests')).toBe(hasRequest);
+  }),
+);
+
 test('a proxy that crashes in its wait goes on with it', () =>
   play(1, async () => {
     entry.haproxy.disconnect(found(servers()[0]));
