@@ -6,12 +6,12 @@ import type { UnitInput } from '../decide/unit-task.ts';
 import { mountedPaths } from '../prepare/placed-unit.ts';
 import type { FileOptions } from '../prepare/placed-unit.ts';
 
-type Mounted = Pick<NonNullable<RunNote['active']>, 'mounted'>;
+type Mounted = Pick<NonNullable<RunNote['active']>, 'mounted' | 'destinations'>;
 
 /**
- * Notices that the files under a running service have left the store. A mount sticks to the deleted
- * file or folder, so the service needs a restart when they are back. The leader orders that, within
- * `MaxUnavailable=`, when it sees the code `files-replaced`.
+ * Notices that a running service has lost its files. A mount sticks to a file or folder that is deleted
+ * from the store, and the kernel detaches one whose mount point is deleted. The service then needs a
+ * restart. The leader orders that, within `MaxUnavailable=`, when it sees the code `files-replaced`.
  */
 export class MountedFiles {
   readonly #options: FileOptions;
@@ -29,17 +29,25 @@ export class MountedFiles {
     const { unitHost } = this.#options;
     if (unitHost === undefined || text === null || !mayHaveTrees(text)) return {};
     if (assignment?.run !== undefined || factsOf(unit, text).isOneshot) return {};
-    const mounted: Record<string, string> = {};
-    for (const path of mountedPaths(unit, text, this.#options)) {
-      const identity = await unitHost.identityOf(path);
+    const { sources, destinations } = mountedPaths(unit, text, this.#options);
+    const identities = async (paths: readonly string[]): Promise<[string, string][]> => {
+      const found = await Promise.all(paths.map((path) => unitHost.identityOf(path)));
       // A path that cannot be read now is not watched, because any later answer would look like a change.
-      if (identity !== null) mounted[path] = identity;
-    }
-    return { mounted };
+      return paths.flatMap((path, i) => (found[i] == null ? [] : [[path, found[i]]]));
+    };
+    // A mount point that musterd cannot see, as below `PrivateTmp=`, is not watched either.
+    const visible = (await identities(destinations)).filter(([, identity]) => identity !== '');
+    return {
+      mounted: Object.fromEntries(await identities(sources)),
+      ...(visible.length > 0 && { destinations: Object.fromEntries(visible) }),
+    };
   }
 
   /** Returns null while the unit has another order, because a problem would count as its answer. */
-  async problemOf(input: UnitInput, { mounted }: Mounted): Promise<Problem | null> {
+  async problemOf(
+    input: UnitInput,
+    { mounted, destinations = {} }: Mounted,
+  ): Promise<Problem | null> {
     const { assignment, checkpoint } = input;
     const { trees, unitHost } = this.#options;
     if (mounted === undefined || unitHost === undefined || assignment === null) return null;
@@ -47,12 +55,20 @@ export class MountedFiles {
     const revision = assignment.modRevision;
     const isCarriedOut = checkpoint?.answers === revision && checkpoint.pending === null;
     if (!isCarriedOut || assignment.isLeaving === true || assignment.role !== 'holder') return null;
-    const changed: string[] = [];
-    for (const [path, before] of Object.entries(mounted)) {
-      const identity = (await unitHost.identityOf(path)) ?? before;
-      if (identity !== before) changed.push(identity);
+    const changesOf = async (noted: Readonly<Record<string, string>>): Promise<string[]> => {
+      const identities: string[] = [];
+      for (const [path, before] of Object.entries(noted)) {
+        const identity = (await unitHost.identityOf(path)) ?? before;
+        if (identity !== before) identities.push(identity);
+      }
+      return identities;
+    };
+    const changed = await changesOf(mounted);
+    if (changed.length === 0) {
+      if ((await changesOf(destinations)).length === 0) return null;
+      const text = 'a mount point of its files was removed while it ran, so it needs a restart';
+      return { text, revision, details: { code: 'files-replaced' } };
     }
-    if (changed.length === 0) return null;
     const isBack = !changed.includes('');
     const text = isBack
       ? 'its files were replaced while it ran, and it needs a restart to see them'

@@ -1,4 +1,4 @@
-import { InvalidInputError, lastOption, quadletTypeIn } from '@muster/core';
+import { InvalidInputError } from '@muster/core';
 import {
   byPath,
   hasSpecifier,
@@ -11,6 +11,7 @@ import {
   resolveInTree,
 } from '@muster/core/files';
 import type { Entries, Manifest, UnitHost } from '@muster/core/files';
+import { destinationsOnHost } from './placed-unit.ts';
 import type { PlacedUnit } from './placed-unit.ts';
 
 /**
@@ -107,20 +108,12 @@ async function bindProblems(
 }
 
 async function destinationProblems(
-  { file, layout }: PlacedUnit,
+  placed: PlacedUnit,
   manifests: ReadonlyMap<string, Manifest>,
   host: UnitHost,
 ): Promise<string[]> {
-  const last = (option: string): string | null => lastOption(file, 'Service', option);
-  if (quadletTypeIn(file) !== null || layout.root !== null || last('RootImage') !== null) return [];
-  const root = last('RootDirectory') ?? '';
   const problems: string[] = [];
-  for (const mount of layout.mounts) {
-    const { destination, target } = mount;
-    const isOnHost = (mountAround(layout, mount)?.what ?? 'directory') === 'directory';
-    const expanded = layout.expand(root + target);
-    if (destination === undefined || !isOnHost || hasSpecifier(expanded)) continue;
-    const path = expanded.replaceAll('%%', '%');
+  for (const { destination, path } of destinationsOnHost(placed)) {
     const kind = manifests.get(destination)?.entries[0]?.type;
     const found = await host.look(path);
     if (found === 'creatable' || found === kind) continue;

@@ -11,7 +11,7 @@ import {
 import type { Digest, Manifest, TreeSupply } from '@muster/core/files';
 import { checkPlacement } from './check-placement.ts';
 import { placeUnit } from './placed-unit.ts';
-import type { FileOptions } from './placed-unit.ts';
+import type { FileOptions, PlacedUnit } from './placed-unit.ts';
 import type { Attempt, Provider } from './provider.ts';
 
 /** Each report of progress is a write to etcd. */
@@ -24,7 +24,7 @@ export function fileProvider(options: FileOptions & { readonly clock: Clock }): 
     expires: true,
     onChange: (listener) => trees?.onChange(listener),
     mayBeNeeded: mayHaveTrees,
-    need: ({ unit }, { text }) => {
+    need: ({ unit }, { text, assignment }) => {
       if (treesNamedIn(text).length === 0) return null;
       return async (attempt) => {
         const placed = placeUnit(unit, text, options);
@@ -33,6 +33,9 @@ export function fileProvider(options: FileOptions & { readonly clock: Clock }): 
         if (needsHostsFile(placed.layout)) host?.provideHostsFile();
         // This runs again after a pull, when the text is that of the generated service.
         if (attempt.text !== text) return;
+        // An assignment from before this boot has been carried out here before.
+        const isOfThisBoot = (assignment?.at ?? 0) >= clock.now() - clock.monotonic();
+        await readyForUse(unit, placed, assignment?.wasUp === true && isOfThisBoot, options);
         const isFinal = host !== undefined && quadletTypeIn(placed.file) === null;
         attempt.text = isFinal ? host.markAdapted(placed.text, attempt.hash) : placed.text;
         const isKept = async (digest: Digest): Promise<boolean> =>
@@ -41,16 +44,39 @@ export function fileProvider(options: FileOptions & { readonly clock: Clock }): 
       };
     },
     needForWritten: ({ unit }) => {
-      const text = host?.writtenText(unit) ?? '';
-      // The file also names the trees of other architectures, and that of an image.
-      const used = placesOfTrees(text).filter(
-        ([, digest]) =>
-          trees !== undefined && text.includes(trees.pathOf(digest).replaceAll('%', '%%')),
-      );
+      const used = writtenTrees(unit, options);
       if (used.length === 0) return null;
       return async (attempt) => void (await fetchAll(new Map(used), attempt, { trees, clock }));
     },
   };
+}
+
+/** Returns the trees that the unit's file on this machine uses, with their places. */
+function writtenTrees(unit: string, { trees, unitHost }: FileOptions): [string, Digest][] {
+  const text = unitHost?.writtenText(unit) ?? '';
+  // The file also names the trees of other architectures, and that of an image.
+  return placesOfTrees(text).filter(
+    ([, digest]) =>
+      trees !== undefined && text.includes(trees.pathOf(digest).replaceAll('%', '%%')),
+  );
+}
+
+/** @param wasUp - the unit has run before, so without a file here its clients have seen unknown files */
+async function readyForUse(
+  unit: string,
+  { digests, file }: PlacedUnit,
+  wasUp: boolean,
+  options: FileOptions,
+): Promise<void> {
+  const { trees, unitHost } = options;
+  if (trees === undefined) return;
+  const before = new Map(writtenTrees(unit, options));
+  for (const [place, digest] of digests) {
+    const replaced = before.get(place) ?? null;
+    if (replaced === digest) continue;
+    if (replaced !== null || wasUp) await trees.touchChanged(digest, replaced);
+    if (quadletTypeIn(file) === null) await unitHost?.allowPrograms?.(trees.pathOf(digest));
+  }
 }
 
 /** Returns the manifests by the names of the sources. */

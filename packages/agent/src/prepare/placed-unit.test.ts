@@ -18,6 +18,7 @@ const trees: TreeSupply = {
   architecture: 'x86-64',
   pathOf: (digest) => `/s/${digest[0]}`,
   provide: async () => manifest,
+  touchChanged: () => Promise.resolve(),
   onChange: () => () => undefined,
 };
 

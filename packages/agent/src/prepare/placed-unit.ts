@@ -1,17 +1,21 @@
 import { join } from 'node:path';
 import {
   InvalidInputError,
+  lastOption,
   messageOf,
   MusterError,
   parseUnitFile,
+  quadletTypeIn,
   serializeUnitFile,
 } from '@muster/core';
 import type { Prober, UnitFile } from '@muster/core';
 import {
   boundSources,
   FilesUnavailableError,
+  hasSpecifier,
   isSpoiledByName,
   layoutOf,
+  mountAround,
   pathExpander,
   placeFiles,
   placeOf,
@@ -68,17 +72,38 @@ export function placeUnit(
   return { file, layout, digests, text: serializeUnitFile(placed.file), image: placed.image };
 }
 
-/** Returns the paths of the store that a unit mounts. One that cannot be placed has none. */
-export function mountedPaths(unit: string, text: string, options: FileOptions): string[] {
+/** Returns the destinations whose mount points are on the machine's own file system. */
+export function destinationsOnHost({
+  file,
+  layout,
+}: PlacedUnit): { readonly destination: string; readonly path: string }[] {
+  const last = (option: string): string | null => lastOption(file, 'Service', option);
+  if (quadletTypeIn(file) !== null || layout.root !== null || last('RootImage') !== null) return [];
+  return layout.mounts.flatMap((mount) => {
+    const { destination, target } = mount;
+    const isOnHost = (mountAround(layout, mount)?.what ?? 'directory') === 'directory';
+    const expanded = layout.expand((last('RootDirectory') ?? '') + target);
+    if (destination === undefined || !isOnHost || hasSpecifier(expanded)) return [];
+    return { destination, path: expanded.replaceAll('%%', '%') };
+  });
+}
+
+/** Returns the paths of the store that a unit mounts, and where. One that cannot be placed has none. */
+export function mountedPaths(
+  unit: string,
+  text: string,
+  options: FileOptions,
+): { readonly sources: readonly string[]; readonly destinations: readonly string[] } {
   try {
-    const { layout, digests } = placeUnit(unit, text, options);
-    return layout.mounts.flatMap(({ what }) => {
+    const placed = placeUnit(unit, text, options);
+    const sources = placed.layout.mounts.flatMap(({ what }) => {
       if (typeof what !== 'object') return [];
-      const top = options.trees?.pathOf(digests.get(what.place) ?? '') ?? '';
+      const top = options.trees?.pathOf(placed.digests.get(what.place) ?? '') ?? '';
       return join(top, what.inside.replaceAll('%%', '%'));
     });
+    return { sources, destinations: destinationsOnHost(placed).map(({ path }) => path) };
   } catch (error) {
-    if (error instanceof MusterError) return [];
+    if (error instanceof MusterError) return { sources: [], destinations: [] };
     throw error;
   }
 }

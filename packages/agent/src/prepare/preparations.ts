@@ -5,7 +5,7 @@ import { isUp } from '../decide/is-up.ts';
 import { holdBack } from '../decide/hold-back.ts';
 import type { Obstacle, SortedTasks } from '../decide/hold-back.ts';
 import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
-import type { Attempt, Provide, Provider } from './provider.ts';
+import type { Attempt, PreparedUnit, Provide, Provider } from './provider.ts';
 import { hashToPrepare, hashToStart, TaskTexts } from './task-texts.ts';
 
 interface Need {
@@ -92,9 +92,9 @@ export class Preparations {
         return task;
       }
       const isRunning = isUp(inputs.get(unit)?.loaded ?? null);
-      const needs = this.#needsOf(task, text, isRunning);
-      if (text === undefined && needs.length === 0) return task;
       const assignment = inputs.get(unit)?.assignment ?? null;
+      const needs = this.#needsOf(task, text, { isRunning, assignment });
+      if (text === undefined && needs.length === 0) return task;
       const fileless =
         assignment !== null && getsNoFile(assignment)
           ? { ...task, write: null, reload: false }
@@ -120,13 +120,13 @@ export class Preparations {
   }
 
   /** @param text - undefined: it was not read, as for healing, or etcd does not have it */
-  #needsOf(task: UnitTask, text: string | undefined, isRunning: boolean): Need[] {
+  #needsOf(task: UnitTask, text: string | undefined, how: Omit<PreparedUnit, 'text'>): Need[] {
     const startsWritten = task.write === null && hashToStart(task) !== null;
     return this.#providers.flatMap((provider) => {
       const provide =
         text === undefined
           ? startsWritten && provider.needForWritten?.(task)
-          : provider.mayBeNeeded(text) && provider.need(task, { text, isRunning });
+          : provider.mayBeNeeded(text) && provider.need(task, { text, ...how });
       return provide ? { provider, provide } : [];
     });
   }

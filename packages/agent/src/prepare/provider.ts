@@ -1,4 +1,4 @@
-import type { AgentRegistry, QuadletSource, Revision, Unsubscribe } from '@muster/core';
+import type { AgentRegistry, Assignment, QuadletSource, Revision, Unsubscribe } from '@muster/core';
 import type { Download } from '@muster/core/files';
 import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
 
@@ -7,10 +7,7 @@ export interface Provider {
   /** A quick test of a unit file. If it is false, `need` is not called. */
   mayBeNeeded(text: string): boolean;
   /** Returns the work that the task has to wait for, or null. Each pass calls it, so it only reads. */
-  need(
-    task: UnitTask,
-    unit: { readonly text: string; readonly isRunning: boolean },
-  ): Provide | null;
+  need(task: UnitTask, unit: PreparedUnit): Provide | null;
   /** Like `need`, for a start of the unit file that is on disk, whose stored text was not read. */
   needForWritten?(task: UnitTask): Provide | null;
   /** The result gets old. It is provided for each revision of a task, and again after later work. */
@@ -25,6 +22,12 @@ export interface Provider {
   };
   /** After a call of the listener, units whose preparation has failed are tried again at once. */
   onChange?(listener: () => void): Unsubscribe | undefined;
+}
+
+export interface PreparedUnit {
+  readonly text: string;
+  readonly isRunning: boolean;
+  readonly assignment: Assignment | null;
 }
 
 /** It may be repeated, and changes nothing that runs. The message of an error is for the user. */

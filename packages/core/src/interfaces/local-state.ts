@@ -173,6 +173,8 @@ export interface RunNote {
         readonly since: number;
         /** Each path of the store that the run has mounted → its `UnitHost.identityOf` at that time. */
         readonly mounted?: Readonly<Record<string, string>>;
+        /** The same for its mount points on the host. */
+        readonly destinations?: Readonly<Record<string, string>>;
       }
     | undefined;
   /** The invocation id of the last run whose end is accounted for. */

@@ -50,6 +50,12 @@ export interface TreeStore {
    * this call if the store has all its files after all.
    */
   verify(digest: Digest, signal: AbortSignal): Promise<void>;
+  /**
+   * Gives the present time to the files of a tree that take the place of other content, because
+   * programs and browsers renew their caches only for a newer file.
+   * @param replaced - null, or a tree that the store does not have: all files count as changed
+   */
+  touchChanged(digest: Digest, replaced: Digest | null): Promise<void>;
   /** Returns the trees in which a file has been found to differ from its manifest. */
   damaged(): Promise<readonly Digest[]>;
   /**
@@ -80,6 +86,8 @@ export interface UnitHost {
   identityOf(path: string): Promise<string | null>;
   /** Whether the path is, or would be, on a file system that is mounted `noexec`. */
   isNoexec(path: string): boolean;
+  /** Lets systemd run the programs in a tree of the store, if SELinux would forbid that. */
+  allowPrograms?(tree: string): Promise<void>;
   /** Returns the unit file as muster has written it. null: there is none. */
   writtenText(unit: string): string | null;
   /** Returns a text that `Systemd.writeFile` accepts with the hash of the stored one. */
@@ -103,6 +111,7 @@ export interface TreeSupply {
     progress: (bytes: number, totalBytes: number) => void,
     signal: AbortSignal,
   ): Promise<Manifest>;
+  readonly touchChanged: TreeStore['touchChanged'];
   /** Calls back when a tree has come or gone, or one that could not be had may now be available. */
   onChange(listener: () => void): Unsubscribe;
 }

@@ -62,6 +62,10 @@ export class MachineTrees implements TreeSupply {
     });
   }
 
+  touchChanged(digest: Digest, replaced: Digest | null): Promise<void> {
+    return this.#parts.store.touchChanged(digest, replaced);
+  }
+
   onChange(listener: () => void): Unsubscribe {
     return this.#changed.add(listener);
   }
@@ -138,6 +142,7 @@ export class MachineTrees implements TreeSupply {
       add: (...call) => janitor.claim(call[0].digest, () => this.#upload(...call)),
       send: (digest, selection) => this.#send(digest, selection),
       verify: (digest, signal) => store.verify(digest, signal),
+      touchChanged: (digest, replaced) => store.touchChanged(digest, replaced),
       damaged: () => store.damaged(),
       remove: (digest, mayRemove) => store.remove(digest, mayRemove),
       prune: (unusedMs) => store.prune(unusedMs),

@@ -28,6 +28,12 @@ export class FakeSupply implements TreeSupply {
     return `/store/${digest}`;
   }
 
+  readonly touched: (readonly [Digest, Digest | null])[] = [];
+
+  async touchChanged(digest: Digest, replaced: Digest | null): Promise<void> {
+    this.touched.push([digest, replaced]);
+  }
+
   async provide(
     ...[digest, progress, signal]: Parameters<TreeSupply['provide']>
   ): Promise<Manifest> {

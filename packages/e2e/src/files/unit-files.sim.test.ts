@@ -21,12 +21,14 @@ let cluster: MemoryCluster;
 let supply: FakeSupply;
 let atDestination: Awaited<ReturnType<UnitHost['look']>>;
 let isStatFailing: boolean;
+let mountPoint: string;
 
 /** `supply` is that of the last machine. */
 async function begin(machines = 1): Promise<void> {
   cluster = new MemoryCluster(machines);
   atDestination = 'creatable';
   isStatFailing = false;
+  mountPoint = 'inode';
   for (const machine of cluster.machines) {
     const own = new FakeSupply(cluster.clock);
     supply = own;
@@ -44,7 +46,10 @@ async function begin(machines = 1): Promise<void> {
       hostsFile: '/run/muster/hosts',
       provideHostsFile: () => undefined,
       look: async () => atDestination,
-      identityOf: async (path) => (isStatFailing ? null : own.identityOf(path)),
+      identityOf: async (path) => {
+        if (isStatFailing) return null;
+        return path === '/opt/shop' ? mountPoint : own.identityOf(path);
+      },
       isNoexec: () => false,
       writtenText: (unit) => written.get(unit) ?? null,
       markAdapted: (text) => text,
@@ -195,6 +200,37 @@ test('a store that could not be read at the start of a service causes no restart
   isStatFailing = false;
   await cluster.clock.advance(100_000);
   expect([jobs(), (await state())?.problem]).toEqual([['start'], null]);
+});
+
+test('a service whose mount point is removed is restarted', async () => {
+  await begin();
+  await cluster.write('web.service', web(v1));
+  mountPoint = '';
+  await cluster.clock.advance(60_000);
+  expect(jobs()).toEqual(['start', 'restart']);
+});
+
+test('files get a new time when they replace others, here or on another machine', async () => {
+  await begin(2);
+  const pin = `MachineID=${cluster.machine(2).id}`;
+  await cluster.write('web.service', web(v1, pin));
+  expect(supply.touched).toEqual([]);
+  await cluster.write('web.service', web(large, pin));
+  await cluster.clock.advance(40_000);
+  expect(supply.touched).toContainEqual([large.digest, v1.digest]);
+  await cluster.write('other.service', web(v1));
+  await writeDrain(
+    {
+      units: cluster.machine(1).registry.units,
+      clock: cluster.clock,
+      origin: { by: 'test' },
+      signal: new AbortController().signal,
+    },
+    cluster.machine(1).id,
+    {},
+  );
+  await cluster.clock.advance(20_000);
+  expect(supply.touched).toContainEqual([v1.digest, null]);
 });
 
 test('replaced files restart one instance at a time, and no job', async () => {

@@ -20,6 +20,13 @@ export interface Placement {
   readonly target: string;
 }
 
+/** A file gets this time in seconds, or a later second than the file that it replaces. */
+export interface Touch {
+  readonly path: string;
+  readonly time: number;
+  readonly replaced: string | null;
+}
+
 export type Operations = ReturnType<typeof operations>;
 
 /**
@@ -218,6 +225,15 @@ export function operations(fs: typeof Fs, buffer: Uint8Array) {
         }
       }
       return entries.length;
+    },
+
+    touch(files: readonly Touch[]): void {
+      for (const { path, time, replaced } of files) {
+        const oldMs = replaced === null ? 0 : (statOf(replaced)?.mtimeMs ?? 0);
+        const newer = Math.max(time, Math.floor(oldMs / 1_000) + 1);
+        // A read-only disk must not keep a unit from its start.
+        unless([...damageCodes, 'EROFS', 'ENOSPC'], () => fs.lutimesSync(path, newer, newer));
+      }
     },
 
     /** Creates those of the folders that are missing. */

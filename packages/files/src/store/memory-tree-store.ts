@@ -116,6 +116,9 @@ export class MemoryTreeStore implements TreeStore {
     for (const file of filesOf(this.#get(digest))) this.#check(file);
   }
 
+  /** These files have no times. */
+  async touchChanged(): Promise<void> {}
+
   async damaged(): Promise<readonly Digest[]> {
     return [...this.#damaged];
   }

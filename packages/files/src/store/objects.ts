@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises';
 import type { FileEntry } from '@muster/core/files';
 import { batchesOf, batchLimits } from '../disk/disk.ts';
 import type { Disk } from '../disk/disk.ts';
-import type { WrittenPart } from '../disk/operations.ts';
+import type { Touch, WrittenPart } from '../disk/operations.ts';
 import { Checksum } from '../stream/checksum.ts';
 import { broken, tooLong } from '../stream/inflate.ts';
 import { mismatchOf } from '../stream/pack.ts';
@@ -116,6 +116,22 @@ export class Objects {
     if (files.length === 0) return;
     const pathOf = (file: FileEntry): string => this.#layout.object(sourceOf(file));
     await this.write(files, readFiles(this.#disk, files, pathOf, onRot), () => true, onWritten);
+  }
+
+  /** Dates files as if they arrived now. All trees that share one see its new time. */
+  async touch(
+    files: readonly FileEntry[],
+    placeOf: (file: FileEntry) => Omit<Touch, 'time'>,
+  ): Promise<void> {
+    for (const batch of batchesOf(files)) {
+      const now = Date.now() / 1_000;
+      const touches = batch.map((file) => ({
+        ...placeOf(file),
+        time: this.#times.next(file.size, now),
+      }));
+      await this.#disk.run('touch', touches);
+    }
+    this.#times.forgetBefore(Date.now() / 1_000);
   }
 
   /** Removes the objects that no tree has had for this time, except for the contents of `kept`. */

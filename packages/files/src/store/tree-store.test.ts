@@ -137,3 +137,19 @@ test('a digest cannot be a path', async () => {
   const removal = stores.open().remove('../..', () => Promise.resolve(true));
   await expect(removal).rejects.toThrow('"../.." is not a digest');
 });
+
+test('content that comes back is newer than what it replaces, and other files keep their time', async () => {
+  const store = stores.open();
+  const [good, bad] = [treeOf({ style: 'good', logo: 'x' }), treeOf({ style: 'evil', logo: 'x' })];
+  const timeOf = ({ digest }: typeof good, name: string): number =>
+    statSync(join(store.pathOf(digest), name)).mtimeMs;
+  for (const tree of [good, bad]) await add(store, tree);
+  const logo = timeOf(good, 'logo');
+  await store.touchChanged(good.digest, bad.digest);
+  expect(timeOf(good, 'style')).toBeGreaterThanOrEqual(
+    Math.floor(timeOf(bad, 'style') / 1000 + 1) * 1000,
+  );
+  expect(timeOf(good, 'logo')).toBe(logo);
+  await store.touchChanged(good.digest, null);
+  expect(timeOf(good, 'logo')).toBeGreaterThan(logo);
+});

@@ -163,6 +163,19 @@ class DiskTreeStore implements TreeStore {
     if (survey.wrong.length > 0) await this.#condemn(survey.rots, manifest);
   }
 
+  async touchChanged(digest: Digest, replaced: Digest | null): Promise<void> {
+    const before = replaced === null ? null : await this.manifest(replaced);
+    const old = new Map(filesOf(before?.entries ?? []).map((file) => [file.path, file]));
+    const changed = filesOf((await this.manifest(digest))?.entries ?? []).filter(
+      ({ path, sha256 }) => old.get(path)?.sha256 !== sha256,
+    );
+    const [home, oldHome] = [this.#layout.home(digest), before && this.#layout.home(before.digest)];
+    await this.#objects.touch(changed, (file) => ({
+      path: pathIn(home, file),
+      replaced: oldHome !== null && old.has(file.path) ? pathIn(oldHome, file) : null,
+    }));
+  }
+
   async remove(digest: Digest, mayRemove: () => Promise<boolean>): Promise<boolean> {
     await this.#clearOnce();
     return this.#lock.exclusive(async () => {

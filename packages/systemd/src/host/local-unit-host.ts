@@ -8,6 +8,7 @@ import { markAdapted } from '../files/generated-text.ts';
 import { defaultUnitDirectory, machineSpecifiers } from '../files/locations.ts';
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { replaceFile } from '../files/replace-file.ts';
+import { runCommand } from '../podman/run-command.ts';
 
 interface UnitHostOptions {
   readonly manager: ManagerKind;
@@ -33,6 +34,12 @@ export function localUnitHost(options: UnitHostOptions): UnitHost {
     markAdapted,
     isNoexec,
     identityOf,
+    allowPrograms: async (tree) => {
+      if (!existsSync('/sys/fs/selinux/enforce')) return;
+      // Files that podman has labelled for containers keep their label.
+      const programs = [tree, '-type', 'f', '-perm', '/111', '-context', '*:var_lib_t:*'];
+      await runCommand(['find', ...programs, '-exec', 'chcon', '-t', 'bin_t', '{}', '+'], { env });
+    },
     // musterd's own service may have a sandbox, in which everything is read-only.
     look: (path) =>
       look(manager === 'system' && existsSync('/proc/1/root/.') ? '/proc/1/root' : '', path),

@@ -32,6 +32,7 @@ function readNote(f: Fields): RunNote {
       invocationId: active.text('invocationId'),
       since: active.amount('since'),
       ...active.optionalPart('mounted', () => active.texts('mounted')),
+      ...active.optionalPart('destinations', () => active.texts('destinations')),
     })),
     ...f.optionalTexts('ended'),
     ...f.optionalPart('crash', readCrash),
