@@ -70,10 +70,10 @@ afterEach(() =>
 test('a command has what its service has, and leaves the service alone', async () => {
   const before = await cluster.running(['db@1.service']);
   const script = `test -O /run/db && ! test -w /etc && test -d $PGDATA && echo $WHO
-    cat $CREDENTIALS_DIRECTORY/password /srv/site/page; echo oops >&2; exit 3`;
+    cat $CREDENTIALS_DIRECTORY/password /run/credentials/db@1.service/password /srv/site/page; echo oops >&2; exit 3`;
   const { status, stdout, stderr } = await run(`db -- sh -c '${script}'`);
   expect(stderr).toMatch(/^muster-run-db-\S+ runs on \S+, as a copy of db@1.service\noops\n$/);
-  expect([status, stdout]).toEqual([3, 'db@1.service\nsecret\nhello\n']);
+  expect([status, stdout]).toEqual([3, 'db@1.service\nsecret\nsecret\nhello\n']);
   expect(await cluster.running(['db@1.service'])).toEqual(before);
   await until('ls -A /run/db/', /PGSQL/);
 });
@@ -139,6 +139,11 @@ test.each([
 test('the musterd after a crash stops a run and a terminal, but not a run with --nohup', async () => {
   const attached = run(`job -- ${waiting('attached')}`);
   const nohup = run(`--nohup job -- ${waiting('nohup')}`);
+  const half = lab.try(
+    1,
+    `{ echo half; until test -e /srv/half.end; do sleep 0.1; done; } | musterctl run job -- sh -c 'cat >/srv/half && touch /srv/whole'`,
+  );
+  await until('cat /srv/half', 'half');
   await lab.sh(
     1,
     `systemd-run -q --service-type=forking tmux -L crash new -d musterctl run job -- ${waiting('tty')}`,
@@ -147,6 +152,9 @@ test('the musterd after a crash stops a run and a terminal, but not a run with -
   await there('systemctl kill --kill-who=main -s KILL musterd');
   expect((await attached).status).toBe(255);
   await until('ls /run/systemd/system | grep -c muster-run-', '1');
+  await lab.sh(1, 'touch /srv/half.end');
+  expect((await half).status).toBe(255);
+  expect(await there('ls /srv')).not.toContain('whole');
   await there('touch /srv/nohup.end');
   expect((await nohup).status).toBe(7);
   expect(await there('cat /srv/attached /srv/nohup /srv/tty | wc -l')).toBe('3');

@@ -1,6 +1,7 @@
 import { backoffMs, messageOf, RunRefusedError, SystemdRefusedError } from '@muster/core';
 import type { RunHandle, RunRequest, RunResult } from '@muster/core';
 import { readLoggedEnd } from '../commands/logged-end.ts';
+import { holdInput, inputScope } from './hold-input.ts';
 import { runJournal } from './run-journal.ts';
 import { writeNote } from './run-notes.ts';
 import type { Note, StopReason } from './run-notes.ts';
@@ -34,6 +35,7 @@ export class LocalRun {
   #note: Note;
   #streams: RunStreams | undefined;
   #terminal: Terminal | undefined;
+  #inputHeld: Promise<void> | undefined;
   #pause = new AbortController();
   #looks = 0;
   #isHeld = false;
@@ -142,7 +144,13 @@ export class LocalRun {
   async #openStreams({ nohup, terminal }: RunRequest): Promise<readonly string[]> {
     if (nohup === true) return toJournal;
     this.#streams = new RunStreams(() => this.wake());
-    if (terminal === undefined) return this.#streams.listen(this.#directory);
+    if (terminal === undefined) {
+      const { service } = this.#note;
+      return this.#streams.listen(this.#directory, async (socket) => {
+        if (this.#note.result !== undefined) return;
+        await (this.#inputHeld = holdInput(this.#parts, service, socket));
+      });
+    }
     const holder = sideName(this.#note.service, 'terminal');
     this.#terminal = await openTerminal(this.#parts, holder, terminal, this.#streams);
     return this.#terminal.lines;
@@ -218,6 +226,8 @@ export class LocalRun {
       await this.#removeContainer();
       for (const role of ['prepare', 'remove', 'terminal'] as const)
         await units.remove(sideName(service, role));
+      await this.#inputHeld;
+      await units.remove(inputScope(service));
       removeSockets(this.#directory);
     }
     if (this.#isHeld) await units.release(service);

@@ -44,7 +44,13 @@ export function serviceCopy(original: Original, { work }: RunRequest): UnitFile 
     work.type === 'command'
       ? [commandLine(file, work.words)]
       : optionValues(file, 'Service', 'ExecStart');
-  const lines = commands.map((command) => `ExecStart=${command}`);
+  const has = (option: RegExp): boolean => file.options.some(({ name }) => option.test(name));
+  const lines = [
+    ...commands.map((command) => `ExecStart=${command}`),
+    // A program's configuration may name the credentials by the path that they have in the original.
+    ...(has(/^(?:Load|Set|Import)Credential/) ? ['BindReadOnlyPaths=-%d:/run/credentials/%n'] : []),
+    ...(has(/^NoExecPaths$/) ? ['ExecPaths=-/usr/bin/env'] : []),
+  ];
   return deriveCopy(original, [...mountsOf(file), ...optionsOf('Service', lines)]);
 }
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { createServer } from 'node:net';
-import type { Server } from 'node:net';
+import type { Server, Socket } from 'node:net';
 import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import type { Writable } from 'node:stream';
@@ -45,12 +45,20 @@ export class RunStreams {
     return this.#output;
   }
 
-  /** Opens the three sockets, and returns the lines with which a service connects to them. */
-  async listen(directory: string): Promise<string[]> {
+  /**
+   * Opens the three sockets, and returns the lines with which a service connects to them.
+   * @param beforeInput - is awaited before any input goes to the socket
+   */
+  async listen(
+    directory: string,
+    beforeInput: (socket: Socket) => Promise<void>,
+  ): Promise<string[]> {
     for (const [name] of names) {
       // systemd shuts down the direction that the command does not need.
       const server = createServer({ allowHalfOpen: name === 'stdin' }, (socket) =>
-        name === 'stdin' ? this.feed(socket) : this.collect(name, socket),
+        name === 'stdin'
+          ? this.feed(socket, () => beforeInput(socket))
+          : this.collect(name, socket),
       );
       this.#servers.push(server);
       await once(server.listen(join(directory, name)), 'listening');
@@ -60,10 +68,12 @@ export class RunStreams {
   }
 
   /** Of several commands, only the first one gets the input. */
-  feed(sink: Writable): void {
+  feed(sink: Writable, before?: () => Promise<void>): void {
     sink.on('error', () => this.dropInput());
-    if (this.#sinks.push(sink) === 1) this.#input.pipe(sink);
-    else sink.end();
+    const isEmpty = this.#input.writableEnded && this.#input.readableLength === 0;
+    if (this.#sinks.push(sink) > 1) sink.end();
+    else if (before === undefined || isEmpty) this.#input.pipe(sink);
+    else void before().then(() => this.#input.pipe(sink));
   }
 
   collect(stream: RunOutput['stream'], source: Readable): void {

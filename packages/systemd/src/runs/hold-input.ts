@@ -1,0 +1,34 @@
+import { spawn } from 'node:child_process';
+import type { Socket } from 'node:net';
+import { parseUnitName } from '@muster/core';
+import type { RunParts } from './run-units.ts';
+
+export function inputScope(copy: string): string {
+  return `${parseUnitName(copy).prefix}-input.scope`;
+}
+
+/**
+ * Keeps the socket of a command's input open in a process outside of musterd. If musterd crashes, the
+ * command then waits to be stopped, and does not take half an input for the whole. The real end of the
+ * input still arrives, because it is a shutdown(2). Never rejects.
+ */
+export function holdInput(
+  { manager, env, log }: RunParts,
+  copy: string,
+  socket: Socket,
+): Promise<void> {
+  const args = [`--${manager}`, '--scope', '--quiet', '--collect', `--unit=${inputScope(copy)}`];
+  const child = spawn('systemd-run', [...args, '/bin/sh', '-c', 'exec sleep infinity >&-'], {
+    env: { ...env, NOTIFY_SOCKET: undefined },
+    stdio: ['ignore', 'pipe', 'ignore', socket],
+  });
+  child.unref();
+  child.on('exit', (status) => {
+    if (status) log.warn({ unit: copy, status }, 'systemd-run cannot hold the input of a run open');
+  });
+  // The holder closes its output as soon as it is in its scope.
+  return new Promise((resolve) => {
+    child.on('error', () => resolve());
+    child.stdout?.on('close', resolve).resume();
+  });
+}
