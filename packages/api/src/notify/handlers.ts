@@ -38,7 +38,7 @@ export function notifyHandlers(
         const request = await readRequest(exchange);
         const stored = await units.notify.read();
         const snapshot = (await units.cluster()).snapshot();
-        assertHeeded(snapshot, 'notify');
+        assertHeeded(snapshot, request.format === 'chat' ? 'chat' : 'notify');
         const { settings, urls } = decideSettings(request, stored, {
           units: snapshot.units,
           origin,

@@ -1,6 +1,6 @@
 import type { Origin, Revision } from './unit.ts';
 
-export const notifyFormats = ['json', 'text'] as const;
+export const notifyFormats = ['json', 'text', 'chat'] as const;
 export const maxNotifyAfterMs = 24 * 3600_000;
 
 /** Says who is told about causes. It is stored under `notify`, without the URLs. */

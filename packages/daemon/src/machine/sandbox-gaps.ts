@@ -21,7 +21,12 @@ export async function readSandboxGaps(manager: 'system' | 'user'): Promise<Sandb
  * @param isContainer - most containers forbid bpf(2), which systemd finds out only after loading
  */
 export function sandboxGaps(maps: string, isContainer = false): SandboxGaps {
-  const version = /\/libsystemd-shared-(\d+)/.exec(maps)?.[1];
-  if (version !== undefined && Number(version) < firstVersion) return { cannotConfine: true };
+  if ((systemdVersionIn(maps) ?? firstVersion) < firstVersion) return { cannotConfine: true };
   return maps.includes('/libbpf.so') && !isContainer ? {} : { lacksPortFilter: true };
+}
+
+/** @param maps - the contents of /proc/1/maps */
+export function systemdVersionIn(maps: string): number | null {
+  const version = /\/libsystemd-shared-(\d+)/.exec(maps)?.[1];
+  return version === undefined ? null : Number(version);
 }

@@ -11,6 +11,8 @@ export function messageFor(
 ): string {
   const { open, unsent: changes, dropped } = record;
   const text = changes.length === 0 ? 'Test: notifications of muster arrive here' : textOf(record);
+  // Google Chat refuses fields that it does not know.
+  if (format === 'chat') return `${JSON.stringify({ text: `Cluster ${cluster}\n${text}` })}\n`;
   const body = { cluster, text, open: open.length, ...(dropped > 0 && { dropped }), changes };
   return `${format === 'text' ? text : JSON.stringify(body)}\n`;
 }

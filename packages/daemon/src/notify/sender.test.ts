@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { messageFor } from './message.ts';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
@@ -34,4 +35,11 @@ test.each([
   const sent = sender.send({ ...nothingNotified, unsent }, new AbortController().signal);
   expect(await sent.finally(() => server.close())).toBe(result);
   expect(lines).toEqual(unsent.slice(0, arrived).map(({ title }) => `Began: ${title}`));
+});
+
+test('the format chat has only a text, which names the cluster', () => {
+  const record = { open: [], unsent: [], dropped: 0, modRevision: 1 };
+  expect(JSON.parse(messageFor('c1', record, 'chat'))).toEqual({
+    text: expect.stringMatching(/^Cluster c1\nTest/),
+  });
 });

@@ -18,7 +18,11 @@ export interface Sender {
 
 const limitMs = 10_000;
 const unitLimitMs = 60_000;
-const contentTypes = { json: 'application/json', text: 'text/plain; charset=utf-8' };
+const contentTypes = {
+  json: 'application/json',
+  chat: 'application/json',
+  text: 'text/plain; charset=utf-8',
+};
 
 /** The URLs are read for each call. A heartbeat therefore also proves that etcd answers. */
 export function createSender({ registry, clusterName, runUnit }: SenderOptions): Sender {

@@ -11,6 +11,7 @@ import { runProgram, systemctl } from '../service-manager/run-program.ts';
 import { acquireInstanceLock, AlreadyRunningError } from '../state-files/instance-lock.ts';
 import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
+import { readSystemWarnings } from './system-warnings.ts';
 
 export const musterdService = 'musterd.service';
 const hint = 'see journalctl -u musterd, and run this command again';
@@ -61,6 +62,7 @@ export async function startMember(setup: Setup, { role, etcd }: Membership): Pro
     role === 'server' && etcd === null ? [etcdService, musterdService] : [musterdService];
   const warning = units.includes(etcdService) ? untestedWarning(await installedEtcd()) : null;
   if (warning !== null) setup.note(`warning: ${warning}`);
+  for (const each of await readSystemWarnings()) setup.note(`warning: ${each}`);
   await systemctl('enable', ...units);
   step('starting musterd');
   const client = localApi(setup);

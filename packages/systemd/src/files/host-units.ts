@@ -66,8 +66,8 @@ function listNames(directories: readonly string[]): Set<string> | null {
 export function describe(path: string, name: string): string {
   if (isMask(path)) return `${name} is masked on this machine by ${path}`;
   return path.endsWith(`/${name}`)
-    ? `this machine has a unit ${name} of its own: ${path}`
-    : `this machine has the template of ${name} of its own: ${path}`;
+    ? `this machine has a unit ${name} of its own: ${path}; give yours another name`
+    : `this machine has the template of ${name} of its own: ${path}; give yours another name`;
 }
 
 /** systemd treats a link to /dev/null and an empty file as a mask. */
