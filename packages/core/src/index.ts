@@ -212,7 +212,7 @@ export type {
   RequestedMoves,
   StartedMove,
 } from './model/move.ts';
-export { parseRequirements, unknownFleetOptions } from './options/requirements.ts';
+export { misspeltOptions, parseRequirements, unknownFleetOptions } from './options/requirements.ts';
 export type { Requirements } from './options/requirements.ts';
 export { rescheduleDelayMs } from './options/reschedule.ts';
 export type { Reschedule } from './options/reschedule.ts';

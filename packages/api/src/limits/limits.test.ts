@@ -220,6 +220,15 @@ test.each([
   await expect(set(project, { ...quota, ...request })).rejects.toThrow(text);
 });
 
+test('a condition that leaves a running unit without a machine needs force', async () => {
+  fixture.cluster.addMachine(here, '10.0.0.1', { recordVersion });
+  await rollOut({ ...unit('shop-a'), desiredState: 'launched' });
+  await fixture.cluster.assign('shop-a.service', here);
+  const machines = ['muster-role=wroker'];
+  await expect(set('shop', { machines })).rejects.toThrow('would stop shop-a.service');
+  await expect(set('shop', { machines, force: true })).resolves.toBeDefined();
+});
+
 test('limits need a cluster made by init, without an older musterd', async () => {
   expect(await ask('PATCH', '/v1/limits/bank', quota)).toMatchObject({
     error: { code: 'no-authority' },

@@ -2,18 +2,23 @@ import { isHolder, storedFacts } from '@muster/core';
 import { placesOfTrees } from '@muster/core/files';
 import type { UnitChangeBody } from '@muster/protocol';
 import { holdersOf } from '../files/holders.ts';
+import { lostRouteWarnings } from '../routes/lost-routes.ts';
 import { routeWarnings } from '../routes/route-warnings.ts';
 import { changeOfRevision } from '../routes/routing-change.ts';
 import { destroyedDataWarning, lostHomeWarnings } from '../units/sticky-files.ts';
 import { unmatchedPeers } from '../units/unmatched-peers.ts';
 import type { Draft } from './draft.ts';
+import { sharedDataWarnings } from './shared-data.ts';
 
 /** Returns a function that warns of what a change means for data, routes and the next failover. */
 export function planWarnings(draft: Draft): (change: UnitChangeBody) => string[] {
   const { snapshot, wanted, due, destroyed, predecessors } = draft;
   const hashes = new Map(due.map(({ name, hash }) => [name, hash]));
   const peers = unmatchedPeers(snapshot, { units: due, files: wanted.files, destroyed });
-  const ofRoutes = routeWarnings(snapshot, changeOfRevision(draft));
+  const routing = changeOfRevision(draft);
+  const ofRoutes = routeWarnings(snapshot, routing);
+  const ofLostRoutes = lostRouteWarnings(snapshot, routing);
+  const ofSharedData = sharedDataWarnings(draft);
   const ofData = ({ unit, action, to }: UnitChangeBody): string[] => {
     const home = snapshot.homes.get(unit);
     if (home === undefined) return [];
@@ -43,9 +48,11 @@ export function planWarnings(draft: Draft): (change: UnitChangeBody) => string[]
   };
   return (change) => [
     ...ofData(change),
+    ...(hashes.has(change.unit) ? ofSharedData(change.unit) : []),
     ...(peers.get(change.unit) ?? []),
     ...ofPlace(change),
     ...ofFiles(change),
     ...[ofRoutes.get(change.unit) ?? []].flat(),
+    ...(ofLostRoutes.get(change.unit) ?? []),
   ];
 }

@@ -2,9 +2,11 @@ import {
   excessPhrase,
   firstFewSentences,
   groupSizes,
+  misspeltOptions,
   olderMachines,
   stepBudget,
   ownerPhrase,
+  parseIfValid,
   parseUnitName,
   templateOf,
 } from '@muster/core';
@@ -31,6 +33,7 @@ export function refusalsOf(draft: Draft, forecast: Forecast): readonly string[] 
     older ?? ignoredFile(draft) ?? ignoredHeir(draft) ?? brokenOnce(draft),
     ...firstFewSentences(strandedHeirs(draft, preview), (each) => each),
     ...firstFewSentences(foreignUnits(draft), (each) => each),
+    ...firstFewSentences(newTypos(draft), (each) => each),
     ...(draft.next.isNeeded ? decideClaim(draft.snapshot, changeOfRevision(draft)).refusals : []),
     beyondBudget(draft, forecast),
     tooMany(draft, first),
@@ -44,6 +47,29 @@ function ignoredFile({ snapshot, due, wanted }: Draft): string | null {
     snapshot,
     fresh.map(({ name, hash }) => [name, wanted.files.get(hash)]),
   );
+}
+
+/** A typo that the stored file has already is only a warning, so that later changes still deploy. */
+function newTypos({ snapshot, due, wanted, request }: Draft): string[] {
+  if (request.force === true || request.units === undefined) return [];
+  const files = new Map(
+    due
+      .map(({ name, hash, current }) => [templateOf(name) ?? name, { hash, current }] as const)
+      .reverse(),
+  );
+  return [...files].flatMap(([name, { hash, current }]) => {
+    // A new instance has the typos of its template.
+    const before = (current ?? snapshot.units.get(name))?.hash ?? '';
+    const typos = hash === before ? [] : typosIn(wanted.files.get(hash));
+    const known = typos.length === 0 ? [] : typosIn(snapshot.files.get(before));
+    return typos
+      .filter((typo) => !known.includes(typo))
+      .map((typo) => `${name}: ${typo}: correct it, or say --force`);
+  });
+}
+
+function typosIn(text: string | undefined): string[] {
+  return misspeltOptions(parseIfValid(text) ?? { options: [] });
 }
 
 function ignoredHeir({ snapshot, predecessors: [predecessor] }: Draft): string | null {

@@ -1,8 +1,11 @@
 import {
   InvalidInputError,
+  lastOption,
   maxProjectUnits,
   NotFoundError,
+  parseIfValid,
   parseUnitName,
+  serializeUnitFile,
   templateOf,
   UnitFileSyntaxError,
 } from '@muster/core';
@@ -52,14 +55,33 @@ export function wantedUnits(
   if (project.revision === 0) throw noSuchProject(snapshot, project.name);
   if (undo === undefined) return { units: new Map(), files: new Map() };
   const earlier = restored(snapshot, earlierRevision(snapshot, project, undo));
-  if (reading.limits === null) return earlier;
+  const homed = filesThatLoseHomes(snapshot, earlier);
+  if (reading.limits === null && homed.size === 0) return earlier;
   // The limits may have changed since, so the files are checked again and get today's sandbox.
   const again = [...earlier.units].map(([name, unit]) => ({
     ...unit,
     name,
-    file: earlier.files.get(unit.hash) ?? '',
+    file: homed.get(unit.hash) ?? earlier.files.get(unit.hash) ?? '',
   }));
   return { ...earlier, ...readUnits(snapshot, again, reading) };
+}
+
+/**
+ * An undo must not let a unit leave its data. Returns hash → text with `Sticky=yes`, for the files from
+ * before a unit became sticky.
+ */
+function filesThatLoseHomes(
+  snapshot: ClusterSnapshot,
+  { units, files }: Wanted,
+): Map<string, string> {
+  const texts = new Map<string, string>();
+  for (const [name, { hash }] of units) {
+    const file = snapshot.homes.has(name) ? parseIfValid(files.get(hash)) : null;
+    if (file === null || lastOption(file, 'X-Fleet', 'Sticky') !== null) continue;
+    const options = [...file.options, { section: 'X-Fleet', name: 'Sticky', value: 'yes' }];
+    texts.set(hash, serializeUnitFile({ options }));
+  }
+  return texts;
 }
 
 /** Returns the units that have one of these files. */

@@ -10,12 +10,13 @@ import { readReplacement, replacementOptions } from './replacement.ts';
 import type { Replacement } from './replacement.ts';
 import { readMetadata } from './metadata.ts';
 import type { MetadataTest } from './metadata-expression.ts';
-import { closestWord } from '../text/suggestions.ts';
+import { closestWithin, closestWord } from '../text/suggestions.ts';
 import { readOnPartition } from './on-partition.ts';
 import type { OnPartition } from '../model/assignment.ts';
 import {
   fleetSection,
   fleetValues,
+  isMisspelt,
   lastFleetValue,
   misplacedOptions,
   misspeltFleetSections,
@@ -36,7 +37,7 @@ import type { Reschedule } from './reschedule.ts';
 import { dependencyWarnings } from './dependency-warnings.ts';
 import { readResources, resourceOptions } from './resources.ts';
 import type { Resources } from './resources.ts';
-import type { UnitFile } from '../unit-file/parser.ts';
+import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { parseUnitName, withDefaultSuffix } from '../unit-file/unit-name.ts';
 import { laterQuadletType } from '../quadlet/podman-version.ts';
 import type { PodmanNeeds } from '../quadlet/podman-version.ts';
@@ -330,6 +331,16 @@ export function unknownFleetOptions(file: UnitFile): string[] {
         `${option} in [${fleetSection}] is not known and has no effect; the nearest known option is ${closestWord(option, fleetOptions)}`,
     ),
   ];
+}
+
+/** Returns those warnings of `unknownFleetOptions` that are evidently about a typing error. */
+export function misspeltOptions(file: UnitFile): string[] {
+  const isTypo = ({ section, name }: UnitOption): boolean =>
+    section === fleetSection
+      ? !name.startsWith('X-') &&
+        closestWithin(name, fleetOptions, name.length > 4 ? 2 : 1) !== null
+      : isMisspelt(section);
+  return unknownFleetOptions({ options: file.options.filter(isTypo) });
 }
 
 function machineIdWarnings(ids: readonly string[], name: string): string[] {

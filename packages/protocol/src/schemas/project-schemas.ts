@@ -55,6 +55,7 @@ export const projectRequest = request(
     ),
     adopt: flag('Takes over units that belong to no project, or to another one.'),
     reset: flag('Also undoes what was changed by hand.'),
+    force: flag('Accepts options of `[X-Fleet]` that look misspelt.'),
     base: Type.Optional(
       count({ description: 'Refuses unless the project is at this revision. 0: it is new.' }),
     ),

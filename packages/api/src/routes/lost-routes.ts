@@ -1,0 +1,73 @@
+import { some, storedFacts } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core';
+import { proxyCredentials, routeKey } from '@muster/core/routes';
+import type { Route } from '@muster/core/routes';
+import type { NextUnit, RoutingChange } from './routing-change.ts';
+
+/** Returns unit → warnings about the routes, the proxy and the access rules that a change takes away. */
+export function lostRouteWarnings(
+  snapshot: ClusterSnapshot,
+  change: RoutingChange,
+): ReadonlyMap<string, readonly string[]> {
+  const stored = (name: string): NextUnit[] => {
+    const unit = snapshot.units.get(name);
+    if (unit?.desiredState !== 'launched') return [];
+    const facts = storedFacts(snapshot, name, unit.hash);
+    return [{ name, project: unit.project?.name ?? null, desiredState: 'launched', facts }];
+  };
+  const changed = new Set([...change.units.map(({ name }) => name), ...change.destroyed]);
+  const before = [...changed]
+    .flatMap(stored)
+    .filter(({ facts: { routing } }) => (routing.routes ?? routing.proxy) !== undefined);
+  if (before.length === 0) return new Map();
+  const after = [
+    ...[...snapshot.units.keys()].filter((name) => !changed.has(name)).flatMap(stored),
+    ...change.units.filter(({ desiredState }) => desiredState === 'launched'),
+  ];
+  const served = new Set(after.flatMap(routesOf).map(routeKey));
+  const hasProxy = after.some(({ facts }) => facts.routing.proxy);
+  const newHosts = hostsOf(change.units.flatMap(routesOf)).filter(
+    (host) => !snapshot.routes.get(host)?.paths.length && !hasDirectives(snapshot, host),
+  );
+  const warningsOf = (unit: NextUnit): string[] => {
+    const lost = routesOf(unit).filter((route) => !served.has(routeKey(route)));
+    const next = change.units.filter(({ name }) => name === unit.name).flatMap(routesOf);
+    // The routes of a unit that was renamed together with its host are in another unit.
+    const open = newHosts.filter((host) => lost.length > 0 || hostsOf(next).includes(host));
+    const guarded = hostsOf(routesOf(unit)).filter((host) => hasDirectives(snapshot, host));
+    const orphans = unit.facts.routing.proxy && !hasProxy ? hostsWithOwners(after) : [];
+    return [
+      lost.length > 0 && `no unit serves ${some(lost.map(nameOf))} any more`,
+      open.length > 0 &&
+        guarded.length > 0 &&
+        `${some(guarded.map((host) => proxyCredentials.directives + host))} does not apply to ${some(open)}, so a password or access list in it does not either: set ${proxyCredentials.directives}${open[0]} first`,
+      orphans.length > 0 && `no proxy is left to serve ${some(orphans)}`,
+    ].filter((warning) => warning !== false);
+  };
+  return new Map(before.map((unit) => [unit.name, warningsOf(unit)]));
+}
+
+function routesOf({ facts }: NextUnit): readonly Route[] {
+  return facts.routing.routes ?? [];
+}
+
+function hostsOf(routes: readonly Route[]): string[] {
+  return [...new Set(routes.map(({ host }) => host))];
+}
+
+function nameOf({ host, path }: Route): string {
+  return path === '/' ? host : host + path;
+}
+
+function hostsWithOwners(units: readonly NextUnit[]): string[] {
+  const named = units.flatMap((unit) =>
+    hostsOf(routesOf(unit)).map((host) =>
+      unit.project === null ? host : `${host} of project ${unit.project}`,
+    ),
+  );
+  return [...new Set(named)].sort();
+}
+
+function hasDirectives({ credentials }: ClusterSnapshot, host: string): boolean {
+  return credentials.has(proxyCredentials.directives + host);
+}

@@ -1,0 +1,101 @@
+import type { ProjectRequest } from '@muster/protocol';
+import { ProjectCluster, service, template } from './project-cluster.ts';
+import type { Units } from './project-cluster.ts';
+
+let cluster: ProjectCluster;
+beforeEach(async () => {
+  cluster = new ProjectCluster(2);
+  await cluster.start();
+});
+afterEach(() => cluster.stop());
+
+const has = (text: string): unknown => expect.stringContaining(text);
+const withData = (name: string, fleet = '', lines = ''): Units[number] =>
+  service(name, 'v1', `Sticky=yes\n${fleet}\n[Service]\nStateDirectory=blog\n${lines}`);
+const routed = (name: string, ...hosts: string[]): Units[number] =>
+  service(name, 'v1', ['Ports=auto', ...hosts.map((host) => `Route=${host}`)].join('\n'));
+
+async function warnings(
+  request: ProjectRequest,
+  about: RegExp,
+  project = 'shop',
+): Promise<string[]> {
+  const { changes } = await cluster.plan(request, project);
+  return changes.flatMap((change) => change.warnings).filter((text) => about.test(text));
+}
+
+describe('a data directory', () => {
+  const shared = /uses .* too/;
+
+  test('of another project is named', async () => {
+    await cluster.apply({ units: [withData('web')] });
+    expect(await warnings({ units: [withData('stage')] }, shared, 'staging')).toEqual([
+      has('web.service uses /var/lib/blog too, and belongs to project shop'),
+    ]);
+  });
+
+  test.each([
+    ['are not tied', '', '', 'tie them together with MachineOf='],
+    ['have two dynamic users', 'MachineOf=web.service', 'DynamicUser=yes', 'the same User='],
+  ])('is named if its units %s', async (_, fleet, lines, remedy) => {
+    const units = [withData('web', '', lines), withData('migrate', fleet, lines)];
+    expect(await warnings({ units }, shared)).toEqual([has(remedy), has(remedy)]);
+  });
+
+  test('may be shared by tied units of one user, by instances, and with an heir', async () => {
+    const user = 'DynamicUser=yes\nUser=blog';
+    const tied = [withData('web', '', user), withData('migrate', 'MachineOf=web.service', user)];
+    const instances = template('db', 2, 'v1', 'Sticky=yes\n[Service]\nStateDirectory=db');
+    expect(await warnings({ units: [...tied, ...instances] }, shared)).toEqual([]);
+    await cluster.apply({ units: [withData('web')] });
+    expect(await warnings({ units: [withData('site')] }, shared)).toEqual([]);
+  });
+});
+
+describe('a plan names', () => {
+  const lost = /any more|does not apply|no proxy is left/;
+
+  test('a host that loses its route, but none that goes to another unit', async () => {
+    await cluster.apply({ units: [routed('web', 'a.test', 'b.test', 'c.test')] });
+    const units = [routed('web', 'a.test'), routed('api', 'b.test')];
+    expect(await warnings({ units }, lost)).toEqual(['no unit serves c.test any more']);
+  });
+
+  test('directives that a new host of the unit does not get', async () => {
+    await cluster.apply({ units: [routed('web', 'a.test')] });
+    await cluster.setCredential('route-haproxy.a.test', 'http-request deny');
+    expect(await warnings({ units: [routed('web', 'a.test', 'b.test')] }, lost)).toEqual([
+      has('route-haproxy.a.test does not apply to b.test'),
+    ]);
+  });
+
+  test('the hosts of other projects that lose their proxy', async () => {
+    await cluster.begin({
+      units: [service('proxy', 'v1', 'Global=true\nPorts=80 443\nProxy=haproxy')],
+    });
+    await cluster.apply({ units: [routed('notes', 'notes.test')] }, 'notes');
+    expect(await warnings({ destroy: true }, lost)).toEqual([
+      'no proxy is left to serve notes.test of project notes',
+    ]);
+  });
+});
+
+test('a new misspelt option is refused unless forced, and a known or foreign one is not', async () => {
+  const refusals = async (request: ProjectRequest) => (await cluster.plan(request)).refusals;
+  const units = [service('a', 'v1', 'OnPartiton=stop')];
+  expect(await refusals({ units })).toEqual([has('the nearest known option is OnPartition')]);
+  expect(await refusals({ units: [service('a', 'v1', 'Team=payments')] })).toEqual([]);
+  await cluster.apply({ units: [...units, ...template('w', 1, 'v1', 'Stiky=yes')], force: true });
+  expect(await refusals({ units: template('w', 2, 'v1', 'Stiky=yes') })).toEqual([]);
+  expect(await refusals({ units: [service('a', 'v2', 'OnPartiton=stop')] })).toEqual([]);
+});
+
+test('an undo to a file without Sticky=yes keeps the unit with its data', async () => {
+  await cluster.apply({ units: [service('db')] });
+  await cluster.apply({ units: [service('db', 'v2', 'Sticky=yes')] });
+  const home = (await cluster.snapshot()).homes.get('db.service')?.machine;
+  expect(home).toBeDefined();
+  expect(await cluster.apply({ undo: 1 })).toMatchObject({ state: 'done' });
+  expect(await cluster.programs()).toEqual({ db: 'v1' });
+  expect((await cluster.snapshot()).homes.get('db.service')?.machine).toBe(home);
+});
