@@ -51,6 +51,15 @@ describe('a URL', () => {
     write({ 'a.service': `${simple}[X-Fleet]\n${line}\n` });
   }
 
+  test('is downloaded after a 502, whatever ~/.curlrc says', async () => {
+    write({ '.curlrc': 'write-out = "more"\nremote-name-all\n' });
+    let attempts = 0;
+    answer = (_, response) => response.writeHead((attempts += 1) === 1 ? 502 : 200).end('tool');
+    name('/tool', 'tool');
+    expect(await run(submit)).toMatchObject({ status: 0 });
+    expect(attempts).toBe(2);
+  });
+
   async function manifestOf(unit: string) {
     const [digest = ''] = treesNamedIn((await run(`cat ${unit}`)).out);
     const manifest = await stored().manifest(digest);

@@ -1,5 +1,7 @@
+// needs: git
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { rmSync } from 'node:fs';
+import { chmodSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { treesNamedIn } from '@muster/core/files';
 import { ApiProxy } from './testing/api-proxy.ts';
@@ -98,10 +100,59 @@ test('a plan shows no line of a credential or of a secret that was allowed', asy
   const applied = await run(`${apply} --adopt -o json`);
   await run('submit --replace units');
   const undone = await run('rollout undo --yes --no-block shop 1 -o json');
-  for (const { out } of [applied, undone]) {
-    expect(out).toContain('shown');
-    expect(out).not.toContain('hidden');
+  expect(applied.out).toContain('shown');
+  expect(undone.out).toContain('logo');
+  for (const { out } of [applied, undone]) expect(out).not.toContain('hidden');
+});
+
+test('a plan shows no line of a file that git ignores, and with --no-diff no content at all', async () => {
+  execFileSync('git', ['init', '-q'], { cwd: current().dir });
+  const version = (text: string): Files => ({
+    'dist/built': `ignored ${text}`,
+    'dist/logo': `tracked ${text}`,
+    'units/web.service': `${web}[Service]\nEnvironment=A=option-${text}\n`,
+  });
+  write({ ...version('one'), '.gitignore': 'built\n' });
+  await run('submit units');
+  await run(`${apply} --adopt`);
+  write(version('two'));
+  const { out } = await run('plan --adopt units');
+  expect([out.includes('tracked two'), out.includes('ignored two')]).toEqual([true, false]);
+  for (const format of ['text', 'json']) {
+    const hidden = await run(`plan --adopt --no-diff -o ${format} units`);
+    expect(hidden).toMatchObject(printing('Environment'));
+    expect(hidden.out).not.toMatch(/tracked|option-/);
   }
+});
+
+test("the Finder's files change no unit, even if an earlier version has stored them", async () => {
+  await run('submit units');
+  const plain = await treesOf('web.service');
+  write({ 'dist/.DS_Store': 'one', 'dist/._web': 'one' });
+  await run('submit --replace units');
+  expect(await treesOf('web.service')).toEqual(plain);
+  // An earlier version has sent them without being asked.
+  write({ 'dist/.musterignore': '.musterignore\n!.DS_Store\n' });
+  await run('submit --replace units');
+  const earlier = await treesOf('web.service');
+  expect(earlier).not.toEqual(plain);
+  remove('dist/.musterignore');
+  write({ 'dist/.DS_Store': 'two' });
+  expect(await run('submit --replace units')).toMatchObject({ status: 0 });
+  expect(await treesOf('web.service')).toEqual(earlier);
+});
+
+test('a program that cannot run, and a key of age, get a warning', async () => {
+  write({
+    'units/web.service': '[Service]\nExecStart=/opt/shop/web\n[X-Fleet]\nFiles=../dist:/opt/shop\n',
+    'dist/job': '#!/bin/sh\r\ntrue\r\n',
+    'dist/key': `AGE-SECRET-KEY-1${'Q'.repeat(58)}`,
+  });
+  chmodSync(path.join(current().dir, 'dist/job'), 0o755);
+  const { status, err } = await run('plan units');
+  expect(status).toBe(0);
+  for (const text of ['web is not executable', 'job cannot run', 'key has a private key'])
+    expect(err).toContain(text);
 });
 
 test('the plan of an undo says that its files are lost', async () => {

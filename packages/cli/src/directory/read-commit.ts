@@ -1,4 +1,6 @@
-import { realpathSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
+import { basename, dirname, isAbsolute } from 'node:path';
+import { repositoryOf } from './disk-tree.ts';
 import { hasType, settingsFileName } from './file-names.ts';
 
 export interface Commit {
@@ -49,6 +51,26 @@ export async function withSources(
   if (sources.length === 0 || commit.id.endsWith(dirtyMark)) return commit;
   const status = await git(directory, ['status', '--porcelain', '-unormal', '--', ...sources]);
   return status === '' ? commit : { ...commit, id: commit.id + dirtyMark };
+}
+
+/**
+ * Returns those paths in a source that git does not ignore. Builds put keys into the others.
+ * @param source - a relative one is in a commit, and has no ignored files
+ */
+export async function notIgnoredByGit(
+  source: string | undefined,
+  paths: readonly string[],
+): Promise<readonly string[]> {
+  if (source === undefined || !isAbsolute(source) || paths.length === 0) return paths;
+  const isFolder = existsSync(`${source}/.`);
+  const cwd = isFolder ? source : dirname(source);
+  if (repositoryOf(cwd) === null) return paths;
+  // The files of an archive are as ignored as the archive.
+  const nameOf = (path: string): string => (isFolder ? path : basename(source));
+  const list = ['ls-files', '-z', '--others', '--ignored', '--exclude-standard', '--'];
+  const ignored = (await git(cwd, [...list, ...paths.map(nameOf)]))?.split('\0');
+  // If git fails, any file may be ignored.
+  return paths.filter((path) => ignored?.includes(nameOf(path)) === false);
 }
 
 /** A file that git ignores counts only if muster reads it. */

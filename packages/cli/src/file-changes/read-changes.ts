@@ -3,6 +3,7 @@ import type { ApiClient } from '@muster/client';
 import { selectedFiles, selectFiles } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest } from '@muster/core/files';
 import { inflate, packFiles } from '@muster/files';
+import { notIgnoredByGit } from '../directory/read-commit.ts';
 import { mayHoldSecret } from '../files/content-checks.ts';
 import type { LocalTrees } from '../files/local-tree.ts';
 import { mostFiles } from './change-lines.ts';
@@ -46,15 +47,15 @@ async function readChange(pair: TreePair, access: TreeAccess): Promise<TreeChang
   const known = { ...pair, source, size: newer && { bytes: newer.bytes, files: newer.files } };
   if (newer === null || (older === null && before !== null)) return { ...known, comparison: null };
   const { files, unchanged } = compareTrees(older, newer);
-  // Without the unit file, as in an undo, any relative path may be that of a credential.
-  const mayBeCredential = access.local.get(after)?.isCredential ?? pair.place.startsWith('.');
-  if (older === null || mayBeCredential) return { ...known, comparison: { files, unchanged } };
-  const paths = new Set(
-    files
-      .slice(0, mostFiles)
-      .filter(mayHaveDiff)
-      .map(({ path }) => path),
-  );
+  // Without the source, as in an undo, it is not known which files are credentials or ignored by git.
+  const local = access.local.get(after);
+  if (older === null || local === undefined || local.isCredential === true)
+    return { ...known, comparison: { files, unchanged } };
+  const texts = files
+    .slice(0, mostFiles)
+    .filter(mayHaveDiff)
+    .map(({ path }) => path);
+  const paths = new Set(await notIgnoredByGit(local.path, texts));
   const [olds, news] = await Promise.all([
     contentsOf(older, paths, access),
     contentsOf(newer, paths, access),

@@ -1,10 +1,17 @@
 import { ApiError } from '@muster/client';
 import { quadletTypeIn, serializeUnitFile, templateOf } from '@muster/core';
-import { hostPaths, readSources, treeOption, writtenTree } from '@muster/core/files';
+import {
+  hostPaths,
+  pathBelow,
+  placeOf,
+  readSources,
+  treeOption,
+  writtenTree,
+} from '@muster/core/files';
 import type { Digest, FileSource } from '@muster/core/files';
 import type { PlacedOption } from '../directory/merge-options.ts';
 import type { Place } from '../directory/problems.ts';
-import { MissingSourceError, SourceError } from './local-tree.ts';
+import { MissingSourceError, pathIn, SourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
 import { keyWithMountPoints, MountPoints } from './mount-points.ts';
 import type { ReadTrees } from './mount-points.ts';
@@ -67,14 +74,23 @@ export class SourceBinder {
       const { source, option } = each;
       const tree = await this.#refusing(each, async () => {
         const read = trees.get(source.index) ?? unknownDigest;
-        return typeof read === 'string' ? read : this.#mountPoints.add(read, file, source, trees);
+        if (typeof read === 'string') return read;
+        const whole = this.#mountPoints.add(read, file, source, trees);
+        return this.#reader.unlessOnlyFinderDiffers(whole, unit, placeOf(source));
       });
       const isCredential = source.option === 'LoadCredential';
-      if (typeof tree !== 'string') this.#findings.addTree({ ...tree, isCredential });
+      if (typeof tree !== 'string')
+        this.#findings.addTree({
+          ...tree,
+          isCredential: isCredential || source.option === 'EnvironmentFile',
+        });
       if (typeof tree !== 'string' && isCredential) {
         const text = `admins and all machines can read ${source.source}: keep a secret in "musterctl credential"`;
         this.#findings.warn(option, text);
       }
+      if (typeof tree !== 'string')
+        for (const [line, text] of unrunnablePrograms(file, source, tree))
+          this.#findings.warn(line, text);
       const digest = typeof tree === 'string' ? tree : tree.manifest.digest;
       lines.push({ ...treeOption({ ...source, digest }), path: option.path, line: option.line });
     }
@@ -211,6 +227,23 @@ export class SourceBinder {
     this.#findings.warn(placed.option, `${source} does not exist, so ${named} is used`);
     return tree ?? digest;
   }
+}
+
+/** systemd would only say 203/EXEC. */
+function unrunnablePrograms(
+  { options }: PlacedFile,
+  { destination }: FileSource,
+  { manifest, label }: LocalTree,
+): [PlacedOption, string][] {
+  return options.flatMap((option) => {
+    const program = /^[-@:+!]*(\/\S+)/.exec(
+      option.name.startsWith('Exec') ? option.value : '',
+    )?.[1];
+    const path = program && destination ? pathBelow(destination, program) : null;
+    const entry = path === null ? undefined : manifest.entries.find((each) => each.path === path);
+    if (entry?.type !== 'file' || entry.isExecutable) return [];
+    return [[option, `${pathIn(label, entry.path)} is not executable: run chmod +x on it`]];
+  });
 }
 
 /** With a `-` before its path, an environment file may be missing. */

@@ -5,6 +5,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { fileProblem } from '../args/file-problem.ts';
 import { readLimited } from '../args/read-file.ts';
 import { isIn, repositoryOf } from '../directory/disk-tree.ts';
+import { startsLikeProgram } from './content-checks.ts';
 import { entryOf, isUtf8, maxRulesBytes, pieceBytes, rulesName } from './listing.ts';
 import type { Listed, Listing, Origin } from './listing.ts';
 import { MissingSourceError, SourceError } from './local-tree.ts';
@@ -90,8 +91,11 @@ function inspect(path: string, full: string): { entry: Listed; children: readonl
 
 function describe(path: string, full: string, stats: Stats): Listed {
   if (stats.isFile()) {
-    // As in git, the owner's bit counts.
-    const isExecutable = (stats.mode & 0o100) !== 0;
+    // As in git, the owner's bit counts. On Windows, Node never reports it.
+    const isExecutable =
+      process.platform === 'win32'
+        ? startsLikeProgram(piecesOf(full, stats.size, Buffer.alloc(4)))
+        : (stats.mode & 0o100) !== 0;
     return { path, type: 'file', size: stats.size, isExecutable, target: '', stamp: stats.ctimeMs };
   }
   if (stats.isDirectory()) return entryOf(path, 'folder');

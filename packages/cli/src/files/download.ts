@@ -1,7 +1,9 @@
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { formatBytes } from '@muster/core';
 import { treeLimits } from '@muster/core/files';
+import { startsLikeProgram } from './content-checks.ts';
 import { entryOf } from './listing.ts';
 import type { Listing } from './listing.ts';
 import { SourceError } from './local-tree.ts';
@@ -24,12 +26,19 @@ export interface Download {
 const curlOptions = [
   ['--proto', '=https', '--proto-redir', '=https', '--location', '--globoff', '--netrc-optional'],
   ['--fail', '--silent', '--show-error'],
+  // These overrule ~/.curlrc, which could add to the content or send it to a file.
+  ['--output', '-', '--write-out', '%{stderr}%{http_code}'],
   // A server that stalls must not hold up a command for ever.
   ['--connect-timeout', '30', '--speed-limit', '1', '--speed-time', '60'],
 ].flat();
+const maxAttempts = 3;
 
 /** Runs curl, which knows the user's proxies, CAs and logins. @throws {SourceError} */
-export async function download(url: string, options: DownloadOptions): Promise<Download> {
+export async function download(
+  url: string,
+  options: DownloadOptions,
+  attempt = 1,
+): Promise<Download> {
   const { label, spool, progress, signal } = options;
   const child = spawn('curl', [...curlOptions, '--url', url], {
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -59,6 +68,11 @@ export async function download(url: string, options: DownloadOptions): Promise<D
   }
   const end = await ended;
   signal?.throwIfAborted();
+  // With 22, curl has written nothing. Its own retries would also repeat a part of the content.
+  if (end === 22 && /^5\d\d$/m.test(errors) && attempt < maxAttempts) {
+    await sleep(attempt * 1_000, undefined, { signal });
+    return download(url, options, attempt + 1);
+  }
   if (end !== 0) throw new SourceError(`cannot download ${label}: ${reasonOf(end, errors)}`);
   const size = spool.size - offset;
   return { sha256: hash.digest('hex'), size, read: (buffer) => spool.read(offset, size, buffer) };
@@ -74,11 +88,8 @@ function reasonOf(end: Error | number | null, errors: string): string {
   return `${reason}; check the URL (curl takes logins from ~/.netrc, and CAs from CURL_CA_BUNDLE)`;
 }
 
-/** A download has no mode, so its first bytes say whether it is a program: ELF, or `#!`. */
 export function downloadListing({ size, read }: Download): Listing {
-  const [start = new Uint8Array()] = read(Buffer.alloc(4));
-  const text = Buffer.from(start).toString('latin1');
-  const isExecutable = text === '\x7fELF' || text.startsWith('#!');
+  const isExecutable = startsLikeProgram(read(Buffer.alloc(4)));
   return {
     kind: 'download',
     fileName: 'download',

@@ -9,9 +9,18 @@ export interface Rules {
 
 const inGit = /(?:^|\/)\.git(?:\/|$)/;
 
+/** macOS writes these into folders that were only looked at. */
+export function isOfFinder(path: string): boolean {
+  return /(?:^|\/)(?:\.DS_Store|\._[^/]*)$/.test(path);
+}
+
 /** @throws {TextEncodingError} */
 export async function parseRules(content: Uint8Array | null): Promise<Rules> {
-  if (content === null) return { isLeftOut: (path) => inGit.test(path), isAllowed: () => false };
+  if (content === null)
+    return {
+      isLeftOut: (path, isFolder) => inGit.test(path) || (!isFolder && isOfFinder(path)),
+      isAllowed: () => false,
+    };
   const { default: ignore } = await import('ignore');
   const lines = decodeText(content).split(/\r\n|\r|\n/);
   const options = { ignorecase: false, allowRelativePaths: true };
@@ -19,7 +28,10 @@ export async function parseRules(content: Uint8Array | null): Promise<Rules> {
   // A line such as `!dist/**` takes a whole folder back in, and says nothing about secrets in it.
   const naming = ignore(options).add(lines.filter((line) => /^!.*[^/*\s][*\s]*$/.test(line)));
   return {
-    isLeftOut: (path, isFolder) => inGit.test(path) || all.ignores(isFolder ? `${path}/` : path),
+    isLeftOut: (path, isFolder) =>
+      inGit.test(path) ||
+      all.ignores(isFolder ? `${path}/` : path) ||
+      (!isFolder && isOfFinder(path) && !naming.test(path).unignored),
     isAllowed: (path) => naming.test(path).unignored,
   };
 }

@@ -12,7 +12,7 @@ export interface LocalTree {
   readonly path?: string;
   /** The keys under which the cluster remembers that a URL gave this tree. */
   readonly downloads?: readonly string[];
-  /** A `LoadCredential=` names it, so no plan shows its content. */
+  /** A `LoadCredential=` or an `EnvironmentFile=` names it, so no plan shows its content. */
   readonly isCredential?: boolean;
 }
 

@@ -50,7 +50,7 @@ export async function parseArchive(pieces: Pieces, handlers: Handlers): Promise<
   const damaged = (): SourceError =>
     new SourceError(
       seen.entry
-        ? `${label} is damaged or cut off: pack it again`
+        ? `${label} is damaged or cut off: pack it again, or unpack it yourself if tar can read it`
         : `${label} is not a tar archive: leave out unpack to bring the file as it is`,
     );
   const parser = new Parser({ brotli: false, zstd: false, maxMetaEntrySize: maxMetaBytes });

@@ -3,7 +3,14 @@ import { formatBytes, InvalidInputError } from '@muster/core';
 import { makeManifest, treeLimits } from '@muster/core/files';
 import type { Manifest, ManifestEntry } from '@muster/core/files';
 import { fileProblem } from '../args/file-problem.ts';
-import { isEnvFile, isLfsPointer, isPrivateKey, maxCheckedBytes } from './content-checks.ts';
+import {
+  hasEmbeddedKey,
+  hasWindowsShebang,
+  isEnvFile,
+  isLfsPointer,
+  isPrivateKey,
+  maxCheckedBytes,
+} from './content-checks.ts';
 import { parseRules } from './ignore-rules.ts';
 import type { Rules } from './ignore-rules.ts';
 import { pieceBytes } from './listing.ts';
@@ -154,6 +161,17 @@ function whole(file: Listed, read: ReadPieces): Buffer {
 function checkContent(file: Listed, content: Buffer, reading: Reading): void {
   if (isLfsPointer(content)) reading.refusals.lfsPointer(file.path);
   else if (isPrivateKey(file.path, content)) refuseSecret(file, reading);
+  else if (file.isExecutable && hasWindowsShebang(file.path, content))
+    reading.warn(
+      `${pathIn(reading.label, file.path)} cannot run, because its lines end with CRLF: convert them`,
+    );
+  else if (
+    hasEmbeddedKey(file.path, content) &&
+    !reading.rules.isAllowed(reading.listing.fileName ?? file.path)
+  )
+    reading.warn(
+      `${pathIn(reading.label, file.path)} has a private key, which admins and all machines can read: keep it in "musterctl credential"`,
+    );
 }
 
 function refuseSecret({ path }: Listed, { listing, rules, refusals }: Reading): void {

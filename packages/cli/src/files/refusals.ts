@@ -41,7 +41,14 @@ export class Refusals {
     } else if (type === 'link') {
       if (!isUtf8(target)) this.#add(path, 'is a link to a name that is not UTF-8', 'rename that');
       else if (leadsOutside(path, target)) {
-        this.#add(path, `is a link to ${target}, outside of the source`, 'replace it with a copy');
+        const problem = `is a link to ${target}, outside of the source`;
+        // To leave out a library would break the program.
+        if (!/(?:^|\/)node_modules\//.test(path))
+          this.#add(path, problem, 'replace it with a copy');
+        else
+          this.#reasons.push(
+            `${pathIn(this.#label, path)} ${problem}: copy the project with "pnpm deploy", and remove a link there that leads back to the project itself`,
+          );
       }
     } else if (type !== 'file' && type !== 'folder') {
       this.#add(path, `is a ${type}`, path === '' ? 'name a file or a folder' : 'remove it');

@@ -3,12 +3,14 @@ import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { nullFor } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { downloadKey, selectFiles } from '@muster/core/files';
+import { templateOf } from '@muster/core';
+import { downloadKey, makeManifest, selectFiles } from '@muster/core/files';
 import type { Digest, FileEntry, FileSource } from '@muster/core/files';
 import type { TreesBody } from '@muster/protocol';
 import type { Terminal } from '../output/terminal.ts';
 import { diskOrigin } from './disk-listing.ts';
 import { download, downloadListing } from './download.ts';
+import { isOfFinder } from './ignore-rules.ts';
 import { entryOf } from './listing.ts';
 import type { Listing, Origin } from './listing.ts';
 import { changedText, SourceError } from './local-tree.ts';
@@ -122,6 +124,26 @@ export class SourceReader {
     return { manifest, label, read };
   }
 
+  /**
+   * Earlier versions also sent the files of macOS's Finder. If nothing else differs, a unit keeps its
+   * stored tree, so that an upgrade of musterctl restarts no service and repeats no job.
+   */
+  async unlessOnlyFinderDiffers(tree: LocalTree, unit: string, place: string): Promise<LocalTree> {
+    const isUsed = ({ usedBy }: TreesBody['trees'][number]): boolean =>
+      usedBy.some((user) => familyOf(user.unit) === familyOf(unit) && user.destination === place);
+    const used = (await this.storedTrees()).filter(isUsed);
+    const { digest, files } = tree.manifest;
+    if (used.some((each) => each.digest === digest)) return tree;
+    for (const candidate of used.filter((each) => each.files > files)) {
+      const stored = await this.storedTree(candidate.digest, tree.label).catch(() => null);
+      const kept = stored?.manifest.entries.filter(
+        (e) => e.type === 'folder' || !isOfFinder(e.path),
+      );
+      if (stored && kept && makeManifest(kept).digest === digest) return { ...tree, ...stored };
+    }
+    return tree;
+  }
+
   /** Returns none to a reader, who then downloads each URL. @throws {ApiError} `older-version` */
   async storedTrees(): Promise<TreesBody['trees']> {
     const { connect } = this.#options;
@@ -191,6 +213,10 @@ export class SourceReader {
 }
 
 type Warn = (text: string) => void;
+
+function familyOf(unit: string): string {
+  return templateOf(unit) ?? unit;
+}
 
 function labelOf({ source, isUrl }: FileSource): string {
   return isUrl ? source.replace(/[?#].*/, '') : source;

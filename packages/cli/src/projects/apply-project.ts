@@ -10,6 +10,7 @@ import { withMachineLabels } from '../output/machine-label.ts';
 import { counted, printable } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
 import { heldNotice } from '../units/change-units.ts';
+import { cutRequestsWarning } from './cut-requests.ts';
 import { FailedRuns, stuckText } from './failed-runs.ts';
 import type { LocatedPlan } from './located-plan.ts';
 import { explainRefusal, fetchPlan, printPlan, printRefusals } from './plan-project.ts';
@@ -19,6 +20,7 @@ import { sourceText } from './rollout-lines.ts';
 import { RolloutProgress } from './rollout-progress.ts';
 import { waitForRollout } from './wait-for-rollout.ts';
 import type { RolloutEnd } from './wait-for-rollout.ts';
+import { waitForRoutes } from './wait-for-routes.ts';
 
 /** Everything that the steps of one apply share. */
 interface Apply extends Context, ProjectChange, Planned {
@@ -40,7 +42,7 @@ export async function applyProject(
   change: ProjectChange,
   options: ApplyOptions,
 ): Promise<void> {
-  const planned = await fetchPlan(context.terminal, client, change);
+  const planned = await fetchPlan(context.terminal, client, change, options);
   const isHeld = planned.plan.isHeld === true;
   const block = options.block && !isHeld;
   const apply = { ...context, ...change, ...planned, client, options: { ...options, block } };
@@ -123,7 +125,10 @@ async function followUnfinished(apply: Apply): Promise<void> {
   if (!options.block || plan.base === 0) return printResult(apply, 'unchanged');
   if (request.destroy !== true) {
     const rollout = await client.rollout(project, plan.revision);
-    if (rollout.completed.includes(plan.base)) return printResult(apply, 'unchanged', rollout);
+    if (rollout.completed.includes(plan.base)) {
+      await untilServed(apply, rollout);
+      return printResult(apply, 'unchanged', rollout);
+    }
   }
   apply.terminal.printError(`The rollout of revision ${plan.base} is not done yet.`);
   await followRollout(apply, { number: plan.base, revision: plan.revision });
@@ -141,6 +146,13 @@ export async function followRollout(
   const progress = isText ? new RolloutProgress(terminal, plan, machineOf, runs) : null;
   const wait = { project, number, revision, isDestroying, timeout: options.timeout, progress };
   const end = await waitForRollout(client, wait).finally(() => progress?.close());
+  if (end.result === 'done' && end.rollout !== null && !isDestroying) {
+    const units = new Set(plan.changes.map(({ unit }) => unit));
+    if (await untilServed(apply, end.rollout)) {
+      const warning = await cutRequestsWarning(client, units, revision);
+      if (warning !== null) terminal.printError(printable(warning));
+    }
+  }
   if (!isText) await printResult(apply, end.result, end.rollout && (await runs.added(end.rollout)));
   if (end.result === 'interrupted') throw new InterruptedError('interrupted; the rollout goes on');
   if (end.result !== 'done') {
@@ -150,6 +162,19 @@ export async function followRollout(
   progress?.showDestroyed();
   if (!isText) return;
   terminal.print(`Project ${project} is ${isDestroying ? 'destroyed' : `at revision ${number}`}.`);
+}
+
+/** Returns whether the project has routes. @throws {OperationError} if requests would fail */
+async function untilServed(apply: Following, rollout: RolloutBody): Promise<boolean> {
+  const wait = { ...apply, revision: rollout.revision, timeout: apply.options.timeout };
+  return waitForRoutes(wait).catch(async (error: unknown) => {
+    await printResult(
+      apply,
+      error instanceof InterruptedError ? 'interrupted' : 'unserved',
+      rollout,
+    );
+    throw error;
+  });
 }
 
 function failureText(apply: Following, number: number, { result, rollout }: RolloutEnd): string {
@@ -170,7 +195,7 @@ function failureText(apply: Following, number: number, { result, rollout }: Roll
 /** Prints the one document of -o json or yaml. */
 async function printResult(
   { terminal, options: { output }, plan }: Following,
-  result: RolloutEnd['result'] | 'refused' | 'unchanged' | 'begun',
+  result: RolloutEnd['result'] | 'refused' | 'unchanged' | 'begun' | 'unserved',
   rollout: RolloutBody | null = null,
 ): Promise<void> {
   if (output !== 'text') await printData(terminal, output, { result, plan, rollout });

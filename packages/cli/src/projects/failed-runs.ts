@@ -102,6 +102,15 @@ export function stuckText(rollout: RolloutBody, programName: string, needsPrune:
       'stays as it was',
       'stay as they were',
     ),
+    ...say(
+      (row) =>
+        completed.length > 0 &&
+        row.state === 'done' &&
+        row.to === 'launched' &&
+        row.hasLastGoodFile !== true,
+      'has the new revision',
+      'have the new revision',
+    ),
   ];
   const remedy =
     completed.length === 0

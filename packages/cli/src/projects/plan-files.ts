@@ -36,6 +36,26 @@ export async function withFileChanges(
   return { ...plan, changes, trees: await readTreeChanges(pairs, { ...access, signal }) };
 }
 
+/** Leaves the names of options and files in a plan, and takes their contents out. */
+export function withoutContents(plan: LocatedPlan): LocatedPlan {
+  const changes = plan.changes.map((change) => ({
+    ...change,
+    options: change.options.map((option) => ({
+      ...option,
+      before: option.before.length === 0 ? [] : ['(old value)'],
+      after: option.after.length === 0 ? [] : ['(new value)'],
+    })),
+  }));
+  const trees = plan.trees?.map(({ comparison, ...tree }) => ({
+    ...tree,
+    comparison: comparison && {
+      ...comparison,
+      files: comparison.files.map(({ diff: _diff, ...file }) => file),
+    },
+  }));
+  return { ...plan, changes, ...(trees && { trees }) };
+}
+
 function pairsOfNew(text: string): TreePair[] {
   const options = parseIfValid(text)?.options ?? [];
   return treePairs(options.map(({ section, value }) => ({ section, before: [], after: [value] })));

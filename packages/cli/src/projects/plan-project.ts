@@ -11,7 +11,7 @@ import { printable } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { locatePlan, placeText } from './located-plan.ts';
 import type { LocatedPlan, Locator } from './located-plan.ts';
-import { withFileChanges } from './plan-files.ts';
+import { withFileChanges, withoutContents } from './plan-files.ts';
 import { planLines, warningLines } from './plan-lines.ts';
 import type { PlanOptions } from './project-options.ts';
 
@@ -35,12 +35,14 @@ export async function fetchPlan(
   terminal: Terminal,
   client: ApiClient,
   { project, request, locator, trees }: ProjectChange,
+  { diff = true }: Pick<PlanOptions, 'diff'>,
 ): Promise<Planned> {
   terminal.progress(`Planning the changes of ${project}`);
   try {
     const located = locatePlan(await client.planProject(project, request), locator);
     const local = trees ?? new Map();
-    const described = await withFileChanges(located, request, { local, cluster: client });
+    const whole = await withFileChanges(located, request, { local, cluster: client });
+    const described = diff ? whole : withoutContents(whole);
     const isSent = trees !== undefined && located.refusals.length === 0;
     const { bytes, missing } = isSent
       ? await (await loadSending()).findMissing(client, trees)

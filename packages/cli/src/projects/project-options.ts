@@ -15,7 +15,10 @@ export interface PlanOptions extends DataOptions {
   readonly most?: number;
   readonly adopt?: boolean;
   readonly reset?: boolean;
+  readonly force?: boolean;
   readonly full?: boolean;
+  /** false: the plan shows no values of options and no lines of files. */
+  readonly diff?: boolean;
 }
 
 export interface ApplyOptions extends PlanOptions, ConfirmOptions, WaitOptions {
@@ -35,7 +38,9 @@ export function withPlanOptions(command: Command): Command {
     .option('--most <n>', 'let --prune destroy n units (default: half of all, or 2)', parseCount)
     .option('--adopt', 'take over units that belong to no project, or to another one')
     .option('--reset', 'also undo what was changed by hand')
+    .option('--force', 'accept options of [X-Fleet] that look misspelt')
     .option('-l, --full', 'show each unit of the plan, and whole values')
+    .option('--no-diff', 'show no values of options and no lines of files, as for a public log')
     .addOption(dataOption());
 }
 
@@ -48,7 +53,7 @@ export function withApplyOptions(command: Command): Command {
 
 /** Returns the part of a request that the options stand for. @throws {UsageError} */
 export function requestFlags(options: PlanOptions): ProjectRequest {
-  const { prune = false, adopt = false, reset = false, most } = options;
+  const { prune = false, adopt = false, reset = false, force, most } = options;
   if (most !== undefined && !prune) throw new UsageError('--most has an effect with --prune only');
-  return { prune, adopt, reset, ...(most === undefined ? {} : { most }) };
+  return { prune, adopt, reset, ...(force && { force }), ...(most === undefined ? {} : { most }) };
 }

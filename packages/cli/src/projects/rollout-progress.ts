@@ -117,6 +117,8 @@ export class RolloutProgress {
   /** Returns null if the unit's desired state says best what has happened. */
   #doneWord(unit: string): string | null {
     const change = this.#changes.get(unit);
+    // An earlier revision that was not completed has written it, and a job does not run again.
+    if (change === undefined && this.#changes.size > 0) return 'is unchanged';
     if (change?.action !== 'update' || change.from !== change.to) return null;
     return kindOf(change) === 'restarted' ? 'restarted' : 'updated';
   }

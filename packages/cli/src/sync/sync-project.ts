@@ -180,7 +180,7 @@ async function apply(
   const { number: base = 0, synced: before = null } =
     projects.find(({ project }) => project === change.project) ?? {};
   const request = { ...change.request, base, sync: { hash, before } };
-  const planned = await fetchPlan(terminal, client, { ...change, request });
+  const planned = await fetchPlan(terminal, client, { ...change, request }, options);
   if (options.output === 'text') printPlan(terminal, planned, options);
   if (planned.plan.refusals.length > 0) {
     printRefusals(terminal, planned);

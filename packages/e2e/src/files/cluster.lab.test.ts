@@ -86,7 +86,7 @@ test('a bad program stops at the first instance, and the undo needs neither sour
   expect(untouched).toHaveLength(2);
 
   await lab.sh(1, 'rm -r /srv/shop/dist /srv/shop/data /srv/data.tgz');
-  expect(await lab.sh(2, 'musterctl rollout undo shop')).toContain('- exit 1');
+  expect(await lab.sh(2, 'musterctl rollout undo shop')).toContain('/opt/app: 1 changed');
   expect(await seen()).toBe(thrice('first downloaded'));
 });
 

@@ -187,6 +187,9 @@ MinReadySec=300ms
 
   test('a missing program takes down one instance, and a corrected commit reaches all', async () => {
     await applyBroken();
+    expect(
+      await cluster.lab.musterctl(['plan', '--exit-code', repository.directory]),
+    ).toMatchObject({ status: 4, stderr: expect.stringContaining('is stuck') });
     const polled = await pollDuring(() => apply('the correction', shop('v4')));
     expect(roundsMissedByMore(polled, 1)).toEqual([]);
     expectVersion(await runs('web@'), instances, 'v4');

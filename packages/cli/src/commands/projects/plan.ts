@@ -22,7 +22,7 @@ export function addPlan(program: Command, context: Context): void {
     .action(async (directories: string[], options: Options) => {
       const change = await directoryChange(context, directories, options);
       const client = context.connect();
-      const planned = await fetchPlan(terminal, client, change);
+      const planned = await fetchPlan(terminal, client, change, options);
       const { refusals, hasChanges, base, revision } = planned.plan;
       if (options.output === 'text') printPlan(terminal, planned, options);
       else await printData(terminal, options.output, planned.plan);

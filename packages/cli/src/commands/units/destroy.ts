@@ -8,7 +8,8 @@ import { programDefaults } from '../../args/program-defaults.ts';
 import { openReporter } from '../../progress/report-option.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 import { printProjectNotice } from '../../units/project-notice.ts';
-import { yesOption } from '../../output/confirm.ts';
+import { confirm, yesOption } from '../../output/confirm.ts';
+import { nameList } from '../../output/fold-names.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import { applyProject } from '../../projects/apply-project.ts';
 import { withoutFiles } from '../../projects/located-plan.ts';
@@ -51,11 +52,14 @@ function destroyProject(context: Context, project: string, options: Options): Pr
 async function destroyUnits(
   context: Context,
   args: readonly string[],
-  options: BlockOptions,
+  options: Options,
 ): Promise<void> {
   const client = context.connect();
   const reporter = await openReporter(context, options);
   const { units, problems } = await chooseUnits(client, args, { context, reporter });
+  // A script may mean it, so only a person is asked.
+  if (context.terminal.canPrompt && units.length > 1 && args.some((arg) => /[*?[]/.test(arg)))
+    await confirm(context.terminal, options, `Destroy ${nameList(units.map(({ name }) => name))}?`);
   const {
     revision,
     units: results,

@@ -1,0 +1,108 @@
+import { nullFor } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import { some } from '@muster/core';
+import type { RoutesBody } from '@muster/protocol';
+import { OperationError } from '../args/errors.ts';
+import { withMachineLabels } from '../output/machine-label.ts';
+import { printable } from '../output/plain-text.ts';
+import type { Terminal } from '../output/terminal.ts';
+import { followToEnd } from '../progress/follow.ts';
+
+interface RoutesWait {
+  readonly terminal: Terminal;
+  readonly client: Pick<ApiClient, 'routes'>;
+  readonly project: string;
+  readonly machineOf: (id: string) => string;
+  /** A revision of etcd at which the rollout is done. */
+  readonly revision: number;
+  /** The user's limit, in seconds. */
+  readonly timeout: number | undefined;
+}
+
+interface Verdict {
+  /** Why a request would fail now, although it should work soon. null: nothing is left to wait for. */
+  readonly waitsFor: string | null;
+  /** Why requests fail until somebody acts. */
+  readonly failure: string | null;
+  /** Hosts that have no certificate yet, and get none from the cluster itself. */
+  readonly uncertified: readonly string[];
+}
+
+/** In seconds. A proxy collects changes for 5 s, and puts a reload off for up to 60 s. */
+const defaultTimeout = 75;
+
+/**
+ * Waits until the proxies serve the routes of a project whose rollout is done.
+ * @returns whether the project has routes
+ * @throws {OperationError} if a proxy cannot connect to a copy, or it takes longer than the limit
+ * @throws {InterruptedError}
+ */
+export async function waitForRoutes(wait: RoutesWait): Promise<boolean> {
+  const { terminal, client, project, machineOf, timeout = defaultTimeout } = wait;
+  const shown = (text: string): string => printable(withMachineLabels(text, machineOf));
+  const done = `the units of ${project} are up`;
+  const judge = (answer: { routes: RoutesBody | null } | null): Verdict =>
+    judgeRoutes(answer?.routes ?? { routes: [], proxies: [] }, project);
+  const last = await followToEnd({
+    ...wait,
+    timeout,
+    ask: async () => {
+      // An older musterd has no routes.
+      const routes = await client.routes().catch(nullFor('no-such-path'));
+      return { revision: routes?.revision ?? wait.revision, routes };
+    },
+    isOver: (answer) => {
+      const { waitsFor, failure } = judge(answer);
+      if (failure !== null) throw new OperationError(shown(`${done}, but: ${failure}`));
+      if (waitsFor !== null) terminal.progress(shown(`waiting: ${waitsFor}`));
+      return waitsFor === null;
+    },
+    timedOut: (answer) =>
+      shown(`${done}, but not served after ${timeout} s: ${judge(answer).waitsFor ?? 'no answer'}`),
+    goesOn: done,
+  });
+  const { uncertified } = judge(last);
+  const note = `HTTPS for ${some(uncertified)} waits for a certificate; see musterctl routes`;
+  if (uncertified.length > 0) terminal.printError(printable(`warning: ${note}`));
+  return last.routes?.routes.some((route) => route.project === project) ?? false;
+}
+
+/** A cluster without a proxy has nothing to wait for. The plan has warned of that. */
+export function judgeRoutes(
+  { routes: all, proxies, certificates }: Pick<RoutesBody, 'routes' | 'proxies' | 'certificates'>,
+  project: string,
+): Verdict {
+  const present = proxies.filter(({ state }) => state === 'up' || state === 'down');
+  const up = present.filter(({ state }) => state === 'up');
+  const routes = all.filter((route) => route.project === project && route.wanted > 0);
+  if (routes.length === 0 || present.length === 0)
+    return { waitsFor: null, failure: null, uncertified: [] };
+  const units = new Set(routes.flatMap(({ copies }) => copies.map(({ unit }) => unit)));
+  const cutOff = up.find(({ unreachable }) => unreachable?.some(({ unit }) => units.has(unit)));
+  // A proxy that refuses a certificate goes on with the last good one, and `status` says so.
+  const behind = up.filter(({ machine, refused }) =>
+    routes.some(
+      ({ servedBy, certificate }) =>
+        !servedBy.includes(machine) &&
+        !refused.some(({ credential }) => credential === certificate?.credential),
+    ),
+  );
+  const empty = routes.filter(({ copies }) => !copies.some(({ getsRequests }) => getsRequests));
+  const [awaited] = up.length === 0 ? present : behind;
+  const missing = routes.filter(({ certificate }) => certificate?.state === 'missing');
+  const isInternal = certificates === 'internal';
+  const reasons = [
+    ...empty.map(({ name }) => `No copy serves ${name}.`),
+    ...(awaited?.notes ?? []),
+    ...(isInternal ? missing : []).map(certificateNote),
+  ];
+  return {
+    waitsFor: reasons[0] ?? null,
+    failure: cutOff ? `${cutOff.notes.join(' ')} Is a firewall in between?` : null,
+    uncertified: isInternal ? [] : [...new Set(missing.map(({ host }) => host))],
+  };
+}
+
+function certificateNote({ host, certificate }: RoutesBody['routes'][number]): string {
+  return certificate?.note ?? `${host} has no certificate.`;
+}
