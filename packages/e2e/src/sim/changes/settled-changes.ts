@@ -83,6 +83,14 @@ function unfinished(view: ClusterView): Difference[] {
     // A failed restart holds the other instances until a retry, also if the failed one is destroyed.
     const isOrphaned = failures.some(({ isRestart, unit }) => isRestart && !world.units.has(unit));
     if (isOrphaned && units.length > 0) continue;
+    // A job with Once=yes that was cut off or stopped is inactive like a finished one, but waits for a person.
+    const needsRestart = ({ unit }: { readonly unit: string }): boolean =>
+      world.contentOf(unit)?.isOnce === true &&
+      (world.units.get(unit)?.desiredState === 'loaded' ||
+        world
+          .assignmentsOf(unit)
+          .some(({ machine }) => world.states.get(`${machine}/${unit}`)?.['problem']));
+    if (failures.some(needsRestart)) continue;
     const specs = units.flatMap(([unit]) => world.contentOf(unit) ?? []);
     if (failures.length === 0 && specs.some((spec) => isRollingHeld(view, spec))) continue;
     if (units.every(([unit, { hash }]) => isFine(unit, hash)))
