@@ -52,8 +52,10 @@ export { groupBy } from './runtime/group-by.ts';
 export { parseRecord } from './text/json-fields.ts';
 export type { Fields, Parsed } from './text/json-fields.ts';
 export { Listeners } from './runtime/listeners.ts';
-export { linkSignals } from './runtime/linked-signal.ts';
-export { waitAtMost } from './runtime/wait-at-most.ts';
+export { forEachLimited, Mutex } from './runtime/concurrency.ts';
+export { abortable, linkSignals, untilAborted } from './runtime/signals.ts';
+export { realTimer, withTimeout } from './runtime/timeout.ts';
+export { warnOnce } from './runtime/log.ts';
 export type {
   InitRequest,
   JoinRequest,

@@ -1,4 +1,4 @@
-import { messageOf, waitAtMost } from '@muster/core';
+import { messageOf, withTimeout } from '@muster/core';
 import type { UseSample } from '@muster/core';
 import type { UseBody } from '@muster/protocol';
 import { countersAnswer } from '@muster/protocol/schemas/use-schemas';
@@ -56,7 +56,7 @@ export async function askMachines(
 async function askInTime(chosen: ChosenMachine, asker: Asker): Promise<UseSample | Gap> {
   const late = new AbortController();
   try {
-    const answer = await waitAtMost(ask(chosen, asker, late.signal), silenceMs, asker.clock);
+    const answer = await withTimeout(ask(chosen, asker, late.signal), silenceMs, asker.clock);
     if (answer === null) late.abort();
     return answer ?? silent;
   } catch (error) {

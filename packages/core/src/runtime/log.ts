@@ -5,3 +5,12 @@ export interface Log {
   warn(fields: object, message: string): void;
   error(fields: object, message: string): void;
 }
+
+/**
+ * Returns an error handler for a `ReconcileLoop`. It logs the `nth` failure in a row as a warning,
+ * and all others at the level `debug`, so that an outage does not flood the journal.
+ */
+export function warnOnce(log: Log, message: string, nth = 1) {
+  return (err: unknown, failures: number): void =>
+    log[failures === nth ? 'warn' : 'debug']({ err }, message);
+}

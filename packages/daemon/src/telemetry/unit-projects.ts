@@ -1,4 +1,4 @@
-import { waitAtMost } from '@muster/core';
+import { withTimeout } from '@muster/core';
 import type { Clock, Unit } from '@muster/core';
 
 /** A project can adopt a unit without any change on its machine, which notices that after this time. */
@@ -32,7 +32,7 @@ export function unitProjects(registry: UnitReader, clock: Clock): ProjectsOf {
     for (const name of known.keys()) if (!wanted.has(name)) known.delete(name);
     const isStale = clock.monotonic() >= freshUntil;
     const names = units.filter((name) => isStale || !known.has(name));
-    if (names.length > 0 && !isReading) await waitAtMost(read(names, isStale), patienceMs, clock);
+    if (names.length > 0 && !isReading) await withTimeout(read(names, isStale), patienceMs, clock);
     return known;
   };
 }

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { parseRecord, waitAtMost } from '@muster/core';
+import { parseRecord, withTimeout } from '@muster/core';
 import type { Clock } from '@muster/core';
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { endOf, endProgram, programRunner } from './program.ts';
@@ -53,7 +53,7 @@ export class OomKills {
     }
     if (!this.#kernel.isCounted && !signal.aborted && clock.monotonic() >= this.#pausedUntil) {
       this.#reading ??= this.#readJournal().finally(() => (this.#reading = null));
-      await waitAtMost(this.#reading, patienceMs, clock);
+      await withTimeout(this.#reading, patienceMs, clock);
     }
     return this.#isKnown ? this.#counts : null;
   }

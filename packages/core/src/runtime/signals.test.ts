@@ -1,5 +1,5 @@
 import { getEventListeners } from 'node:events';
-import { linkSignals } from './linked-signal.ts';
+import { linkSignals } from './signals.ts';
 
 const setUp = () => [new AbortController(), new AbortController()] as const;
 const listenersOf = (of: readonly AbortController[]): number[] =>

@@ -1,0 +1,44 @@
+interface LinkedSignal {
+  readonly signal: AbortSignal;
+  /** Removes the listeners from the linked signals. Call it when `signal` is no longer needed. */
+  readonly unlink: () => void;
+}
+
+/**
+ * Returns a signal that aborts with the first of `signals`, and with its reason. Use it in place of
+ * AbortSignal.any, which on Node 20.20 leaks 3 kB for each call if a source lives on, and lets the
+ * garbage collector remove a source made by AbortSignal.timeout.
+ */
+export function linkSignals(signals: readonly (AbortSignal | undefined)[]): LinkedSignal {
+  const controller = new AbortController();
+  const unlink = (): void => {
+    for (const signal of signals) signal?.removeEventListener('abort', abortIfDue);
+  };
+  const abortIfDue = (): void => {
+    const aborted = signals.find((signal) => signal?.aborted);
+    if (aborted === undefined) return;
+    unlink();
+    controller.abort(aborted.reason);
+  };
+  for (const signal of signals) signal?.addEventListener('abort', abortIfDue);
+  abortIfDue();
+  return { signal: controller.signal, unlink };
+}
+
+/** Resolves when the signal aborts. Its listener stays until then, so do not call it in a loop. */
+export function untilAborted(signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    signal.addEventListener('abort', () => resolve(), { once: true });
+    if (signal.aborted) resolve();
+  });
+}
+
+/** Rejects with the signal's reason as soon as it aborts. The work itself is not canceled. */
+export function abortable<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason);
+    if (signal.aborted) abort();
+    signal.addEventListener('abort', abort);
+    work.finally(() => signal.removeEventListener('abort', abort)).then(resolve, reject);
+  });
+}

@@ -1,0 +1,40 @@
+import type { Clock } from './clock.ts';
+
+/**
+ * Returns the result of the work, or null after `ms` or when `signal` aborts. The work is not
+ * canceled. To cancel it, give it `linkSignals([signal, AbortSignal.timeout(ms)])` instead.
+ */
+export async function withTimeout<T>(
+  work: Promise<T>,
+  ms: number,
+  clock: Pick<Clock, 'sleep'>,
+  signal?: AbortSignal,
+): Promise<T | null> {
+  const timer = new AbortController();
+  // Without a reason, Node would create an exception with a stack trace.
+  const cancelTimer = (): void => timer.abort('canceled');
+  if (signal?.aborted === true) cancelTimer();
+  signal?.addEventListener('abort', cancelTimer);
+  try {
+    return await Promise.race([work, clock.sleep(ms, timer.signal).then(() => null)]);
+  } finally {
+    signal?.removeEventListener('abort', cancelTimer);
+    cancelTimer();
+  }
+}
+
+/** The `sleep` of the real clock, for `withTimeout` in code that is never simulated. */
+export const realTimer: Pick<Clock, 'sleep'> = {
+  sleep: (ms, signal) =>
+    new Promise((resolve) => {
+      if (signal.aborted) return resolve();
+      const wake = (): void => {
+        clearTimeout(timer);
+        signal.removeEventListener('abort', wake);
+        resolve();
+      };
+      // setTimeout takes a longer delay for 1 ms. Here such a sleep ends after 24 days.
+      const timer = setTimeout(wake, Math.min(ms, 2 ** 31 - 1));
+      signal.addEventListener('abort', wake);
+    }),
+};
