@@ -20,3 +20,5 @@ export { timeAt } from './server-time.ts';
 export type { Dialer } from './stream-agent.ts';
 export type { ClientTls, Target } from './target.ts';
 export type { ApiClientOptions } from './transport.ts';
+export { exchange } from './exchange.ts';
+export type { Answer } from './exchange.ts';

@@ -41,12 +41,16 @@ export type {
 } from './interfaces/history.ts';
 export type {
   AssignmentStore,
-  StoreIdentityStore,
-  StoreIdentityRecord,
-  StoreLogRecord,
+  CachedAssignments,
+  CheckpointStore,
+  CheckTally,
   LeaseRecord,
   LeaseStore,
-  CachedAssignments,
+  RunNote,
+  StoreIdentityRecord,
+  StoreIdentityStore,
+  StoreLogRecord,
+  UnitCheckpoint,
 } from './interfaces/local-state.ts';
 export { groupBy } from './runtime/group-by.ts';
 export { parseRecord } from './text/json-fields.ts';
@@ -68,7 +72,7 @@ export { desiredStates } from './model/unit.ts';
 export { packings } from './model/cluster.ts';
 export { getsNoFile, isHolder, roles } from './model/assignment.ts';
 export type { Assignment, Placement, PlacementFailures, Role } from './model/assignment.ts';
-export type { Brake, CorruptRecord, Packing, Policy } from './model/cluster.ts';
+export type { Brake, CorruptRecord, Leader, Packing, Policy } from './model/cluster.ts';
 export { machineNames } from './model/machine-names.ts';
 export { sampleKeptMs, useBetween } from './model/use.ts';
 export type { CopyUse, UnitCounters, UseSample } from './model/use.ts';
@@ -127,7 +131,6 @@ export type {
   StoreConnectivity,
 } from './interfaces/leadership.ts';
 export type { Clock, Unsubscribe } from './runtime/clock.ts';
-export type { Leader } from './model/cluster.ts';
 export type { Log } from './runtime/log.ts';
 export type {
   HomeWrite,
@@ -137,16 +140,16 @@ export type {
   UnitWrite,
   UnitWriteResult,
 } from './interfaces/unit-registry.ts';
-export type {
-  CheckpointStore,
-  CheckTally,
-  RunNote,
-  UnitCheckpoint,
-} from './interfaces/local-state.ts';
 export type { Prober, ProbeRequest, ProbeResult } from './interfaces/prober.ts';
 export { RunRefusedError } from './interfaces/runs.ts';
-export type { RunHandle, Runner, RunOutput } from './interfaces/runs.ts';
-export type { RunRequest, RunResult, WindowSize } from './interfaces/runs.ts';
+export type {
+  RunHandle,
+  Runner,
+  RunOutput,
+  RunRequest,
+  RunResult,
+  WindowSize,
+} from './interfaces/runs.ts';
 export type {
   FileWrite,
   JobEnd,
@@ -263,6 +266,8 @@ export type {
 export type { AccessRegistry, HolderView } from './interfaces/access.ts';
 export { maxProjectUnits, projectNamePattern, removals } from './model/project.ts';
 export type {
+  Handover,
+  HandoverStep,
   Project,
   ProjectRevision,
   ProjectUnit,
@@ -287,7 +292,6 @@ export {
   splitStep,
   stepBudget,
 } from './projects/handovers.ts';
-export type { Handover, HandoverStep } from './model/project.ts';
 export { rolloutScope } from './projects/rollout-scope.ts';
 export type { RolloutScope } from './projects/rollout-scope.ts';
 export {
@@ -400,3 +404,5 @@ export {
 } from './unit-file/named-credentials.ts';
 export type { NamedCredential } from './unit-file/named-credentials.ts';
 export type { UnitLinter } from './interfaces/unit-linter.ts';
+export { readableSnapshot, untilSnapshot } from './interfaces/until-snapshot.ts';
+export { version } from './runtime/version.ts';

@@ -1,11 +1,6 @@
 import type { SetupRequest } from '@muster/core';
-import { setAddress } from './address/set-address.ts';
-import { join } from './join/join.ts';
-import { restore } from './restore/restore.ts';
-import { acceptStore } from './setup/accept-store.ts';
-import { init } from './setup/init.ts';
-import { leave } from './setup/leave.ts';
-import type { Setup } from './setup/setup.ts';
+import { acceptStore, init, join, leave, restore, setAddress } from '@muster/setup';
+import type { Setup } from '@muster/setup';
 
 /** Runs the command that musterctl has asked `musterd setup` for. */
 export async function carryOutSetup(setup: Setup, request: SetupRequest): Promise<void> {

@@ -1,12 +1,9 @@
 import type { Clock } from '@muster/core';
-import { checkCertificates } from './config/certificate-problems.ts';
-import type { CertificateReport } from './config/certificate-problems.ts';
-import type { Config } from './config/config-model.ts';
+import { checkCertificates, hostOf, publishedUrl, readAddress } from '@muster/host';
+import type { CertificateReport, Config } from '@muster/host';
+import type { DaemonLog } from '@muster/telemetry';
 import { showListenAddress } from './daemon-api.ts';
-import { readAddress } from './machine/facts.ts';
-import { hostOf, publishedUrl } from './machine/published-url.ts';
 import type { RunningConfig } from './reload/reload.ts';
-import type { DaemonLog } from './telemetry/log.ts';
 
 interface Parts {
   readonly clock: Clock;

@@ -2,27 +2,25 @@ import { join } from 'node:path';
 import { Agent, OwnAddresses } from '@muster/agent';
 import type { OfflineStart } from '@muster/agent';
 import type { UnitHost } from '@muster/core/files';
+import type { Config } from '@muster/host';
+import { MachineEnvironment, PortFile, readBootId } from '@muster/host';
+import { connectOverTcp, LocalHaproxy, ProxyKeeper } from '@muster/ingress';
+import {
+  createCredentialKeeper,
+  MachineProber,
+  rootHostsOf,
+  valueFetcher,
+} from '@muster/provision';
 import type { MachineFacts, Registry } from '@muster/registry';
+import type { Admission } from '@muster/servers';
 import { FileCheckpointStore, localUnitHost, openSystemd, Podman } from '@muster/systemd';
 import type { MachineRunner } from '@muster/systemd';
+import type { DaemonLog, Metrics } from '@muster/telemetry';
+import { OutageLog } from '@muster/telemetry';
 import { leaveCluster, untilClientsLeft, untilMayEnd } from './leave-cluster.ts';
-import type { Config } from './config/config-model.ts';
-import { createCredentialKeeper, valueFetcher } from './credentials/create-keeper.ts';
-import type { DaemonLog } from './telemetry/log.ts';
-import { MachineEnvironment } from './machine/env-file-updater.ts';
-import { readBootId } from './machine/boot-id.ts';
-import { rootHostsOf } from './names/write-names.ts';
-import type { Metrics } from './telemetry/metrics.ts';
-import { OutageLog } from './telemetry/outage-log.ts';
-import type { Admission } from './presence/admission.ts';
 import { registerMachine } from './presence/register.ts';
-import { MachineProber } from './probes/machine-prober.ts';
-import { LocalHaproxy } from './proxy/local-haproxy.ts';
-import { ProxyKeeper } from './proxy/proxy-keeper.ts';
-import { connectOverTcp } from './proxy/reachability.ts';
 import { Retirement } from './presence/retirement.ts';
 import type { RunningConfig } from './reload/reload.ts';
-import { PortFile } from './state-files/port-file.ts';
 import type { FilesPart } from './create-files.ts';
 import { createHostClash } from './create-host-clash.ts';
 import type { OfflinePart } from './create-offline-start.ts';

@@ -2,15 +2,12 @@ import { HttpError } from '@muster/api';
 import type { BackupSource } from '@muster/api';
 import { ReconcileLoop } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
+import type { Config } from '@muster/host';
+import { urlOf } from '@muster/host';
+import type { MachineTrees } from '@muster/provision';
 import type { EtcdAdmin, Registry } from '@muster/registry';
-import { backupSource } from './backups/backup-maker.ts';
-import type { BackupParts } from './backups/backup-maker.ts';
-import { HourlyBackups } from './backups/hourly-backups.ts';
-import type { Config } from './config/config-model.ts';
-import { urlOf } from './config/membership.ts';
-import type { MachineTrees } from './files/machine-trees.ts';
-import type { OwnHealth } from './health/own-health.ts';
-import type { Admission } from './presence/admission.ts';
+import { backupSource, HourlyBackups } from '@muster/servers';
+import type { Admission, BackupParts, OwnHealth } from '@muster/servers';
 import type { RunningConfig } from './reload/reload.ts';
 
 /** A pass costs nothing unless a backup is due. */

@@ -1,5 +1,4 @@
-import { CertificateKeeper } from './certificates/certificate-keeper.ts';
-import { createIssuers } from './certificates/create-issuers.ts';
+import { CertificateKeeper, createIssuers } from '@muster/ingress';
 import type { DaemonParts } from './daemon-parts.ts';
 
 /** Returns the leader's work for the certificates of routes. */

@@ -1,18 +1,23 @@
 import { statfs } from 'node:fs/promises';
 import type { Capacity } from '@muster/core';
+import { untilAborted } from '@muster/core';
 import { openTreeStore } from '@muster/files';
+import type { Facts } from '@muster/host';
+import {
+  assignedTrees,
+  installedTrees,
+  MachineTrees,
+  mountedTrees,
+  openTreeNotes,
+  storeDirectory,
+} from '@muster/provision';
+import type { TreeParts } from '@muster/provision';
 import type { MachineFacts, Registry } from '@muster/registry';
 import { defaultUnitDirectory } from '@muster/systemd';
+import type { Metrics } from '@muster/telemetry';
 import { openAssignmentFile } from './create-offline-start.ts';
 import type { DaemonParts } from './daemon-parts.ts';
-import { MachineTrees } from './files/machine-trees.ts';
-import { openTreeNotes, storeDirectory } from './files/store-files.ts';
-import type { TreeParts } from './files/tree-parts.ts';
-import { assignedTrees, installedTrees, mountedTrees } from './files/trees-in-use.ts';
-import type { Facts } from './machine/facts.ts';
 import type { RunningConfig } from './reload/reload.ts';
-import { untilAborted } from './runtime/until-aborted.ts';
-import type { Metrics } from './telemetry/metrics.ts';
 
 /** Absent on a machine without an agent, which has no presence. */
 type Publish = ((machine: MachineFacts) => Promise<void>) | undefined;

@@ -1,21 +1,21 @@
 import { ReconcileLoop } from '@muster/core';
+import { readApiTls, tlsPaths, urlOf } from '@muster/host';
 import { hostOf } from '@muster/registry';
 import type { EtcdAdmin, Registry } from '@muster/registry';
-import { tlsPaths, urlOf } from './config/membership.ts';
-import { readApiTls } from './config/tls-files.ts';
+import {
+  askMachines,
+  HealthReporter,
+  measureHealth,
+  OwnHealth,
+  peerVersion,
+  ServerWatch,
+  surveyMembers,
+  surveyServers,
+} from '@muster/servers';
+import type { Admission, DirectCalls, Maintainer } from '@muster/servers';
+import type { Metrics } from '@muster/telemetry';
 import { createMaintainer } from './create-maintenance.ts';
 import type { DaemonParts } from './daemon-parts.ts';
-import { measureHealth } from './health/measure-health.ts';
-import { OwnHealth } from './health/own-health.ts';
-import { peerVersion } from './health/peer-version.ts';
-import { HealthReporter } from './health/report-health.ts';
-import { ServerWatch } from './health/server-watch.ts';
-import { surveyMembers, surveyServers } from './health/survey-servers.ts';
-import type { DirectCalls } from './health/survey-servers.ts';
-import { askMachines } from './notices/ask-machines.ts';
-import type { Maintainer } from './maintenance/maintainer.ts';
-import type { Admission } from './presence/admission.ts';
-import type { Metrics } from './telemetry/metrics.ts';
 
 const checkEveryMs = 10_000;
 const directLimitMs = 2000;

@@ -1,10 +1,10 @@
 import type { HostClash } from '@muster/agent';
 import { factsOf, parseUnitFile } from '@muster/core';
 import { ownDirectories } from '@muster/core/confinement';
+import type { Config } from '@muster/host';
+import { readSandboxGaps } from '@muster/host';
+import { openCredentialFiles } from '@muster/provision';
 import { directoryClash, unitClash } from '@muster/systemd';
-import type { Config } from './config/config-model.ts';
-import { openCredentialFiles } from './credentials/credential-files.ts';
-import { readSandboxGaps } from './machine/sandbox-gaps.ts';
 
 /** Creates the look at this machine that comes before each start or run of a confined unit. */
 export function createHostClash(config: Config, env: NodeJS.ProcessEnv): HostClash {

@@ -1,14 +1,8 @@
+import { isOwnAddress, systemctl, urlOf } from '@muster/host';
 import type { EtcdAdmin, Registry } from '@muster/registry';
-import { urlOf } from './config/membership.ts';
-import { isOwnAddress } from './config/own-address.ts';
+import type { Admission, OwnHealth, ServerWatch } from '@muster/servers';
+import { etcdService, installedEtcd, LocalEtcd, Maintainer } from '@muster/servers';
 import type { DaemonParts } from './daemon-parts.ts';
-import type { OwnHealth } from './health/own-health.ts';
-import type { ServerWatch } from './health/server-watch.ts';
-import { Maintainer } from './maintenance/maintainer.ts';
-import type { Admission } from './presence/admission.ts';
-import { installedEtcd } from './servers/etcd-version.ts';
-import { etcdService, LocalEtcd } from './servers/local-etcd.ts';
-import { systemctl } from './service-manager/run-program.ts';
 
 interface MaintenanceOptions {
   readonly machine: string;

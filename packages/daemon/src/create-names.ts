@@ -1,10 +1,9 @@
 import { hostsLines, MusterError, StoreUnavailableError } from '@muster/core';
+import { HostsKeeper, podmanRunOf, rootHostsOf } from '@muster/provision';
 import type { MachineFacts, Registry } from '@muster/registry';
+import type { Metrics } from '@muster/telemetry';
 import type { DaemonParts } from './daemon-parts.ts';
-import { HostsKeeper } from './names/hosts-keeper.ts';
-import { podmanRunOf, rootHostsOf } from './names/write-names.ts';
 import type { RunningConfig } from './reload/reload.ts';
-import type { Metrics } from './telemetry/metrics.ts';
 
 /**
  * Creates the part of musterd that writes the names of units to the hosts files.

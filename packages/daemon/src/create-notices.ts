@@ -1,6 +1,6 @@
+import { MachineNotices } from '@muster/servers';
+import type { NoticesOptions } from '@muster/servers';
 import type { DaemonParts } from './daemon-parts.ts';
-import { MachineNotices } from './notices/machine-notices.ts';
-import type { NoticesOptions } from './notices/machine-notices.ts';
 
 /** Returns null if the machine was set up by hand. */
 export function createNotices(

@@ -11,7 +11,7 @@ import { openFakeRegistry } from '../../registry/src/fake-registry.ts';
 import { remove } from '../../registry/src/store/store.ts';
 import { idOf, MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
 import { createNotify } from './create-notify.ts';
-import { createMetrics } from './telemetry/metrics.ts';
+import { createMetrics } from '../../telemetry/src/metrics.ts';
 
 jest.setTimeout(60_000);
 

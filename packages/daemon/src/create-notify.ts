@@ -1,6 +1,15 @@
+import {
+  createSender,
+  nothingNotified,
+  reportCauses,
+  subjectsOf,
+  vanishedMachines,
+  withoutNames,
+} from '@muster/alerts';
+import type { Look } from '@muster/alerts';
 import { findCauses } from '@muster/api';
 import type { NotifyTest } from '@muster/api';
-import { machineNames } from '@muster/core';
+import { machineNames, readableSnapshot } from '@muster/core';
 import type {
   AccessRegistry,
   Clock,
@@ -12,15 +21,8 @@ import type {
 } from '@muster/core';
 import { isHeld, rebootsAsPlanned } from '@muster/core/recovery';
 import { createExplainer } from '@muster/scheduler';
-import type { ServerWatch } from './health/server-watch.ts';
-import { nothingNotified } from './notify/plan-changes.ts';
-import type { Look } from './notify/plan-changes.ts';
-import { reportCauses } from './notify/reporter.ts';
-import { createSender } from './notify/sender.ts';
-import { subjectsOf, withoutNames } from './notify/subjects.ts';
-import { vanishedMachines } from './notify/vanished-machines.ts';
-import { readableSnapshot } from './runtime/until-snapshot.ts';
-import type { Metrics } from './telemetry/metrics.ts';
+import type { ServerWatch } from '@muster/servers';
+import type { Metrics } from '@muster/telemetry';
 
 interface NotifyOptions extends Pick<Parameters<typeof createSender>[0], 'runUnit'> {
   readonly units: UnitRegistry;

@@ -1,9 +1,7 @@
 import { AssignmentCache, KeptFiles, OfflineStart, offlineStartBarrier } from '@muster/agent';
+import { AssignmentFile, DuplicateMachineFile, KeptFilesOnDisk } from '@muster/host';
 import type { Registry } from '@muster/registry';
-import { expiryProblem } from './servers/own-certificates.ts';
-import { AssignmentFile } from './state-files/assignment-file.ts';
-import { DuplicateMachineFile } from './state-files/duplicate-machine-file.ts';
-import { KeptFilesOnDisk } from './state-files/kept-file.ts';
+import { expiryProblem } from '@muster/servers';
 import type { RunningConfig } from './reload/reload.ts';
 import type { DaemonParts } from './daemon-parts.ts';
 

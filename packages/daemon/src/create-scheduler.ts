@@ -1,11 +1,11 @@
 import type { Registry } from '@muster/registry';
 import { Scheduler } from '@muster/scheduler';
+import type { Metrics } from '@muster/telemetry';
 import { createCertificates } from './create-certificates.ts';
 import type { MemberPart } from './create-member.ts';
 import type { NotifyPart } from './create-notify.ts';
 import type { DaemonParts } from './daemon-parts.ts';
 import type { RunningConfig } from './reload/reload.ts';
-import type { Metrics } from './telemetry/metrics.ts';
 
 interface SchedulerParts {
   readonly running: RunningConfig;

@@ -1,21 +1,22 @@
 import { existsSync } from 'node:fs';
 import { release } from 'node:os';
 import type { Systemd } from '@muster/core';
+import { untilAborted } from '@muster/core';
 import type { Registry } from '@muster/registry';
 import { BusHostSystem } from '@muster/systemd';
 import type { MachineRunner } from '@muster/systemd';
+import {
+  bootNotesFile,
+  localMembers,
+  readOsVersion,
+  rebootRequiredFile,
+  runShellCommand,
+  SystemLoop,
+  SystemState,
+} from '@muster/updates';
+import type { CommandEnd, RebooterOptions } from '@muster/updates';
 import type { DaemonParts } from './daemon-parts.ts';
 import type { RunningConfig } from './reload/reload.ts';
-import { untilAborted } from './runtime/until-aborted.ts';
-import { bootNotesFile } from './updates/boot-notes.ts';
-import { localMembers } from './updates/local-members.ts';
-import { readOsVersion } from './updates/os-version.ts';
-import { rebootRequiredFile } from './updates/reboot-need.ts';
-import type { RebooterOptions } from './updates/rebooter.ts';
-import { runShellCommand } from './updates/shell-command.ts';
-import type { CommandEnd } from './updates/shell-command.ts';
-import { SystemLoop } from './updates/system-loop.ts';
-import { SystemState } from './updates/system-state.ts';
 
 /** The part of musterd that reports on the operating system and reboots it. */
 export interface SystemPart {

@@ -8,11 +8,8 @@ import type {
   TlsMaterial,
 } from '@muster/api';
 import type { RunResult } from '@muster/core';
-import type { Config } from './config/config-model.ts';
-import type { ListenAddress } from './config/config-values.ts';
-import { publishedUrl } from './machine/published-url.ts';
-import { readApiTls } from './config/tls-files.ts';
-import { isNoRoom } from './state-files/no-room.ts';
+import type { Config, ListenAddress } from '@muster/host';
+import { isNoRoom, publishedUrl, readApiTls } from '@muster/host';
 
 export interface DaemonApiOptions extends Omit<ApiServerOptions, 'forward' | 'peers'> {
   readonly inherited: readonly InheritedSocket[];

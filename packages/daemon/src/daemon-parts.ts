@@ -1,13 +1,10 @@
 import type { InheritedSocket } from '@muster/api';
 import type { Clock } from '@muster/core';
-import type { Config } from './config/config-model.ts';
-import type { Environment } from './config/config-sources.ts';
-import type { RootLog } from './telemetry/log.ts';
+import type { Config, Environment, FileLeaseStore, StoreIdentityFile } from '@muster/host';
+import type { RootLog } from '@muster/telemetry';
 import type { Notifier } from './service-manager/notify.ts';
 import type { StopDeadline } from './service-manager/stop-deadline.ts';
 import type { ReloadRequests } from './reload/reload-requests.ts';
-import type { FileLeaseStore } from './state-files/lease-file.ts';
-import type { StoreIdentityFile } from './state-files/store-identity-file.ts';
 
 export interface DaemonParts {
   readonly config: Config;

@@ -4,12 +4,12 @@ import type { ClusterSnapshot } from '@muster/core';
 import { countersOf } from '../../core/src/testing/counters.ts';
 import { RoutedCluster } from '../../api/src/testing/routed-cluster.ts';
 import { MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
-import { createClock } from './runtime/clock.ts';
-import { configKeyNames, configKeys, environmentName } from './config/config-keys.ts';
-import { readYaml } from './config/config-sources.ts';
+import { createClock } from '../../host/src/runtime/clock.ts';
+import { configKeyNames, configKeys, environmentName } from '../../host/src/config/config-keys.ts';
+import { readYaml } from '../../host/src/config/config-sources.ts';
 import { healthOf, seenServer } from '../../core/src/testing/servers.ts';
-import { createMetrics } from './telemetry/metrics.ts';
-import type { Metrics } from './telemetry/metrics.ts';
+import { createMetrics } from '../../telemetry/src/metrics.ts';
+import type { Metrics } from '../../telemetry/src/metrics.ts';
 import { restartKeys } from './reload/reload-plan.ts';
 
 const text = readFileSync(join(__dirname, '../../../docs/reference/configuration.md'), 'utf8');

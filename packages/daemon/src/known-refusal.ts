@@ -1,9 +1,7 @@
-import { ConfigError } from './config/config.ts';
-import type { Config } from './config/config-model.ts';
-import { clonedProblem } from './config/membership.ts';
+import { clonedProblem, ConfigError, DuplicateMachineFile } from '@muster/host';
+import type { Config } from '@muster/host';
+import { expiryProblem } from '@muster/servers';
 import type { DaemonParts } from './daemon-parts.ts';
-import { expiryProblem } from './servers/own-certificates.ts';
-import { DuplicateMachineFile } from './state-files/duplicate-machine-file.ts';
 
 /** @throws {ConfigError} if the certificates were issued for another machine */
 export function assertOwnMembership({ membership }: Config, machine: string): void {

@@ -3,11 +3,11 @@ import { untilUnitsEnded } from '@muster/agent';
 import type { Agent, ShutdownEnd } from '@muster/agent';
 import { isDown, messageOf } from '@muster/core';
 import type { CheckpointStore, Systemd } from '@muster/core';
+import type { Config } from '@muster/host';
+import { readMembership } from '@muster/host';
 import type { Registry } from '@muster/registry';
-import type { Config } from './config/config-model.ts';
-import { readMembership } from './config/membership.ts';
+import type { DaemonLog } from '@muster/telemetry';
 import type { DaemonParts } from './daemon-parts.ts';
-import type { DaemonLog } from './telemetry/log.ts';
 
 interface Leaving {
   readonly agent: Pick<Agent, 'report' | 'unitsUp'>;

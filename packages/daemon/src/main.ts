@@ -1,31 +1,32 @@
 import { mkdir } from 'node:fs/promises';
 import { homedir } from 'node:os';
-import { MusterError } from '@muster/core';
+import { MusterError, version } from '@muster/core';
+import {
+  acquireInstanceLock,
+  ConfigError,
+  createClock,
+  FileLeaseStore,
+  loadConfig,
+  parseCommandLine,
+  prepareDirectories,
+  StoreIdentityFile,
+  usage,
+} from '@muster/host';
+import type { Config, Flags, InstanceLock } from '@muster/host';
+import { removeNames } from '@muster/provision';
+import { serveSetup } from '@muster/setup';
 import { defaultUnitDirectory } from '@muster/systemd';
+import { createLog } from '@muster/telemetry';
+import type { RootLog } from '@muster/telemetry';
 import { checkConfiguredCertificates } from './certificate-warnings.ts';
 import { hasUnitsLeft } from './create-agent.ts';
-import { createClock } from './runtime/clock.ts';
-import { parseCommandLine, usage } from './config/command-line.ts';
-import type { Flags } from './config/command-line.ts';
-import { ConfigError, loadConfig } from './config/config.ts';
-import type { Config } from './config/config-model.ts';
-import { prepareDirectories } from './state-files/directories.ts';
-import { acquireInstanceLock } from './state-files/instance-lock.ts';
-import type { InstanceLock } from './state-files/instance-lock.ts';
-import { StoreIdentityFile } from './state-files/store-identity-file.ts';
-import { FileLeaseStore } from './state-files/lease-file.ts';
-import { createLog } from './telemetry/log.ts';
-import type { RootLog } from './telemetry/log.ts';
 import { forgetInheritedSockets, inheritedSockets } from './service-manager/inherited-sockets.ts';
 import { createNotifier } from './service-manager/notify.ts';
 import { StopDeadline, stopWithinMs } from './service-manager/stop-deadline.ts';
 import { ReloadRequests } from './reload/reload-requests.ts';
 import { onReloadSignal } from './reload/reload-signal.ts';
-import { version } from './runtime/version.ts';
-import { removeNames } from './names/write-names.ts';
 import { carryOutSetup } from './carry-out-setup.ts';
 import { runDaemon } from './run-daemon.ts';
-import { serveSetup } from './setup/serve-setup.ts';
 
 const exitFailure = 1;
 const exitMisuse = 2;

@@ -1,14 +1,13 @@
+import { untilAborted } from '@muster/core';
+import { readAddress, readCapacity } from '@muster/host';
 import type { Scheduler } from '@muster/scheduler';
+import type { Metrics } from '@muster/telemetry';
 import { warnOfCertificates } from './certificate-warnings.ts';
 import type { AgentPart } from './create-agent.ts';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonParts } from './daemon-parts.ts';
-import { readCapacity } from './machine/capacity.ts';
-import { readAddress } from './machine/facts.ts';
 import { reload } from './reload/reload.ts';
 import type { ReloadTargets, RunningConfig } from './reload/reload.ts';
-import { untilAborted } from './runtime/until-aborted.ts';
-import type { Metrics } from './telemetry/metrics.ts';
 
 /** Returns how a reload reaches the running parts of musterd. */
 export function reloadTargets(

@@ -9,11 +9,11 @@ import type { UserManager } from '@muster/systemd/testing';
 import { startEtcd } from '../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../registry/src/testing/etcd.ts';
 import { until } from '../../registry/src/testing/fixture.ts';
-import { loadConfig } from './config/config.ts';
-import { readFacts } from './machine/facts.ts';
-import { createClock } from './runtime/clock.ts';
-import { acceptStore } from './setup/accept-store.ts';
-import { createLog } from './telemetry/log.ts';
+import { loadConfig } from '../../host/src/config/config.ts';
+import { readFacts } from '../../host/src/machine/facts.ts';
+import { createClock } from '../../host/src/runtime/clock.ts';
+import { acceptStore } from '../../setup/src/setup/accept-store.ts';
+import { createLog } from '../../telemetry/src/log.ts';
 import { TestDaemon } from './testing/test-daemon.ts';
 
 jest.setTimeout(120_000);

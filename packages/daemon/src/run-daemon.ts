@@ -1,29 +1,34 @@
 import { setMaxListeners } from 'node:events';
 import { hostname } from 'node:os';
 import type { OfflineStart } from '@muster/agent';
-import { MusterError, StoreUntrustedError } from '@muster/core';
+import { MusterError, StoreUntrustedError, untilAborted } from '@muster/core';
 import type { RunResult } from '@muster/core';
+import {
+  KeptFilesOnDisk,
+  readCapacity,
+  readEtcdTls,
+  readFacts,
+  readHaproxy,
+  readPodman,
+  readSandboxGaps,
+  watchFacts,
+} from '@muster/host';
+import type { Facts } from '@muster/host';
 import { openEtcdAdmin, openRegistryOn } from '@muster/registry';
 import type { EtcdAdmin, Registry } from '@muster/registry';
-import { membersOn } from './updates/local-members.ts';
-import { openInspector, QueuedLinter, UseMeter } from '@muster/systemd';
 import { createExplainer } from '@muster/scheduler';
-import { readCapacity } from './machine/capacity.ts';
+import { Admission, startDevEtcd } from '@muster/servers';
+import type { DevEtcd, MachineNotices } from '@muster/servers';
+import { openInspector, QueuedLinter, UseMeter } from '@muster/systemd';
+import { createMetrics, OutageLog, unitProjects } from '@muster/telemetry';
+import type { Metrics } from '@muster/telemetry';
+import { membersOn } from '@muster/updates';
 import { createScheduler } from './create-scheduler.ts';
 import { DaemonApi } from './daemon-api.ts';
-import { startDevEtcd } from './dev-etcd/dev-etcd.ts';
-import type { DevEtcd } from './dev-etcd/dev-etcd.ts';
-import { readFacts } from './machine/facts.ts';
-import type { Facts } from './machine/facts.ts';
-import { createMetrics } from './telemetry/metrics.ts';
-import type { Metrics } from './telemetry/metrics.ts';
-import { OutageLog } from './telemetry/outage-log.ts';
-import { unitProjects } from './telemetry/unit-projects.ts';
 import { reloadTargets, reloadWith } from './reload-targets.ts';
 import type { RunningConfig } from './reload/reload.ts';
 import { StatusLine, statusText } from './service-manager/status-line.ts';
 import type { StatusFacts } from './service-manager/status-line.ts';
-import { readEtcdTls } from './config/tls-files.ts';
 import { openCheckpoints, createAgent } from './create-agent.ts';
 import { backupAccess } from './create-backups.ts';
 import { createFiles } from './create-files.ts';
@@ -35,25 +40,17 @@ import { createNames } from './create-names.ts';
 import { createNotices } from './create-notices.ts';
 import { createNotify } from './create-notify.ts';
 import type { NotifyPart } from './create-notify.ts';
-import type { MachineNotices } from './notices/machine-notices.ts';
 import { createOfflineStart } from './create-offline-start.ts';
 import {
   checkConfiguredCertificates,
   logCertificates,
   watchCertificates,
 } from './certificate-warnings.ts';
-import { watchFacts } from './machine/facts-watch.ts';
-import { Admission } from './presence/admission.ts';
 import { createMember, memberAccess } from './create-member.ts';
 import type { MemberPart } from './create-member.ts';
 import { assertOwnMembership, knownRefusal } from './known-refusal.ts';
 import type { DaemonParts } from './daemon-parts.ts';
-import { untilAborted } from './runtime/until-aborted.ts';
-import { readHaproxy } from './machine/haproxy.ts';
-import { readPodman } from './machine/podman.ts';
-import { readSandboxGaps } from './machine/sandbox-gaps.ts';
 import { watchMachine } from './watch-machine.ts';
-import { KeptFilesOnDisk } from './state-files/kept-file.ts';
 
 /** The time limit for a run of systemd-analyze. Requests do not wait that long for it. */
 const lintLimitMs = 10_000;

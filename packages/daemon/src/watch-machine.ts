@@ -1,16 +1,13 @@
 import { timeAt } from '@muster/client';
+import { untilAborted } from '@muster/core';
+import { lostAddressProblem, readApiTls, watchClock, watchDisks } from '@muster/host';
 import type { MachineFacts, Registry } from '@muster/registry';
-import { spareAddress, watchAddress } from './address/watch-address.ts';
-import { lostAddressProblem } from './config/own-address.ts';
-import { readApiTls } from './config/tls-files.ts';
+import { spareAddress, watchAddress } from '@muster/setup';
 import type { HealthPart } from './create-health.ts';
 import type { MemberPart } from './create-member.ts';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonParts } from './daemon-parts.ts';
-import { watchClock } from './machine/clock-watch.ts';
-import { watchDisks } from './machine/disk-watch.ts';
 import type { RunningConfig } from './reload/reload.ts';
-import { untilAborted } from './runtime/until-aborted.ts';
 
 interface Watched {
   readonly registry: Registry;

@@ -9,8 +9,8 @@ import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
 import type { UserManager } from '@muster/systemd/testing';
 import { startEtcd } from '../../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../../registry/src/testing/etcd.ts';
-import { createClock } from '../runtime/clock.ts';
-import { createLog } from '../telemetry/log.ts';
+import { createClock } from '../../../host/src/runtime/clock.ts';
+import { createLog } from '../../../telemetry/src/log.ts';
 import { TestDaemon } from '../testing/test-daemon.ts';
 
 jest.setTimeout(60_000);

@@ -1,8 +1,8 @@
 import { DuplicateMachineError } from '@muster/core';
 import type { Clock } from '@muster/core';
 import type { MachineFacts, RegisterOptions, Registry } from '@muster/registry';
-import type { DaemonLog } from '../telemetry/log.ts';
-import type { Admission } from './admission.ts';
+import type { Admission } from '@muster/servers';
+import type { DaemonLog } from '@muster/telemetry';
 
 export interface RegisterPlan {
   readonly presence: Pick<Registry['presence'], 'register'>;

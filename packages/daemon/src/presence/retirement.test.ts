@@ -1,5 +1,5 @@
 import type { AgentRegistry, AgentSnapshot, Assignment, Clock, Leader } from '@muster/core';
-import { createLog } from '../telemetry/log.ts';
+import { createLog } from '../../../telemetry/src/log.ts';
 import { Retirement } from './retirement.ts';
 
 /** The state of the cluster at one time. */

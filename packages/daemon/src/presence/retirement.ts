@@ -6,8 +6,8 @@ import type {
   Leader,
   Systemd,
 } from '@muster/core';
-import { untilAborted } from '../runtime/until-aborted.ts';
-import type { DaemonLog } from '../telemetry/log.ts';
+import { untilAborted } from '@muster/core';
+import type { DaemonLog } from '@muster/telemetry';
 
 /** The data about the cluster that a retirement needs. */
 interface LeaderView {

@@ -1,9 +1,9 @@
-import type { Flags } from '../config/command-line.ts';
-import { configKeyNames } from '../config/config-keys.ts';
-import type { ConfigKey } from '../config/config-keys.ts';
-import type { Config } from '../config/config-model.ts';
+import type { Flags } from '../../../host/src/config/command-line.ts';
+import { configKeyNames } from '../../../host/src/config/config-keys.ts';
+import type { ConfigKey } from '../../../host/src/config/config-keys.ts';
+import type { Config } from '../../../host/src/config/config-model.ts';
 import { planReload, restartKeys } from './reload-plan.ts';
-import { resolveConfig } from '../config/resolve-config.ts';
+import { resolveConfig } from '../../../host/src/config/resolve-config.ts';
 
 const noFlags: Flags = { config: null, dev: false, user: false, state: null, acceptStore: false };
 

@@ -1,9 +1,7 @@
 import { relative, isAbsolute, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { configKeyNames } from '../config/config-keys.ts';
-import type { ConfigKey } from '../config/config-keys.ts';
-import type { Config } from '../config/config-model.ts';
-import type { ListenAddress } from '../config/config-values.ts';
+import { configKeyNames } from '@muster/host';
+import type { Config, ConfigKey, ListenAddress } from '@muster/host';
 
 /** The effect of a reload on a running musterd. */
 export interface ReloadPlan {

@@ -4,12 +4,12 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { bundleScript } from '../testing/test-process.ts';
+import { bundleScript } from '../../../host/src/testing/test-process.ts';
 
 /** Writes its pid and each reload to files, because its output is a terminal. */
 const program = `
   import { appendFileSync, writeFileSync } from 'node:fs';
-  import { onReloadSignal } from './reload/reload-signal.ts';
+  import { onReloadSignal } from './daemon/src/reload/reload-signal.ts';
   onReloadSignal(() => appendFileSync('reloads', 'reload\\n'));
   setInterval(() => {}, 60_000);
   writeFileSync('pid', String(process.pid));`;

@@ -1,10 +1,10 @@
 import type { MachineFacts } from '@muster/registry';
-import { ConfigError } from '../config/config.ts';
-import type { Config } from '../config/config-model.ts';
-import { createLog } from '../telemetry/log.ts';
+import { ConfigError } from '../../../host/src/config/config.ts';
+import type { Config } from '../../../host/src/config/config-model.ts';
+import { createLog } from '../../../telemetry/src/log.ts';
 import { reload } from './reload.ts';
 import type { ReloadOptions, RunningConfig } from './reload.ts';
-import { resolveConfig } from '../config/resolve-config.ts';
+import { resolveConfig } from '../../../host/src/config/resolve-config.ts';
 
 const machine: MachineFacts = {
   id: '3d12',

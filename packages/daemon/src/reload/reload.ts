@@ -1,9 +1,8 @@
 import type { Capacity } from '@muster/core';
+import { ConfigError, usableAddress } from '@muster/host';
+import type { Config } from '@muster/host';
 import type { MachineFacts } from '@muster/registry';
-import { ConfigError } from '../config/config.ts';
-import type { Config } from '../config/config-model.ts';
-import { usableAddress } from '../machine/facts-watch.ts';
-import type { DaemonLog } from '../telemetry/log.ts';
+import type { DaemonLog } from '@muster/telemetry';
 import { planReload } from './reload-plan.ts';
 
 /** The configuration and the machine record that are in use. A reload replaces both. */

@@ -1,8 +1,8 @@
 import { readFileSync, readlinkSync } from 'node:fs';
 import type { InheritedSocket } from '@muster/api';
 import { MusterError } from '@muster/core';
-import type { Environment } from '../config/config-sources.ts';
-import { errorCode } from '../runtime/error-code.ts';
+import type { Environment } from '@muster/host';
+import { errorCode } from '@muster/host';
 
 /** The data that systemd passes for socket activation is invalid. */
 class ActivationError extends MusterError {

@@ -5,9 +5,9 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { startUserManager, noUserManagerReason } from '@muster/systemd/testing';
 import type { UserManager } from '@muster/systemd/testing';
-import { createClock } from '../runtime/clock.ts';
-import { machineEnvironment, MachineEnvFile } from '../machine/env-file.ts';
-import { bundleScript } from '../testing/test-process.ts';
+import { createClock } from '../../../host/src/runtime/clock.ts';
+import { machineEnvironment, MachineEnvFile } from '../../../host/src/machine/env-file.ts';
+import { bundleScript } from '../../../host/src/testing/test-process.ts';
 
 const run = promisify(execFile);
 const clock = createClock();
@@ -18,7 +18,7 @@ const never = new AbortController().signal;
  * it.
  */
 const daemon = `
-  import { createNotifier } from './service-manager/notify.ts';
+  import { createNotifier } from './daemon/src/service-manager/notify.ts';
   const say = (fields, message) => console.log(message, fields);
   const log = { debug: say, info: say, warn: say, error: say };
   const notifier = createNotifier({ env: process.env, log });

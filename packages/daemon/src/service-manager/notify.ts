@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { Log } from '@muster/core';
-import type { Environment } from '../config/config-sources.ts';
+import type { Environment } from '@muster/host';
 
 const run = promisify(execFile);
 

@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/core';
-import { lostAddressProblem } from '../config/own-address.ts';
+import { lostAddressProblem } from '@muster/host';
 import type { Notifier } from './notify.ts';
 
 /** The data for the line that `systemctl status musterd` shows. */

@@ -7,7 +7,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { builtPrograms } from '../../../cli/src/testing/built-programs.ts';
-import type { Environment } from '../config/config-sources.ts';
+import type { Environment } from '../../../host/src/config/config-sources.ts';
 
 const timeoutMs = 15_000;
 

@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import { Agent, AssignmentCache } from '@muster/agent';
 import type { Log } from '@muster/core';
-import { urlOf } from '@muster/daemon';
 import { MemoryTreeStore } from '@muster/files';
+import { urlOf } from '@muster/host';
 import {
   MemoryAssignmentStore,
   MemoryKnownStore,

@@ -9,7 +9,7 @@ import {
 } from '@muster/registry';
 import type { MemoryStore, Registry } from '@muster/registry';
 import { FakeSystemd, MemoryCheckpointStore, MemoryPortStore } from '@muster/systemd';
-import type { BootNotes } from '@muster/daemon';
+import type { BootNotes } from '@muster/updates';
 import { runMusterd } from '../../memory-musterd.ts';
 import type { MusterdParts } from '../../memory-musterd.ts';
 import { connect } from './connect.ts';

@@ -1,8 +1,8 @@
 import type { Agent } from '@muster/agent';
 import type { Clock, Log, Systemd } from '@muster/core';
-import { SystemLoop, SystemState } from '@muster/daemon';
-import type { BootNotes } from '@muster/daemon';
 import type { Registry } from '@muster/registry';
+import { SystemLoop, SystemState } from '@muster/updates';
+import type { BootNotes } from '@muster/updates';
 
 interface SystemPartOptions {
   readonly machine: { readonly id: string; readonly bootId: string; readonly isServer: boolean };

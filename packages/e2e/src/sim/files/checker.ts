@@ -1,5 +1,5 @@
 import type { Digest } from '@muster/core/files';
-import { treesAtPaths } from '@muster/daemon';
+import { treesAtPaths } from '@muster/provision';
 import type { KeyEvent } from '@muster/registry';
 import type { Disk } from './disk.ts';
 import { shown, treesOf } from './releases.ts';

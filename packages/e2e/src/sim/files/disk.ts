@@ -1,9 +1,9 @@
 import { setMaxListeners } from 'node:events';
 import type { CachedAssignments } from '@muster/core';
 import type { Digest, TreeStore } from '@muster/core/files';
-import { assignedTrees, MachineTrees, treesAtPaths } from '@muster/daemon';
-import type { TreeNotes, TreeParts } from '@muster/daemon';
 import { MemoryTreeStore } from '@muster/files';
+import { assignedTrees, MachineTrees, treesAtPaths } from '@muster/provision';
+import type { TreeNotes, TreeParts } from '@muster/provision';
 import { factsOf } from '../../memory-musterd.ts';
 import type { MusterdParts } from '../../memory-musterd.ts';
 import { memoryUnitHost } from '../../memory-unit-host.ts';

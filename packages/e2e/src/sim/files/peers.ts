@@ -1,7 +1,7 @@
 import { NotFoundError } from '@muster/core';
 import type { Clock } from '@muster/core';
 import type { Digest, Selection, TreeStore } from '@muster/core/files';
-import type { TreeParts } from '@muster/daemon';
+import type { TreeParts } from '@muster/provision';
 import type { SimProcess } from '../cluster/process.ts';
 import type { Random } from '../random.ts';
 import type { Disk } from './disk.ts';

@@ -1,4 +1,4 @@
-import type { Issuers } from '@muster/daemon';
+import type { Issuers } from '@muster/ingress';
 import type { Random } from '../random.ts';
 import type { RoutesScene } from './scene.ts';
 

@@ -1,7 +1,7 @@
 import { fetchFromStore } from '@muster/agent';
 import { VirtualClock } from '@muster/core/testing';
-import { CertificateKeeper, ProxyKeeper } from '@muster/daemon';
-import type { Issuers } from '@muster/daemon';
+import { CertificateKeeper, ProxyKeeper } from '@muster/ingress';
+import type { Issuers } from '@muster/ingress';
 import { keyOf, MemoryStore } from '@muster/registry';
 import type { KeyEvent } from '@muster/registry';
 import { FakeProber, MemoryPortStore } from '@muster/systemd';

@@ -1,0 +1,100 @@
+import type { OwnCommand } from '@muster/api';
+import { exchange } from '@muster/client';
+import { messageOf } from '@muster/core';
+import type { Notified, NotifyRegistry, RunResult } from '@muster/core';
+import { messageFor } from './message.ts';
+
+interface SenderOptions {
+  readonly registry: Pick<NotifyRegistry, 'read'>;
+  readonly clusterName: () => Promise<string>;
+  readonly runUnit: (command: OwnCommand) => Promise<RunResult>;
+}
+
+/** Each method resolves with null, or with why it has failed. That text has no part of a URL. */
+export interface Sender {
+  send(record: Notified, signal: AbortSignal): Promise<string | null>;
+  beat(signal: AbortSignal): Promise<string | null>;
+}
+
+const limitMs = 10_000;
+const unitLimitMs = 60_000;
+const contentTypes = {
+  json: 'application/json',
+  chat: 'application/json',
+  text: 'text/plain; charset=utf-8',
+};
+
+/** The URLs are read for each call. A heartbeat therefore also proves that etcd answers. */
+export function createSender({ registry, clusterName, runUnit }: SenderOptions): Sender {
+  const send: Sender['send'] = async (record, signal) => {
+    const stored = await registry.read();
+    if (stored === null) return 'notifications are off';
+    const { unit, format } = stored.settings;
+    const cluster = await clusterName();
+    if (unit !== null) {
+      const input = messageFor(cluster, record, format);
+      return failureOf(unit, await runUnit({ unit, input, timeoutMs: unitLimitMs, signal }));
+    }
+    const headers = { 'content-type': contentTypes[format] };
+    return postInParts(record, (part) => {
+      const body = messageFor(cluster, part, format);
+      return call('webhook', stored.urls.webhook, { method: 'POST', headers, body, signal });
+    });
+  };
+  const beat: Sender['beat'] = async (signal) => {
+    const url = (await registry.read())?.urls.heartbeat ?? null;
+    return (await call('heartbeat', url, { method: 'GET', signal }))?.why ?? null;
+  };
+  return {
+    send: (record, signal) => send(record, signal).catch(messageOf),
+    beat: (signal) => beat(signal).catch(messageOf),
+  };
+}
+
+interface Failure {
+  readonly why: string;
+  readonly status?: number;
+}
+
+/** Receivers have limits of size, such as Discord's 2,000 characters. A refused call is halved. */
+async function postInParts(
+  record: Notified,
+  post: (part: Notified) => Promise<Failure | null>,
+): Promise<string | null> {
+  const failure = await post(record);
+  const { unsent } = record;
+  const mayBeTooLarge = failure?.status === 400 || failure?.status === 413;
+  if (!mayBeTooLarge || unsent.length < 2) return failure?.why ?? null;
+  const half = Math.floor(unsent.length / 2);
+  return (
+    (await postInParts({ ...record, unsent: unsent.slice(0, half) }, post)) ??
+    postInParts({ ...record, unsent: unsent.slice(half), dropped: 0 }, post)
+  );
+}
+
+function failureOf(unit: string, result: RunResult): string | null {
+  if (result.type !== 'exited') return `${unit}: ${result.reason}`;
+  if (result.stopped === 'timeout') return `${unit} has not ended within ${unitLimitMs / 1000} s`;
+  if (result.stopped !== undefined) return `${unit} was stopped`;
+  const { code, status } = result.exit;
+  if (code === 'exited' && status === 0) return null;
+  return `${unit} has ended with ${code === 'exited' ? 'status' : 'signal'} ${status}`;
+}
+
+async function call(
+  what: string,
+  url: string | null,
+  request: Omit<Parameters<typeof exchange>[1], 'limitMs'>,
+): Promise<Failure | null> {
+  if (url === null) return { why: `no ${what} is set` };
+  try {
+    // The body of the answer is not shown, because it may repeat the URL.
+    const { status } = await exchange(new URL(url), { ...request, limitMs });
+    if (status >= 200 && status < 300) return null;
+    const hint = status < 400 ? ', and redirects are not followed' : '';
+    return { why: `the ${what} has answered with status ${status}${hint}`, status };
+  } catch (error) {
+    // Node's own errors have a code, and their messages name the host.
+    return { why: `the call of the ${what} has failed: ${Object(error).code ?? messageOf(error)}` };
+  }
+}

@@ -1,0 +1,67 @@
+export { checkCertificates } from './config/certificate-problems.ts';
+export type { CertificateReport } from './config/certificate-problems.ts';
+export { parseCommandLine, usage } from './config/command-line.ts';
+export type { Flags } from './config/command-line.ts';
+export { configKeyNames } from './config/config-keys.ts';
+export type { ConfigKey } from './config/config-keys.ts';
+export type { Config } from './config/config-model.ts';
+export type { Environment } from './config/config-sources.ts';
+export { endpoint, maxSocketPathBytes } from './config/config-values.ts';
+export type { ListenAddress } from './config/config-values.ts';
+export { ConfigError, loadConfig, loadOperatorConfig, loadSystemConfig } from './config/config.ts';
+export { etcdTlsOf } from './config/member-config.ts';
+export {
+  bracketed,
+  clonedProblem,
+  etcdAccess,
+  hostAndPort,
+  isEtcdLocation,
+  leavingProblem,
+  ports,
+  readMembership,
+  restoreMarkPath,
+  restoringProblem,
+  roleKey,
+  tlsPaths,
+  urlOf,
+} from './config/membership.ts';
+export type { EtcdLocation, ExternalEtcd, Membership } from './config/membership.ts';
+export {
+  addressTowards,
+  isOwnAddress,
+  lostAddressProblem,
+  memberAddress,
+} from './config/own-address.ts';
+export { readApiTls, readEtcdTls } from './config/tls-files.ts';
+export { readBootId } from './machine/boot-id.ts';
+export { readCapacity } from './machine/capacity.ts';
+export { watchClock } from './machine/clock-watch.ts';
+export { watchDisks } from './machine/disk-watch.ts';
+export { MachineEnvironment } from './machine/env-file-updater.ts';
+export { usableAddress, watchFacts } from './machine/facts-watch.ts';
+export { readAddress, readFacts } from './machine/facts.ts';
+export type { Facts } from './machine/facts.ts';
+export { readHaproxy } from './machine/haproxy.ts';
+export { readPodman } from './machine/podman.ts';
+export { hostOf, publishedUrl } from './machine/published-url.ts';
+export { readSandboxGaps, systemdVersionIn } from './machine/sandbox-gaps.ts';
+export { createClock } from './runtime/clock.ts';
+export { errorCode, unlessCode } from './runtime/error-code.ts';
+export { runProgram, systemctl } from './runtime/run-program.ts';
+export { AssignmentFile } from './state-files/assignment-file.ts';
+export {
+  readFileIfPresent,
+  syncDirectory,
+  writeFileAtomically,
+} from './state-files/atomic-file.ts';
+export { prepareDirectories } from './state-files/directories.ts';
+export { DuplicateMachineFile } from './state-files/duplicate-machine-file.ts';
+export { acquireInstanceLock, AlreadyRunningError } from './state-files/instance-lock.ts';
+export type { InstanceLock } from './state-files/instance-lock.ts';
+export { KeptFilesOnDisk } from './state-files/kept-file.ts';
+export { FileLeaseStore } from './state-files/lease-file.ts';
+export { writeMembership } from './state-files/membership-file.ts';
+export { isNoRoom } from './state-files/no-room.ts';
+export { PortFile } from './state-files/port-file.ts';
+export { isRecord, StateFile, StateFileDamagedError } from './state-files/state-file.ts';
+export { StoreIdentityFile } from './state-files/store-identity-file.ts';

@@ -1,0 +1,107 @@
+import { hostname, networkInterfaces } from 'node:os';
+import type { Clock, Log } from '@muster/core';
+import type { MachineFacts } from '@muster/registry';
+import type { Config } from '../config/config-model.ts';
+import { readAddress } from './facts.ts';
+
+export interface FactsWatchOptions {
+  /** The current configuration and machine record. The watch replaces `machine`. */
+  readonly running: {
+    readonly config: { readonly machine: Pick<Config['machine'], 'address'> };
+    machine: MachineFacts;
+  };
+  readonly clock: Clock;
+  readonly log: Log;
+  /**
+   * Returns the URL for other machines if this machine has the given address; null if there is
+   * none.
+   */
+  readonly urlAt: (address: string | null) => string | null;
+  /** Publishes the machine's record to the cluster and to its units. Never rejects. */
+  readonly publish: (machine: MachineFacts) => Promise<void>;
+  /** Returns `Machine.podman`. */
+  readonly podman?: () => Promise<string | undefined>;
+  /** Returns `Machine.haproxy`. */
+  readonly haproxy?: () => Promise<string | undefined>;
+  readonly sources?: FactsSources;
+}
+
+/** Reads the current properties of this machine. */
+interface FactsSources {
+  readonly hostname: () => string;
+  /** @param configured - has precedence over the address of the default route; null if not set */
+  readonly address: (configured: string | null) => Promise<string | null>;
+  /** Tells whether a network interface has that address. */
+  readonly hasAddress: (address: string) => boolean;
+}
+
+const system: FactsSources = {
+  hostname,
+  address: readAddress,
+  hasAddress: (address) =>
+    Object.values(networkInterfaces()).some((each) => each?.some((at) => at.address === address)),
+};
+
+const checkEveryMs = 30_000;
+/** The interval while no address is known. Other machines cannot connect until there is one. */
+const searchEveryMs = 3_000;
+
+/**
+ * Publishes the address, host name, podman and HAProxy of this machine when they change. The network
+ * may start after musterd, and DHCP may assign another address later.
+ * Nothing is written while they stay the same. A failed read changes nothing and is repeated. Ends
+ * with the signal and never rejects.
+ */
+export async function watchFacts(options: FactsWatchOptions, signal: AbortSignal): Promise<void> {
+  const { running, clock, log } = options;
+  while (!signal.aborted) {
+    await clock.sleep(running.machine.address === null ? searchEveryMs : checkEveryMs, signal);
+    if (signal.aborted) return;
+    try {
+      await publishChanges(options);
+    } catch (err) {
+      log.debug({ err }, 'cannot read the address of this machine now');
+    }
+  }
+}
+
+/** Returns the configured address, unless the machine has lost it. */
+export function usableAddress(
+  configured: string | null,
+  { lostAddress }: Pick<MachineFacts, 'lostAddress'>,
+): string | null {
+  return configured === lostAddress ? null : configured;
+}
+
+async function publishChanges({
+  running,
+  log,
+  urlAt,
+  publish,
+  podman: readPodman,
+  haproxy: readHaproxy,
+  sources = system,
+}: FactsWatchOptions): Promise<void> {
+  const podman = await readPodman?.();
+  const haproxy = await readHaproxy?.();
+  const found = await sources.address(
+    usableAddress(running.config.machine.address, running.machine),
+  );
+  // There must be no `await` between here and the assignment below, because a reload may replace
+  // `machine`.
+  const { machine } = running;
+  const { address: before } = machine;
+  // A machine without a default route can still be reached in its own network.
+  const isKept = found === null && before !== null && sources.hasAddress(before);
+  const address = isKept ? before : found;
+  const name = sources.hostname();
+  const hasSamePrograms = podman === machine.podman && haproxy === machine.haproxy;
+  if (address === before && name === machine.hostname && hasSamePrograms) return;
+  const changed = { ...machine, address, hostname: name, podman, haproxy, apiUrl: urlAt(address) };
+  running.machine = changed;
+  log.info(
+    { address, hostname: name, podman, haproxy },
+    'this machine has another address, name, podman or HAProxy',
+  );
+  await publish(changed);
+}

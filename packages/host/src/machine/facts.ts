@@ -1,0 +1,76 @@
+import { hostname, networkInterfaces } from 'node:os';
+import type { Machine } from '@muster/core';
+import { version } from '@muster/core';
+import { readFileIfPresent } from '../state-files/atomic-file.ts';
+import { architectureName } from './architecture.ts';
+import { readBootId } from './boot-id.ts';
+import { FactsError } from './facts-error.ts';
+
+/** The properties that musterd reads from the system, without configuration and metadata. */
+export type Facts = Pick<Machine, 'id' | 'bootId' | 'hostname' | 'address' | 'version'> & {
+  readonly architecture: string;
+};
+
+/**
+ * @param configuredAddress - has precedence over the address of the default route; null if not set
+ * @throws {FactsError}
+ */
+export async function readFacts(configuredAddress: string | null): Promise<Facts> {
+  return {
+    id: await readMachineId(),
+    bootId: await readBootId(),
+    hostname: hostname(),
+    address: await readAddress(configuredAddress),
+    version,
+    architecture: architectureName(),
+  };
+}
+
+/** @param configured - has precedence over the address of the default route; null if not set */
+export async function readAddress(configured: string | null): Promise<string | null> {
+  return configured ?? (await readDefaultAddress());
+}
+
+async function readMachineId(): Promise<string> {
+  const path = '/etc/machine-id';
+  const text = await readFileIfPresent(path);
+  if (text === null) {
+    throw new FactsError(`${path} does not exist; systemd-machine-id-setup makes one`);
+  }
+  return parseMachineId(text, path);
+}
+
+/** @throws {FactsError} if the text is not valid according to machine-id(5) */
+export function parseMachineId(text: string, path: string): string {
+  const id = text.trim();
+  if (/^[0-9a-f]{32}$/.test(id) && !/^0+$/.test(id)) return id;
+  const what = id === '' ? 'is empty' : `has ${JSON.stringify(id.slice(0, 40))}`;
+  const remedy = 'systemd-machine-id-setup makes a right one';
+  throw new FactsError(`${path} ${what} where 32 hexadecimal digits belong; ${remedy}`);
+}
+
+async function readDefaultAddress(): Promise<string | null> {
+  const routes = await readFileIfPresent('/proc/net/route');
+  const name = routes === null ? null : defaultRouteInterface(routes);
+  if (name === null) return null;
+  const address = networkInterfaces()[name]?.find(({ family }) => family === 'IPv4');
+  return address?.address ?? null;
+}
+
+/**
+ * Returns the network interface of the IPv4 default route, or null if there is none. Of several
+ * routes, the one with the lowest metric counts.
+ * @param routes - the contents of /proc/net/route
+ */
+export function defaultRouteInterface(routes: string): string | null {
+  const isUp = 1;
+  let best: { readonly name: string; readonly metric: number } | null = null;
+  for (const line of routes.split('\n').slice(1)) {
+    const [name, destination, , flags, , , metric, mask] = line.trim().split(/\s+/);
+    if (name === undefined || destination !== '00000000' || mask !== '00000000') continue;
+    if ((Number.parseInt(flags ?? '', 16) & isUp) === 0) continue;
+    const candidate = { name, metric: Number(metric) };
+    if (best === null || candidate.metric < best.metric) best = candidate;
+  }
+  return best?.name ?? null;
+}

@@ -1,0 +1,55 @@
+import type { Answer } from '@muster/client';
+import { parseRecord } from '@muster/core';
+import type { Fields } from '@muster/core';
+import { OrderError } from './issuers.ts';
+
+/** @throws {OrderError} */
+export function readAnswer<T>({ body }: Answer, what: string, read: (f: Fields) => T): T {
+  const parsed = parseRecord(body, read);
+  if (parsed.type === 'parsed') return parsed.record;
+  throw new OrderError(`the CA has sent no valid ACME ${what} (${parsed.problem})`);
+}
+
+/** Some CAs send null for a field that they could leave out. */
+export function hasValue(f: Fields, name: string): boolean {
+  return f.has(name) && !f.isNull(name);
+}
+
+/** Returns the field `error` of an order or a challenge as a phrase. */
+export function errorIn(f: Fields): string | undefined {
+  return hasValue(f, 'error') ? readProblem(f.object('error')).phrase : undefined;
+}
+
+/** Reads a problem document (RFC 8555, section 6.7). */
+function readProblem(f: Fields): { readonly type: string | undefined; readonly phrase: string } {
+  const type = f.optionalText('type')?.replace('urn:ietf:params:acme:error:', '');
+  const own = [hasValue(f, 'detail') && f.text('detail'), type && `(${type})`];
+  if (type === 'userActionRequired' && hasValue(f, 'instance'))
+    own.push(`and asks you to visit ${f.text('instance')}`);
+  const parts = hasValue(f, 'subproblems') ? f.objects('subproblems').map(readProblem) : [];
+  const phrases = [own.filter(Boolean).join(' '), ...parts.map(({ phrase }) => phrase)];
+  return { type, phrase: phrases.join('; ') };
+}
+
+/** Returns the error for an answer whose status is no success. */
+export function refusalOf(answer: Answer, now: number): OrderError {
+  const { status, body } = answer;
+  const parsed = parseRecord(body, readProblem);
+  const { type, phrase = '' } = parsed.type === 'parsed' ? parsed.record : {};
+  const isLimit = status === 429 || type === 'rateLimited';
+  const askedMs = isLimit || status === 503 ? retryAfterOf(answer, now) : undefined;
+  return new OrderError(`the CA has answered with status ${status}${phrase && `: ${phrase}`}`, {
+    type,
+    retryAfterMs: askedMs ?? (isLimit ? 0 : undefined),
+    isTransient: status >= 500,
+    isNotFound: status === 404,
+  });
+}
+
+/** Returns `Retry-After` in ms. A date counts from the CA's own time, since clocks may differ. */
+export function retryAfterOf({ headers }: Answer, now: number): number | undefined {
+  const text = headers['retry-after'] ?? '';
+  if (/^\d+$/.test(text)) return Number(text) * 1000;
+  const ms = Date.parse(text) - (Date.parse(headers.date ?? '') || now);
+  return Number.isNaN(ms) ? undefined : Math.max(0, ms);
+}

@@ -1,0 +1,161 @@
+import { exchange } from '@muster/client';
+import type { Answer } from '@muster/client';
+import { backoffMs, messageOf } from '@muster/core';
+import type { Clock } from '@muster/core';
+import { errorCode } from '@muster/host';
+import { signRequest } from './account-key.ts';
+import { readAnswer, refusalOf, retryAfterOf } from './acme-answers.ts';
+import { OrderError } from './issuers.ts';
+import type { OrderRequest } from './issuers.ts';
+
+export interface AcmeOptions extends OrderRequest {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** Replaces the CAs that Node trusts for the connection. */
+  readonly ca?: string;
+}
+
+const orderLimitMs = 180_000;
+const requestLimitMs = 30_000;
+const maxBadNonces = 20;
+const maxRepeats = 3;
+const untrustedCodes = /^(?:UNABLE_TO_(?:VERIFY|GET_ISSUER)|SELF_SIGNED|DEPTH_ZERO_SELF_SIGNED)/;
+
+/** Makes the requests of one order, within its time limit. All methods throw {OrderError}. */
+export class AcmeRequests {
+  readonly #options: AcmeOptions;
+  readonly #endsAt: number;
+  #nonceUrl = '';
+  #nonce: string | null = null;
+  #account: string | null = null;
+
+  constructor(options: AcmeOptions) {
+    this.#options = options;
+    this.#endsAt = options.clock.monotonic() + orderLimitMs;
+  }
+
+  /**
+   * Finds the key's account, which the CA creates if it has none or has forgotten it.
+   * @returns the URL for new orders
+   */
+  async signIn(): Promise<string> {
+    const answer = await this.#repeating(() => this.#send('GET', this.#options.directory));
+    const urls = readAnswer(answer, 'directory', (f) => ({
+      nonce: f.text('newNonce'),
+      account: f.text('newAccount'),
+      order: f.text('newOrder'),
+    }));
+    this.#nonceUrl = urls.nonce;
+    this.#account = null;
+    try {
+      this.#account = locationOf(await this.ask(urls.account, { termsOfServiceAgreed: true }));
+    } catch (error) {
+      if (!isProblem(error, 'externalAccountRequired')) throw error;
+      throw new OrderError(
+        'the CA requires an external account, which muster does not support: name another CA in Certificates=, or set an own certificate as the credential route-tls.NAME',
+      );
+    }
+    return urls.order;
+  }
+
+  /** Repeats the request only if the CA refuses its nonce. */
+  async post(url: string, content: object | null): Promise<Answer> {
+    for (let refused = 0; ; refused += 1) {
+      if (this.#nonce === null) await this.#send('HEAD', this.#nonceUrl);
+      const nonce = this.#nonce;
+      if (nonce === null) throw new OrderError('the CA has sent no nonce');
+      this.#nonce = null;
+      const body = signRequest(
+        this.#options.accountKey,
+        { url, nonce, kid: this.#account },
+        content,
+      );
+      try {
+        return await this.#send('POST', url, body);
+      } catch (error) {
+        if (!isProblem(error, 'badNonce') || refused >= maxBadNonces) throw error;
+      }
+    }
+  }
+
+  /**
+   * Also repeats the request if the CA is busy or does not answer, so it may arrive twice. A CA that
+   * reads from replicas may not know a URL yet that it has just named.
+   */
+  ask(url: string, content: object | null): Promise<Answer> {
+    return this.#repeating(() => this.post(url, content), true);
+  }
+
+  read(url: string): Promise<Answer> {
+    return this.ask(url, null);
+  }
+
+  /** Waits before a resource is read again, at least as long as its last answer has asked. */
+  pauseAfter(answer: Answer, polls: number): Promise<void> {
+    const retryAfterMs = retryAfterOf(answer, this.#options.clock.now());
+    return this.pauseOrThrow(tooSlow(retryAfterMs), polls);
+  }
+
+  /** Waits before another try, or throws the error if the order has not that much time left. */
+  async pauseOrThrow(error: OrderError, tries: number): Promise<void> {
+    const { clock, signal } = this.#options;
+    const ms = Math.max(error.facts.retryAfterMs ?? 0, backoffMs(tries, 1000, 5000));
+    if (clock.monotonic() + ms >= this.#endsAt) throw error;
+    await clock.sleep(ms, signal);
+  }
+
+  /** Only for requests that may be made twice. */
+  async #repeating(request: () => Promise<Answer>, mayLag = false): Promise<Answer> {
+    for (let tries = 1; ; tries += 1) {
+      try {
+        return await request();
+      } catch (error) {
+        if (!(error instanceof OrderError) || tries > maxRepeats) throw error;
+        const { isTransient, retryAfterMs, isNotFound } = error.facts;
+        if (!isTransient && !retryAfterMs && !(mayLag && isNotFound)) throw error;
+        await this.pauseOrThrow(error, tries);
+      }
+    }
+  }
+
+  async #send(method: string, address: string, body?: string): Promise<Answer> {
+    const { clock, signal, ca } = this.#options;
+    const url = URL.canParse(address) ? new URL(address) : null;
+    if (url?.protocol !== 'https:')
+      throw new OrderError(`the CA's URL ${address} does not use https`);
+    if (clock.monotonic() >= this.#endsAt) throw tooSlow();
+    const headers = body === undefined ? {} : { 'content-type': 'application/jose+json' };
+    const options = { method, headers, body, ca, signal, limitMs: requestLimitMs };
+    const answer = await exchange(url, options).catch((error: unknown) => {
+      const isUntrusted = untrustedCodes.test(errorCode(error));
+      const remedy = isUntrusted
+        ? '; name its root certificate in NODE_EXTRA_CA_CERTS of musterd on each server'
+        : '';
+      throw new OrderError(
+        `the request to the CA at ${url.host} has failed: ${messageOf(error)}${remedy}`,
+        {
+          isTransient: !isUntrusted && !signal.aborted,
+        },
+      );
+    });
+    const nonce = answer.headers['replay-nonce'];
+    if (typeof nonce === 'string' && /^[\w-]+$/.test(nonce)) this.#nonce = nonce;
+    if (answer.status >= 300) throw refusalOf(answer, clock.now());
+    return answer;
+  }
+}
+
+function tooSlow(retryAfterMs?: number): OrderError {
+  return new OrderError(`the CA needs more than ${orderLimitMs / 1000} s for the order`, {
+    retryAfterMs,
+  });
+}
+
+export function isProblem(error: unknown, type: string): boolean {
+  return error instanceof OrderError && error.facts.type === type;
+}
+
+export function locationOf({ headers: { location } }: Answer): string {
+  if (location === undefined) throw new OrderError("the CA's answer lacks the header Location");
+  return location;
+}

@@ -1,0 +1,252 @@
+import {
+  linkSignals,
+  messageOf,
+  ReconcileLoop,
+  StoreUnavailableError,
+  untilSnapshot,
+} from '@muster/core';
+import type { Clock, ClusterSnapshot, ClusterView, Leadership, Log } from '@muster/core';
+import { isHeld } from '@muster/core/recovery';
+import { findProxy, proxyCredentials } from '@muster/core/routes';
+import type { RouteHost } from '@muster/core/routes';
+import { isPermissionDenied } from '@muster/registry';
+import { OrderError } from './issuers.ts';
+import type { Issuers, OrderRequest } from './issuers.ts';
+import { begunOrder, failedOrder, mendedOrder } from './orders.ts';
+import { recordFor } from './outcomes.ts';
+import type { Attempt, Outcome } from './outcomes.ts';
+import { planCertificates } from './plan-certificates.ts';
+
+interface KeeperOptions {
+  readonly issuers: Issuers;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Aborts when musterd stops. Only this ends an order that is under way. */
+  readonly stopSignal: AbortSignal;
+}
+
+interface Access {
+  readonly view: Pick<ClusterView, 'snapshot' | 'atLeast' | 'onChange'>;
+  readonly leadership: Pick<Leadership, 'certificates' | 'writeRoute'>;
+}
+
+const resyncMs = 10_000;
+const restMs = 250;
+const catchUpMs = 5_000;
+const probeMs = 60_000;
+const maxProbes = 20;
+
+/**
+ * Gets and renews the certificates of routes while this musterd leads. Even a short outage of etcd
+ * ends a leadership. So an order goes on without it, and its outcome stays in memory, to be stored if
+ * this musterd leads again.
+ */
+export class CertificateKeeper {
+  readonly #options: KeeperOptions;
+  readonly #outcomes = new Set<Outcome>();
+  /** host → boot-clock ms at which its challenge path was last asked */
+  readonly #probedAt = new Map<string, number>();
+  #isOrdering = false;
+  #proxyName = '';
+  #loop: ReconcileLoop | null = null;
+
+  constructor(options: KeeperOptions) {
+    this.#options = options;
+  }
+
+  /** Runs for one leadership, until the signal aborts. Never rejects. */
+  async run(access: Access, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await untilSnapshot(access.view, ({ routes }) => routes.size > 0, signal);
+      await this.#whileRoutesExist(access, signal);
+    }
+  }
+
+  async #whileRoutesExist(access: Access, signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#options;
+    const idle = new AbortController();
+    const ending = linkSignals([signal, idle.signal]);
+    const loop = new ReconcileLoop({
+      clock,
+      resyncMs,
+      restMs: () => restMs,
+      pass: async () => {
+        let snapshot = access.view.snapshot();
+        while (!signal.aborted && (await this.#step(access, snapshot, signal))) {
+          // Either the write or the one that it conflicts with has a later revision.
+          if (!signal.aborted) await access.view.atLeast(snapshot.revision + 1, catchUpMs);
+          snapshot = access.view.snapshot();
+        }
+        if (snapshot.routes.size === 0) idle.abort();
+      },
+      onFailure: (err, failures) =>
+        log[failures === 1 ? 'warn' : 'debug'](
+          { err },
+          'keeping certificates failed, will try again',
+        ),
+    });
+    this.#loop = loop;
+    const unsubscribe = access.view.onChange(() => loop.kick());
+    await loop.run(ending.signal);
+    unsubscribe();
+    ending.unlink();
+  }
+
+  /** Does the first thing that is to do. Returns whether it has tried to write. */
+  async #step(access: Access, snapshot: ClusterSnapshot, signal: AbortSignal): Promise<boolean> {
+    const { clock } = this.#options;
+    const proxy = isHeld(snapshot.restore) ? null : this.#findProxy(snapshot);
+    if (proxy === null) return false;
+    for (const outcome of this.#outcomes) {
+      const route = recordFor(outcome, snapshot, proxy.certificates);
+      if (route === null || (await this.#store(access, outcome, route)))
+        this.#outcomes.delete(outcome);
+      if (route !== null) return true;
+    }
+    const plan = planCertificates(snapshot, proxy, clock.now());
+    const [[correction], [internal], [next]] = [plan.corrections, plan.internal, plan.orders];
+    const attempt = (route: RouteHost, source: string): Attempt => ({
+      route,
+      source,
+      begun: begunOrder(route.order, source, clock.now()),
+      replaces: snapshot.credentials.get(proxyCredentials.issued + route.host)?.modRevision ?? 0,
+    });
+    if (correction) await writeRoute(access, correction);
+    else if (internal) await this.#issueInternal(access, attempt(internal, 'internal'));
+    else if (next && !this.#isOrdering)
+      await this.#begin(access, attempt(next, proxy.certificates));
+    else if (snapshot.acme === null) return false;
+    else return this.#probe(access, { routes: plan.probes, ...snapshot.acme }, signal);
+    return true;
+  }
+
+  /** Looks at all units only while it knows no launched proxy. */
+  #findProxy(snapshot: ClusterSnapshot): ReturnType<typeof findProxy> {
+    const known = findProxy(snapshot, [this.#proxyName]);
+    const proxy = known?.unit.desiredState === 'launched' ? known : findProxy(snapshot);
+    this.#proxyName = proxy?.unit.name ?? '';
+    return proxy;
+  }
+
+  /** Signing costs nothing, so no time is stored first, and the next leader does not have to wait. */
+  async #issueInternal(access: Access, attempt: Attempt): Promise<void> {
+    const { issuers } = this.#options;
+    let outcome: Outcome;
+    try {
+      const authority = await access.leadership.certificates.authority(() =>
+        issuers.createAuthority(),
+      );
+      const issued = await issuers.issueInternal(authority, attempt.route.host);
+      outcome = { ...attempt, type: 'issued', issued };
+    } catch (error) {
+      outcome = this.#ownFailure(attempt, error);
+    }
+    await this.#store(access, outcome, attempt.route);
+  }
+
+  /** Returns the account's key. null: `acme` had to be written, and proxies do not have it yet. */
+  async #publishAccount({ view, leadership }: Access, directory: string): Promise<string | null> {
+    const { issuers } = this.#options;
+    const { acme } = view.snapshot();
+    const key = await leadership.certificates.accountKey(() => issuers.createAccountKey());
+    const thumbprint = issuers.thumbprintOf(key);
+    if (acme?.directory === directory && acme.thumbprint === thumbprint) return key;
+    await leadership.certificates.writeAccount({ directory, thumbprint });
+    return null;
+  }
+
+  async #begin(access: Access, attempt: Attempt): Promise<void> {
+    const { route, source: directory, begun } = attempt;
+    const accountKey = await this.#publishAccount(access, directory).catch(
+      async (error: unknown) => {
+        await this.#store(access, this.#ownFailure(attempt, error), route);
+        return null;
+      },
+    );
+    if (accountKey === null || !(await writeRoute(access, { ...route, order: begun }))) return;
+    this.#isOrdering = true;
+    void this.#order(attempt, { directory, accountKey, host: route.host }).then((outcome) => {
+      this.#outcomes.add(outcome);
+      this.#isOrdering = false;
+      this.#loop?.kick();
+    });
+  }
+
+  async #order(attempt: Attempt, request: OrderRequest): Promise<Outcome> {
+    const { issuers, clock, log, stopSignal } = this.#options;
+    const { host, accountKey } = request;
+    log.info({ host, source: attempt.source }, 'ordering a certificate');
+    // The leader may be unable to reach the public address, so the CA is asked in any case.
+    const answers =
+      attempt.route.order?.challengePath === 'mended' ||
+      issuers.answersChallenge(host, issuers.thumbprintOf(accountKey), stopSignal);
+    this.#probedAt.set(host, clock.monotonic());
+    try {
+      return { ...attempt, type: 'issued', issued: await issuers.order(request, stopSignal) };
+    } catch (error) {
+      return this.#failure(attempt, error, !(await answers));
+    }
+  }
+
+  /** A key that is damaged, or that etcd's user may not read, is shown to users. An outage is thrown. */
+  #ownFailure(attempt: Attempt, error: unknown): Outcome {
+    if (error instanceof StoreUnavailableError && !isPermissionDenied(error)) throw error;
+    return this.#failure(attempt, error, false);
+  }
+
+  #failure(attempt: Attempt, error: unknown, isPathBroken: boolean): Outcome {
+    const retryAfterMs = error instanceof OrderError ? error.facts.retryAfterMs : undefined;
+    const failure = { message: messageOf(error), retryAfterMs, isPathBroken };
+    const order = failedOrder(attempt.begun, failure, this.#options.clock.now());
+    return { ...attempt, type: 'failed', order };
+  }
+
+  /** Returns false if the record or the leader has changed. */
+  async #store(access: Access, outcome: Outcome, route: RouteHost): Promise<boolean> {
+    const { clock, log } = this.#options;
+    const { host } = route;
+    const { source } = outcome;
+    if (outcome.type === 'failed') {
+      const { order } = outcome;
+      if (!(await writeRoute(access, { ...route, order }))) return false;
+      const nextAt = new Date(order.nextAt).toISOString();
+      log.warn({ host, source, problem: order.problem, nextAt }, 'could not get a certificate');
+      return true;
+    }
+    const { pem, hosts, notBefore, notAfter } = outcome.issued;
+    const isStored = await access.leadership.certificates.writeCertificate(route, {
+      value: Buffer.from(pem),
+      certificate: { hosts, notBefore, notAfter, source },
+      origin: { by: 'musterd', at: clock.now() },
+      previous: access.view.snapshot().credentials.get(proxyCredentials.issued + host) ?? null,
+    });
+    if (isStored) log.info({ host, source }, 'stored a certificate');
+    return isStored;
+  }
+
+  /** Returns whether a host has begun to answer. */
+  async #probe(
+    access: Access,
+    { routes, thumbprint }: { readonly routes: readonly RouteHost[]; readonly thumbprint: string },
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { issuers, clock } = this.#options;
+    const now = clock.monotonic();
+    const known = access.view.snapshot().routes;
+    for (const host of this.#probedAt.keys()) if (!known.has(host)) this.#probedAt.delete(host);
+    const lastAt = ({ host }: RouteHost): number => this.#probedAt.get(host) ?? -probeMs;
+    const due = routes.filter((route) => now >= lastAt(route) + probeMs);
+    due.sort((a, b) => lastAt(a) - lastAt(b));
+    const probes = due.slice(0, maxProbes).map(async (route) => {
+      const { host, order } = route;
+      this.#probedAt.set(host, now);
+      if (!order || !(await issuers.answersChallenge(host, thumbprint, signal))) return false;
+      return writeRoute(access, { ...route, order: mendedOrder(order, clock.now()) });
+    });
+    return (await Promise.all(probes)).includes(true);
+  }
+}
+
+async function writeRoute({ leadership }: Access, route: RouteHost): Promise<boolean> {
+  return (await leadership.writeRoute(route.host, route, route.modRevision)) === 'committed';
+}

@@ -1,0 +1,158 @@
+import { execFile } from 'node:child_process';
+import { proxyCredentials } from '@muster/core/routes';
+import type { ProxyStructure, ProxyValue } from '@muster/core/routes';
+import { errorCode, runProgram } from '@muster/host';
+import { listenersBesides } from './connections.ts';
+
+export interface ProxyUser {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+interface Refusal {
+  readonly message: string;
+  /** The line of the file, from 1. 0: HAProxy names none. */
+  readonly line: number;
+}
+
+const checkMs = 120_000;
+const maxMessageLength = 300;
+
+/** Returns the user `haproxy`. A musterd without root has only its own. */
+export async function findProxyUser(): Promise<ProxyUser> {
+  const own = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
+  if (own.uid !== 0) return own;
+  const entry = await runProgram('getent', 'passwd', 'haproxy').catch(() => '');
+  const [uid = 0, gid = 0] = entry.split(':').slice(2).map(Number);
+  if (uid === 0) throw new Error('this machine has no user haproxy: install the package haproxy');
+  return { uid, gid };
+}
+
+/** Runs `haproxy -c` as the proxy's user, because a directive can read files and run Lua. */
+export function checkFile(
+  program: string,
+  path: string,
+  user: ProxyUser,
+  signal: AbortSignal,
+): Promise<Refusal | null> {
+  const env = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' };
+  const limits = {
+    timeout: checkMs,
+    killSignal: 'SIGKILL',
+    maxBuffer: 64 * 1024 ** 2,
+    signal,
+  } as const;
+  return new Promise((resolve, reject) => {
+    const child = execFile(
+      program,
+      ['-c', '-f', path],
+      { ...user, ...limits, env, cwd: '/' },
+      (error, _, stderr) => {
+        if (error === null) resolve(null);
+        // Neither a lack of memory or time nor a missing program says anything about the file.
+        else if (error.signal === 'SIGKILL')
+          reject(new Error('haproxy -c was killed, or took too long'));
+        else if (typeof error.code === 'string')
+          reject(new Error(`cannot run haproxy (${errorCode(error)})`));
+        else
+          resolve({
+            message:
+              firstAlert(stderr) ?? `haproxy -c has ended with ${error.signal ?? error.code}`,
+            line: Number(/^\[ALERT\](?:.*?\.cfg:(\d+)\])?/m.exec(stderr)?.[1] ?? 0),
+          });
+      },
+    );
+    child.stdin?.end();
+  });
+}
+
+/** Returns HAProxy's first complaint. It quotes words of its input, so all that may be a key is left out. */
+export function firstAlert(output: string): string | null {
+  const alert = /^\[ALERT\] +\(\d+\) : (?:config : )?(.+(?:(?<= : ?)\n +.+)?)/m.exec(output)?.[1];
+  if (alert === undefined) return null;
+  return alert
+    .replace(/(?:parsing )?\[\/[^\]]*:\d+\] ?:? ?/g, '')
+    .replace(/^'bind [^]*?'crt-list' : (?:error processing line \d+ in file '.*?' : )?/, '')
+    .replace(/(?:file )?'\/\S+\/[\da-f]+-\d+\.pem'/g, 'the credential')
+    .replace(/[A-Za-z\d+/=$]{32,}/g, '…')
+    .replace(/[\p{Cc} ]+/gu, ' ')
+    .replace(/((?:'[^' ]+', ){3})(?:'[^' ]+', ){6,}/g, '$1…, ')
+    .trim();
+}
+
+/** Only a keyword can follow these words. */
+const beforeKeyword = 'http-request|http-response|http-after-response|option|timeout|balance';
+const beforeValue =
+  'acl|backend|bind|compression|cookie|frontend|listen|log|maxconn|server|stats|stick-table|user|userlist';
+const keywords = new RegExp(
+  String.raw`^[ \t]*(?:(?:${beforeKeyword})(?:[ \t]+[a-z-]+)?|${beforeValue})(?!\S)| (?:if|unless)(?: !?\{ [a-z_.]+|(?= ))`,
+  'gm',
+);
+
+/**
+ * Makes a complaint fit for all readers of the API. Any word of a directive may be a password, also
+ * the first of a line, so only those stay that are known to stand for keywords.
+ */
+export function withoutValues(message: string, directives: readonly ProxyValue[]): string {
+  const word = /[\p{L}\d_-]+/gu;
+  const values = new Set(
+    directives.flatMap(({ text = '' }) => {
+      const rest = text.replace(/^[ \t]*#.*/gm, '').replace(keywords, ' ');
+      // HAProxy repeats a word without its quotes and backslashes.
+      return `${rest} ${rest.replace(/["'\\]/g, '')}`.match(word) ?? [];
+    }),
+  );
+  return (
+    message
+      .replace(/(?<!\w)'.*?'(?!\w)|<.*?>/g, (quote) =>
+        quote.match(word)?.some((each) => values.has(each)) ? "'…'" : quote,
+      )
+      // Outside of quotes, a short word is HAProxy's own, or a port.
+      .replace(word, (each) => (each.length > 5 && values.has(each) ? '…' : each))
+      .slice(0, maxMessageLength)
+  );
+}
+
+/** Names the directive's line that is this line of the file, because a complaint hides most words. */
+export function placeOf(line: number, file: string, directives: readonly ProxyValue[]): string {
+  const lines = trimmedLines(file);
+  for (const { name, text = '' } of directives) {
+    const own = trimmedLines(text);
+    const index = own.findIndex((_, at) =>
+      own.every((each, n) => each === lines[line - 1 - at + n]),
+    );
+    if (index >= 0) return ` (line ${index + 1} of ${name})`;
+  }
+  return '';
+}
+
+function trimmedLines(text: string): string[] {
+  return text.split('\n').map((line) => line.trim());
+}
+
+/** Returns why directives would do harm that `haproxy -c` does not see, or null. */
+export async function unseenProblem(
+  { directives }: ProxyStructure,
+  user: ProxyUser,
+): Promise<string | null> {
+  for (const { name, text = '' } of directives) {
+    const fixed = /^[ \t]*(balance[ \t]+static-rr|hash-type[ \t]+map-based)\b/m.exec(text)?.[1];
+    if (fixed !== undefined && name !== `${proxyCredentials.directives}sections`)
+      return `with "${fixed}" HAProxy takes no new server while it runs: choose another algorithm`;
+    // While a reload waits for a port, HAProxy closes all its other ports.
+    for (const [, address = '', digits] of text.matchAll(
+      /^[ \t]*bind[ \t]+([\d.]*|\*|::|\[::\]):(\d+)(?!\S)/gm,
+    )) {
+      const isTaken = (await listenersBesides(user.uid)).some(
+        ({ ip, port }) =>
+          port === Number(digits) && (ip === address || isWildcard(ip) || isWildcard(address)),
+      );
+      if (isTaken) return `another program listens on port ${digits}: bind another port`;
+    }
+  }
+  return null;
+}
+
+function isWildcard(address: string): boolean {
+  return !/[1-9a-f]/.test(address);
+}

@@ -1,0 +1,100 @@
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import type { Clock } from '@muster/core';
+import { commandText, inspectionText, parseInspection } from '@muster/core/routes';
+import type { ProxyCommand, RunningProxy } from '@muster/core/routes';
+import { errorCode } from '@muster/host';
+import { firstAlert } from './haproxy-check.ts';
+
+const answerMs = 5_000;
+const reloadMs = 120_000;
+/** A line has to fit into HAProxy's buffer of 16 kB. */
+const commandsPerLine = 40;
+
+/** @param runtime - the directory of the sockets */
+export async function inspect(runtime: string): Promise<RunningProxy | null> {
+  const path = join(runtime, 'admin.sock');
+  // A worker that ends may cut its answer short.
+  for (let attempt = 0; attempt < 3; attempt++) {
+    const answer = await ask(path, inspectionText);
+    const running = parseInspection(answer ?? '');
+    if (answer === null || running !== null) return running;
+  }
+  throw new Error(`the HAProxy at ${path} does not run with the file of musterd`);
+}
+
+export async function send(runtime: string, commands: readonly ProxyCommand[]): Promise<void> {
+  for (let at = 0; at < commands.length; at += commandsPerLine) {
+    const line = commands
+      .slice(at, at + commandsPerLine)
+      .map(commandText)
+      .join(';');
+    await ask(join(runtime, 'admin.sock'), line);
+  }
+}
+
+/** HAProxy 2.6 does not answer `reload`, so the master's counters tell the outcome. */
+export async function reload(
+  runtime: string,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<string | null> {
+  const path = join(runtime, 'master.sock');
+  const askMaster = async (line: string): Promise<string> =>
+    (await ask(path, line, reloadMs, signal)) ?? '';
+  const counters = async (): Promise<string[]> =>
+    /^(\d+) +master +(\d+) \[failed: (\d+)\]/m.exec(await askMaster('show proc'))?.slice(1) ?? [];
+  let [pid, reloads] = await counters();
+  // Just after its start or a reload, the master executes itself again and drops connections.
+  for (let silences = 0; pid === undefined && silences < 100 && !signal.aborted; silences++) {
+    await clock.sleep(50, signal);
+    [pid, reloads] = await counters();
+  }
+  if (pid === undefined)
+    throw new Error(`cannot reload HAProxy: its ExecStart= needs -Ws -S ${path},mode,600`);
+  const output = await askMaster('reload');
+  for (let silences = 0; silences < 200 && !signal.aborted; silences++) {
+    const [pidNow, reloadsNow, failures] = await counters();
+    if (pidNow !== undefined && pidNow !== pid)
+      throw new Error('HAProxy was restarted during a reload');
+    if (pidNow !== undefined && reloadsNow !== reloads) {
+      if (failures === '0') return null;
+      return (
+        firstAlert(output) ??
+        'the reload has failed, as when a port is in use; see the journal of the proxy'
+      );
+    }
+    await clock.sleep(50, signal);
+  }
+  throw new Error('HAProxy has not finished its reload');
+}
+
+/** Returns all that HAProxy says before it closes the connection. null: it does not listen. */
+function ask(
+  path: string,
+  line: string,
+  limitMs = answerMs,
+  signal?: AbortSignal,
+): Promise<string | null> {
+  return new Promise((resolve, reject) => {
+    let answer = '';
+    const socket = connect(path, () => socket.end(`${line}\n`));
+    const giveUp = (): void => void socket.destroy();
+    signal?.addEventListener('abort', giveUp);
+    socket.setEncoding('utf8').on('data', (chunk: string) => (answer += chunk));
+    socket.setTimeout(limitMs, () => {
+      reject(new Error(`HAProxy does not answer at ${path}`));
+      giveUp();
+    });
+    socket.on('error', (error) => {
+      const code = errorCode(error);
+      if (['ENOENT', 'ECONNREFUSED'].includes(code)) resolve(null);
+      else if (!['ECONNRESET', 'EPIPE'].includes(code))
+        reject(new Error(`cannot ask HAProxy at ${path} (${code})`));
+    });
+    socket.on('close', () => {
+      signal?.removeEventListener('abort', giveUp);
+      resolve(answer);
+    });
+  });
+}

@@ -1,0 +1,166 @@
+import { createHash } from 'node:crypto';
+import { chmod, chown, mkdir, readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '@muster/core';
+import { certificateFile, certificateList, proxyFile, valuesIn } from '@muster/core/routes';
+import type {
+  ProxyCommand,
+  ProxySite,
+  ProxyStructure,
+  ProxyTables,
+  RunningProxy,
+} from '@muster/core/routes';
+import type { Config } from '@muster/host';
+import { errorCode, readFileIfPresent, unlessCode, writeFileAtomically } from '@muster/host';
+import { connectionsOf } from './connections.ts';
+import {
+  checkFile,
+  findProxyUser,
+  placeOf,
+  unseenProblem,
+  withoutValues,
+} from './haproxy-check.ts';
+import type { ProxyUser } from './haproxy-check.ts';
+import { inspect, reload, send } from './haproxy-sockets.ts';
+import type { ProxyHost, StoredProxy } from './proxy-host.ts';
+
+interface LocalOptions {
+  readonly config: Pick<Config, 'state' | 'runtime'>;
+  readonly clock: Clock;
+  /** Absent: `haproxy` of the system. */
+  readonly program?: string;
+  /** Absent: ports 80 and 443 of all addresses. */
+  readonly listen?: Pick<ProxySite, 'addresses' | 'httpPort' | 'httpsPort'>;
+}
+
+/**
+ * The HAProxy of this machine. Its directories are beside those of musterd, which it may not enter.
+ * `StoredProxy` is a comment in its file, so that no crash can leave the two at odds.
+ */
+export class LocalHaproxy implements ProxyHost {
+  readonly #options: LocalOptions;
+  readonly #directory: string;
+  readonly #certificates: string;
+  readonly #runtime: string;
+  #knownUser: ProxyUser | null = null;
+
+  constructor(options: LocalOptions) {
+    this.#options = options;
+    this.#directory = `${join(options.config.state, '.')}-proxy`;
+    this.#certificates = join(this.#directory, 'certs');
+    this.#runtime = `${join(options.config.runtime, '.')}-proxy`;
+  }
+
+  async load(): Promise<StoredProxy | null> {
+    const text = await readFileIfPresent(join(this.#directory, 'haproxy.cfg'));
+    const [, sum, json = ''] = /\n# state 1 (\w+) ([^\n]+)\n$/.exec(text ?? '') ?? [];
+    return sum === checksum(json) ? (JSON.parse(json) as StoredProxy) : null;
+  }
+
+  async save(stored: StoredProxy): Promise<void> {
+    const json = JSON.stringify(stored);
+    const { structure, trial, tables } = stored;
+    let text = await this.#textOf(trial ?? structure, tables);
+    // Only a reload reads untried directives, so HAProxy can start even if musterd dies now.
+    if (trial !== null && !isDeepStrictEqual(trial.directives, structure.directives))
+      text = `.if defined(HAPROXY_MWORKER_REEXEC)\n${text}.else\n${await this.#textOf(structure, tables)}.endif\n`;
+    await this.#write(
+      join(this.#directory, 'haproxy.cfg'),
+      `# musterd replaces this file. Put your own lines into route-haproxy credentials.\n${text}# state 1 ${checksum(json)} ${json}\n`,
+    );
+  }
+
+  async certificates(): Promise<ReadonlySet<string>> {
+    return new Set(await readdir(this.#certificates).catch(unlessCode(['ENOENT'], [])));
+  }
+
+  addCertificate(file: string, value: Uint8Array): Promise<void> {
+    return this.#write(join(this.#certificates, file), value);
+  }
+
+  async prune(structure: ProxyStructure): Promise<void> {
+    const used = new Set([...valuesIn(structure).values()].map(certificateFile));
+    used.add(certificateList(structure).file);
+    for (const file of await this.certificates())
+      if (!used.has(file)) await rm(join(this.#certificates, file), { force: true });
+  }
+
+  removeAll(): Promise<void> {
+    this.#knownUser = null;
+    return rm(this.#directory, { recursive: true, force: true });
+  }
+
+  async check(structure: ProxyStructure, signal: AbortSignal): Promise<string | null> {
+    const { program = 'haproxy' } = this.#options;
+    const user = await this.#user();
+    const path = join(this.#directory, 'check.cfg');
+    const text = await this.#textOf(structure, {});
+    await this.#write(path, text);
+    try {
+      const refusal = await checkFile(program, path, user, signal);
+      if (refusal === null) return await unseenProblem(structure, user);
+      const { directives } = structure;
+      return withoutValues(refusal.message, directives) + placeOf(refusal.line, text, directives);
+    } finally {
+      await rm(path, { force: true });
+    }
+  }
+
+  async reload(signal: AbortSignal): Promise<string | null> {
+    const message = await reload(this.#runtime, this.#options.clock, signal);
+    return message && withoutValues(message, (await this.load())?.trial?.directives ?? []);
+  }
+
+  inspect(): Promise<RunningProxy | null> {
+    return inspect(this.#runtime);
+  }
+
+  send(commands: readonly ProxyCommand[]): Promise<void> {
+    return send(this.#runtime, commands);
+  }
+
+  async connections(): Promise<ReadonlySet<string>> {
+    return connectionsOf((await this.#user()).uid);
+  }
+
+  async #user(): Promise<ProxyUser> {
+    return (this.#knownUser ??= await findProxyUser());
+  }
+
+  /** It also writes the list of certificates that the text names. */
+  async #textOf(structure: ProxyStructure, tables: ProxyTables): Promise<string> {
+    const { file, text } = certificateList(structure);
+    const list = join(this.#certificates, file);
+    if (((await readFileIfPresent(list)) ?? '') !== text) await this.#write(list, text);
+    // A kernel that has IPv6 binds `::` even if no interface has such an address.
+    const hasIpv6 = (await readFileIfPresent('/proc/net/if_inet6')) !== null;
+    return proxyFile(structure, tables, {
+      certificates: this.#certificates,
+      runtime: this.#runtime,
+      addresses: hasIpv6 ? ['0.0.0.0', '::'] : ['0.0.0.0'],
+      httpPort: 80,
+      httpsPort: 443,
+      ...this.#options.listen,
+    });
+  }
+
+  async #write(path: string, content: string | Uint8Array): Promise<void> {
+    const { gid } = await this.#user();
+    try {
+      for (const directory of [this.#directory, this.#certificates]) {
+        await mkdir(directory, { recursive: true, mode: 0o700 });
+        await chown(directory, process.getuid?.() ?? 0, gid);
+        await chmod(directory, 0o750);
+      }
+      await rm(`${path}.tmp`, { force: true });
+      await writeFileAtomically(path, content, { mode: 0o640, gid }, `${path}.tmp`);
+    } catch (cause) {
+      throw new Error(`cannot write to ${this.#directory} (${errorCode(cause)})`, { cause });
+    }
+  }
+}
+
+function checksum(text: string): string {
+  return createHash('sha256').update(text).digest('hex');
+}

@@ -1,0 +1,168 @@
+import { createHash } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { lstat, mkdir, readdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { CredentialFiles } from '@muster/agent';
+import type { Revision } from '@muster/core';
+import type { Config } from '@muster/host';
+import { errorCode, readFileIfPresent, writeFileAtomically } from '@muster/host';
+import { SecretLinks } from '@muster/systemd';
+
+/** systemd looks here for a credential that has no path, besides `/run/credstore`. */
+const hostStores = [
+  'etc/credstore',
+  'usr/local/lib/credstore',
+  'usr/lib/credstore',
+  'run/credentials/@system',
+  'run/host/credentials',
+];
+
+/** No credential has this name. It is always the same, so that crashes do not pile up secrets. */
+const temporaryName = '.muster-new';
+
+/** Returns null for a musterd that is not in charge of the machine: it gives no credentials. */
+export function openCredentialFiles(
+  config: Config,
+  env: NodeJS.ProcessEnv,
+): DiskCredentialFiles | null {
+  if (config.agent.manager === 'user' || config.dev) return null;
+  return new DiskCredentialFiles({ root: '/', state: config.state, runtime: config.runtime, env });
+}
+
+interface DiskOptions {
+  readonly root: string;
+  readonly state: string;
+  readonly runtime: string;
+  /** The environment of podman. */
+  readonly env: NodeJS.ProcessEnv;
+}
+
+/**
+ * Writes credentials to `/run/credstore`, and copies to the state directory.
+ *
+ * The operator may have files in `/run/credstore`, too. So the digest of each value is noted before it
+ * is written, and only a file with such a digest is ever replaced or removed.
+ */
+export class DiskCredentialFiles implements CredentialFiles {
+  readonly #root: string;
+  readonly #installed: string;
+  readonly #digests: string;
+  readonly #copies: string;
+  readonly #revisions: string;
+  /** It has an empty file for each secret that podman may have got, so that others cost no call. */
+  readonly #linked: string;
+  readonly #links: SecretLinks;
+
+  constructor({ root, state, runtime, env }: DiskOptions) {
+    this.#root = root;
+    this.#installed = join(root, 'run/credstore');
+    this.#digests = join(runtime, 'credential-digests');
+    this.#copies = join(state, 'credstore');
+    this.#revisions = join(state, 'credential-revisions');
+    this.#linked = join(state, 'credential-secrets');
+    this.#links = new SecretLinks(this.#installed, env);
+  }
+
+  async list(): Promise<ReadonlyMap<string, Revision>> {
+    const held = new Map<string, Revision>();
+    for (const directory of [this.#digests, this.#copies, this.#linked]) {
+      for (const name of (await readdir(directory).catch(nullIfMissing)) ?? []) {
+        if (name === temporaryName) continue;
+        held.set(name, Number(await readFileIfPresent(join(this.#revisions, name))) || 0);
+      }
+    }
+    return held;
+  }
+
+  async install(name: string, value: Uint8Array): Promise<boolean> {
+    const present = await this.#ownDigest(name);
+    if (present === 'foreign') return false;
+    const digest = digestOf(value);
+    if (present === digest) return true;
+    await write(this.#digests, name, `${digest} ${present}`);
+    await write(this.#installed, name, value);
+    await write(this.#digests, name, digest);
+    return true;
+  }
+
+  async keep(name: string, value: Uint8Array, revision: Revision): Promise<void> {
+    // In this order, a crash cannot make an old value look new.
+    await write(this.#copies, name, value);
+    await write(this.#revisions, name, String(revision));
+  }
+
+  async restore(name: string): Promise<boolean> {
+    if (existsSync(join(this.#installed, name))) return true;
+    const value = await readFile(join(this.#copies, name)).catch(nullIfMissing);
+    return value !== null && this.install(name, value);
+  }
+
+  async hostHas(name: string): Promise<boolean> {
+    return hostStores.some((store) => existsSync(join(this.#root, store, name)));
+  }
+
+  /** Whether systemd could find a value of this name that is not the cluster's. */
+  async isOfHost(name: string): Promise<boolean> {
+    // A digest is noted before a value and removed after it, so a change in between does no harm.
+    const isForeign =
+      existsSync(join(this.#installed, name)) && !existsSync(join(this.#digests, name));
+    return isForeign || this.hostHas(name);
+  }
+
+  async podmanHas(name: string): Promise<boolean> {
+    return (await this.#links.kindOf(name)) === 'other';
+  }
+
+  async linkSecret(name: string): Promise<void> {
+    if ((await this.#links.kindOf(name)) !== 'none') return;
+    await write(this.#linked, name, '');
+    await this.#links.create(name);
+  }
+
+  async remove(name: string): Promise<void> {
+    // A broken podman must not keep the value here. The note stays, so the next musterd tries again.
+    await this.#unlinkSecret(name).catch(() => undefined);
+    const isOwn = (await this.#ownDigest(name)) !== 'foreign';
+    for (const directory of [this.#installed, this.#revisions, this.#copies, this.#digests]) {
+      if (isOwn || directory !== this.#installed) await rm(join(directory, name), { force: true });
+      await rm(join(directory, temporaryName), { force: true });
+    }
+  }
+
+  async removeAll(): Promise<void> {
+    for (const name of (await this.list()).keys()) await this.remove(name);
+    for (const directory of [this.#revisions, this.#copies, this.#digests, this.#linked])
+      await rm(directory, { recursive: true, force: true });
+  }
+
+  async #unlinkSecret(name: string): Promise<void> {
+    if (!existsSync(join(this.#linked, name))) return;
+    await this.#links.remove(name);
+    await rm(join(this.#linked, name));
+  }
+
+  /** Returns the digest of the installed file, `missing`, or `foreign` if another has written it. */
+  async #ownDigest(name: string): Promise<string> {
+    const path = join(this.#installed, name);
+    const stats = await lstat(path).catch(nullIfMissing);
+    if (stats === null) return 'missing';
+    const noted = await readFileIfPresent(join(this.#digests, name));
+    if (noted === null || !stats.isFile()) return 'foreign';
+    const digest = digestOf(await readFile(path));
+    return noted.includes(digest) ? digest : 'foreign';
+  }
+}
+
+async function write(directory: string, name: string, content: string | Uint8Array): Promise<void> {
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  const temporary = join(directory, temporaryName);
+  await rm(temporary, { force: true });
+  await writeFileAtomically(join(directory, name), content, 0o600, temporary);
+}
+
+const digestOf = (value: Uint8Array): string => createHash('sha256').update(value).digest('hex');
+
+function nullIfMissing(error: unknown): null {
+  if (errorCode(error) === 'ENOENT') return null;
+  throw error;
+}

@@ -1,0 +1,38 @@
+import type { FetchValue } from '@muster/agent';
+import { createApiClient } from '@muster/client';
+import { messageOf } from '@muster/core';
+import { readApiTls, readMembership, tlsPaths, urlOf } from '@muster/host';
+import { serverName } from '@muster/trust';
+
+const timeoutMs = 3_000;
+
+/**
+ * Gets values for a worker. A server that refuses or fails may be cut off from the others, so the
+ * next one is asked. Servers and certificates are read each time, because they change.
+ * @param reachable - returns the server whose etcd is in use. It changes when that server dies, and
+ * the new one is asked first.
+ */
+export function fetchFromServers(state: string, reachable: () => string | null): FetchValue {
+  let lastReachable: string | null = null;
+  let lastGood: string | null = null;
+  return async (name) => {
+    const membership = await readMembership(state);
+    if (membership === null || typeof membership === 'string')
+      throw new Error(membership ?? 'this machine has left its cluster');
+    const tls = { ...(await readApiTls(tlsPaths(state, 'api'))), servername: serverName };
+    if (reachable() !== lastReachable) lastGood = lastReachable = reachable();
+    const rank = (address: string): number => (address === lastGood ? 0 : 1);
+    const failures = new Set<string>();
+    for (const address of membership.servers.toSorted((a, b) => rank(a) - rank(b))) {
+      try {
+        const client = createApiClient({ endpoint: urlOf(address, 'api'), tls, timeoutMs });
+        const found = await client.credentialValue(name);
+        lastGood = address;
+        return found;
+      } catch (error) {
+        failures.add(messageOf(error));
+      }
+    }
+    throw new Error([...failures].join('; '));
+  };
+}

@@ -1,0 +1,50 @@
+import { existsSync } from 'node:fs';
+import { readdir, rm, rmdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isRecord, StateFile, unlessCode } from '@muster/host';
+import type { TreeNotes } from './tree-parts.ts';
+
+export function storeDirectory(state: string): string {
+  return join(state, 'files');
+}
+
+/** Lists the whole trees while musterd may run. Opening its store would clear its transfers. */
+export async function storedTrees(state: string): Promise<string[]> {
+  const trees = join(storeDirectory(state), 'trees');
+  return (await namesIn(trees)).filter((digest) => existsSync(join(trees, digest, 'manifest')));
+}
+
+function namesIn(path: string): Promise<string[]> {
+  return readdir(path).catch(unlessCode(['ENOENT'], []));
+}
+
+/**
+ * Removes the store and its notes. musterd must not run, nor any unit.
+ * @param mayHaveOnlyCopies - a store with trees stays as it is
+ */
+export async function removeStore(
+  state: string,
+  { mayHaveOnlyCopies }: { readonly mayHaveOnlyCopies: boolean },
+): Promise<'kept' | 'removed'> {
+  const directory = storeDirectory(state);
+  if (mayHaveOnlyCopies && (await namesIn(join(directory, 'trees'))).length > 0) return 'kept';
+  for (const name of await namesIn(directory))
+    await rm(join(directory, name), { recursive: true, force: true });
+  // The directory may be a mount point, or a link to another disk.
+  await rmdir(directory).catch(unlessCode(['ENOENT', 'EBUSY', 'ENOTDIR'], undefined));
+  await rm(openTreeNotes(state).path, { force: true });
+  return 'removed';
+}
+
+export function openTreeNotes(state: string): StateFile<TreeNotes> {
+  return new StateFile(join(state, 'files.json'), (value) => (areNotes(value) ? value : null));
+}
+
+function areNotes(value: unknown): value is TreeNotes {
+  return isRecord(value) && Object.values(value).every(isNote);
+}
+
+function isNote(note: unknown): boolean {
+  if (!isRecord(note) || typeof note['checkedAt'] !== 'number') return false;
+  return note['spareSince'] === null || typeof note['spareSince'] === 'number';
+}

@@ -1,0 +1,71 @@
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { AgentRegistry, AssignmentStore } from '@muster/core';
+import { storedImageRepository, treesNamedIn } from '@muster/core/files';
+import type { Digest } from '@muster/core/files';
+import { unlessCode } from '@muster/host';
+
+/** See `TreesInUse.assigned`. */
+export async function assignedTrees(
+  registry: Pick<AgentRegistry, 'snapshot' | 'unitFiles'>,
+  onDisk: Pick<AssignmentStore, 'load'>,
+): Promise<Digest[]> {
+  const { assignments, unreadable } = registry.snapshot();
+  if (unreadable.length > 0) throw new Error(`the assignment of ${unreadable[0]} does not parse`);
+  const texts = await registry.unitFiles(assignments.map(({ hash }) => hash));
+  const lost = assignments.find(({ hash }) => !texts.has(hash));
+  if (lost !== undefined) throw new Error(`etcd does not have the file of ${lost.unit}`);
+  const cached = (await onDisk.load())?.files.values() ?? [];
+  return [...texts.values(), ...cached].flatMap(treesNamedIn);
+}
+
+const treeInUse = new RegExp(
+  `(?<=/)[0-9a-f]{64}(?=/tree)|(?<=${storedImageRepository}:)[0-9a-f]{64}`,
+  'g',
+);
+
+/** Returns the trees to whose path in a store, or to whose image, a text points. */
+export function treesAtPaths(text: string): Digest[] {
+  return [...new Set(text.match(treeInUse))];
+}
+
+/** See `TreesInUse.installed`. @param directory - where the agent writes unit files */
+export async function installedTrees(directory: string): Promise<Digest[]> {
+  const entries = await readdir(directory, { withFileTypes: true }).catch(
+    unlessCode(['ENOENT'], []),
+  );
+  const names = entries.filter((entry) => entry.isFile()).map(({ name }) => name);
+  return findIn(
+    names.map((name) => join(directory, name)),
+    ['ENOENT'],
+  );
+}
+
+/**
+ * See `TreesInUse.mounted`. The root of a mount is relative to its file system, so only the end of
+ * the path is compared. A process may have ended (ENOENT, ESRCH), be a zombie (EINVAL), or belong to
+ * another user, who cannot enter this musterd's store (EACCES, EPERM).
+ */
+export async function mountedTrees(proc = '/proc'): Promise<Digest[]> {
+  const found = new Set<Digest>();
+  const seen = new Set<string>();
+  // A process may hand its mounts to a child and end, so the list is read a second time.
+  for (let round = 0; round < 2; round += 1) {
+    const pids = (await readdir(proc)).filter((name) => /^\d+$/.test(name) && !seen.has(name));
+    for (const pid of pids) seen.add(pid);
+    const paths = pids.map((pid) => join(proc, pid, 'mountinfo'));
+    const expected = ['ENOENT', 'ESRCH', 'EINVAL', 'EACCES', 'EPERM'];
+    for (const digest of await findIn(paths, expected)) found.add(digest);
+  }
+  if (seen.size === 0) throw new Error(`${proc} shows no processes`);
+  return [...found];
+}
+
+async function findIn(paths: readonly string[], expected: readonly string[]): Promise<Digest[]> {
+  const found = new Set<Digest>();
+  for (const path of paths) {
+    const text = await readFile(path, 'latin1').catch(unlessCode(expected, ''));
+    for (const digest of treesAtPaths(text)) found.add(digest);
+  }
+  return [...found];
+}

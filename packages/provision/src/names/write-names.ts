@@ -1,0 +1,74 @@
+import { join } from 'node:path';
+import { messageOf } from '@muster/core';
+import type { Config } from '@muster/host';
+import { findContainerHosts, ifGone } from './container-hosts.ts';
+import { HostsFile } from './hosts-file.ts';
+import { containerLimits, writeInPlace } from './open-hosts.ts';
+import type { Watch } from './watches.ts';
+
+const attempts = 5;
+
+/**
+ * Sets musterd's lines in the hosts file and in podman's copies. A file that fails does not hold up
+ * the others.
+ * @param run - the directory below which podman has its copies; null: they are left alone
+ * @param rootHosts - see `rootHostsOf`
+ * @returns the first problem, as a phrase for people; null: there is none
+ */
+export async function writeNames(
+  { file, run, rootHosts }: { file: HostsFile; run: string | null; rootHosts?: string | undefined },
+  lines: readonly string[],
+  watch?: Watch,
+): Promise<string | null> {
+  const problems: string[] = [];
+  const attempt = async (path: string, write: () => Promise<boolean>): Promise<void> => {
+    try {
+      for (let i = 0; i < attempts; i += 1) if (await write()) return;
+      throw new Error('another program changes it all the time');
+    } catch (error) {
+      problems.push(`cannot write ${path}: ${reasonOf(error)}`);
+    }
+  };
+  // A cluster without names has no problem with a file that musterd cannot use.
+  if (lines.length > 0 || file.needsRelease || (await file.lines()).length > 0)
+    await attempt(file.path, () => file.update(lines, watch));
+  if (rootHosts !== undefined)
+    await attempt(rootHosts, () =>
+      writeInPlace(rootHosts, lines).catch((error) => ifGone(error, true)),
+    );
+  if (run !== null) {
+    await attempt('the hosts files of containers', async () => {
+      for (const path of await findContainerHosts(run, watch))
+        await attempt(path, () =>
+          writeInPlace(path, lines, containerLimits).catch((error) => ifGone(error, true)),
+        );
+      return true;
+    });
+  }
+  return problems[0] ?? null;
+}
+
+/** Takes musterd's lines out of all files. musterd must not run. @returns as `writeNames` */
+export async function removeNames(config: Config): Promise<string | null> {
+  if (config.machine.hosts === null) return null;
+  const file = new HostsFile(config.machine.hosts);
+  const problem = await writeNames({ file, run: podmanRunOf(config) }, []);
+  await file.release();
+  return problem;
+}
+
+/** Returns the hosts file of units whose root is a tree. The agent creates it for the first of them. */
+export function rootHostsOf({ runtime }: Config): string {
+  return join(runtime, 'hosts');
+}
+
+/** Only the musterd that is in charge of the machine changes the files of its containers. */
+export function podmanRunOf({ agent, dev }: Config): string | null {
+  return agent.manager === 'system' && !dev ? '/run' : null;
+}
+
+/** `EROFS: read-only file system, open '…'` → `read-only file system` */
+function reasonOf(error: unknown): string {
+  const message = messageOf(error);
+  return /^E[A-Z]+: ([^,]+),/.exec(message)?.[1] ?? message;
+}

@@ -1,0 +1,178 @@
+import { request as httpRequest } from 'node:http';
+import type { IncomingMessage } from 'node:http';
+import { request as httpsRequest } from 'node:https';
+import { connect, isIP, isIPv6 } from 'node:net';
+import type { Socket } from 'node:net';
+import { formatTimeSpan, printable } from '@muster/core';
+import type { Probe, ProbeRequest, ProbeResult } from '@muster/core';
+import { errorCode } from '@muster/host';
+
+export type NetworkProbe = Extract<Probe, { port: number }>;
+
+/** A result without its question. */
+type Answer =
+  | Exclude<ProbeResult, { type: 'failed' }>
+  | { readonly type: 'failed'; code: string; answer: string; excerpt?: string };
+
+/** A body is read only so that the server does not log a broken connection for each probe. */
+const maxBodyBytes = 64 * 1024;
+const maxBodyMs = 200;
+
+const excerptBytes = 200;
+const maxLocationLength = 100;
+
+/** These errors say that this machine lacks something, and nothing about the unit. */
+const shortages = ['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL'];
+
+export function questionOf(probe: NetworkProbe, address: string): string {
+  const target = `${isIPv6(address) ? `[${address}]` : address}:${probe.port}`;
+  if (probe.type === 'tcp') return `connect to ${target}`;
+  const host = probe.host === null ? '' : ` (Host: ${probe.host})`;
+  return `GET ${probe.isTls ? 'https' : 'http'}://${target}${probe.path}${host}`;
+}
+
+interface Target extends Pick<ProbeRequest, 'timeoutMs' | 'route'> {
+  readonly address: string;
+}
+
+/**
+ * Opens a new connection to `address`, and closes it again. Never rejects. A unit with a route is
+ * asked as the proxy would ask it. Some serve their check only outside of their public host, so a
+ * plain request follows if they refuse that.
+ */
+export async function probeNetwork(
+  probe: NetworkProbe,
+  { route, ...target }: Target,
+  signal: AbortSignal,
+): Promise<ProbeResult> {
+  if (probe.type !== 'http' || route === undefined) return probeOnce(probe, target, signal);
+  const asProxy = { ...probe, host: probe.host ?? route.host };
+  const first = await probeOnce(asProxy, { ...target, route }, signal);
+  if (first.type !== 'failed' || ['timeout', 'refused'].includes(first.fault.code)) return first;
+  const plain = await probeOnce(probe, target, signal);
+  return plain.type === 'passed' ? plain : first;
+}
+
+async function probeOnce(
+  probe: NetworkProbe,
+  { address, timeoutMs, route }: Target,
+  signal: AbortSignal,
+): Promise<ProbeResult> {
+  const { promise, end } = outcome();
+  const timeOut = (): void => end(failed('timeout', noAnswerIn(timeoutMs)));
+  let timer = setTimeout(timeOut, timeoutMs);
+  const connection =
+    probe.type === 'tcp'
+      ? open(address, probe.port, end)
+      : get(probe, { address, route }, (response) => {
+          const finish = readAnswer(response, end);
+          clearTimeout(timer);
+          timer = setTimeout(finish, maxBodyMs);
+        });
+  connection.on('error', (error: Error) => end(answerTo(error)));
+  signal.addEventListener('abort', timeOut, { once: true });
+  const result = await promise;
+  signal.removeEventListener('abort', timeOut);
+  clearTimeout(timer);
+  connection.destroy();
+  if (result.type !== 'failed') return result;
+  const { type, code, answer, excerpt = '' } = result;
+  const fault = { code, question: questionOf(probe, address), answer };
+  return excerpt === '' ? { type, fault } : { type, fault, excerpt };
+}
+
+function outcome(): { promise: Promise<Answer>; end: (answer: Answer) => void } {
+  const ends: ((answer: Answer) => void)[] = [];
+  const promise = new Promise<Answer>((resolve) => ends.push(resolve));
+  return { promise, end: (answer) => ends[0]?.(answer) };
+}
+
+function open(host: string, port: number, end: (answer: Answer) => void): Socket {
+  const socket = connect({ host, port }, () => {
+    // If Linux picks the unused port itself as the source, the socket connects to itself.
+    const isSelf = socket.localPort === port && socket.localAddress === socket.remoteAddress;
+    end(isSelf ? failed('refused', 'connection refused') : { type: 'passed' });
+    // A normal close would leave the port in TIME_WAIT, and the unit might fail to bind it.
+    if (isSelf) socket.resetAndDestroy();
+  });
+  return socket;
+}
+
+function get(
+  { isTls, host, port, path }: Extract<Probe, { type: 'http' }>,
+  { address, route }: Omit<Target, 'timeoutMs'>,
+  onResponse: (response: IncomingMessage) => void,
+) {
+  const headers = {
+    'user-agent': 'muster-check',
+    ...(host === null ? {} : { host }),
+    ...(route && { 'x-forwarded-proto': route.isPlain ? 'http' : 'https' }),
+  };
+  const options = { host: address, port, path, headers, agent: false };
+  // The connection never leaves this machine, and the certificate is for the names of clients.
+  const tls = { rejectUnauthorized: false, servername: host === null || isIP(host) ? '' : host };
+  const request = isTls ? httpsRequest({ ...options, ...tls }) : httpRequest(options);
+  return request.on('response', onResponse).end();
+}
+
+/** Judges the status, and reads the body. @returns a function that ends the reading early */
+function readAnswer(response: IncomingMessage, end: (answer: Answer) => void): () => void {
+  const { statusCode: status = 0, headers } = response;
+  let first = Buffer.alloc(0);
+  let bytes = 0;
+  const finish = (): void => {
+    if (status >= 200 && status <= 299) return end({ type: 'passed' });
+    const isRedirect = status >= 300 && status <= 399 && headers.location !== undefined;
+    const answer = isRedirect
+      ? failed('redirect', `${status} to ${harmless(headers.location ?? '')}`)
+      : failed('status', String(status));
+    end({
+      ...answer,
+      excerpt: excerptOf(first),
+    });
+  };
+  response.on('data', (chunk: Buffer) => {
+    if (bytes < excerptBytes) first = Buffer.concat([first, chunk]).subarray(0, excerptBytes);
+    bytes += chunk.length;
+    if (bytes >= maxBodyBytes) finish();
+  });
+  response.on('end', finish).on('error', finish);
+  return finish;
+}
+
+export function excerptOf(answer: Buffer): string {
+  return printable(answer.toString().replace(/\s+/g, ' ').trim());
+}
+
+export function noAnswerIn(timeoutMs: number): string {
+  return `no answer in ${formatTimeSpan(timeoutMs)}`;
+}
+
+/** Readers see the location, and its query or user may hold a secret. */
+function harmless(location: string): string {
+  const plain = location
+    .replace(/[?#].*/s, '')
+    .replace(/\/\/[^/]*@/, '//')
+    .replace(/[^!-~]/g, '?');
+  return cutShort(plain, maxLocationLength);
+}
+
+export function cutShort(text: string, length: number): string {
+  return text.length > length ? `${text.slice(0, length)}...` : text;
+}
+
+function answerTo(error: Error): Answer {
+  const code = errorCode(error);
+  if (shortages.includes(code)) return { type: 'void', reason: `cannot connect: ${code}` };
+  if (code === 'ECONNREFUSED') return failed('refused', 'connection refused');
+  if (code === 'ECONNRESET' || code === 'EPIPE')
+    return failed('connection', 'connection closed without an answer');
+  if (code.startsWith('HPE_')) return failed('connection', 'the answer is not HTTP');
+  if (code === 'EPROTO' || code.startsWith('ERR_SSL'))
+    return failed('connection', 'the TLS handshake failed');
+  return failed('connection', `connection failed (${code})`);
+}
+
+function failed(code: string, answer: string): Extract<Answer, { type: 'failed' }> {
+  return { type: 'failed', code, answer };
+}

@@ -1,0 +1,102 @@
+import { mkdir, mkdtemp, open, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { errorCode, syncDirectory } from '@muster/host';
+
+/** An hourly backup. Its name is like `000017-2026-03-01T14.05Z.backup`. */
+export interface SavedBackup {
+  readonly name: string;
+  /** It orders the backups, because the clock may have been wrong. */
+  readonly number: number;
+  /** In ms since the epoch, to the minute. */
+  readonly savedAt: number;
+}
+
+const keep = { last: 6, days: 7 };
+const dayMs = 86_400_000;
+
+export function backupDirectory(state: string): string {
+  return join(state, 'backups');
+}
+
+/** Returns the hourly backups, the newest first. Files with other names are the operator's. */
+export async function listBackups(state: string): Promise<SavedBackup[]> {
+  const names = await readdir(backupDirectory(state)).catch((error: unknown) => {
+    if (errorCode(error) === 'ENOENT') return [];
+    throw error;
+  });
+  const backups = names.flatMap((name) => {
+    const [, number, time = ''] = /^(\d{6,15})-([\d-]{10}T\d\d\.\d\dZ)\.backup$/.exec(name) ?? [];
+    const savedAt = Date.parse(time.replace('.', ':'));
+    return Number.isNaN(savedAt) ? [] : [{ name, number: Number(number), savedAt }];
+  });
+  return backups.sort((a, b) => b.number - a.number);
+}
+
+/**
+ * Returns the backups that may go. The last six stay, and so does the last one of each of the last
+ * seven days that have any. The present time has no say, so a wrong clock cannot make them all old.
+ * @param backups - the newest first
+ */
+function surplusOf(backups: readonly SavedBackup[]): SavedBackup[] {
+  const days = new Set<number>();
+  return backups.filter(({ savedAt }, position) => {
+    const day = Math.floor(savedAt / dayMs);
+    const standsForDay = !days.has(day) && days.size < keep.days;
+    days.add(day);
+    return position >= keep.last && !standsForDay;
+  });
+}
+
+/** Adds a backup. Older ones are removed only when it is whole on the disk. @returns its name */
+export async function saveBackup(
+  state: string,
+  chunks: AsyncIterable<Uint8Array>,
+  now: number,
+): Promise<string> {
+  const directory = backupDirectory(state);
+  const [newest] = await listBackups(state);
+  const number = String((newest?.number ?? 0) + 1).padStart(6, '0');
+  const name = `${number}-${new Date(now).toISOString().slice(0, 16).replace(':', '.')}Z.backup`;
+  // With a fixed name, the next backup replaces what a crash has left.
+  const partial = join(directory, '.partial');
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  try {
+    const file = await open(partial, 'w', 0o600);
+    try {
+      await writeFile(file, chunks);
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    await rename(partial, join(directory, name));
+  } finally {
+    await rm(partial, { force: true });
+  }
+  await syncDirectory(directory);
+  for (const old of surplusOf(await listBackups(state))) await rm(join(directory, old.name));
+  return name;
+}
+
+/**
+ * Takes the hourly backups of a cluster that this machine leaves out of use.
+ * @param mayBeLast - no other machine is known to have the cluster's data
+ * @returns the directory in which they are kept; null: there are none any more
+ */
+export async function retireBackups(
+  state: string,
+  { mayBeLast }: { readonly mayBeLast: boolean },
+): Promise<string | null> {
+  const directory = backupDirectory(state);
+  const backups = await listBackups(state);
+  await rm(join(directory, '.partial'), { force: true });
+  if (backups.length === 0 || !mayBeLast) {
+    for (const { name } of backups) await rm(join(directory, name));
+    // The directory stays if it has other files, or is a file system of its own.
+    await rmdir(directory).catch(() => undefined);
+    return null;
+  }
+  // They stay on their file system, and the backups of a later cluster do not displace them.
+  const aside = await mkdtemp(join(directory, 'old-'));
+  for (const { name } of backups) await rename(join(directory, name), join(aside, name));
+  return aside;
+}

@@ -1,0 +1,199 @@
+import { randomUUID } from 'node:crypto';
+import { open, rm, statfs, writeFile } from 'node:fs/promises';
+import type { FileHandle } from 'node:fs/promises';
+import { join } from 'node:path';
+import { HttpError } from '@muster/api';
+import type { BackupSource } from '@muster/api';
+import { backupFormat, checkedSnapshot, packBackup } from '@muster/backup';
+import type { BackupManifest, MissingTree, TreeToPack } from '@muster/backup';
+import { messageOf, StoreUnavailableError, version } from '@muster/core';
+import type { Clock, Log, Revision } from '@muster/core';
+import type { Digest, Manifest, TreeStore } from '@muster/core/files';
+import type { EtcdAdmin, EtcdSnapshot, MemberData, MemberStatus } from '@muster/registry';
+
+export interface BackupParts {
+  readonly admin: Pick<EtcdAdmin, 'store' | 'dataAt'> & {
+    readonly maintenance: Pick<EtcdAdmin['maintenance'], 'status'>;
+  };
+  /** The client URL of this server's member of etcd. */
+  readonly ownEndpoint: string;
+  /** Returns the highest revision that this musterd has seen. null: it has seen none. */
+  readonly knownRevision: () => Revision | null;
+  readonly prefix: string;
+  readonly state: string;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export interface BackupTrees {
+  /** Gets a tree onto this machine's disk, if need be from another machine. */
+  readonly provide: (digest: Digest, signal: AbortSignal) => Promise<Manifest>;
+  readonly send: TreeStore['send'];
+}
+
+/** The member of etcd from which a backup is taken. The caller has to close `data`. */
+export interface Origin {
+  readonly data: MemberData;
+  readonly status: MemberStatus;
+}
+
+interface Answer {
+  readonly endpoint: string;
+  readonly status: MemberStatus;
+}
+
+/** etcd prepares files of 64 MB for its log. */
+const logBytes = 128 * 1024 ** 2;
+
+/** Returns how many bytes are lacking to write a copy of the database without making the disk low. */
+export async function lackOfRoom(state: string, databaseBytes: number): Promise<number> {
+  const { bavail, bsize } = await statfs(state);
+  return Math.max(0, 4 * databaseBytes + logBytes - bavail * bsize);
+}
+
+/**
+ * Chooses this server's member if it is up to date, and otherwise the one with the newest data.
+ * @throws {StoreUnavailableError} if no member answers
+ */
+export async function openOrigin(parts: BackupParts): Promise<Origin> {
+  const { admin, ownEndpoint } = parts;
+  const known = parts.knownRevision() ?? 0;
+  const failures: unknown[] = [];
+  const ask = (endpoint: string): Promise<Answer[]> =>
+    admin.maintenance.status(endpoint).then(
+      (status) => [{ endpoint, status }],
+      (error: unknown) => {
+        failures.push(error);
+        return [];
+      },
+    );
+  const answers = await ask(ownEndpoint);
+  if (!answers.some(({ status }) => status.leader !== null && status.revision >= known)) {
+    const others = admin.store.endpoints.filter((endpoint) => endpoint !== ownEndpoint);
+    answers.push(...(await Promise.all(others.map(ask))).flat());
+  }
+  const hasLeader = ({ status }: Answer): number => Number(status.leader !== null);
+  const [best] = answers.toSorted(
+    (a, b) => b.status.revision - a.status.revision || hasLeader(b) - hasLeader(a),
+  );
+  if (best === undefined) {
+    throw new StoreUnavailableError(
+      `no member of etcd can give a backup (${messageOf(failures[0])}); the hourly ones are in ${join(parts.state, 'backups')}`,
+    );
+  }
+  return { data: admin.dataAt(best.endpoint), status: best.status };
+}
+
+/** Yields a backup without trees, for a reader that is as fast as the disk. */
+export async function* packWithoutFiles(
+  parts: BackupParts,
+  origin: Origin,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  const manifest = await manifestOf(parts, origin);
+  yield* packBackup({ manifest, snapshot: await takeSnapshot(origin), trees: [] }, signal);
+}
+
+/** Returns the source of `GET /v1/backup`. */
+export function backupSource(parts: BackupParts, trees: BackupTrees): BackupSource {
+  return async function* (files, signal) {
+    const origin = await openOrigin(parts);
+    let spool: FileHandle | null = null;
+    try {
+      let manifest = await manifestOf(parts, origin);
+      let snapshot = await takeSnapshot(origin);
+      // A slow client must not hold up etcd. On a tight disk, a backup matters more than that.
+      spool = await openSpool(parts.state, snapshot.bytes);
+      if (spool !== null) {
+        await writeFile(spool, snapshot.chunks, { signal });
+        snapshot = { ...snapshot, chunks: spool.createReadStream({ start: 0, autoClose: false }) };
+      }
+      let present: readonly Digest[] = [];
+      if (files !== 'none') {
+        const found = await gatherTrees(origin.data, trees, parts.log, signal);
+        if (files === 'all') assertNoneNeeded(found.missing);
+        const more = found.missing.length === 0 ? {} : { missingTrees: found.missing };
+        manifest = { ...manifest, parts: ['etcd', 'files'], ...more };
+        present = found.present;
+      }
+      yield* packBackup({ manifest, snapshot, trees: toPack(present, trees, signal) }, signal);
+    } finally {
+      origin.data.close();
+      await spool?.close();
+    }
+  };
+}
+
+async function manifestOf(parts: BackupParts, { data, status }: Origin): Promise<BackupManifest> {
+  return {
+    format: backupFormat,
+    parts: ['etcd'],
+    cluster: await data.cluster(),
+    prefix: parts.prefix,
+    savedAt: Math.round(parts.clock.now()),
+    versions: { muster: version, etcd: status.version },
+    ...(status.leader === null ? { lacksMajority: true } : {}),
+  };
+}
+
+async function takeSnapshot({ data }: Origin): Promise<EtcdSnapshot> {
+  const { bytes, chunks } = await data.snapshot();
+  const mismatch = (): Error =>
+    new StoreUnavailableError('the snapshot that etcd has sent is not whole; try again');
+  return { bytes, chunks: checkedSnapshot(chunks, mismatch) };
+}
+
+/** Returns a file without a name, which goes with this process. null: the disk cannot take it. */
+async function openSpool(state: string, bytes: number): Promise<FileHandle | null> {
+  if ((await lackOfRoom(state, bytes)) > 0) return null;
+  const path = join(state, `backup.${randomUUID()}.tmp`);
+  const file = await open(path, 'wx+', 0o600).catch(() => null);
+  if (file !== null) await rm(path);
+  return file;
+}
+
+/**
+ * Gets all trees that the snapshot needs onto this machine. The record of a tree stays for an hour
+ * after its last use, so the records that are read right after a snapshot include all of these.
+ */
+async function gatherTrees(
+  data: MemberData,
+  { provide }: BackupTrees,
+  log: Log,
+  signal: AbortSignal,
+): Promise<{ present: Digest[]; missing: MissingTree[] }> {
+  const present: Digest[] = [];
+  const lost: Digest[] = [];
+  for (const digest of await data.trees()) {
+    try {
+      await provide(digest, signal);
+      present.push(digest);
+    } catch (err) {
+      signal.throwIfAborted();
+      log.warn({ tree: digest, err }, 'cannot get a tree for a backup');
+      lost.push(digest);
+    }
+  }
+  const users = lost.length === 0 ? [] : await data.usersOf(lost);
+  const missing = [...users].map(([digest, units]) => ({ digest, units: [...units].sort() }));
+  return { present, missing };
+}
+
+function assertNoneNeeded(missing: readonly MissingTree[]): void {
+  const [first, ...more] = new Set(missing.flatMap(({ units }) => units));
+  if (first === undefined) return;
+  const units = more.length === 0 ? first : `${first} and ${more.length} more`;
+  const message = `this server cannot get the files of ${units}: apply or start them again, or ask for files=available`;
+  throw new HttpError(409, 'tree-missing', message);
+}
+
+/** Only one manifest is in memory at a time. */
+async function* toPack(
+  digests: readonly Digest[],
+  { provide, send }: BackupTrees,
+  signal: AbortSignal,
+): AsyncGenerator<TreeToPack> {
+  for (const digest of digests) {
+    yield { manifest: await provide(digest, signal), send: (selection) => send(digest, selection) };
+  }
+}

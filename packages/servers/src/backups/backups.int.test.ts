@@ -1,0 +1,289 @@
+// needs: etcd
+import { execFile, execFileSync } from 'node:child_process';
+import { mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { checkBackup, restoreTrees, unpackBackup } from '@muster/backup';
+import { FilesUnavailableError } from '@muster/core/files';
+import type { BackupHealth, HoldState } from '@muster/core/recovery';
+import { openEtcdAdmin } from '@muster/registry';
+import type { EtcdAdmin } from '@muster/registry';
+import { createAuthorities } from '@muster/trust';
+import { add, collect, digestAt, never, noise } from '../../../files/src/testing/test-store.ts';
+import { treeOf, useStores } from '../../../files/src/testing/test-store.ts';
+import type { TestTree } from '../../../files/src/testing/test-store.ts';
+import { encodeRestore } from '../../../registry/src/records/restore-codec.ts';
+import { put, remove } from '../../../registry/src/store/store.ts';
+import { startEtcdCluster } from '../../../registry/src/testing/etcd-cluster.ts';
+import type { TestEtcdCluster } from '../../../registry/src/testing/etcd-cluster.ts';
+import type { ExternalEtcd } from '../../../host/src/config/membership.ts';
+import { backupAccess } from '../../../daemon/src/create-backups.ts';
+import { backupDirectory, listBackups } from './backup-files.ts';
+import { backupSource } from './backup-maker.ts';
+import type { BackupParts, BackupTrees } from './backup-maker.ts';
+import { HourlyBackups } from './hourly-backups.ts';
+
+const stores = useStores();
+const at = (name: string): string => join(stores.folder(), name);
+const hourMs = 3_600_000;
+const ignore = (): void => undefined;
+
+let etcd: TestEtcdCluster;
+let admin: EtcdAdmin;
+let elapsedMs = 0;
+let knownRevision: number | null = null;
+
+/** Returns when this server's own member has the write, too. */
+async function write(key: string, value: string | null): Promise<void> {
+  const own = admin.store.at(etcd.endpoints[0] ?? '');
+  await own.txn({ success: [value === null ? remove(key) : put(key, value)] });
+  await own.close();
+}
+
+function parts(): BackupParts {
+  return {
+    admin,
+    ownEndpoint: etcd.endpoints[0] ?? '',
+    knownRevision: () => knownRevision,
+    prefix: '/muster',
+    state: stores.folder(),
+    clock: {
+      now: () => Date.UTC(2026, 2, 1) + elapsedMs,
+      monotonic: () => elapsedMs,
+      sleep: async () => {},
+    },
+    log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
+  };
+}
+
+/** The store begins empty, and gets the trees that other machines have when it is asked to. */
+function treesFrom(...elsewhere: TestTree[]): BackupTrees {
+  const store = stores.open();
+  return {
+    provide: async (digest) => {
+      const tree = elsewhere.find((each) => each.digest === digest);
+      if (tree === undefined) throw new FilesUnavailableError('no machine with it answers');
+      await add(store, tree);
+      return tree.manifest;
+    },
+    send: (digest, selection) => store.send(digest, selection),
+  };
+}
+
+async function save(files: 'all' | 'available' | 'none', trees = treesFrom()) {
+  await writeFile(at('b'), backupSource(parts(), trees)(files, never));
+  return checkBackup({ path: at('b'), identities: [] });
+}
+
+const used = treeOf({ 'run*': 'new', data: noise(1, 300_000) });
+const earlier = treeOf({ 'run*': 'old', data: noise(1, 300_000) });
+
+beforeAll(async () => {
+  etcd = await startEtcdCluster(3);
+  admin = openEtcdAdmin({ endpoints: etcd.endpoints, prefix: '/muster' });
+  await write('/muster/cluster', JSON.stringify({ id: 'c1', format: 1 }));
+  await write('/muster.ca/authorities', JSON.stringify(await createAuthorities('m1', Date.now())));
+  const hash = 'f'.repeat(40);
+  await write(`/muster/file/${hash}`, `[X-Files]\nTree=sha256:${used.digest}:/a\n`);
+  await write(`/muster/file/${'e'.repeat(40)}`, `[X-Files]\nTree=sha256:${earlier.digest}:/a\n`);
+  const unit = { hash, desiredState: 'launched', restarts: 0, origin: { by: 'kim' } };
+  await write('/muster/unit/web.service', JSON.stringify(unit));
+  // No text names the last one, and no machine has it.
+  for (const digest of [used.digest, earlier.digest, '0'.repeat(64)]) {
+    await write(`/muster/tree/${digest}`, '{}');
+  }
+  // These texts come first, and fill more than a page of a read.
+  const texts = Array.from({ length: 120 }, (_, i) => put(`/muster/file/${i}`, '[Service]\n'));
+  await admin.store.txn({ success: texts });
+}, 60_000);
+beforeEach(() => {
+  [elapsedMs, knownRevision] = [0, 1];
+});
+afterAll(async () => {
+  await admin.store.close();
+  await etcd.stop();
+});
+
+test('a backup fills an empty store with the trees of all texts, and ordinary tools read it', async () => {
+  const { manifest } = await save('all', treesFrom(used, earlier));
+  expect(manifest).toEqual({
+    format: 1,
+    parts: ['etcd', 'files'],
+    cluster: { id: 'c1', name: 'm1' },
+    prefix: '/muster',
+    savedAt: Date.UTC(2026, 2, 1),
+    versions: { muster: expect.any(String), etcd: expect.stringMatching(/^3\./) },
+  });
+  const empty = stores.open('empty');
+  await restoreTrees(
+    await unpackBackup({ path: at('b'), identities: [], directory: at('u') }),
+    empty,
+  );
+  for (const { digest } of [used, earlier]) expect(digestAt(empty.pathOf(digest))).toBe(digest);
+
+  mkdirSync(at('plain'));
+  const script = 'tar -xzf ../b; sha256sum -c SHA256SUMS';
+  const checked = execFileSync('sh', ['-ec', script], { cwd: at('plain'), encoding: 'utf8' });
+  expect(checked.match(/: OK$/gm)).toHaveLength(6);
+});
+
+test('a tree that a unit needs is not left out silently', async () => {
+  await expect(save('all', treesFrom(earlier))).rejects.toMatchObject({
+    code: 'tree-missing',
+    message: expect.stringContaining('cannot get the files of web.service'),
+  });
+  const { manifest, trees } = await save('available', treesFrom(earlier));
+  expect(manifest?.missingTrees).toEqual([{ digest: used.digest, units: ['web.service'] }]);
+  expect(trees.map(({ digest }) => digest)).toEqual([earlier.digest]);
+  const withUsed = await save('all', treesFrom(used));
+  expect(withUsed.manifest?.missingTrees).toEqual([{ digest: earlier.digest, units: [] }]);
+  expect(await save('none')).toMatchObject({ manifest: { parts: ['etcd'] }, trees: [] });
+});
+
+test('a worker names the servers, and a cluster with its own etcd has no backups', () => {
+  const { clock, log } = parts();
+  const cluster = { prefix: '/muster', servers: ['127.0.0.1'], machine: 'w', address: null };
+  const accessWith = (own: ExternalEtcd | null) => {
+    const membership = { ...cluster, role: 'worker', by: 'join', etcd: own } as const;
+    const trees = { provide: () => Promise.reject(new Error('unused')), served: stores.open() };
+    return backupAccess(
+      { config: { membership, state: stores.folder() }, clock, log: { ...log, child: () => log } },
+      { admin, registry: { revision: () => 1 }, files: { trees } },
+    );
+  };
+  expect(() => accessWith(null).backups?.('all', never)).toThrow(/is a worker.*on 127\.0\.0\.1/);
+  expect(accessWith({ endpoints: etcd.endpoints, ca: null, cert: null, key: null })).toEqual({});
+});
+
+describe('hourly backups', () => {
+  let isEnabled = true;
+  let health: BackupHealth | undefined;
+  const start = (more: Partial<BackupParts> = {}): HourlyBackups =>
+    new HourlyBackups({
+      ...parts(),
+      ...more,
+      isEnabled: () => isEnabled,
+      report: (reported) => void (health = reported),
+    });
+  /** Lets the time pass. @returns how many backups there are after a pass */
+  const after = async (ms: number, hourly: HourlyBackups): Promise<number> => {
+    elapsedMs += ms;
+    await hourly.pass(never);
+    return (await listBackups(stores.folder())).length;
+  };
+  const restoreRecord = (hold: HoldState): string => {
+    const times = { firstRevision: 1, savedAt: 1, at: 2 };
+    const server = 'a'.repeat(32);
+    return encodeRestore({
+      id: 'r',
+      fileHash: null,
+      server,
+      machines: [],
+      isForced: false,
+      hold,
+      ...times,
+    });
+  };
+
+  test('come at once, and then each hour in which more than a report of health has changed', async () => {
+    const hourly = start();
+    expect(await after(0, hourly)).toBe(1);
+    const [first] = await listBackups(stores.folder());
+    const path = join(backupDirectory(stores.folder()), first?.name ?? '');
+    expect((await checkBackup({ path, identities: [] })).manifest?.parts).toEqual(['etcd']);
+
+    await write('/muster/roster/health/a', '{}');
+    expect(await after(hourMs, hourly)).toBe(1);
+    expect(health).toEqual({ savedAt: Date.UTC(2026, 2, 1, 1) });
+
+    await write('/muster.credentials/key', 'secret');
+    await write('/muster/roster/health/a', '{ }');
+    expect(await after(hourMs - 1, hourly)).toBe(1);
+    expect(await after(1, hourly)).toBe(2);
+    await write('/muster.credentials/key', null);
+    expect(await after(hourMs, hourly)).toBe(3);
+
+    rmSync(backupDirectory(stores.folder()), { recursive: true });
+    expect(await after(hourMs, hourly)).toBe(1);
+  });
+
+  test('are not added by restarts of musterd, and not put off by one from the future', async () => {
+    elapsedMs = 100 * hourMs;
+    expect(await after(0, start())).toBe(1);
+    expect(await after(hourMs / 2, start())).toBe(1);
+    expect(health).toEqual({ savedAt: Date.UTC(2026, 2, 1, 100) });
+    expect(await after(-50 * hourMs, start())).toBe(2);
+  });
+
+  test('wait while they are off, the store is not trusted, or a restore is held', async () => {
+    const hourly = start();
+    isEnabled = false;
+    expect([await after(0, hourly), health]).toEqual([0, undefined]);
+    [isEnabled, knownRevision] = [true, null];
+    expect([await after(0, hourly), health]).toEqual([0, { savedAt: null }]);
+    knownRevision = 1;
+    await write('/muster/restore', restoreRecord('held'));
+    expect([await after(0, hourly), health]).toEqual([0, { savedAt: null }]);
+    await write('/muster/restore', restoreRecord('over'));
+    expect(await after(hourMs / 12, hourly)).toBe(1);
+  });
+
+  test('report a disk with too little room, until it has enough', async () => {
+    let databaseBytes = 2 ** 50;
+    const maintenance = {
+      status: async (endpoint: string) => ({
+        ...(await admin.maintenance.status(endpoint)),
+        databaseBytes,
+      }),
+    };
+    const hourly = start({ admin: { ...admin, maintenance } });
+    expect(await after(0, hourly)).toBe(0);
+    expect(health?.problem).toContain('has too little room');
+    databaseBytes = 1;
+    expect(await after(hourMs / 12, hourly)).toBe(1);
+    expect(health).toEqual({ savedAt: expect.any(Number) });
+  });
+});
+
+describe('with a database that no buffer takes', () => {
+  const defragment = (): Promise<unknown> =>
+    promisify(execFile)('etcdctl', [
+      '--command-timeout=20s',
+      `--endpoints=${etcd.endpoints[0]}`,
+      'defrag',
+    ]);
+  beforeAll(async () => {
+    for (let i = 0; i < 16; i += 1) await write(`/big/${i}`, noise(i, 700_000).toString('base64'));
+  });
+
+  test('a client that stalls does not hold up etcd, and one that goes leaves nothing', async () => {
+    const chunks = backupSource(parts(), treesFrom())('none', never)[Symbol.asyncIterator]();
+    await chunks.next();
+    await defragment();
+    await chunks.return?.();
+    expect(readdirSync(stores.folder())).toEqual([]);
+  });
+
+  test('a snapshot that is not read to its end is cancelled', async () => {
+    const data = admin.dataAt(etcd.endpoints[0] ?? '');
+    const { bytes, chunks } = await data.snapshot();
+    data.close();
+    await expect(collect(chunks)).rejects.toThrow('did not send a snapshot');
+    expect(bytes).toBeGreaterThan(14_000_000);
+    await defragment();
+  });
+});
+
+test('another member stands in for this one, also without a majority', async () => {
+  await etcd.kill(0);
+  expect((await save('none')).manifest?.cluster.id).toBe('c1');
+  await etcd.kill(1);
+  while ((await admin.maintenance.status(etcd.endpoints[2] ?? '')).leader !== null) {
+    await new Promise((resolve) => setTimeout(resolve, 100));
+  }
+  const { manifest, trees } = await save('all', treesFrom(used, earlier));
+  expect([manifest?.lacksMajority, trees.length]).toEqual([true, 2]);
+  await etcd.kill(2);
+  await expect(save('none')).rejects.toThrow('no member of etcd can give a backup');
+}, 120_000);

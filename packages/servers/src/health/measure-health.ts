@@ -1,0 +1,51 @@
+import { readFile, statfs } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { version } from '@muster/core';
+import type { MemberHealth } from '@muster/core/recovery';
+import { tlsPaths, urlOf } from '@muster/host';
+import type { EtcdAdmin } from '@muster/registry';
+import { expiryOf } from '@muster/trust';
+import { LocalEtcd } from '../members/local-etcd.ts';
+import type { MeasuredHealth } from './own-health.ts';
+
+export interface OwnServer {
+  readonly machine: string;
+  readonly address: string;
+  readonly state: string;
+  readonly maintenance: Pick<EtcdAdmin['maintenance'], 'status'>;
+}
+
+/** Checks this server's member of etcd, its disk and its certificates. It never rejects. */
+export async function measureHealth(own: OwnServer): Promise<MeasuredHealth> {
+  const { machine, address, state } = own;
+  const [member, freeBytes, certificateExpiresAt] = await Promise.all([
+    measureMember(own).catch(() => null),
+    statfs(state).then(
+      ({ bavail, bsize }) => bavail * bsize,
+      () => null,
+    ),
+    firstExpiry(state).catch(() => null),
+  ]);
+  return {
+    machine,
+    hostname: hostname(),
+    address,
+    version,
+    member,
+    freeBytes,
+    certificateExpiresAt,
+  };
+}
+
+async function measureMember({ address, state, maintenance }: OwnServer): Promise<MemberHealth> {
+  const status = await maintenance.status(urlOf(address, 'etcd'));
+  const { isLearner, databaseBytes, usedBytes } = status;
+  const quotaBytes = await new LocalEtcd(state).runningQuotaBytes();
+  return { version: status.version, isLearner, databaseBytes, usedBytes, quotaBytes };
+}
+
+async function firstExpiry(state: string): Promise<number> {
+  const paths = [tlsPaths(state, 'api').cert, tlsPaths(state, 'etcd').cert];
+  const texts = await Promise.all(paths.map((path) => readFile(path, 'utf8')));
+  return Math.min(...texts.map((text) => expiryOf(text)));
+}

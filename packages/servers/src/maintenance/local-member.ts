@@ -1,0 +1,133 @@
+import { rm, statfs, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { messageOf } from '@muster/core';
+import type { Clock } from '@muster/core';
+import type { DueMaintenance } from '@muster/core/recovery';
+import type { EtcdAdmin, MemberStatus } from '@muster/registry';
+import { minorOf, seriesAdvice } from '../members/etcd-version.ts';
+import { EtcdSettings } from './etcd-settings.ts';
+
+const minUnusedBytes = 100e6;
+const askInstalledEveryMs = 10 * 60_000;
+
+export interface LocalMemberOptions {
+  readonly state: string;
+  /** The client URL of this server's member. */
+  readonly endpoint: string;
+  readonly admin: Pick<EtcdAdmin, 'maintenance'>;
+  readonly clock: Clock;
+  /** As `installedEtcd`. */
+  readonly installed: () => Promise<string | null>;
+  /** Restarts etcd's service, but does not start one that somebody has stopped. */
+  readonly tryRestart: () => Promise<unknown>;
+  /** How long a member may take to come back. */
+  readonly returnMs: number;
+}
+
+/** Finds out what this server's member of etcd needs, and does that. It does not ask whether it may. */
+export class LocalMember {
+  readonly #options: LocalMemberOptions;
+  readonly #settings: EtcdSettings;
+  #installed: { version: string | null; running: string; at: number } | null = null;
+
+  constructor(options: LocalMemberOptions) {
+    this.#options = options;
+    this.#settings = new EtcdSettings(options.state);
+  }
+
+  /** null: the member does not answer. */
+  status(): Promise<MemberStatus | null> {
+    return this.#options.admin.maintenance.status(this.#options.endpoint).catch(() => null);
+  }
+
+  /** @param isFresh - runs `etcd --version` even if that was done a moment ago */
+  async due(status: MemberStatus, isFresh = false): Promise<DueMaintenance | undefined> {
+    const { version: running, databaseBytes, usedBytes } = status;
+    const installed = await this.#installedVersion(running, isFresh);
+    if (installed !== null && minorOf(installed) !== minorOf(running)) {
+      const problem = `etcd ${running} runs and ${installed} is installed, which the next boot would start; muster changes no series by itself, because there is no way back. Install a 3.${minorOf(running)} again, or restart muster-etcd on one server at a time: ${seriesAdvice}`;
+      return { work: 'restart', problem };
+    }
+    if (installed !== null) {
+      const isOutdated = installed !== running || (await this.#settings.isOutdated(installed));
+      if (isOutdated) return { work: 'restart' };
+    }
+    if (databaseBytes - usedBytes < Math.max(minUnusedBytes, databaseBytes / 2)) return undefined;
+    const problem = await this.#roomProblem(status);
+    return problem === null ? { work: 'defragment' } : { work: 'defragment', problem };
+  }
+
+  /**
+   * Restarts the member with the installed etcd and the wanted settings.
+   * @returns why that has failed; null: it is back
+   */
+  async restart(signal: AbortSignal): Promise<string | null> {
+    const installed = await this.#options.installed();
+    if (installed === null) return 'no etcd is installed';
+    await this.#settings.update(installed);
+    const problem = await this.#restartService(signal);
+    if (problem === null) await this.#settings.keep();
+    else if (await this.#settings.undo()) {
+      await this.#restartService(signal);
+      return `${problem}; it has its old settings again`;
+    }
+    return problem;
+  }
+
+  /** @returns why that has failed; null: it is done */
+  async defragment(status: MemberStatus, signal: AbortSignal): Promise<string | null> {
+    const { state, endpoint, admin } = this.#options;
+    const problem = await this.#roomProblem(status);
+    if (problem !== null) return problem;
+    if (!status.isLearner)
+      return admin.maintenance.defragment(endpoint).then(() => null, messageOf);
+    // A learner refuses the call. muster-etcd.service runs etcdutl before etcd if it finds this file,
+    // so that the member comes back even if musterd dies.
+    const request = join(state, 'etcd/defragment');
+    await writeFile(request, '');
+    const result = await this.#restartService(signal);
+    await rm(request, { force: true });
+    return result;
+  }
+
+  /** Takes back settings whose trial an earlier pass or musterd has not ended. They are then due again. */
+  async undoTrial(): Promise<void> {
+    if ((await this.#settings.undo()) && (await this.status()) === null)
+      await this.#options.tryRestart();
+  }
+
+  /** @returns why the member is not back; null: it follows a leader */
+  async untilBack(signal: AbortSignal): Promise<string | null> {
+    const { clock, returnMs } = this.#options;
+    const until = clock.monotonic() + returnMs;
+    // etcd serves no client before it has caught up with the log.
+    while ((await this.status())?.leader == null) {
+      signal.throwIfAborted();
+      if (clock.monotonic() >= until) return `etcd did not come back within ${returnMs / 1000} s`;
+      await clock.sleep(200, signal);
+    }
+    return null;
+  }
+
+  async #restartService(signal: AbortSignal): Promise<string | null> {
+    const problem = await this.#options.tryRestart().then(() => null, messageOf);
+    signal.throwIfAborted();
+    return problem ?? this.untilBack(signal);
+  }
+
+  /** A defragmentation writes a copy of the data before it removes the old file. */
+  async #roomProblem({ usedBytes }: MemberStatus): Promise<string | null> {
+    const { state } = this.#options;
+    const { bavail, bsize } = await statfs(join(state, 'etcd'));
+    if (bavail * bsize > 2 * usedBytes) return null;
+    return `the disk has too little room for a copy of etcd's data; make room in ${state}`;
+  }
+
+  async #installedVersion(running: string, isFresh: boolean): Promise<string | null> {
+    const at = this.#options.clock.monotonic();
+    let known = this.#installed;
+    if (isFresh || known?.running !== running || at - known.at > askInstalledEveryMs)
+      known = this.#installed = { version: await this.#options.installed(), running, at };
+    return known.version;
+  }
+}

@@ -1,0 +1,77 @@
+import type { Clock } from '@muster/core';
+import { ports, readFileIfPresent } from '@muster/host';
+
+// etcd's leader keeps writing to a member that has lost its power, until the socket's buffer is
+// full. That write then blocks for 10 s. If the member is removed meanwhile, etcd waits for the
+// write and does nothing else, so that all machines lose their leases. A stream is one of the
+// two lasting TCP connections over which a member sends to another.
+
+/** etcd has given up a blocked write after this time. */
+export const blockedWriteMs = 11_000;
+
+const lookEveryMs = 100;
+/** A backlog has reached its stream within this time. */
+const backlogMs = 1000;
+
+/** The bytes that the other side has not acknowledged, by the remote address of the connection. */
+export type DeadStreams = ReadonlyMap<string, number>;
+
+/** Returns the connections of peers to this machine's etcd on which the kernel retransmits. */
+export async function readDeadStreams(): Promise<DeadStreams> {
+  const tables = ['tcp', 'tcp6'].map((name) => readFileIfPresent(`/proc/net/${name}`));
+  return parseDeadStreams((await Promise.all(tables)).join('\n'));
+}
+
+/** @param table - in the format of /proc/net/tcp */
+export function parseDeadStreams(table: string): DeadStreams {
+  const established = /^ *\d+: \w+:(\w+) (\S+) 01 (\w+):\w+ \S+ (\w+) /gm;
+  const streams = new Map<string, number>();
+  for (const [, port = '', remote = '', queued = '', retransmits = ''] of table.matchAll(
+    established,
+  ))
+    if (parseInt(port, 16) === ports.peers && parseInt(retransmits, 16) > 0)
+      streams.set(remote, parseInt(queued, 16));
+  return streams;
+}
+
+/**
+ * Waits until no write is blocked: each stream has ended, or still grows at its own pace. Even an
+ * idle one gets a heartbeat every 1.7 s. The wait ends after 33 s in any case.
+ *
+ * When one of the two streams to a member has ended, the next entry of etcd's log sends the whole
+ * backlog over the other one. `write` adds such an entry, so that the backlog blocks now, and not
+ * during the removal.
+ */
+export async function untilNoneIsBlocked(
+  {
+    read,
+    write,
+  }: { readonly read: () => Promise<DeadStreams>; readonly write: () => Promise<void> },
+  clock: Pick<Clock, 'monotonic' | 'sleep'>,
+  signal: AbortSignal,
+): Promise<void> {
+  const end = clock.monotonic() + 3 * blockedWriteMs;
+  const growths = new Map<string, { readonly at: number; readonly gapMs: number }>();
+  let before = await read();
+  await write();
+  let notBefore = clock.monotonic() + backlogMs;
+  while (clock.monotonic() < end && !signal.aborted) {
+    await clock.sleep(lookEveryMs, signal);
+    const streams = await read();
+    const now = clock.monotonic();
+    for (const [remote, bytes] of streams) {
+      if (bytes === before.get(remote)) continue;
+      growths.set(remote, { at: now, gapMs: now - (growths.get(remote)?.at ?? now) });
+    }
+    const isGrowing = (remote: string): boolean => {
+      const last = growths.get(remote);
+      return last !== undefined && now - last.at < last.gapMs;
+    };
+    if (streams.size < before.size) {
+      await write();
+      notBefore = clock.monotonic() + backlogMs;
+    }
+    if (now >= notBefore && [...streams.keys()].every(isGrowing)) return;
+    before = streams;
+  }
+}

@@ -1,0 +1,11 @@
+import { etcdAccess, etcdTlsOf, readEtcdTls } from '@muster/host';
+import type { EtcdLocation } from '@muster/host';
+import type { EtcdOptions } from '@muster/registry';
+
+/** Reads what a member needs to connect to etcd. */
+export async function readEtcdOptions(cluster: EtcdLocation, state: string): Promise<EtcdOptions> {
+  const access = etcdAccess(cluster, state);
+  const paths = etcdTlsOf(access);
+  const { endpoints } = access;
+  return paths === null ? { endpoints } : { endpoints, tls: await readEtcdTls(paths) };
+}

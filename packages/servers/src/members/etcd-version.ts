@@ -1,0 +1,25 @@
+import { runProgram } from '@muster/host';
+import { etcdProgram } from '../dev-etcd/etcd-child.ts';
+
+/** muster is tested with this series of etcd, 3.5, and needs at least that. */
+export const testedMinor = 5;
+
+/** Returns the version of the etcd that the next start would run, such as 3.5.30. null: there is none. */
+export async function installedEtcd(program = etcdProgram()): Promise<string | null> {
+  const output = await runProgram(program, '--version').catch(() => '');
+  return /^etcd Version: (3\.\d+\S*)/.exec(output)?.[1] ?? null;
+}
+
+export function minorOf(version: string): number {
+  return Number(version.split('.')[1]);
+}
+
+/** Up to 3.5.19, etcd does not store a promotion where 3.6 reads it, and 3.5.26 repairs that. */
+export const seriesAdvice =
+  'all servers have to run 3.5.26 or later before one runs 3.6, or voters become learners again';
+
+/** Returns what an operator has to know before a server runs this etcd. null: nothing. */
+export function untestedWarning(version: string | null): string | null {
+  if (version === null || minorOf(version) <= testedMinor) return null;
+  return `muster is tested with etcd 3.${testedMinor}, and this machine has ${version}; ${seriesAdvice}`;
+}

@@ -1,0 +1,178 @@
+import { existsSync } from 'node:fs';
+import { mkdir, rename } from 'node:fs/promises';
+import { join } from 'node:path';
+import {
+  bracketed,
+  readFileIfPresent,
+  systemctl,
+  tlsPaths,
+  urlOf,
+  writeFileAtomically,
+} from '@muster/host';
+import { installedEtcd, minorOf } from './etcd-version.ts';
+
+export const etcdService = 'muster-etcd.service';
+
+const defaultQuotaBytes = 2 ** 31;
+
+export interface EtcdSetup {
+  readonly name: string;
+  readonly address: string;
+  /** Without data, etcd begins a new cluster. Otherwise it copies the data, or refuses to start. */
+  readonly isNew?: true;
+  /** The peer URLs of the other members. */
+  readonly peers: readonly string[];
+  /** The id of a member that was added; for the first member any unique text. */
+  readonly token: string;
+  /** Absent: etcd's default. */
+  readonly quotaBytes?: number;
+}
+
+/** The etcd of this server: its files below the state directory, and its service. */
+export class LocalEtcd {
+  /** Where `setAside` keeps the data. */
+  readonly aside: string;
+  /** The file with etcd's keys and values. */
+  readonly database: string;
+  readonly #state: string;
+  readonly #directory: string;
+  readonly #environment: string;
+
+  constructor(state: string) {
+    this.#state = state;
+    this.#directory = join(state, 'etcd');
+    this.#environment = join(this.#directory, 'etcd.env');
+    this.database = join(this.#directory, 'data/member/snap/db');
+    this.aside = join(state, 'etcd.old');
+  }
+
+  /** Returns `EtcdSetup.token`; null: etcd is not set up. */
+  async token(): Promise<string | null> {
+    const text = await readFileIfPresent(this.#environment);
+    return /^ETCD_INITIAL_CLUSTER_TOKEN=(.+)$/m.exec(text ?? '')?.[1] ?? null;
+  }
+
+  /** Returns the limit of the database's size that etcd gets at its next start. */
+  async quotaBytes(): Promise<number> {
+    return quotaIn((await readFileIfPresent(this.#environment)) ?? '');
+  }
+
+  /** Returns the limit with which etcd has started. The status of etcd 3.5 does not have it. */
+  async runningQuotaBytes(): Promise<number> {
+    // An older muster-etcd.service makes no copy, and a full disk leaves it empty.
+    const copy = (await readFileIfPresent(`${this.#environment}.started`)) ?? '';
+    return copy === '' ? this.quotaBytes() : quotaIn(copy);
+  }
+
+  /** Returns the address at which etcd listens when it starts; null: etcd is not set up. */
+  async address(): Promise<string | null> {
+    const text = await readFileIfPresent(this.#environment);
+    const url = /^ETCD_INITIAL_ADVERTISE_PEER_URLS=["']?https:\/\/\[?([^\s\],]+)\]?:\d+/m;
+    return url.exec(text ?? '')?.[1] ?? null;
+  }
+
+  /** Replaces the address in all URLs, also in those that the operator has added. All else stays. */
+  async setAddress(address: string): Promise<void> {
+    const [text, former] = [await readFileIfPresent(this.#environment), await this.address()];
+    if (text === null || former === null) return;
+    const changed = text.replaceAll(`//${bracketed(former)}:`, `//${bracketed(address)}:`);
+    await writeFileAtomically(this.#environment, changed, 0o600);
+  }
+
+  hasData(): boolean {
+    return existsSync(join(this.#directory, 'data/member/wal'));
+  }
+
+  /** Keeps data that is there already, for example that of `musterd --dev`. */
+  async configure(setup: EtcdSetup): Promise<void> {
+    await mkdir(this.#directory, { recursive: true, mode: 0o700 });
+    const variables = Object.entries(etcdVariables(this.#state, setup, await installedEtcd()));
+    const text = variables.map(([name, value]) => `ETCD_${name}=${value}\n`).join('');
+    await writeFileAtomically(this.#environment, text, 0o600);
+  }
+
+  async start(): Promise<void> {
+    await systemctl('start', '--no-block', etcdService);
+  }
+
+  /** Stops etcd and moves its files to `aside`, as `moveAside` does. */
+  async setAside(): Promise<void> {
+    if (existsSync(this.#environment)) await systemctl('stop', etcdService);
+    await moveAside(this.#directory);
+  }
+}
+
+/**
+ * Renames a file or directory to `PATH.old`, if it exists. An older `PATH.old` becomes `PATH.old.N`,
+ * with the first number that is free, so nothing is deleted. It can be repeated.
+ */
+export async function moveAside(path: string): Promise<void> {
+  if (!existsSync(path)) return;
+  const aside = `${path}.old`;
+  if (existsSync(aside)) {
+    let number = 1;
+    while (existsSync(`${aside}.${number}`)) number += 1;
+    await rename(aside, `${aside}.${number}`);
+  }
+  await rename(path, aside);
+}
+
+function quotaIn(environment: string): number {
+  const settings = [...environment.matchAll(/^ETCD_QUOTA_BACKEND_BYTES=["']?(\d{1,15})/gm)];
+  return Number(settings.at(-1)?.[1] ?? 0) || defaultQuotaBytes;
+}
+
+type Variables = Readonly<Record<string, string | number | boolean>>;
+
+function etcdVariables(state: string, setup: EtcdSetup, version: string | null): Variables {
+  const { name, address, peers, token, quotaBytes = defaultQuotaBytes } = setup;
+  const others = peers.map((url, index) => `peer-${index}=${url}`);
+  return {
+    NAME: name,
+    DATA_DIR: join(state, 'etcd/data'),
+    LISTEN_CLIENT_URLS: urlOf(address, 'etcd'),
+    ADVERTISE_CLIENT_URLS: urlOf(address, 'etcd'),
+    LISTEN_PEER_URLS: urlOf(address, 'peers'),
+    INITIAL_ADVERTISE_PEER_URLS: urlOf(address, 'peers'),
+    INITIAL_CLUSTER: [`${name}=${urlOf(address, 'peers')}`, ...others].join(','),
+    INITIAL_CLUSTER_STATE: setup.isNew === true ? 'new' : 'existing',
+    INITIAL_CLUSTER_TOKEN: token,
+    ...etcdSecurity(state, version),
+    ...etcdDefaults,
+    ...(quotaBytes === defaultQuotaBytes ? {} : { QUOTA_BACKEND_BYTES: quotaBytes }),
+  };
+}
+
+/** etcd 3.6 has renamed this setting, and 3.7 knows only the new name. */
+export const sanVariables = {
+  old: 'EXPERIMENTAL_PEER_SKIP_CLIENT_SAN_VERIFICATION',
+  new: 'PEER_SKIP_CLIENT_SAN_VERIFICATION',
+};
+
+/** Returns the variables that say who may connect. musterd keeps them up to date in `etcd.env`. */
+export function etcdSecurity(state: string, version: string | null): Variables {
+  const { ca, cert, key } = tlsPaths(state, 'etcd');
+  return {
+    CLIENT_CERT_AUTH: true,
+    TRUSTED_CA_FILE: ca,
+    CERT_FILE: cert,
+    KEY_FILE: key,
+    PEER_CLIENT_CERT_AUTH: true,
+    PEER_TRUSTED_CA_FILE: ca,
+    PEER_CERT_FILE: cert,
+    PEER_KEY_FILE: key,
+    // The same authority signs the certificates of workers, which lack this name.
+    PEER_CERT_ALLOWED_HOSTNAME: 'server.muster.internal',
+    // A server with several addresses may connect from one that is not in its certificate.
+    [sanVariables[version !== null && minorOf(version) >= 6 ? 'new' : 'old']]: true,
+    // The gateway would pass requests on with the certificate of this server.
+    ENABLE_GRPC_GATEWAY: false,
+  };
+}
+
+/** The operator may give these variables other values. */
+export const etcdDefaults: Variables = {
+  // etcd keeps this many writes in memory; its default is ten times as many.
+  SNAPSHOT_COUNT: 10_000,
+  LOG_LEVEL: 'warn',
+};

@@ -1,0 +1,74 @@
+import { HttpError } from '@muster/api';
+import type { MachineHooks } from '@muster/api';
+import { ConflictError } from '@muster/core';
+import type { UnitRegistry } from '@muster/core';
+import type { Membership } from '@muster/host';
+import type { EtcdAdmin } from '@muster/registry';
+import { endpointAddresses } from './plan-members.ts';
+import { seatServer, stillServerError } from './seat-server.ts';
+
+/** The changes that a server makes in etcd when a machine joins, or its certificates are revoked. */
+export function machineHooks(
+  { prefix, etcd, machine: self }: Membership,
+  { roster, users }: EtcdAdmin,
+  units: UnitRegistry,
+): MachineHooks {
+  return {
+    admit: async ({ id, hostname, address, role, etcdUser, details }) => {
+      if (id === self && etcd === null) {
+        throw new ConflictError(
+          'the server has the same machine-id; give this machine a new /etc/machine-id',
+        );
+      }
+      const { clusterId, machines } = (await units.cluster()).snapshot();
+      const { boundTo, serverProblem, actedOn } = details;
+      if (typeof boundTo === 'string' && boundTo !== clusterId) throw otherClusterError();
+      const before = await roster.read();
+      if (typeof actedOn === 'number' && actedOn > before.revision)
+        throw new ConflictError(newerDataProblem('the server of this token'));
+      if (before.departures.get(id) === 'remove') {
+        throw new HttpError(503, 'busy', 'this machine is still being taken out of the cluster');
+      }
+      if (before.departures.has(id)) await roster.endDeparture(id);
+      if (etcd !== null) {
+        if (role === 'server') return { clusterId, prefix, etcd, servers: [address] };
+        throw new ConflictError(
+          'this cluster was made with --etcd, so all its machines are servers: join with a token for servers',
+        );
+      }
+      let { servers } = before;
+      if (role === 'server' && address !== null) {
+        if (typeof serverProblem === 'string') throw new ConflictError(serverProblem);
+        const isPresent = (machine: string): boolean => machines.get(machine)?.awaySince === null;
+        const joining = { machine: id, hostname, address };
+        servers = await roster.changeServers((now) => seatServer(now.servers, joining, isPresent));
+        await users.addServer(etcdUser);
+      } else {
+        const server = servers.find(({ machine }) => machine === id);
+        if (server !== undefined) throw stillServerError(server);
+        // A join as a server that was cut short may have left a user of this name with all rights.
+        await users.remove(etcdUser);
+        await users.addWorker(etcdUser, id);
+      }
+      return { clusterId, prefix, etcd, servers: endpointAddresses(servers) };
+    },
+    revoke: async ({ id, role, etcdUser }, why) => {
+      if (etcd !== null) return;
+      // The leader takes a server's vote first, and then its user.
+      if (role === 'server' && why !== 'replaced') return roster.beginDeparture(id, 'remove');
+      await users.remove(etcdUser);
+      if (why === 'revoked') await roster.endPresence(id);
+    },
+  };
+}
+
+export function otherClusterError(): ConflictError {
+  return new ConflictError(
+    'units of another cluster run on this machine; "musterctl leave --force" stops them',
+  );
+}
+
+/** `MUSTER_EPOCH` would fall if the machine joined. Mostly, the server is an old one that has come back. */
+export function newerDataProblem(server: string): string {
+  return `this machine has worked with newer data than ${server} has; run "musterctl join" on that server instead, or "musterctl recover --force" there if its data is to win`;
+}

@@ -1,0 +1,135 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock, Log } from '@muster/core';
+import { turnHolder } from '@muster/core/recovery';
+import type { Membership } from '@muster/host';
+import type { EtcdAdmin, Registry, Roster, Server } from '@muster/registry';
+import { blockedWriteMs, readDeadStreams, untilNoneIsBlocked } from './dead-streams.ts';
+import { memberOf, planMembers, withoutOldReadiness } from './plan-members.ts';
+import type { SeenMember } from './plan-members.ts';
+
+const startLimitMs = 10 * 60_000;
+
+/** With these words etcd refuses a change that it will accept some seconds later. */
+const tooEarly = /unhealthy cluster|in sync with leader|not enough started members/;
+
+/**
+ * Changes the members of etcd; it runs on the leader. Each step is decided from what etcd says now,
+ * so any leader can go on. If two act at once, etcd refuses the second change.
+ */
+export class MemberChanges {
+  readonly #admin: EtcdAdmin;
+  readonly #registry: Registry;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  readonly #address: string;
+  readonly #isLeading: () => boolean;
+  /** When this process first saw each member, by id. */
+  readonly #firstSeen = new Map<string, number>();
+  #hasAskedWhoIsReady = false;
+
+  constructor({
+    admin,
+    registry,
+    clock,
+    log,
+    membership,
+    isLeading,
+  }: {
+    admin: EtcdAdmin;
+    registry: Registry;
+    clock: Clock;
+    log: Log;
+    membership: Membership;
+    isLeading: () => boolean;
+  }) {
+    this.#admin = admin;
+    this.#registry = registry;
+    this.#clock = clock;
+    this.#log = log;
+    this.#isLeading = isLeading;
+    this.#address = membership.address ?? '';
+  }
+
+  /** Makes at most one change. @returns false if it has to be called again soon */
+  async step(before: Roster, signal: AbortSignal): Promise<boolean> {
+    const { members, roster: store } = this.#admin;
+    const seen = await this.#look(before);
+    const roster = await store.read();
+    // The members have to be those of this list of servers.
+    if (roster.modRevision !== before.modRevision) return false;
+    if (!this.#hasAskedWhoIsReady) {
+      const servers = withoutOldReadiness(roster.servers, seen);
+      if (servers !== roster.servers && !(await store.writeServers(roster, servers))) return false;
+      this.#hasAskedWhoIsReady = true;
+      if (servers !== roster.servers) return false;
+    }
+    const step = planMembers(roster, seen);
+    if (step.type === 'publish') await store.writeServers(roster, step.servers);
+    if (!('peerUrl' in step)) return step.type === 'rest';
+    if (step.type === 'remove' && seen.some(({ id, answers }) => id === step.id && !answers)) {
+      const goingDown = await this.#goingDown(roster);
+      await this.#untilRemovalCannotBlock(seen, signal);
+      // The plan may be half a minute old by now.
+      const now = await store.read();
+      if (signal.aborted || !this.#isLeading() || now.modRevision !== roster.modRevision)
+        return false;
+      if (!isDeepStrictEqual(await this.#goingDown(now), goingDown)) return false;
+    }
+    try {
+      if (step.type === 'add') await members.addLearner(step.peerUrl);
+      else await members[step.type](step.id);
+      this.#log.info({ change: step.type, member: step.peerUrl }, 'changed the members of etcd');
+    } catch (error) {
+      if (!tooEarly.test(String(error))) throw error;
+    }
+    return false;
+  }
+
+  /** Only the streams of etcd's leader fill up, and this machine can see only those of its own member. */
+  async #untilRemovalCannotBlock(seen: readonly SeenMember[], signal: AbortSignal): Promise<void> {
+    if ((await readDeadStreams()).size === 0) return;
+    const { maintenance } = this.#admin;
+    const own = memberOf({ address: this.#address }, seen);
+    if (own?.clientUrl == null || !own.answers) return;
+    const status = await maintenance.status(own.clientUrl);
+    const voters = seen.filter((each) => !each.isLearner && each.answers && each.goesDown !== true);
+    const leader = seen.find(({ id }) => id === status.leader);
+    // If the own member cannot lead, any new leader helps, because its buffers are nearly empty.
+    const heir = voters.includes(own) ? own : voters.find((each) => each !== leader);
+    if (leader?.clientUrl != null && heir !== undefined && heir !== leader) {
+      await maintenance
+        .resign(leader.clientUrl, heir.id)
+        .catch((err: unknown) =>
+          this.#log.warn({ err }, 'cannot change the leader of etcd before a removal'),
+        );
+      await this.#clock.sleep(blockedWriteMs, signal);
+    }
+    const etcd = { read: readDeadStreams, write: () => this.#admin.roster.writeNothing() };
+    await untilNoneIsBlocked(etcd, this.#clock, signal);
+  }
+
+  async #goingDown({ servers, turn }: Roster): Promise<Server[]> {
+    const { machines, maintenance } = (await this.#registry.units.cluster()).snapshot();
+    return servers.filter(
+      ({ machine }) =>
+        machine === turnHolder(turn) ||
+        machines.get(machine)?.isShuttingDown === true ||
+        maintenance.get(machine)?.task?.state === 'rebooting',
+    );
+  }
+
+  async #look(roster: Roster): Promise<SeenMember[]> {
+    const goingDown = await this.#goingDown(roster);
+    const { members } = this.#admin;
+    const now = this.#clock.monotonic();
+    return Promise.all(
+      (await members.list()).map(async (member) => {
+        const since = this.#firstSeen.get(member.id) ?? now;
+        this.#firstSeen.set(member.id, since);
+        const isOverdue = member.clientUrl === null && now - since > startLimitMs;
+        const goesDown = goingDown.some((server) => memberOf(server, [member]) !== undefined);
+        return { ...member, isOverdue, goesDown, answers: await members.answers(member) };
+      }),
+    );
+  }
+}

@@ -1,0 +1,35 @@
+import { mkdir, readFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { readFileIfPresent, tlsPaths, writeFileAtomically } from '@muster/host';
+import type { Credentials } from '@muster/protocol';
+import { createKey, expiryOf } from '@muster/trust';
+
+/** Returns the private key of this machine, and creates it if there is none. */
+export async function ownKey(state: string): Promise<string> {
+  const path = tlsPaths(state, 'api').key;
+  const stored = await readFileIfPresent(path);
+  if (stored !== null) return stored;
+  const key = createKey();
+  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+  await writeFileAtomically(path, key, 0o600);
+  return key;
+}
+
+/** etcd reads its certificate anew for each connection. */
+export async function saveCertificates(state: string, credentials: Credentials): Promise<void> {
+  for (const use of ['etcd', 'api'] as const) {
+    const texts = use === 'api' ? credentials : credentials.etcd;
+    if (texts === undefined) continue;
+    const { ca, cert } = tlsPaths(state, use);
+    await writeFileAtomically(ca, texts.ca, 0o600);
+    await writeFileAtomically(cert, texts.cert, 0o600);
+  }
+}
+
+/** Returns a sentence if the certificate of this machine has expired. */
+export async function expiryProblem(state: string, now: number): Promise<string | null> {
+  const end = expiryOf(await readFile(tlsPaths(state, 'api').cert, 'utf8'));
+  if (now < end) return null;
+  const day = new Date(end).toISOString().slice(0, 10);
+  return `the certificate of this machine expired on ${day}; run musterctl join again, with a new token`;
+}

@@ -1,0 +1,60 @@
+import type { Log } from '@muster/core';
+import { isOwnAddress } from '@muster/host';
+import type { EtcdAdmin, Roster } from '@muster/registry';
+import type { LocalEtcd } from './local-etcd.ts';
+import { memberOf } from './plan-members.ts';
+
+interface OwnMemberParts {
+  readonly admin: EtcdAdmin;
+  readonly etcd: LocalEtcd;
+  readonly machine: string;
+  readonly log: Log;
+}
+
+/**
+ * Takes the next step by which this server becomes a member of etcd: it tells the leader that it is
+ * ready, and starts etcd when the leader has added it.
+ * @returns false if it has to be called again soon
+ */
+export async function tendOwnMember(parts: OwnMemberParts, roster: Roster): Promise<boolean> {
+  const { admin, etcd, machine, log } = parts;
+  const own = roster.servers.find((server) => server.machine === machine);
+  if (own === undefined) return true;
+  // A clone has another address. It would report its own missing data as those of its original.
+  if (!(await isOwnAddress(own.address))) return false;
+  const members = await admin.members.list();
+  const member = memberOf(own, members);
+  const token = await etcd.token();
+  if (member?.clientUrl === null) {
+    if (token !== member.id) {
+      const peers = members.filter((other) => other !== member).map(({ peerUrl }) => peerUrl);
+      await etcd.setAside();
+      const quota = quotaOf(roster);
+      await etcd.configure({
+        name: machine,
+        address: own.address,
+        peers,
+        token: member.id,
+        ...quota,
+      });
+      log.info({ peers }, 'this server is a new member of etcd, and copies the data');
+    }
+    await etcd.start();
+    return false;
+  }
+  // A member that has run before must not start again without its data, or it could vote twice.
+  const lostMember = member !== undefined && (token === null || !etcd.hasData()) ? member.id : null;
+  if (!own.isReady || own.lostMember !== lostMember) {
+    // It goes to the end of the list, so that a server whose etcd cannot start blocks no other one.
+    const others = roster.servers.filter((server) => server !== own);
+    await admin.roster.writeServers(roster, [...others, { ...own, isReady: true, lostMember }]);
+    return false;
+  }
+  return member !== undefined && lostMember === null;
+}
+
+/** A new member gets the largest quota, because one that is too small stops the writes of all. */
+function quotaOf({ health }: Roster): { quotaBytes?: number } {
+  const quotas = [...health.values()].flatMap(({ member }) => member?.quotaBytes ?? []);
+  return quotas.length === 0 ? {} : { quotaBytes: Math.max(...quotas) };
+}

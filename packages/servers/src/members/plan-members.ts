@@ -1,0 +1,113 @@
+import { urlOf } from '@muster/host';
+import type { RaftMember, Roster, Server } from '@muster/registry';
+
+export const maxVoters = 5;
+
+export interface SeenMember extends RaftMember {
+  readonly answers: boolean;
+  /** Its machine shuts down, or has the permission to reboot or to maintain the member. */
+  readonly goesDown?: boolean;
+  /** It was added long ago and has never started. */
+  readonly isOverdue: boolean;
+}
+
+export type MemberStep =
+  | { readonly type: 'publish'; readonly servers: readonly Server[] }
+  | { readonly type: 'add'; readonly peerUrl: string }
+  | { readonly type: 'promote' | 'remove'; readonly id: string; readonly peerUrl: string }
+  /** `wait`: something is left to do, but a member has to start or answer first. */
+  | { readonly type: 'wait' | 'rest' };
+
+export function memberOf<Member extends RaftMember>(
+  { address }: Pick<Server, 'address'>,
+  members: readonly Member[],
+): Member | undefined {
+  return members.find(({ peerUrl }) => peerUrl === urlOf(address, 'peers'));
+}
+
+type Wishes = Pick<Roster, 'servers' | 'departures'>;
+
+/**
+ * Decides the next change on the way to 1, 3 or 5 voters and at most one learner. The list of
+ * servers is written first, so that machines turn away from a member before it is removed.
+ */
+export function planMembers(roster: Wishes, members: readonly SeenMember[]): MemberStep {
+  const servers = currentServers(roster, members);
+  if (JSON.stringify(servers) !== JSON.stringify(roster.servers))
+    return { type: 'publish', servers };
+  const change = (type: 'promote' | 'remove', { id, peerUrl }: RaftMember): MemberStep => ({
+    type,
+    id,
+    peerUrl,
+  });
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const learner = members.find(({ isLearner }) => isLearner);
+  const unwanted = members.filter((member) => isUnwanted(member, roster));
+  // Without a learner or a silent voter, the majority is no harder to reach than with it.
+  const harmless = unwanted.find((each) => each.isLearner || (!each.answers && voters.length > 1));
+  if (harmless !== undefined) return change('remove', harmless);
+
+  const [leaver] = unwanted;
+  const waiting = servers.find((each) => each.isReady && memberOf(each, members) === undefined);
+  const staying = voters.length - unwanted.length;
+  const needsVoter = staying % 2 === 0 || (waiting !== undefined && staying < maxVoters);
+  let step: MemberStep = { type: leaver === undefined ? 'rest' : 'wait' };
+  if (needsVoter && learner !== undefined && isReliable(learner)) step = change('promote', learner);
+  else if (leaver !== undefined && staying > 0) step = change('remove', leaver);
+  else if (learner === undefined && waiting !== undefined) {
+    step = { type: 'add', peerUrl: urlOf(waiting.address, 'peers') };
+  } else if (learner !== undefined && needsVoter) step = { type: 'wait' };
+  return step.type === 'rest' || voters.every(isReliable) ? step : { type: 'wait' };
+}
+
+/**
+ * Makes the servers without a member say again that they are ready; a leader begins with this. Data
+ * that was restored by hand calls servers ready that are off, or do not trust it. A learner for one
+ * of them would never start, and keep the others waiting.
+ * @returns its argument if there are none
+ */
+export function withoutOldReadiness(
+  servers: readonly Server[],
+  members: readonly RaftMember[],
+): readonly Server[] {
+  const waits = (server: Server): boolean =>
+    server.isReady && memberOf(server, members) === undefined;
+  if (!servers.some(waits)) return servers;
+  return servers.map((server) =>
+    waits(server) ? { ...server, isReady: false, wasReady: true } : server,
+  );
+}
+
+function isReliable({ answers, goesDown = false }: SeenMember): boolean {
+  return answers && !goesDown;
+}
+
+/** A voter is unwanted only on request. */
+function isUnwanted(member: SeenMember, { servers, departures }: Wishes): boolean {
+  const server = servers.find((each) => memberOf(each, [member]) !== undefined);
+  if (server === undefined) return member.isLearner;
+  const isAsked = departures.get(server.machine) === 'remove' || server.lostMember === member.id;
+  return isAsked || (member.isLearner && member.isOverdue);
+}
+
+/** Brings the list of servers in line with the members. */
+function currentServers(roster: Wishes, members: readonly SeenMember[]): Server[] {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const staying = voters.filter((member) => !isUnwanted(member, roster));
+  const endpoints = staying.length > 0 ? staying : voters;
+  return roster.servers.flatMap((server) => {
+    const member = memberOf(server, members);
+    if (member === undefined && roster.departures.get(server.machine) === 'remove') return [];
+    return {
+      ...server,
+      isReady: server.isReady && member?.isOverdue !== true,
+      isEndpoint: member !== undefined && endpoints.includes(member),
+      lostMember: server.lostMember === member?.id ? server.lostMember : null,
+    };
+  });
+}
+
+/** Returns the addresses of the servers that machines connect to. */
+export function endpointAddresses(servers: readonly Server[]): string[] {
+  return servers.filter(({ isEndpoint }) => isEndpoint).map(({ address }) => address);
+}

@@ -1,0 +1,89 @@
+import { readFile } from 'node:fs/promises';
+import { renewCertificate } from '@muster/client';
+import { ConflictError } from '@muster/core';
+import type { AccessRegistry, Authority } from '@muster/core';
+import { readApiTls, tlsPaths, writeFileAtomically } from '@muster/host';
+import type { Membership } from '@muster/host';
+import { backdate, beginningOf, isImprovement, isRenewalDue } from '@muster/trust';
+import { LocalEtcd } from './local-etcd.ts';
+import { saveCertificates } from './own-certificates.ts';
+import { findAuthority } from './stored-authority.ts';
+
+export interface Renewal {
+  readonly state: string;
+  readonly membership: Pick<Membership, 'role' | 'etcd'>;
+  /** The URLs of the servers' APIs. */
+  readonly servers: readonly string[];
+  readonly access: Pick<AccessRegistry, 'authorities'>;
+  /** In ms since the epoch. */
+  readonly now: number;
+}
+
+type Use = 'etcd' | 'api';
+
+/**
+ * Renews the certificates of this machine if they end within half a year, or are not valid yet.
+ * @returns whether there are new certificates
+ */
+export async function renewIfDue(renewal: Renewal): Promise<boolean> {
+  const { state, membership, now } = renewal;
+  const due: Use[] = [];
+  let isEarly = false;
+  for (const use of ['etcd', 'api'] as const) {
+    const cert = await readFile(tlsPaths(state, use).cert, 'utf8');
+    if (isRenewalDue(cert, now)) due.push(use);
+    isEarly ||= now < beginningOf(cert);
+  }
+  if (due.length === 0) return false;
+  if (isEarly && membership.role === 'server' && (await signAgain(renewal, due))) return true;
+  await askServers(renewal, due);
+  return true;
+}
+
+/** Asks one server after the other, because the clock of one may be wrong. */
+async function askServers({ state, servers, now }: Renewal, due: readonly Use[]): Promise<void> {
+  const tls = await readApiTls(tlsPaths(state, 'api'));
+  const former = { api: tls.cert, etcd: await readFile(tlsPaths(state, 'etcd').cert, 'utf8') };
+  let failure: unknown = null;
+  for (const url of servers) {
+    try {
+      const credentials = await renewCertificate({ servers: [url], tls });
+      const renewed = { api: credentials.cert, etcd: credentials.etcd?.cert ?? former.etcd };
+      if (due.some((use) => isImprovement(renewed[use], former[use], now))) {
+        return await saveCertificates(state, credentials);
+      }
+      failure = new ConflictError(
+        `the certificate from ${url} is not valid yet, or ends no later than the present one; set the clocks right`,
+      );
+    } catch (error) {
+      failure ??= error;
+    }
+  }
+  throw failure;
+}
+
+/**
+ * Makes the certificates of a server begin now. It needs no other machine, because all servers may
+ * be locked out. Their end stays, so this does no harm if it is the present clock that is wrong.
+ * @returns false: the key of an authority cannot be had here, or would not help
+ */
+async function signAgain(renewal: Renewal, uses: readonly Use[]): Promise<boolean> {
+  const { state, now } = renewal;
+  for (const use of uses) {
+    const paths = tlsPaths(state, use);
+    const ca = await readFile(paths.ca, 'utf8');
+    const authority = now < beginningOf(ca) ? null : await authorityOf(renewal, use, ca);
+    if (authority === null) return false;
+    const cert = await backdate(authority, await readFile(paths.cert, 'utf8'), now);
+    await writeFileAtomically(paths.cert, cert, 0o600);
+  }
+  return true;
+}
+
+async function authorityOf(renewal: Renewal, use: Use, ca: string): Promise<Authority | null> {
+  const { state, membership, access } = renewal;
+  // An etcd that the operator runs does not depend on muster's certificates.
+  if (membership.etcd !== null) return (await access.authorities())?.[use] ?? null;
+  const etcd = new LocalEtcd(state);
+  return etcd.hasData() ? findAuthority(etcd.database, ca) : null;
+}

@@ -1,0 +1,136 @@
+import { ReconcileLoop } from '@muster/core';
+import type { Clock, Log } from '@muster/core';
+import type { Membership } from '@muster/host';
+import { isPermissionDenied } from '@muster/registry';
+import type { EtcdAdmin, Registry, Roster, Watch } from '@muster/registry';
+import { serveDepartures } from './departures.ts';
+import { LocalEtcd } from './local-etcd.ts';
+import { MemberChanges } from './member-changes.ts';
+import { tendOwnMember } from './own-member.ts';
+import { endpointAddresses, memberOf } from './plan-members.ts';
+import { WorkerRoles } from './worker-roles.ts';
+
+interface RosterLoopOptions {
+  readonly membership: Membership;
+  readonly state: string;
+  readonly admin: EtcdAdmin;
+  readonly registry: Registry;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly isLeading: () => boolean;
+  /** Is called whenever etcd does not let this machine read, or it is being taken out. */
+  readonly onDenied: () => void;
+  /** Is called with the addresses that this machine has to use. */
+  readonly onServers: (addresses: readonly string[]) => Promise<void>;
+}
+
+/** No watch reports changes of etcd's members, so unfinished work is looked at by the clock. */
+const pauseMs = { busy: 250, stuck: 3000, idle: 30_000 };
+const busyPasses = 120;
+
+/**
+ * Follows the list of servers. Every machine learns from it where etcd is, a server whether to start
+ * its own etcd, and the leader whom to add or take out.
+ */
+export class RosterLoop {
+  readonly #options: RosterLoopOptions;
+  readonly #loop: ReconcileLoop;
+  readonly #changes: MemberChanges;
+  readonly #workerRoles: WorkerRoles;
+  #watch: Watch | null = null;
+  #unfinishedPasses = 0;
+  #followedRevision = 0;
+  #servers: readonly string[] | null = null;
+
+  constructor(options: RosterLoopOptions) {
+    const { clock, log } = options;
+    this.#options = options;
+    this.#changes = new MemberChanges(options);
+    this.#workerRoles = new WorkerRoles(options);
+    this.#loop = new ReconcileLoop({
+      clock,
+      pass: (signal) => this.#pass(signal),
+      resyncMs: pauseMs.idle,
+      restMs: () => 100,
+      maxBackoffMs: pauseMs.stuck,
+      // Single failures are usual while members change.
+      onFailure: (err, failures) =>
+        log[failures === 5 ? 'warn' : 'debug']({ err }, 'cannot follow the list of servers'),
+    });
+  }
+
+  /** The ids of the servers that are not being taken out. null: the list has not been read yet. */
+  get servers(): readonly string[] | null {
+    return this.#servers;
+  }
+
+  kick(): void {
+    this.#loop.kick();
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    await this.#loop.run(signal);
+    this.#watch?.close();
+  }
+
+  async #pass(signal: AbortSignal): Promise<void> {
+    const { admin, registry, membership } = this.#options;
+    const roster = await admin.roster.read().catch((error: unknown) => {
+      if (isPermissionDenied(error)) this.#options.onDenied();
+      throw error;
+    });
+    if (signal.aborted) return;
+    this.#watch?.close();
+    this.#watch = admin.roster.watch(roster.revision, () => this.kick());
+    // The list may have come from a restored store, which no other part has noticed yet.
+    const mayAct = membership.role === 'server' || roster.modRevision !== this.#followedRevision;
+    if (mayAct && registry.revision() !== null) await registry.identity.verify();
+    const isTrusted = registry.revision() !== null;
+    if (isTrusted) {
+      const ids = roster.servers.map(({ machine }) => machine);
+      this.#servers = ids.filter((id) => roster.departures.get(id) !== 'remove');
+    }
+    const isFinished = isTrusted && (await this.#act(roster, signal));
+    this.#unfinishedPasses = isFinished ? 0 : this.#unfinishedPasses + 1;
+    const pace = this.#unfinishedPasses > busyPasses ? 'stuck' : 'busy';
+    this.#loop.setResync(pauseMs[isFinished ? 'idle' : pace]);
+  }
+
+  async #followServers({ servers, modRevision }: Roster): Promise<void> {
+    if (modRevision === this.#followedRevision) return;
+    const { admin, onServers } = this.#options;
+    const members = await admin.members.list();
+    // After a restore, the list names servers that are no members any more.
+    const addresses = endpointAddresses(
+      servers.filter((each) => memberOf(each, members) !== undefined),
+    );
+    if (addresses.length > 0) await onServers(addresses.toSorted());
+    this.#followedRevision = modRevision;
+  }
+
+  /** @returns whether nothing is left to do */
+  async #act(roster: Roster, signal: AbortSignal): Promise<boolean> {
+    const { membership, state, isLeading } = this.#options;
+    const { role, machine } = membership;
+    const isManaged = membership.etcd === null;
+    await this.#followServers(roster);
+    if (roster.departures.get(machine) === 'remove') {
+      this.#options.onDenied();
+      return true;
+    }
+    if (role === 'worker') return true;
+    const own = { ...this.#options, machine, etcd: new LocalEtcd(state) };
+    const isMember = !isManaged || (await tendOwnMember(own, roster));
+    if (!isLeading()) return isMember;
+    const areMembersRight = !isManaged || (await this.#changes.step(roster, signal));
+    // A step can take so long that another leader has served these departures.
+    if (!isLeading()) return false;
+    await serveDepartures({ ...this.#options, isManaged, signal }, roster);
+    if (isManaged) await this.#workerRoles.update();
+    return (
+      isMember &&
+      areMembersRight &&
+      [...roster.departures.values()].every((step) => step === 'stop')
+    );
+  }
+}

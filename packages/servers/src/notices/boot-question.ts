@@ -1,0 +1,93 @@
+import { join } from 'node:path';
+import { parseRecord } from '@muster/core';
+import { isSameStore } from '@muster/core/recovery';
+import type { RestoreMark } from '@muster/core/recovery';
+import { StateFile } from '@muster/host';
+import { askMachine, maxCalls } from './ask-machines.ts';
+import type { CallOptions, MachineAnswer } from './ask-machines.ts';
+import type { OpenNotice } from './notice-files.ts';
+import { longOutageMs } from './store-watch.ts';
+
+const limitMs = 2000;
+
+/**
+ * Asks machines whether the cluster was restored without this server, for at most 2 s. Never rejects.
+ * @param addresses - only the first ones are asked if there are very many
+ * @param own - the restore that has made this server's store
+ * @returns the notice that the server has to judge as one without a store; null: there is none
+ */
+export async function askForNotice(
+  addresses: readonly string[],
+  own: RestoreMark | null,
+  options: Omit<CallOptions, 'limitMs' | 'signal'>,
+): Promise<OpenNotice | null> {
+  const enough = new AbortController();
+  const answers: MachineAnswer[] = [];
+  const ask = async (address: string): Promise<void> => {
+    const answer = await askMachine(address, { ...options, limitMs, signal: enough.signal });
+    if (answer === null || answer === 'older') return;
+    answers.push(answer);
+    if (servesStore(answer, own)) enough.abort();
+  };
+  await Promise.all(addresses.slice(0, maxCalls).map(ask));
+  return noticeAmong(answers, own);
+}
+
+/**
+ * Picks the notice of the latest restore, if that is later than the own one. Pure.
+ *
+ * If another server works with the own store, the cluster has lived on, and this server belongs to
+ * it. A server says so only after its own question, so an old majority cannot vouch for itself.
+ */
+export function noticeAmong(
+  answers: readonly MachineAnswer[],
+  own: RestoreMark | null,
+): OpenNotice | null {
+  if (answers.some((answer) => servesStore(answer, own))) return null;
+  const rank = ({ restore }: OpenNotice): number => restore?.firstRevision ?? 0;
+  // A restore is given up when its own server has joined this store instead.
+  const isGivenUp = ({ restore }: OpenNotice): boolean =>
+    answers.some(
+      (each) =>
+        each.machine === restore?.server &&
+        each.cluster !== null &&
+        isSameStore(each.restore, own) &&
+        isSameStore(each.notice?.restore ?? own, own),
+    );
+  const notices = answers
+    .flatMap(({ notice }) => notice ?? [])
+    .filter((notice) => rank(notice) > (own?.firstRevision ?? 0) && !isGivenUp(notice));
+  return notices.toSorted((a, b) => rank(b) - rank(a) || b.revision - a.revision)[0] ?? null;
+}
+
+function servesStore(answer: MachineAnswer, own: RestoreMark | null): boolean {
+  return answer.role === 'server' && answer.isStoreWorking && isSameStore(answer.restore, own);
+}
+
+/** When a server's store last worked, so that a mere restart of musterd asks nobody. */
+export class LastContactFile {
+  readonly #file: StateFile<{ readonly bootId: string; readonly at: number }>;
+  readonly #bootId: string;
+
+  constructor(runtime: string, bootId: string) {
+    this.#bootId = bootId;
+    this.#file = new StateFile(join(runtime, 'store-contact.json'), (value) => {
+      const parsed = parseRecord(JSON.stringify(value), (f) => ({
+        bootId: f.text('bootId'),
+        at: f.amount('at'),
+      }));
+      return parsed.type === 'parsed' ? parsed.record : null;
+    });
+  }
+
+  /** @param now - in ms since the epoch */
+  async isRecent(now: number): Promise<boolean> {
+    const last = await this.#file.load().catch(() => null);
+    return last?.bootId === this.#bootId && Math.abs(now - last.at) < longOutageMs;
+  }
+
+  /** Never rejects: without the file, the next musterd asks. */
+  save(now: number): Promise<void> {
+    return this.#file.save({ bootId: this.#bootId, at: now }).catch(() => undefined);
+  }
+}

@@ -1,0 +1,131 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { Log, StoreIdentityRecord } from '@muster/core';
+import { isSameStore, judgeNotice } from '@muster/core/recovery';
+import type { Follower, NoticeOutcome, StoreState } from '@muster/core/recovery';
+import { readMembership, writeMembership } from '@muster/host';
+import type { Membership, StoreIdentityFile } from '@muster/host';
+import { actedOnOf } from '@muster/registry';
+import { identityAfter } from './accept-restored-store.ts';
+import { ownNoticeFile, stepDownFile, steppedDownProblem } from './notice-files.ts';
+import type { OpenNotice } from './notice-files.ts';
+
+interface FollowOptions {
+  readonly state: string;
+  readonly membership: Membership;
+  readonly knownStore: Pick<StoreIdentityFile, 'handOver'>;
+  readonly known: () => Promise<StoreIdentityRecord | null>;
+  readonly log: Log;
+  /** Makes this musterd use other servers of the same store. */
+  readonly useServers: (servers: readonly string[]) => Promise<void>;
+  /** Ends this musterd, so that the next one uses the restored store. */
+  readonly restart: () => void;
+  readonly onStepDown: () => void;
+}
+
+/** Carries out what `judgeNotice` decides, for one notice at a time. */
+export class NoticeFollower {
+  readonly #options: FollowOptions;
+  #queue: Promise<unknown> = Promise.resolve();
+  #isLoaded = false;
+  #own: OpenNotice | null = null;
+  #steppedDownFor: OpenNotice | null = null;
+  /** What the next musterd will know. null: this one goes on. */
+  #handedOver: StoreIdentityRecord | null = null;
+
+  constructor(options: FollowOptions) {
+    this.#options = options;
+  }
+
+  /** Says why this server takes no part in any cluster. null: it does, or `facts` has not run yet. */
+  get refusal(): string | null {
+    return this.#steppedDownFor && steppedDownProblem(this.#steppedDownFor);
+  }
+
+  /** Returns what this machine knows, apart from the state of its store. */
+  async facts(): Promise<Omit<Follower, 'store'> & { readonly notice: OpenNotice | null }> {
+    const { state, membership } = this.#options;
+    if (!this.#isLoaded) {
+      const [own, mark] = [await ownNoticeFile(state).load(), await stepDownFile(state).load()];
+      // A parallel call may have loaded them first, and a notice have come since.
+      this.#own ??= own;
+      this.#steppedDownFor ??= mark;
+      this.#isLoaded = true;
+    }
+    const known = this.#handedOver ?? (await this.#options.known());
+    const restore = known?.restore ?? null;
+    const own = this.#own;
+    const isCurrent =
+      own?.cluster === known?.clusterId && isSameStore(own?.restore ?? null, restore);
+    return {
+      role: membership.role,
+      cluster: known?.clusterId ?? null,
+      restore,
+      revision: known === null ? 0 : actedOnOf(known),
+      notice: this.#steppedDownFor ?? (isCurrent ? own : null),
+      // An operator has made this machine trust another store since.
+      left: isCurrent ? null : (own?.restore ?? null),
+    };
+  }
+
+  /** @param store - is asked when it is the turn of this notice */
+  take(notice: OpenNotice, store: () => StoreState): Promise<NoticeOutcome> {
+    const taken = this.#queue.then(() => this.#take(notice, store));
+    this.#queue = taken.catch(() => undefined);
+    return taken;
+  }
+
+  async #take(notice: OpenNotice, storeState: () => StoreState): Promise<NoticeOutcome> {
+    const facts = await this.facts();
+    const store = storeState();
+    const outcome = this.#handedOver === null ? judgeNotice(notice, { ...facts, store }) : 'unsure';
+    if (outcome === 'follow') await this.#follow(notice);
+    else if (outcome === 'step-down') await this.#stepDown(notice);
+    else if (outcome === 'update') await this.#update(notice, facts.notice, store);
+    return outcome;
+  }
+
+  /** If the process dies between these steps, the next notice completes them. */
+  async #follow(notice: OpenNotice): Promise<void> {
+    const { state, knownStore, known, log, restart } = this.#options;
+    const { cluster: clusterId, restore, servers } = notice;
+    if (restore === null) return;
+    const membership = await readMembership(state);
+    if (membership === null || typeof membership === 'string') {
+      throw new Error(membership ?? 'this machine has left its cluster');
+    }
+    await writeMembership(state, { ...membership, servers });
+    const identity = identityAfter(await known(), { clusterId, restore });
+    await knownStore.handOver(identity);
+    this.#handedOver = identity;
+    log.warn(
+      { restore: restore.id, servers },
+      'the cluster was restored: musterd restarts to follow it, and units keep running',
+    );
+    this.#own = notice;
+    await ownNoticeFile(state).save(notice).finally(restart);
+  }
+
+  /** A full disk does not keep the server from stepping down, at least until musterd ends. */
+  async #stepDown(notice: OpenNotice): Promise<void> {
+    const { state, onStepDown } = this.#options;
+    const before = this.#steppedDownFor;
+    this.#steppedDownFor = notice;
+    await stepDownFile(state)
+      .save(notice)
+      .finally(() => before === null && onStepDown());
+  }
+
+  async #update(notice: OpenNotice, before: OpenNotice | null, store: StoreState): Promise<void> {
+    const isNews = before === null || !saysTheSame(notice, before);
+    if (this.#steppedDownFor !== null) return isNews ? this.#stepDown(notice) : undefined;
+    if (store !== 'works') await this.#options.useServers(notice.servers);
+    if (!isNews) return;
+    await ownNoticeFile(this.#options.state).save(notice);
+    this.#own = notice;
+  }
+}
+
+/** Whether two notices differ only in when they were made. */
+export function saysTheSame(a: OpenNotice, b: OpenNotice): boolean {
+  return isDeepStrictEqual([a.restore, a.isHeld, a.servers], [b.restore, b.isHeld, b.servers]);
+}

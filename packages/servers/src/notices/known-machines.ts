@@ -1,0 +1,62 @@
+import { isIP } from 'node:net';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { isMachineRole, parseRecord } from '@muster/core';
+import type { Holder, Machine } from '@muster/core';
+import { hostOf, StateFile } from '@muster/host';
+
+export interface MachineAddress {
+  readonly id: string;
+  readonly address: string;
+}
+
+/**
+ * Returns the last known address of each machine with a valid certificate, servers first. Pure.
+ * @param present - only the presence of a worker has its address
+ */
+export function addressesOf(
+  holders: Iterable<Holder>,
+  present: Iterable<Pick<Machine, 'id' | 'apiUrl'>> = [],
+  before: readonly MachineAddress[] = [],
+): MachineAddress[] {
+  const latest = new Map(before.map(({ id, address }) => [id, address]));
+  for (const { id, apiUrl } of present) {
+    if (apiUrl !== null && URL.canParse(apiUrl)) latest.set(id, hostOf(apiUrl));
+  }
+  return [...holders]
+    .filter(({ role, revoked }) => isMachineRole(role) && revoked === undefined)
+    .sort((a, b) => a.role.localeCompare(b.role) || a.name.localeCompare(b.name))
+    .map(({ name: id, role, address }) => ({
+      id,
+      address: (role === 'worker' ? latest.get(id) : undefined) ?? address ?? '',
+    }))
+    .filter(({ address }) => isIP(address) !== 0);
+}
+
+/** The machines that a server last knew, in `machines.json`. It asks them when it has no store. */
+export class KnownMachines {
+  readonly #file: StateFile<{ readonly machines: readonly MachineAddress[] }>;
+  #machines: readonly MachineAddress[] | null = null;
+
+  constructor(state: string) {
+    this.#file = new StateFile(join(state, 'machines.json'), (value) => {
+      const parsed = parseRecord(JSON.stringify(value), (f) => ({
+        machines: f
+          .objects('machines')
+          .map((m) => ({ id: m.text('id'), address: m.text('address') })),
+      }));
+      return parsed.type === 'parsed' ? parsed.record : null;
+    });
+  }
+
+  /** A damaged file counts as empty, and is replaced when the store answers. */
+  async load(): Promise<readonly MachineAddress[]> {
+    return this.#machines ?? (await this.#file.load().catch(() => null))?.machines ?? [];
+  }
+
+  async save(machines: readonly MachineAddress[]): Promise<void> {
+    const isSame = isDeepStrictEqual(machines, await this.load());
+    this.#machines = machines;
+    await (isSame ? this.#file.catchUp() : this.#file.save({ machines }));
+  }
+}

@@ -1,0 +1,299 @@
+import type { LocalStore } from '@muster/api';
+import { InvalidInputError, ReconcileLoop } from '@muster/core';
+import type { Clock, HolderView, Log } from '@muster/core';
+import type {
+  MemberData,
+  NoticeOutcome,
+  SignedNotice,
+  StoreReport,
+  StoreState,
+} from '@muster/core/recovery';
+import { readApiTls, systemctl, tlsPaths, urlOf } from '@muster/host';
+import type { Membership, StoreIdentityFile } from '@muster/host';
+import { hostOf } from '@muster/registry';
+import type { EtcdAdmin, Registry } from '@muster/registry';
+import type { OwnHealth } from '../health/own-health.ts';
+import type { Admission } from './admission.ts';
+import { etcdService } from '../members/local-etcd.ts';
+import { askForNotice, LastContactFile } from './boot-question.ts';
+import { NoticeFollower } from './follow-notices.ts';
+import { addressesOf, KnownMachines } from './known-machines.ts';
+import { openHere } from './notice-files.ts';
+import { NoticeSender } from './notice-sender.ts';
+import { ServerRounds } from './server-rounds.ts';
+import { StoreWatch } from './store-watch.ts';
+
+export interface NoticesOptions {
+  readonly state: string;
+  readonly runtime: string;
+  readonly bootId: string;
+  readonly membership: Membership;
+  readonly knownStore: StoreIdentityFile;
+  readonly registry: Registry;
+  readonly admin: EtcdAdmin;
+  readonly admission: Admission;
+  readonly health: OwnHealth;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly restart: () => void;
+}
+
+/** What the parts of musterd that start later do for notices. */
+interface MemberHooks {
+  readonly useServers: (servers: readonly string[]) => Promise<void>;
+  readonly isLeading: () => boolean;
+  readonly forbidOfflineStart: (reason: string) => void;
+}
+
+const tickMs = 2000;
+const roundMs = 10_000;
+/** Answers that are this fresh are not asked for again when etcd comes back. */
+const answersLastMs = 3000;
+const statusLimitMs = 1000;
+
+/**
+ * Connects this machine's part in notices: it answers and follows them, and on a server it asks for
+ * them and sends them. With an operator's own etcd there are none, and it only reports.
+ */
+export class MachineNotices implements LocalStore {
+  readonly #options: NoticesOptions;
+  readonly #isServer: boolean;
+  readonly #watch: StoreWatch;
+  readonly #follower: NoticeFollower;
+  readonly #machines: KnownMachines;
+  readonly #sender: NoticeSender;
+  readonly #lastContact: LastContactFile;
+  #hooks: MemberHooks | null = null;
+  #holders: HolderView | null = null;
+  #loops: readonly ReconcileLoop[] = [];
+  #rounds: ReconcileLoop | null = null;
+  #asking: Promise<void> | null = null;
+  #askedAt = Number.NEGATIVE_INFINITY;
+  #nextRoundAt = 0;
+  #isProbing = false;
+  #hasStoppedEtcd = false;
+  readonly #isRestart: Promise<void>;
+
+  constructor(options: NoticesOptions) {
+    const { state, membership, registry, clock } = options;
+    this.#options = options;
+    this.#isServer = membership.role === 'server' && membership.etcd === null;
+    this.#watch = new StoreWatch(clock);
+    this.#machines = new KnownMachines(state);
+    this.#sender = new NoticeSender(clock);
+    this.#lastContact = new LastContactFile(options.runtime, options.bootId);
+    this.#follower = new NoticeFollower({
+      ...options,
+      known: () => registry.identity.known(),
+      useServers: async (servers) => this.#hooks?.useServers(servers),
+      onStepDown: () => this.#refuse(),
+    });
+    registry.identity.onAnswer(() => registry.isTrusted() && this.#watch.answered());
+    this.#isRestart = this.#lastContact
+      .isRecent(clock.now())
+      .then((isRecent) => (isRecent ? this.#watch.asked() : undefined));
+  }
+
+  /** Says why this server takes no part in any cluster. null: it does. */
+  get refusal(): string | null {
+    return this.#follower.refusal;
+  }
+
+  /** Has to end before any unit may be started. */
+  async begin(): Promise<void> {
+    if (this.#isServer) await this.#askIfDue();
+    this.#refuse();
+  }
+
+  /** See `StoreIdentityOptions.objection`. */
+  async objection(): Promise<string | null> {
+    if (!this.#isServer) return null;
+    await this.#askIfDue();
+    if (this.refusal === null) this.#watch.answered();
+    this.#watch.asked();
+    return this.refusal;
+  }
+
+  /** Returns the loops, which the caller has to run. */
+  loops(hooks: MemberHooks): readonly ReconcileLoop[] {
+    const { clock, log, registry } = this.#options;
+    this.#hooks = hooks;
+    this.#refuse();
+    const repeat = (pass: (signal: AbortSignal) => Promise<void>, ms: number): ReconcileLoop => {
+      // Single failures are usual during an outage of etcd.
+      const onFailure = (err: unknown, failures: number): void =>
+        log[failures === 5 ? 'warn' : 'debug']({ err }, 'cannot attend to notices');
+      return new ReconcileLoop({ clock, pass, resyncMs: ms, maxBackoffMs: ms, onFailure });
+    };
+    const ticks = repeat(() => this.#tick(), tickMs);
+    // The end of a hold has to be noted before the agent acts for long.
+    registry.agent.onChange(() => ticks.kick());
+    const rounds = this.#serverRounds(hooks);
+    this.#rounds = this.#isServer ? repeat((s) => this.#round(rounds, s), tickMs) : null;
+    this.#loops = this.#rounds === null ? [ticks] : [ticks, this.#rounds];
+    return this.#loops;
+  }
+
+  /** Makes a server begin its next round now. */
+  kick(): void {
+    this.#nextRoundAt = 0;
+    this.#rounds?.kick();
+  }
+
+  async report(): Promise<StoreReport> {
+    const { admin, health } = this.#options;
+    const data = await this.#memberData();
+    const { cluster, restore, notice, revision } = await this.#follower.facts();
+    const holders = this.#holders?.holders().values() ?? [];
+    return {
+      cluster,
+      restore,
+      notice: notice?.signed ?? null,
+      revision,
+      isStoreWorking: this.#storeState() === 'works',
+      servers: admin.store.endpoints.map(hostOf),
+      machines: this.#isServer ? await this.#machines.load() : addressesOf(holders),
+      health: health.current(),
+      data,
+    };
+  }
+
+  async take(signed: SignedNotice): Promise<NoticeOutcome> {
+    const { state, membership } = this.#options;
+    const notice = await openHere(state, signed);
+    if (notice === null) {
+      throw new InvalidInputError('the notice is not signed by the CA of this cluster');
+    }
+    if (membership.etcd !== null) return 'outdated';
+    const outcome = await this.#follower.take(notice, () => this.#storeState());
+    if (outcome === 'two-clusters' && this.#sender.hint(notice.servers)) this.kick();
+    return outcome;
+  }
+
+  /** A restore may give a machine a certificate again that was revoked after the backup. */
+  isRevoked({ name, generation, expiresAt }: Parameters<LocalStore['isRevoked']>[0]): boolean {
+    const isLater = expiresAt > (this.#holders?.holders().get(name)?.expiresAt ?? Infinity);
+    const isStale = this.#storeState() !== 'works';
+    return this.#holders?.isRevoked(name, generation) === true && !(isLater && isStale);
+  }
+
+  #storeState(): StoreState {
+    const { registry } = this.#options;
+    if (!registry.isTrusted() || this.refusal !== null) return 'lost';
+    const state = this.#watch.state();
+    const isChecked = registry.revision() !== null && !(this.#isServer && this.#watch.mustAsk());
+    return state === 'works' && !isChecked ? 'unsure' : state;
+  }
+
+  async #tick(): Promise<void> {
+    const { registry } = this.#options;
+    this.#watch.tick();
+    if (this.refusal !== null) return this.#stopEtcd();
+    // A registered machine gets answers anyway, and a read that fails would count as an outage.
+    const isQuiet = registry.agent.session() === null;
+    const isHeld = (await registry.identity.known())?.actedOn !== undefined;
+    const isDue = this.#watch.state() === 'works' && (isHeld || this.#storeState() === 'unsure');
+    if (this.#isProbing || !(isQuiet || isDue || this.#holders === null)) return;
+    this.#isProbing = true;
+    void this.#probe()
+      .catch(() => undefined)
+      .finally(() => (this.#isProbing = false));
+  }
+
+  async #probe(): Promise<void> {
+    const { registry } = this.#options;
+    await registry.identity.verify();
+    if (this.#holders !== null) return;
+    this.#holders = await registry.access.follow();
+    this.#holders.onChange(() => this.kick());
+    this.kick();
+  }
+
+  async #round(rounds: ServerRounds, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    const began = clock.monotonic();
+    if (this.#storeState() !== 'works') {
+      if (began - this.#askedAt >= roundMs) await this.#askIfDue();
+      return;
+    }
+    if (began < this.#nextRoundAt) return;
+    this.#nextRoundAt = began + roundMs - tickMs;
+    await this.#lastContact.save(clock.now());
+    const isUrgent = await rounds.run(signal).catch((error: unknown) => {
+      this.#nextRoundAt = 0;
+      throw error;
+    });
+    if (isUrgent) this.#nextRoundAt = 0;
+  }
+
+  #serverRounds({ isLeading }: MemberHooks): ServerRounds {
+    return new ServerRounds({
+      ...this.#options,
+      machines: this.#machines,
+      sender: this.#sender,
+      isLeading,
+      keep: (notice) => this.#follower.take(notice, () => 'works'),
+      report: (strays) =>
+        this.#options.health.report({ strays: strays.length === 0 ? undefined : strays }),
+    });
+  }
+
+  async #askIfDue(): Promise<void> {
+    await this.#isRestart;
+    await this.#follower.facts();
+    const isFresh = this.#options.clock.monotonic() - this.#askedAt < answersLastMs;
+    if (this.refusal !== null || !this.#watch.mustAsk() || isFresh) return;
+    this.#asking ??= this.#ask().finally(() => (this.#asking = null));
+    await this.#asking;
+  }
+
+  async #ask(): Promise<void> {
+    const { state, membership, clock, log } = this.#options;
+    const { restore } = await this.#follower.facts();
+    const others = (await this.#machines.load()).filter(({ id }) => id !== membership.machine);
+    const addresses = new Set([...membership.servers, ...others.map(({ address }) => address)]);
+    addresses.delete(membership.address ?? '');
+    const tls = await readApiTls(tlsPaths(state, 'api'));
+    const notice = await askForNotice([...addresses], restore, { tls });
+    if (notice !== null) {
+      await this.#follower
+        .take(notice, () => 'lost')
+        .catch((err: unknown) => log.error({ err }, 'cannot save the notice of the restore'));
+    }
+    this.#askedAt = clock.monotonic();
+  }
+
+  #refuse(): void {
+    const { admission, registry, log } = this.#options;
+    const reason = this.refusal;
+    if (reason === null) return;
+    this.#hooks?.forbidOfflineStart(reason);
+    if (admission.refusal === reason) return;
+    // This also makes it give up the lead.
+    admission.refuse(reason);
+    log.error({}, reason);
+    // The check meets the objection, after which the agent does nothing.
+    registry.identity.verify().catch(() => undefined);
+    for (const loop of this.#loops) loop.kick();
+  }
+
+  async #stopEtcd(): Promise<void> {
+    this.#refuse();
+    if (this.#hasStoppedEtcd) return;
+    await systemctl('stop', '--no-block', etcdService);
+    this.#hasStoppedEtcd = true;
+  }
+
+  async #memberData(): Promise<MemberData | null> {
+    const { admin, membership, clock } = this.#options;
+    if (!this.#isServer || membership.address === null) return null;
+    const done = new AbortController();
+    const status = await Promise.race([
+      admin.maintenance.status(urlOf(membership.address, 'etcd')).catch(() => null),
+      clock.sleep(statusLimitMs, done.signal).then(() => null),
+    ]);
+    done.abort();
+    if (status === null) return null;
+    return { revision: status.revision, raftTerm: status.raftTerm, raftIndex: status.raftIndex };
+  }
+}

@@ -1,0 +1,70 @@
+import { mkdir, readFile, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import type { Notice, SignedNotice } from '@muster/core/recovery';
+import { isRecord, StateFile, StateFileDamagedError, tlsPaths } from '@muster/host';
+import { openNotice } from './signed-notice.ts';
+
+/** A notice whose signature is right. */
+export type OpenNotice = Notice & { readonly signed: SignedNotice };
+
+/** Keeps one notice on disk. */
+export class NoticeFile {
+  readonly #file: StateFile<SignedNotice>;
+  readonly #state: string;
+
+  constructor(state: string, name: string) {
+    this.#state = state;
+    this.#file = new StateFile(join(state, name), parseSigned);
+  }
+
+  /** Returns null if there is none, or if it is damaged or of another cluster. */
+  async load(): Promise<OpenNotice | null> {
+    const signed = await this.#file.load().catch((error: unknown) => {
+      if (error instanceof StateFileDamagedError) return null;
+      throw error;
+    });
+    return signed && openHere(this.#state, signed);
+  }
+
+  async save({ signed }: OpenNotice): Promise<void> {
+    await mkdir(dirname(this.#file.path), { recursive: true, mode: 0o700 });
+    await this.#file.save(signed);
+  }
+
+  remove(): Promise<void> {
+    return rm(this.#file.path, { force: true });
+  }
+}
+
+/** The newest notice about the store that this machine trusts, which it hands on. */
+export function ownNoticeFile(state: string): NoticeFile {
+  return new NoticeFile(state, 'notice.json');
+}
+
+/**
+ * The notice for which this server has stepped down. While the file exists, muster-etcd.service does
+ * not start, and musterd uses no store.
+ *
+ * It is among the files of etcd, so `LocalEtcd.setAside` ends this state together with the old data.
+ * `join` has to call `acceptRestoredStore` too, or the server steps down again. If the server returns
+ * to its own store instead, `join` only removes the file.
+ */
+export function stepDownFile(state: string): NoticeFile {
+  return new NoticeFile(state, 'etcd/stepped-down.json');
+}
+
+export function steppedDownProblem({ servers: [address = 'ADDRESS'] }: Notice): string {
+  return `the cluster was restored without this server, so its etcd is stopped; run "musterctl join ${address}" here`;
+}
+
+/** Returns null unless the CA of this machine's cluster has signed the notice. */
+export async function openHere(state: string, signed: SignedNotice): Promise<OpenNotice | null> {
+  const notice = openNotice(signed, await readFile(tlsPaths(state, 'api').ca, 'utf8'));
+  return notice && { ...notice, signed };
+}
+
+function parseSigned(value: unknown): SignedNotice | null {
+  if (!isRecord(value)) return null;
+  const { text, signature } = value;
+  return typeof text === 'string' && typeof signature === 'string' ? { text, signature } : null;
+}

@@ -1,0 +1,139 @@
+import type { Clock, HolderView, Machine } from '@muster/core';
+import { isHeld } from '@muster/core/recovery';
+import type { Notice, Restore, Stray } from '@muster/core/recovery';
+import { readApiTls, tlsPaths } from '@muster/host';
+import type { Membership } from '@muster/host';
+import type { EtcdAdmin, Registry } from '@muster/registry';
+import { endpointAddresses } from '../members/plan-members.ts';
+import { askMachine, sendNotice } from './ask-machines.ts';
+import { addressesOf } from './known-machines.ts';
+import type { KnownMachines, MachineAddress } from './known-machines.ts';
+import type { OpenNotice } from './notice-files.ts';
+import type { NoticeSender } from './notice-sender.ts';
+import { signNotice } from './signed-notice.ts';
+
+interface RoundOptions {
+  readonly state: string;
+  readonly membership: Membership;
+  readonly registry: Registry;
+  readonly admin: EtcdAdmin;
+  readonly clock: Clock;
+  readonly machines: KnownMachines;
+  readonly sender: NoticeSender;
+  readonly isLeading: () => boolean;
+  /** Keeps this server's own notice, so that it can hand it on. */
+  readonly keep: (notice: OpenNotice) => Promise<unknown>;
+  readonly report: (strays: readonly Stray[]) => void;
+}
+
+/** An older musterd without etcd needs 3 s to refuse a call. */
+const callLimitMs = 4000;
+/** So often a server that does not lead looks whether workers have other addresses. */
+const readMachinesEveryMs = 300_000;
+const joinLastsMs = 60_000;
+
+/** What a server does about notices every 10 s while its store works. */
+export class ServerRounds {
+  readonly #options: RoundOptions;
+  #readAt = Number.NEGATIVE_INFINITY;
+
+  constructor(options: RoundOptions) {
+    this.#options = options;
+  }
+
+  /** @returns whether the next round should come soon */
+  async run(signal: AbortSignal): Promise<boolean> {
+    const { state, membership, registry, admin, sender, machines, keep, report } = this.#options;
+    const isLeading = this.#options.isLeading();
+    const view = await registry.access.follow();
+    const { restore, isAnnounced, revision } = await admin.notices.grounds();
+    const old = oldMachines(restore, view);
+    const before = [...old, ...(await machines.load())];
+    const present = await this.#present(isLeading, this.#awaitsAddress(view, before));
+    const known = addressesOf(view.holders().values(), present, before);
+    const isJoining = this.#awaitsAddress(view, known);
+    // A full disk must not hold up the notices. The next round tries again.
+    await machines.save(known).catch(() => undefined);
+    const hasNews = restore !== null || isAnnounced;
+    if (!hasNews && !sender.hasHints) {
+      report([]);
+      return isJoining;
+    }
+    const notice = await makeNotice(this.#options, { restore, revision });
+    if (hasNews) await keep(notice).catch(() => undefined);
+    const backIds = new Set(present.filter((m) => m.awaySince === null).map(({ id }) => id));
+    backIds.add(membership.machine);
+    const isBack = ({ id }: { readonly id: string }): boolean => backIds.has(id);
+    const all = [...old, ...known];
+    const absent = hasNews ? all.filter((each) => !isBack(each)).map((each) => each.address) : [];
+    const back = new Set([...notice.servers.filter(() => !isLeading), membership.address ?? '']);
+    if (isLeading) for (const { address } of known.filter(isBack)) back.add(address);
+    const options = { tls: await readApiTls(tlsPaths(state, 'api')), limitMs: callLimitMs, signal };
+    const isUrgent = await sender.run(
+      { notice, absent: isLeading ? absent : null, back, holders: view.holders() },
+      {
+        ask: (address) => askMachine(address, options),
+        send: (address, { signed }) => sendNotice(address, signed, options),
+      },
+    );
+    report(sender.strays());
+    return isUrgent || isJoining;
+  }
+
+  /** Whether a worker has just joined, and will soon say where it is. */
+  #awaitsAddress(view: HolderView, known: readonly MachineAddress[]): boolean {
+    const ids = new Set(known.map(({ id }) => id));
+    const now = this.#options.clock.now();
+    return [...view.holders().values()].some(
+      ({ name, role, revoked, origin }) =>
+        role === 'worker' &&
+        revoked === undefined &&
+        !ids.has(name) &&
+        Math.abs(now - (origin.at ?? 0)) < joinLastsMs,
+    );
+  }
+
+  /** The leader has all machines in memory. Other servers read them seldom. */
+  async #present(isLeading: boolean, isDue: boolean): Promise<readonly Machine[]> {
+    const { registry, admin, clock } = this.#options;
+    if (isLeading) return [...(await registry.units.cluster()).snapshot().machines.values()];
+    if (!isDue && clock.monotonic() - this.#readAt < readMachinesEveryMs) return [];
+    const machines = await admin.notices.machines();
+    this.#readAt = clock.monotonic();
+    return machines;
+  }
+}
+
+/** Signs a notice with the present servers. Its grounds have to be read before, so that their revision is never too high. */
+export async function makeNotice(
+  { registry, admin, clock }: Pick<RoundOptions, 'registry' | 'admin' | 'clock'>,
+  { restore, revision }: { readonly restore: Restore | null; readonly revision: number },
+): Promise<OpenNotice> {
+  const servers = endpointAddresses((await admin.roster.read()).servers).toSorted();
+  // This read also checks that the store is still the trusted one.
+  const authorities = await registry.access.authorities();
+  const known = await registry.identity.known();
+  if (authorities === null || known === null) throw new Error('the store has no authorities');
+  const notice: Notice = {
+    cluster: known.clusterId,
+    restore: restore && {
+      id: restore.id,
+      firstRevision: restore.firstRevision,
+      server: restore.server,
+      isForced: restore.isForced,
+    },
+    isHeld: isHeld(restore),
+    servers,
+    revision,
+    at: clock.now(),
+  };
+  return { ...notice, signed: signNotice(notice, authorities.api.key) };
+}
+
+/** A server that was forgotten may still boot and lead. A forgotten worker can do no such harm. */
+function oldMachines(restore: Restore | null, view: HolderView): MachineAddress[] {
+  return (restore?.machines ?? []).flatMap(({ id, role, address }) => {
+    const isForgotten = view.holders().get(id)?.revoked !== undefined;
+    return address === null || (isForgotten && role === 'worker') ? [] : [{ id, address }];
+  });
+}

@@ -1,0 +1,92 @@
+import { readFile } from 'node:fs/promises';
+import type { Holder } from '@muster/core';
+import { tlsPaths, urlOf } from '@muster/host';
+import type { RaftMember, Roster, Server } from '@muster/registry';
+import { memberOf, saveCertificates } from '@muster/servers';
+import { issue, publicKeyOf, readAuthorities } from '@muster/trust';
+import type { Connection } from '../setup/connection.ts';
+import { SetupError } from '../setup/setup.ts';
+import type { Setup } from '../setup/setup.ts';
+
+type Seat = Pick<Server, 'machine' | 'hostname' | 'address'>;
+type MoveSetup = Pick<Setup, 'step'> & { readonly facts: Pick<Setup['facts'], 'id' | 'hostname'> };
+
+/** Finds the member of a server, also while its address is half changed. */
+export function memberOfMachine(
+  machine: string,
+  { servers }: Pick<Roster, 'servers'>,
+  members: readonly RaftMember[],
+): RaftMember | undefined {
+  const own = servers.find((server) => server.machine === machine);
+  return members.find(({ name }) => name === machine) ?? (own && memberOf(own, members));
+}
+
+/**
+ * Returns the servers with one of them at a new address.
+ * @throws {SetupError} if another server has that address
+ */
+export function withAddress(servers: readonly Server[], seat: Seat): readonly Server[] {
+  const { machine, address } = seat;
+  const other = servers.find((each) => each.address === address && each.machine !== machine);
+  if (other !== undefined) {
+    throw new SetupError(
+      `the cluster knows ${address} as the address of server ${other.hostname}; run "musterctl set-address" there first, or "musterctl machine forget ${other.machine}" if it is lost`,
+    );
+  }
+  const isMoved = (each: Server): boolean => each.machine === machine && each.address !== address;
+  if (!servers.some(isMoved)) return servers;
+  return servers.map((each) => (isMoved(each) ? { ...each, ...seat } : each));
+}
+
+/**
+ * Changes the address of this server's member, and its place in the list of servers. The member comes
+ * first, because a change of the list wakes the leader, which adds a learner for a server without one.
+ * A learner is replaced in that way, and copies the data again.
+ */
+export async function moveMember(
+  { facts: { id: machine, hostname }, step }: MoveSetup,
+  { members, roster }: Pick<Connection, 'members' | 'roster'>,
+  address: string,
+): Promise<void> {
+  step("changing the address of etcd's member");
+  const member = memberOfMachine(machine, await roster.read(), await members.list());
+  const peerUrl = urlOf(address, 'peers');
+  if (member !== undefined && member.peerUrl !== peerUrl) {
+    // After an update, etcd would list a learner as a voter, although it has no vote.
+    if (member.isLearner) await members.remove(member.id);
+    else await members.setPeerUrl(member.id, peerUrl);
+  }
+  step('changing the list of servers');
+  await roster.changeServers(({ servers }) => withAddress(servers, { machine, hostname, address }));
+}
+
+/** @throws {SetupError} unless the cluster lists the certificates of this machine as valid */
+export async function ownHolder({ facts }: Setup, { registry }: Connection): Promise<Holder> {
+  const holder = await registry.access.holder(facts.id);
+  if (holder !== null && holder.revoked === undefined) return holder;
+  throw new SetupError(
+    'the cluster has revoked or forgotten this machine; run "musterctl join ADDRESS TOKEN"',
+  );
+}
+
+/** Gives this server certificates for an address. Their key, their user and their end stay. */
+export async function certifyAddress(
+  setup: Setup,
+  connection: Connection,
+  address: string,
+): Promise<void> {
+  const { config, clock, step } = setup;
+  const { access } = connection.registry;
+  step('creating the certificates');
+  const before = await ownHolder(setup, connection);
+  const holder = { ...before, address };
+  if (before.address !== address && !(await access.writeHolder(holder))) {
+    throw new SetupError('the certificates of this machine have just changed; run this again');
+  }
+  const publicKey = publicKeyOf(await readFile(tlsPaths(config.state, 'api').key, 'utf8'));
+  const issued = await issue(await readAuthorities(access), holder, {
+    publicKey,
+    validAt: clock.now(),
+  });
+  await saveCertificates(config.state, { ...issued, servers: [] });
+}

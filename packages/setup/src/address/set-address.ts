@@ -1,0 +1,201 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { createApiClient } from '@muster/client';
+import type { SetAddressRequest } from '@muster/core/recovery';
+import {
+  addressTowards,
+  isOwnAddress,
+  ports,
+  readApiTls,
+  systemctl,
+  tlsPaths,
+  urlOf,
+  writeMembership,
+} from '@muster/host';
+import type { Membership } from '@muster/host';
+import {
+  etcdService,
+  expiryProblem,
+  LocalEtcd,
+  stepDownFile,
+  steppedDownProblem,
+} from '@muster/servers';
+import { machineName } from '@muster/trust';
+import { chosenAddress, defaultAddress, portProblem } from '../setup/checks.ts';
+import { connect } from '../setup/connection.ts';
+import type { Connection } from '../setup/connection.ts';
+import { etcdAddress, wasRefused } from '../setup/find-original.ts';
+import { startMember, withoutMusterd } from '../setup/services.ts';
+import { SetupError, waitFor } from '../setup/setup.ts';
+import type { Setup } from '../setup/setup.ts';
+import { certifyAddress, moveMember, ownHolder, withAddress } from './record-address.ts';
+import { tellMachines } from './tell-machines.ts';
+
+const withoutMajority =
+  'start the other servers; if they are lost or have new addresses too, run "musterctl recover" on one, and "musterctl join ADDRESS" on the others';
+
+/** A change of address. `membership.json` is written last, so it has the old one until all is done. */
+interface Move {
+  readonly membership: Membership;
+  readonly from: string;
+  readonly to: string;
+  /** Reaches the other servers, and this one at its new address. */
+  readonly connection: Connection;
+}
+
+/** Gives this machine another address in its cluster. Each step keeps what an earlier run has made. */
+export async function setAddress(setup: Setup, request: SetAddressRequest): Promise<void> {
+  const { membership, facts, config, say } = setup;
+  if (membership === null) throw new SetupError('this machine has not joined a cluster');
+  const steppedDownFor = await stepDownFile(config.state).load();
+  if (steppedDownFor !== null) throw new SetupError(steppedDownProblem(steppedDownFor));
+  const from = membership.address;
+  if (from === null)
+    return say(`${facts.hostname} is a worker that follows its address by itself.`);
+  const to = await newAddress(setup, from, request.address);
+  const servers = [...new Set(membership.servers.map((each) => (each === from ? to : each)))];
+  const changed = { ...membership, address: to, servers: servers.toSorted() };
+  // An earlier run may have been cut short on the way to another address.
+  const ofEtcd = await new LocalEtcd(config.state).address();
+  if (to === from && (ofEtcd ?? from) === from) {
+    await startMember(setup, membership);
+    return say(`${facts.hostname} has the address ${to} already.`);
+  }
+  const connection = await connect(setup, changed, { isByName: true });
+  const move = { membership, from, to, connection };
+  await check(setup, move);
+  await setup.ask(`Change the address of ${facts.hostname} from ${from} to ${to}?`);
+
+  const hasEtcd = etcdAddress(membership) !== null;
+  const isOnlyVoter = hasEtcd && changed.servers.every((each) => each === to);
+  const { untold = [], unknown = [] } = await withoutMusterd(setup, async () => {
+    if (hasEtcd) await moveEtcd(setup, move);
+    if (membership.role === 'server') await certifyAddress(setup, connection, to);
+    const rest = isOnlyVoter ? await tellMachines(setup, connection, to) : null;
+    setup.step('saving the address');
+    await writeMembership(config.state, changed);
+    return { ...rest };
+  });
+  await startMember(setup, changed);
+  say(`${facts.hostname} has the address ${to} now.`);
+  if (untold.length > 0) {
+    say(
+      `Not told yet: ${untold.join(', ')}. musterd keeps trying; "musterctl join ${to}" there does it too.`,
+    );
+  }
+  if (unknown.length > 0) {
+    say(
+      `Run "musterctl join ${to}" on these machines, whose addresses are unknown: ${unknown.join(', ')}.`,
+    );
+  }
+  if (isOnlyVoter) say(`People and programs need "musterctl login ${to}".`);
+}
+
+async function newAddress(setup: Setup, from: string, given?: string): Promise<string> {
+  const chosen = await chosenAddress(setup, given, 'the address');
+  if (chosen !== null) return chosen;
+  if (await isOwnAddress(from)) return from;
+  const near = await addressTowards(from);
+  return defaultAddress('after set-address').catch(
+    (error: unknown) => near ?? Promise.reject(error),
+  );
+}
+
+/** Refuses what cannot work, before anything is changed. */
+async function check(setup: Setup, move: Move): Promise<void> {
+  const { config, clock, step, note } = setup;
+  const { membership, from, to } = move;
+  step('asking the cluster');
+  const expiry = await expiryProblem(config.state, clock.now());
+  if (expiry !== null) throw new SetupError(expiry);
+  if (config.machine.address === from && to !== from) {
+    throw new SetupError(
+      `machine.address is ${from} in musterd's configuration; change that first`,
+    );
+  }
+  if ((await wasRefused(setup)) || (await hasOriginal(setup, move))) {
+    throw new SetupError(
+      'another machine has the machine-id of this one; if this one is a copy, run "musterctl leave --force" here',
+    );
+  }
+  const hasEtcd = etcdAddress(membership) !== null;
+  const isMoved = (await new LocalEtcd(config.state).address()) === to;
+  for (const port of hasEtcd && !isMoved
+    ? (['api', 'etcd', 'peers'] as const)
+    : (['api'] as const)) {
+    const problem = to === from ? null : await portProblem(to, port);
+    if (problem !== null) throw new SetupError(problem);
+  }
+  if (!hasEtcd) return;
+  await assertMajority(setup, move);
+  if (membership.servers.every((each) => each === from) && (await isOwnAddress(from))) {
+    note(
+      'Until the other machines are told, they lack etcd: units with OnPartition=stop may stop.',
+    );
+  }
+}
+
+/** A copy of a machine lacks its address too, and must not take the place of the original. */
+async function hasOriginal(setup: Setup, { membership, from, connection }: Move): Promise<boolean> {
+  if (await isOwnAddress(from)) return false;
+  const own = await readApiTls(tlsPaths(setup.config.state, 'api'));
+  const tls = { ...own, servername: machineName(membership.machine) };
+  const asked: Promise<unknown>[] = [
+    createApiClient({ endpoint: urlOf(from, 'api'), tls }).version(),
+  ];
+  // The etcd of a server goes on while its musterd is stopped.
+  if (etcdAddress(membership) !== null)
+    asked.push(connection.maintenance.status(urlOf(from, 'etcd')));
+  const hasAnswered = Promise.any(asked).then(
+    () => true,
+    () => false,
+  );
+  return Promise.race([hasAnswered, sleep(2000, false)]);
+}
+
+/**
+ * This server's vote counts although the others cannot connect to it: they answer over the
+ * connections that it opens. So one address in each pair of members has to be right.
+ */
+async function assertMajority(
+  setup: Setup,
+  { membership, from, to, connection }: Move,
+): Promise<void> {
+  const others = membership.servers.filter((each) => each !== from && each !== to);
+  const isVoter = others.length < membership.servers.length;
+  const statuses = others.map((each) => connection.maintenance.status(urlOf(each, 'etcd')));
+  const answering = (await Promise.allSettled(statuses)).filter(
+    ({ status }) => status === 'fulfilled',
+  );
+  const votes = answering.length + (isVoter && new LocalEtcd(setup.config.state).hasData() ? 1 : 0);
+  if (votes > (others.length + (isVoter ? 1 : 0)) / 2) return;
+  throw new SetupError(
+    `etcd has no majority: ${answering.length} of the ${others.length} other servers with a vote can be reached; ${withoutMajority}`,
+  );
+}
+
+/** Starts etcd at the new address, and tells its members. If they do not agree, it goes back. */
+async function moveEtcd(setup: Setup, { to, connection }: Move): Promise<void> {
+  const { config, facts, step } = setup;
+  const etcd = new LocalEtcd(config.state);
+  const restartAt = async (address: string): Promise<void> => {
+    await etcd.setAddress(address);
+    await systemctl('restart', etcdService);
+  };
+  const before = await etcd.address();
+  step('starting etcd at the new address');
+  if (before !== null) await restartAt(to);
+  try {
+    const hint = `see journalctl -u muster-etcd, and let the servers reach each other on port ${ports.peers}; ${withoutMajority}`;
+    await waitFor(setup, { what: 'a majority of etcd', hint }, () =>
+      connection.members.list().then(() => true),
+    );
+    await ownHolder(setup, connection);
+    const { servers } = await connection.roster.read();
+    withAddress(servers, { machine: facts.id, hostname: facts.hostname, address: to });
+  } catch (error) {
+    if (before !== null) await restartAt(before);
+    throw error;
+  }
+  await moveMember(setup, connection, to);
+  await connection.notices.announce();
+}

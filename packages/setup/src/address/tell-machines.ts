@@ -1,0 +1,62 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { readApiTls, tlsPaths } from '@muster/host';
+import {
+  addressesOf,
+  askMachine,
+  forEachAddress,
+  KnownMachines,
+  makeNotice,
+  sendNotice,
+} from '@muster/servers';
+import type { Connection } from '../setup/connection.ts';
+import type { Setup } from '../setup/setup.ts';
+
+/** A machine takes other servers only when its own have been silent for some seconds. */
+const patienceMs = 15_000;
+
+/**
+ * Tells the other machines the new address of their only server. The leader would do that too, but
+ * not before their leases have ended, and then it soon moves their units.
+ * @returns the addresses of the machines that have not taken the new one, and the host names of
+ * those whose address is unknown
+ */
+export async function tellMachines(
+  { config: { state }, facts, clock, step }: Setup,
+  connection: Connection,
+  address: string,
+): Promise<{ readonly untold: readonly string[]; readonly unknown: readonly string[] }> {
+  step('telling the other machines');
+  const { registry, notices } = connection;
+  const holders = await registry.access.holders();
+  const known = addressesOf(
+    holders,
+    await notices.machines(),
+    await new KnownMachines(state).load(),
+  );
+  const untold = new Set(known.filter(({ id }) => id !== facts.id).map((each) => each.address));
+  const options = { tls: await readApiTls(tlsPaths(state, 'api')), limitMs: 4000 };
+  const began = clock.monotonic();
+  for (let due = [...untold]; due.length > 0 && clock.monotonic() - began < patienceMs;) {
+    // This write raises the revision, so that each notice is newer than the one before.
+    await notices.announce();
+    const { signed } = await makeNotice(
+      { registry, admin: connection, clock },
+      await notices.grounds(),
+    );
+    const again: string[] = [];
+    await forEachAddress(due, async (machine) => {
+      if ((await sendNotice(machine, signed, options)) === null) return;
+      const answer = await askMachine(machine, options);
+      if (answer !== 'older' && answer?.servers.includes(address) === true) untold.delete(machine);
+      else again.push(machine);
+    });
+    due = again;
+    if (due.length > 0) await sleep(1000);
+  }
+  // A server notes the address of a new worker only some seconds after it has joined.
+  const unknown = holders.filter(
+    ({ name, role, revoked }) =>
+      role === 'worker' && revoked === undefined && !known.some(({ id }) => id === name),
+  );
+  return { untold: [...untold], unknown: unknown.map(({ name, hostname }) => hostname ?? name) };
+}

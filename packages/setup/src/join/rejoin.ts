@@ -1,0 +1,169 @@
+import { lookup } from 'node:dns/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { ApiError, greetServer, UnreachableError } from '@muster/client';
+import { messageOf } from '@muster/core';
+import type { JoinRequest } from '@muster/core';
+import {
+  addressTowards,
+  hostOf,
+  isOwnAddress,
+  lostAddressProblem,
+  ports,
+  readApiTls,
+  tlsPaths,
+  writeMembership,
+} from '@muster/host';
+import type { Membership } from '@muster/host';
+import { isPermissionDenied } from '@muster/registry';
+import type { Roster, Server } from '@muster/registry';
+import { endpointAddresses, memberOf, seatServer, stepDownFile } from '@muster/servers';
+import { certifyAddress, moveMember, ownHolder, withAddress } from '../address/record-address.ts';
+import { chosenAddress } from '../setup/checks.ts';
+import { connect } from '../setup/connection.ts';
+import type { Connection } from '../setup/connection.ts';
+import { findOriginal, wasRefused } from '../setup/find-original.ts';
+import { withoutMusterd } from '../setup/services.ts';
+import { SetupError } from '../setup/setup.ts';
+import type { Setup } from '../setup/setup.ts';
+import { judgeRejoin } from './judge-rejoin.ts';
+import { followStore, isTrusted, ownStore } from './switch-store.ts';
+
+/** The cluster does not take the certificates of this machine, so it needs a token. */
+export class NeedsTokenError extends SetupError {
+  constructor(why: string) {
+    super(
+      `${why}; run "musterctl token create server" or "… worker" on a server, and "musterctl join ADDRESS TOKEN" here`,
+    );
+  }
+}
+
+/** The store of the server that the operator has named. */
+interface Found {
+  readonly server: string;
+  readonly connection: Connection;
+  readonly roster: Roster;
+  /** The addresses of its voters. */
+  readonly servers: readonly string[];
+}
+
+/**
+ * Brings a member back to a cluster that knows its certificates, and leaves musterd to be started.
+ * The trust in the store is written last, so a run that was cut short is judged like the first.
+ * @returns null if the machine is there already, and nothing was changed
+ */
+export async function rejoin(
+  setup: Setup,
+  former: Membership,
+  request: JoinRequest,
+): Promise<Membership | null> {
+  const found = await findStore(setup, former, request.servers);
+  const { connection, roster, servers } = found;
+  const isSameStore = await isTrusted(setup, { ...former, servers });
+  const isSeated =
+    former.role === 'worker' || roster.servers.some(({ machine }) => machine === former.machine);
+  const lost =
+    former.address === null || (await isOwnAddress(former.address)) ? null : former.address;
+  if (isSameStore && isSeated) {
+    if (lost !== null) throw new SetupError(lostAddressProblem(lost));
+    return takeServers(setup, former, servers);
+  }
+  const chosen =
+    (await chosenAddress(setup, request.address)) ?? (lost === null ? former.address : null);
+  const address =
+    former.role === 'server' ? (chosen ?? (await addressTowards(found.server))) : chosen;
+  const seat = former.role === 'server' && address !== null ? seating(setup, address) : null;
+  // This refuses a server for which there is no place.
+  seat?.(roster);
+  if (!isSameStore) await confirm(setup, former, found);
+
+  const membership = { ...former, address, servers };
+  await withoutMusterd(setup, async () => {
+    if (seat !== null && address !== null) {
+      await moveMember(setup, connection, address);
+      await connection.roster.changeServers(seat);
+      await certifyAddress(setup, connection, address);
+    }
+    await followStore(setup, membership, connection);
+  });
+  return membership;
+}
+
+/** Brings back a machine whose data and trust are right. @returns null if it lacks nothing */
+async function takeServers(
+  setup: Setup,
+  former: Membership,
+  servers: readonly string[],
+): Promise<Membership | null> {
+  const { state } = setup.config;
+  // A server may have stepped down for a restore that the operators have given up since.
+  const mark = stepDownFile(state);
+  const isUpToDate = isDeepStrictEqual(servers, former.servers.toSorted());
+  if (isUpToDate && (await mark.load()) === null) return null;
+  const membership = { ...former, servers };
+  await withoutMusterd(setup, async () => {
+    await writeMembership(state, membership);
+    await mark.remove();
+  });
+  return membership;
+}
+
+async function findStore(
+  setup: Setup,
+  former: Membership,
+  addresses: readonly string[],
+): Promise<Found> {
+  const { config, step } = setup;
+  step('asking the cluster');
+  const unknown = new NeedsTokenError(
+    'the cluster does not know this machine, which is newer than its backup or was revoked',
+  );
+  const tls = await readApiTls(tlsPaths(config.state, 'api'));
+  const { url } = await greetServer(addresses, { tls, owner: 'this machine' }).catch(
+    (error: unknown) => {
+      throw error instanceof ApiError && error.status === 403 ? unknown : error;
+    },
+  );
+  // After a restore, the API also names the old servers, whose etcd may have other data.
+  const { address: server } = await lookup(hostOf(url));
+  const connection = await connect(setup, { ...former, servers: [server] }, { isByName: true });
+  const roster = await connection.roster.read().catch((error: unknown) => {
+    if (isPermissionDenied(error)) throw new NeedsTokenError('etcd does not let this machine in');
+    throw new UnreachableError(
+      `${messageOf(error)}; name a server that has a vote, and let this machine through to its port ${ports.etcd}`,
+    );
+  });
+  const isLeaving = roster.departures.get(former.machine) === 'remove';
+  if (isLeaving || (await ownHolder(setup, connection)).role !== former.role) throw unknown;
+  const original = (await wasRefused(setup))
+    ? 'another machine'
+    : await findOriginal(setup, connection, former);
+  if (original !== null) {
+    throw new SetupError(
+      `the machine-id of this machine is in use by ${original}; if this one is a copy, run "musterctl leave --force" here`,
+    );
+  }
+  const members = await connection.members.list();
+  const voters = endpointAddresses(roster.servers.filter((each) => memberOf(each, members)));
+  return { server, connection, roster, servers: voters.length > 0 ? voters.toSorted() : [server] };
+}
+
+/** Returns the change of the list of servers that gives this one a place at the address. */
+function seating({ facts }: Setup, address: string): (roster: Roster) => readonly Server[] {
+  const seat = { machine: facts.id, hostname: facts.hostname, address };
+  return ({ servers }) => seatServer(withAddress(servers, seat), seat, () => true);
+}
+
+async function confirm(setup: Setup, former: Membership, found: Found): Promise<void> {
+  const { server, connection, roster } = found;
+  const { restore } = (await connection.registry.units.cluster()).snapshot();
+  const own = await ownStore(setup, former);
+  const verdict = judgeRejoin({ server, restore, revision: roster.revision, own });
+  if (verdict.type === 'refused') throw new SetupError(verdict.reason);
+  if (verdict.type === 'ask') await askToJoin(setup, verdict.reason);
+}
+
+export async function askToJoin({ membership, note, ask }: Setup, reason: string): Promise<void> {
+  note(reason);
+  const data = membership?.role === 'server' ? " This server's data is set aside." : '';
+  await ask(`Units keep running.${data} Join?`);
+}

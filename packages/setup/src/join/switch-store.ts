@@ -1,0 +1,80 @@
+import { StoreUntrustedError } from '@muster/core';
+import { isSameStore } from '@muster/core/recovery';
+import type { Membership } from '@muster/host';
+import { StoreIdentityFile, writeMembership } from '@muster/host';
+import { actedOnOf } from '@muster/registry';
+import { acceptRestoredStore, LocalEtcd, stepDownFile } from '@muster/servers';
+import { memberOfMachine } from '../address/record-address.ts';
+import { connect } from '../setup/connection.ts';
+import type { Connection } from '../setup/connection.ts';
+import type { Setup } from '../setup/setup.ts';
+import type { Rejoin } from './judge-rejoin.ts';
+
+/**
+ * Whether musterd would trust the store of these servers.
+ * @throws {StoreUnavailableError}
+ */
+export async function isTrusted(setup: Setup, cluster: Membership): Promise<boolean> {
+  const known = await new StoreIdentityFile(setup.config.state).load();
+  const { registry } = await connect(setup, cluster, { known });
+  try {
+    await registry.access.holder(cluster.machine);
+    return true;
+  } catch (error) {
+    if (error instanceof StoreUntrustedError) return false;
+    throw error;
+  }
+}
+
+/** Looks at the store that this machine has used so far. */
+export async function ownStore(setup: Setup, membership: Membership): Promise<Rejoin['own']> {
+  const known = await new StoreIdentityFile(setup.config.state).load();
+  // One of the addresses may lead to the other store now.
+  const answers = membership.servers.map((server) =>
+    isTrusted(setup, { ...membership, servers: [server] }).catch(() => false),
+  );
+  return {
+    restore: known?.restore ?? null,
+    revision: known === null ? 0 : actedOnOf(known),
+    isStoreWorking: (await Promise.all(answers)).includes(true),
+  };
+}
+
+/** Returns the highest revision that this machine has acted on; 0 if muster has not restored its store. */
+export async function revisionSinceRestore(state: string): Promise<number> {
+  const known = await new StoreIdentityFile(state).load();
+  return known?.restore === undefined ? 0 : actedOnOf(known);
+}
+
+/**
+ * Writes the membership. If its store is another than musterd trusts, it sets the data of the old one
+ * aside, and accepts the new one so that the units here are kept. musterd must not run.
+ */
+export async function followStore(
+  setup: Setup,
+  membership: Membership,
+  { registry, roster, members }: Connection,
+): Promise<void> {
+  const { config, step } = setup;
+  const { state } = config;
+  if (await isTrusted(setup, membership)) {
+    await writeMembership(state, membership);
+    return stepDownFile(state).remove();
+  }
+  const own = memberOfMachine(membership.machine, await roster.read(), await members.list());
+  // If this machine's etcd is a part of the new store, its data is not old.
+  if (own === undefined || !(await members.answers(own))) {
+    step("setting etcd's data aside");
+    await new LocalEtcd(state).setAside();
+  }
+  step('saving the servers');
+  await writeMembership(state, membership);
+  step('accepting the data');
+  const { clusterId, restore } = (await registry.units.cluster()).snapshot();
+  const file = new StoreIdentityFile(state);
+  if (restore !== null && !isSameStore(restore, (await file.load())?.restore ?? null)) {
+    return acceptRestoredStore(state, { clusterId, restore });
+  }
+  const { revision } = await roster.read();
+  await file.save({ clusterId, revision, acceptedAt: revision });
+}

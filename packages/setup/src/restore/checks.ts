@@ -1,0 +1,113 @@
+import { lstat, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { UnpackedBackup } from '@muster/backup';
+import { decodeLeniently, InvalidInputError } from '@muster/core';
+import { errorCode, memberAddress, readFileIfPresent, tlsPaths } from '@muster/host';
+import type { Membership } from '@muster/host';
+import type { SavedCluster } from '@muster/registry';
+import { LocalEtcd } from '@muster/servers';
+import { fingerprintOf } from '@muster/trust';
+import { chosenAddress, defaultAddress, portProblem, serverProblem } from '../setup/checks.ts';
+import { boundCluster } from '../setup/local-state.ts';
+import { SetupError } from '../setup/setup.ts';
+import type { Setup } from '../setup/setup.ts';
+import type { NewServer } from './stage-data.ts';
+
+/** The clocks of two machines may differ by this much. */
+const skewMs = 60_000;
+
+const ownEtcdProblem =
+  'this machine belongs to a cluster whose etcd you operate: restore that etcd, and run "musterctl accept" (docs/guides/backup.md)';
+
+/**
+ * Returns this machine as a server. @throws {SetupError} if it cannot be one
+ * @param request - null: the data is only looked at
+ */
+export async function newServer(
+  setup: Setup,
+  request: { readonly address?: string } | null,
+): Promise<NewServer> {
+  const { config, facts, membership } = setup;
+  const { id, hostname } = facts;
+  if (request === null) return { id, hostname, address: '127.0.0.1' };
+  if (membership !== null && membership.etcd !== null) throw new SetupError(ownEtcdProblem);
+  const former = membership && (await memberAddress(membership));
+  const address =
+    (await chosenAddress(setup, request.address)) ?? former ?? (await defaultAddress());
+  const problem =
+    (address === former ? null : await portProblem(address, 'api')) ??
+    (await serverProblem(setup, address));
+  if (problem !== null) throw new SetupError(problem);
+  // This would otherwise fail in the middle of the switch.
+  const etcd = join(config.state, 'etcd');
+  const [outer, inner] = await Promise.all([lstat(config.state), lstat(etcd).catch(() => null)]);
+  if (inner !== null && inner.dev !== outer.dev) {
+    throw new SetupError(
+      `${etcd} is a mount point, so it cannot be set aside; mount that disk at ${config.state}, with the same files`,
+    );
+  }
+  return { id, hostname, address };
+}
+
+/** Returns the membership of a server with data. @throws {SetupError} on any other machine */
+export function ownServer({ config, membership }: Setup): Membership {
+  if (membership !== null && membership.etcd !== null) throw new SetupError(ownEtcdProblem);
+  if (membership?.role === 'server' && new LocalEtcd(config.state).hasData()) return membership;
+  throw new SetupError(
+    'this machine has no data of a cluster: run "musterctl recover" on a server that has, or "musterctl restore FILE" here',
+  );
+}
+
+/** @throws {SetupError} if this machine, its data or its units are another cluster's */
+export async function assertSameCluster(setup: Setup, saved: SavedCluster): Promise<void> {
+  const { config, membership } = setup;
+  const isSetUp = membership !== null || (await new LocalEtcd(config.state).token()) !== null;
+  const ca = isSetUp ? await readFileIfPresent(tlsPaths(config.state, 'api').ca) : null;
+  const isOtherCa = ca !== null && fingerprintOf(ca) !== fingerprintOf(saved.authorities.api.cert);
+  if (!isOtherCa && ((await boundCluster(setup)) ?? saved.clusterId) === saved.clusterId) return;
+  const leave = membership === null ? 'leave --force' : 'leave';
+  throw new SetupError(
+    `the backup is of the cluster ${saved.authorities.cluster}, and this machine belongs to another one; run "musterctl ${leave}" first`,
+  );
+}
+
+/**
+ * The revision and the certificates follow from the clock.
+ * @returns when the backup was saved. For a plain snapshot, that is the last time in its records.
+ * @throws {SetupError} if the clock is before that
+ */
+export function assertClock(
+  { holders, machines }: SavedCluster,
+  { manifest }: Pick<UnpackedBackup, 'manifest'>,
+  now: number,
+): number {
+  // A worker's clock, which is in its presence, may be wrong.
+  const servers = new Set(holders.filter(({ role }) => role === 'server').map(({ name }) => name));
+  const times = [
+    ...holders.map(({ origin }) => origin.at ?? 0),
+    ...machines.filter(({ id }) => servers.has(id)).map(({ at }) => at ?? 0),
+  ];
+  const savedAt = manifest?.savedAt ?? Math.max(0, ...times);
+  if (savedAt <= now + skewMs) return savedAt;
+  const [own, saved] = [now, savedAt].map((ms) => new Date(ms).toISOString());
+  throw new SetupError(
+    `the clock of this machine (${own}) is before the time of the backup (${saved}); set the clock`,
+  );
+}
+
+/** Returns the text of a key file of age. @throws {InvalidInputError} which repeats no key */
+export async function readIdentity(path: string): Promise<string> {
+  const secretKey = /AGE-SECRET-KEY-(?:PQ-)?1/;
+  const bytes = await readFile(path).catch((error: unknown) => {
+    throw new InvalidInputError(
+      secretKey.test(path)
+        ? '--identity takes the name of a key file, not the key itself'
+        : `cannot read --identity ${path} (${errorCode(error)})`,
+    );
+  });
+  const text = decodeLeniently(bytes);
+  if (secretKey.test(text)) return text;
+  throw new InvalidInputError(
+    `--identity ${path} has no secret key of age: name the file that age-keygen has written, or run "age -d" on the backup first`,
+  );
+}

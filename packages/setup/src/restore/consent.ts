@@ -1,0 +1,101 @@
+import type { UnpackedBackup } from '@muster/backup';
+import type { KnownMachine } from '@muster/core/recovery';
+import { storedTrees } from '@muster/provision';
+import { LocalEtcd } from '@muster/servers';
+import { SetupError } from '../setup/setup.ts';
+import type { Setup } from '../setup/setup.ts';
+import { headline, lackOfTrees, listed, namesOf } from './describe.ts';
+import { highestRevision, judgeRestore } from './judge-restore.ts';
+import type { Attempt, Survey, Verdict } from './judge-restore.ts';
+import type { NewServer, StagedData } from './stage-data.ts';
+
+/** After the operator has thought for longer, the machines are asked again. */
+const freshMs = 5000;
+
+export interface Judged {
+  readonly survey: Survey;
+  readonly verdict: Verdict;
+}
+
+export const overruled =
+  'The cluster works, or has newer data: --force gives that up. Units with OnPartition=stop may stop until "musterctl accept".';
+
+/** @throws {SetupError} if the restore is refused */
+export function judged(survey: Survey, attempt: Attempt, known: readonly KnownMachine[]): Judged {
+  const verdict = judgeRestore(survey, attempt);
+  if (!('address' in verdict)) return { survey, verdict };
+  const { type, address } = verdict;
+  const name = known.find((each) => each.address === address)?.hostname;
+  const other = name === undefined ? address : `${name} (${address})`;
+  const who = address === attempt.self.address ? 'this machine' : other;
+  throw new SetupError(
+    type === 'works'
+      ? `the cluster works: ${who} reaches a majority of its servers. A machine comes back to it by "musterctl join"; --force replaces it all the same`
+      : `${who} has newer data: run "musterctl recover" there, or give that data up with --force`,
+  );
+}
+
+/** Asks the operator. @returns a new verdict if the answer has taken long */
+export async function confirm(
+  { ask, clock }: Setup,
+  { hostname, address }: NewServer,
+  judge: () => Promise<Judged>,
+): Promise<Judged | null> {
+  const began = clock.monotonic();
+  await ask(`Make ${hostname} (${address}) its only server?`);
+  return clock.monotonic() - began > freshMs ? judge() : null;
+}
+
+/** Says what the operator has to know before the question. */
+export async function introduce(
+  { config, facts, clock, say }: Setup,
+  found: Judged & { staged: StagedData; backup: UnpackedBackup; known: readonly KnownMachine[] },
+): Promise<void> {
+  const {
+    staged: { saved },
+    backup,
+    known,
+    survey: { reports },
+    verdict,
+  } = found;
+  const answering = known.filter(
+    ({ role, address }) => role === 'server' && reports.has(address ?? ''),
+  );
+  const wasServer = saved.holders.some(({ name, role }) => name === facts.id && role === 'server');
+  const servers =
+    answering.length > 0
+      ? `It has no majority. "musterctl recover" on ${namesOf(answering)} may keep newer data.`
+      : `None of its ${wasServer ? 'other ' : ''}servers answers.`;
+  say(`${headline(saved, backup, clock.now())} ${verdict.type === 'forced' ? overruled : servers}`);
+  if (verdict.type === 'free')
+    for (const line of unusedOwnData(config.state, found.survey)) say(line);
+  const ids = new Set(saved.holders.map(({ name }) => name));
+  const reported = [...reports.values()].flatMap(({ machines }) => machines);
+  const newer = new Set(
+    reported.filter(({ id }) => !ids.has(id) && id !== facts.id).map(({ address }) => address),
+  );
+  if (newer.size > 0) {
+    say(
+      `The backup does not know ${listed([...newer])}. Join these machines again, with a new token.`,
+    );
+  }
+  const trees = [...backup.trees.map(({ digest }) => digest), ...(await storedTrees(config.state))];
+  for (const line of lackOfTrees(saved, trees)) say(line);
+}
+
+/** Returns a line if a backup is to replace data that `recover` could use. */
+export function unusedOwnData(state: string, { ownStore }: Pick<Survey, 'ownStore'>): string[] {
+  if (ownStore !== null || !new LocalEtcd(state).hasData()) return [];
+  return [
+    'This server still has its own data, which may be newer: "musterctl recover" keeps that.',
+  ];
+}
+
+/** Returns a line if the server at `address` may have missed writes before the others were lost. */
+export function lagOfOwnData(survey: Pick<Survey, 'reports'>, address: string): string[] {
+  const own = survey.reports.get(address)?.data?.revision;
+  if (own === undefined || highestRevision(survey) <= own) return [];
+  return [
+    'A machine has seen newer data than that of this server. If this server was down for long, a backup may be newer.',
+  ];
+}

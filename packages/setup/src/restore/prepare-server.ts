@@ -1,0 +1,133 @@
+import { existsSync } from 'node:fs';
+import type { UnpackedBackup } from '@muster/backup';
+import type { KnownMachine } from '@muster/core/recovery';
+import { StoreIdentityFile, writeMembership } from '@muster/host';
+import { storeDirectory, storedTrees } from '@muster/provision';
+import { actedOnOf } from '@muster/registry';
+import { acceptRestoredStore, LocalEtcd } from '@muster/servers';
+import type { Setup } from '../setup/setup.ts';
+import { assertClock, assertSameCluster } from './checks.ts';
+import { confirm, introduce, judged } from './consent.ts';
+import type { Judged } from './consent.ts';
+import { highestRevision, quotaFor } from './judge-restore.ts';
+import type { Survey } from './judge-restore.ts';
+import type { Workplace } from './private-etcd.ts';
+import { assertRoom, stageData, stagedState } from './stage-data.ts';
+import type { NewServer } from './stage-data.ts';
+import { surveyCluster } from './survey.ts';
+import type { Switch } from './switch-files.ts';
+import { issueServer, knownMachines, takeOver, unawareWorkers } from './take-over.ts';
+import { writeMark } from './work-directory.ts';
+
+/** What is the same for a backup and for a server's own data. */
+interface Source {
+  readonly snapshot: string;
+  readonly prefix: string;
+  readonly server: NewServer;
+  readonly isForced: boolean;
+  /** null: the data is this server's own. */
+  readonly backup: (UnpackedBackup & { readonly file: string }) | null;
+}
+
+/** Stages all files of the new server, and writes the mark, unless the restore has been made. */
+export async function prepareServer(setup: Setup, place: Workplace, source: Source): Promise<void> {
+  const { config, membership, clock, step } = setup;
+  const { prefix, server, isForced, backup } = source;
+  const files = stagedState(place);
+  let isConfirmed = backup === null;
+  const identity = await new StoreIdentityFile(config.state).load().catch(() => null);
+  for (let above = identity === null ? 0 : actedOnOf(identity); ;) {
+    step('opening the data');
+    const staged = await stageData(place, { ...source, above, now: clock.now() });
+    try {
+      const { saved, firstRevision } = staged;
+      await assertSameCluster(setup, saved);
+      const savedAt = backup === null ? clock.now() : assertClock(saved, backup, clock.now());
+      const { holder } = await issueServer(files, saved, { server, now: clock.now() });
+      const known = knownMachines(saved, server.id);
+      const judge = async (): Promise<Judged> => {
+        step('asking the machines');
+        const servers = [...addressesOf(known, 'server'), ...(membership?.servers ?? [])];
+        const others = [...addressesOf(known, 'worker'), server.address];
+        const { state } = config;
+        const options = { certificates: files, prefix, servers, others, state, membership };
+        const ownRevision = backup === null ? staged.formerRevision : null;
+        const attempt = { self: server, fileHash: backup?.fileHash ?? null, isForced, ownRevision };
+        return judged(await surveyCluster(options), attempt, known);
+      };
+      let last = await judge();
+      if (last.verdict.type === 'done') return;
+      if (!isConfirmed && backup !== null) {
+        await introduce(setup, { staged, backup, known, ...last });
+        last = (await confirm(setup, server, judge)) ?? last;
+        isConfirmed = true;
+      }
+      above = highestRevision(last.survey);
+      if (above >= firstRevision) continue;
+
+      step('making this machine the only server');
+      const machines = withReportedAddresses(known, last.survey, server);
+      const lockedOut = unawareWorkers(saved, machines, new Set(last.survey.reports.keys()));
+      const fileHash = backup?.fileHash ?? null;
+      const facts = { id: staged.id, fileHash, firstRevision, savedAt, at: clock.now(), isForced };
+      const record = { ...facts, server: server.id, machines, hold: 'held' as const };
+      await takeOver(staged, { restore: record, server, holder, lockedOut });
+      await staged.close();
+      if (identity !== null) await new StoreIdentityFile(files).save(identity);
+      await acceptRestoredStore(files, { clusterId: saved.clusterId, restore: record });
+      return await markReady(setup, place, { ...source, id: staged.id });
+    } finally {
+      await staged.close();
+    }
+  }
+}
+
+async function markReady(
+  { config: { state }, step }: Setup,
+  place: Workplace,
+  { id, prefix, server, backup }: Source & { readonly id: string },
+): Promise<void> {
+  const { id: machine, address } = server;
+  const cluster = { prefix, servers: [address], etcd: null };
+  await writeMembership(stagedState(place), {
+    role: 'server',
+    machine,
+    address,
+    by: 'init',
+    ...cluster,
+  });
+  const stored = new Set(await storedTrees(state));
+  const lacking = backup?.trees.filter(({ digest }) => !stored.has(digest)) ?? [];
+  // The store may be on another disk.
+  const store = storeDirectory(state);
+  await assertRoom(
+    existsSync(store) ? { directory: store } : place,
+    lacking.reduce((sum, { diskBytes }) => sum + diskBytes, 0),
+  );
+  const ownQuota = await new LocalEtcd(state).quotaBytes();
+  const quotaBytes = quotaFor(backup?.snapshotBytes ?? 0, ownQuota);
+  step('marking the data as ready');
+  await writeMark(state, {
+    file: backup?.file ?? null,
+    member: { name: machine, address, peers: [], token: id, quotaBytes },
+    unpacked: backup && { trees: backup.trees, treesDirectory: backup.treesDirectory },
+  } satisfies Switch);
+}
+
+function addressesOf(machines: readonly KnownMachine[], role: KnownMachine['role']): string[] {
+  return machines.flatMap((each) => (each.role === role ? (each.address ?? []) : []));
+}
+
+/** The machines may know an address that the backup lacks. A lost server may have had this one's. */
+function withReportedAddresses(
+  known: readonly KnownMachine[],
+  { reports }: Survey,
+  server: NewServer,
+): KnownMachine[] {
+  const reported = [...reports.values()].flatMap(({ machines }) => machines);
+  const byId = new Map(reported.map(({ id, address }) => [id, address]));
+  return known.map((machine) => {
+    const address = machine.address ?? byId.get(machine.id) ?? null;
+    return { ...machine, address: address === server.address ? null : address };
+  });
+}

@@ -1,0 +1,86 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { KnownMachine } from '@muster/core/recovery';
+import { readMembership } from '@muster/host';
+import { storedTrees } from '@muster/provision';
+import { RestoredData } from '@muster/registry';
+import { etcdUserOf } from '@muster/trust';
+import { localApi, startMember } from '../setup/services.ts';
+import { SetupError } from '../setup/setup.ts';
+import type { Setup } from '../setup/setup.ts';
+import { lackOfTrees, namesOf, whoIsBack } from './describe.ts';
+import { atEtcd } from './survey.ts';
+
+const workersLimitMs = 30_000;
+
+/**
+ * Waits for the new server and its workers, and says what is left to do. It reads all that from the
+ * restored cluster, so a command that is repeated says the same.
+ */
+export async function reportRestore(setup: Setup): Promise<void> {
+  const { config, facts, say } = setup;
+  const { state } = config;
+  const membership = await readMembership(state);
+  if (typeof membership === 'string' || membership === null || membership.address === null) {
+    throw new SetupError(`${state} has no membership of a server; run this command again`);
+  }
+  const { prefix, address } = membership;
+  await startMember(setup, membership);
+  const { saved, lockedOut } = await atEtcd(
+    { state, prefix, address },
+    async ({ store, users }) => {
+      const read = await new RestoredData(store, prefix).read();
+      const ids = new Set<string>();
+      for (const holder of read?.holders ?? [])
+        if (holder.role === 'worker' && !(await users.has(etcdUserOf(holder))))
+          ids.add(holder.name);
+      return { saved: read, lockedOut: ids };
+    },
+  );
+  if (saved === null || saved.restore === null) {
+    throw new SetupError('etcd does not have the restored data; see journalctl -u muster-etcd');
+  }
+  const { machines, fileHash } = saved.restore;
+  const follows = ({ id, role, address: at }: KnownMachine): boolean =>
+    role === 'worker' && at !== null && !lockedOut.has(id);
+  const back = await untilBack(setup, machines.filter(follows));
+  const away = machines.filter(({ id }) => !back.has(id));
+  const tooOld = away.filter(({ id }) => lockedOut.has(id));
+  const joining = away.filter((each) => !follows(each) && !tooOld.includes(each));
+  const join = `"musterctl join ${address}"`;
+
+  say(`${facts.hostname} (${address}) is the only server now.`);
+  say(`${whoIsBack(machines, back)} No unit changes before "musterctl accept".`.trim());
+  if (joining.length > 0) say(`To bring ${namesOf(joining)} back, run ${join} there.`);
+  if (tooOld.length > 0) {
+    say(
+      `etcd is closed to ${namesOf(tooOld)}, where musterd may be too old to notice a restore. Upgrade muster there, and join with a new token.`,
+    );
+  }
+  for (const line of lackOfTrees(saved, await storedTrees(state))) say(line);
+  if (fileHash !== null)
+    say('Revoke again the certificates that you have revoked since the backup.');
+}
+
+/** @returns the ids of the machines that are present, after 30 s at the latest */
+async function untilBack(
+  setup: Setup,
+  workers: readonly KnownMachine[],
+): Promise<ReadonlySet<string>> {
+  const { clock, step } = setup;
+  const client = localApi(setup);
+  const began = clock.monotonic();
+  for (let shown = ''; ; await sleep(250)) {
+    // A musterd that has just read a large cluster may be too busy to answer.
+    const machines = await client.machines().catch((error: unknown) => {
+      if (clock.monotonic() - began >= workersLimitMs) throw error;
+      return null;
+    });
+    if (machines === null) continue;
+    const present = machines.filter(({ awaySince }) => awaySince === null);
+    const back = new Set(present.map(({ id }) => id));
+    const awaited = namesOf(workers.filter(({ id }) => !back.has(id)));
+    if (awaited === '' || clock.monotonic() - began >= workersLimitMs) return back;
+    if (awaited !== shown) step(`waiting for ${awaited}`);
+    shown = awaited;
+  }
+}

@@ -1,0 +1,70 @@
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { newKey, writeBackup } from '../../../backup/src/testing/write-backup.ts';
+import { bundleScript } from '../../../host/src/testing/test-process.ts';
+import { readIdentity } from './checks.ts';
+import { startChild } from './private-etcd.ts';
+
+const top = mkdtempSync(join(tmpdir(), 'muster-restore-'));
+afterAll(() => rmSync(top, { recursive: true }));
+
+test('a command that ends before the mark leaves no keys, and after it all files', async () => {
+  await writeBackup(join(top, 'backup'));
+  const script = bundleScript(
+    `import { unpackBackup } from '@muster/backup';
+    import { inWorkDirectory, workDirectory, writeMark } from './setup/src/restore/work-directory.ts';
+    const [state, end, when] = process.argv.slice(2);
+    inWorkDirectory(state, async () => {
+      await unpackBackup({ path: 'backup', identities: [], directory: workDirectory(state) });
+      if (when === 'marked') await writeMark(state, { member: {} });
+      if (end === 'exit') process.exit(7);
+      process.kill(process.pid, end);
+      await new Promise((resolve) => setTimeout(resolve, 20_000));
+    });`,
+    top,
+  );
+  const leftAfter = (end: string, when: string): unknown[] => {
+    const state = mkdtempSync(join(top, 'state-'));
+    const ended = spawnSync(process.execPath, [script, state, end, when], { cwd: top });
+    expect([ended.signal ?? ended.status, String(ended.stderr)]).toEqual([
+      end === 'exit' ? 7 : end,
+      '',
+    ]);
+    return readdirSync(state, { recursive: true });
+  };
+  // musterctl sends SIGTERM when the operator says no.
+  for (const end of ['SIGTERM', 'SIGINT', 'SIGHUP', 'exit'])
+    expect(leftAfter(end, 'before')).toEqual([]);
+  expect(leftAfter('SIGTERM', 'marked')).toContain('restore/work/etcd.db');
+}, 120_000);
+
+test('a missing etcdutl is not taken for a damaged backup', async () => {
+  const child = startChild({ directory: top, etcd: join(top, 'etcd') }, ['etcdutl', 'version'], {});
+  await expect(child.output()).rejects.toThrow('etcdutl is not installed');
+});
+
+describe('the file of --identity', () => {
+  const path = join(top, 'key.txt');
+
+  test.each(['utf8', 'utf16le'] as const)('is read as Windows saves it in %s', async (encoding) => {
+    const text = `# created: today\r\n${(await newKey()).identity}\r\n`;
+    writeFileSync(path, `\uFEFF${text}`, encoding);
+    expect(await readIdentity(path)).toBe(text);
+  });
+
+  test.each(['', '# created: today\n', 'age1public\n'])(
+    'is named if it has only %j',
+    async (text) => {
+      writeFileSync(path, text);
+      await expect(readIdentity(path)).rejects.toThrow(`--identity ${path} has no secret key`);
+    },
+  );
+
+  test('is not named if its name is the key', async () => {
+    await expect(readIdentity(join(top, (await newKey()).identity))).rejects.toThrow(
+      /^--identity takes the name of a key file, not the key itself$/,
+    );
+  });
+});

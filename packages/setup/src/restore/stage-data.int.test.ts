@@ -1,0 +1,221 @@
+// needs: packaged-etcd
+import { createHash } from 'node:crypto';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { unpackBackup } from '@muster/backup';
+import type { Authorities, Holder } from '@muster/core';
+import { openEtcdAdmin, RestoredData } from '@muster/registry';
+import type { EtcdAdmin } from '@muster/registry';
+import { createAuthorities, createKey, etcdUserOf, firstHolder, issue } from '@muster/trust';
+import { publicKeyOf } from '@muster/trust';
+import { encodeHolder } from '../../../registry/src/records/access-codec.ts';
+import { encodeCluster, encodePresence } from '../../../registry/src/records/codec.ts';
+import { get, keysUnder, oneKey, put } from '../../../registry/src/store/store.ts';
+import { freePort } from '../../../registry/src/testing/etcd.ts';
+import { facts } from '../../../registry/src/testing/fixture.ts';
+import { packagedEtcd } from '../../../registry/src/testing/packaged-etcd.ts';
+import { tlsPaths } from '../../../host/src/config/membership.ts';
+import { isolated, startChild, startPrivateEtcd } from './private-etcd.ts';
+import type { Workplace } from './private-etcd.ts';
+import { stageData, stagedState } from './stage-data.ts';
+import type { StagedData, StageOptions } from './stage-data.ts';
+import { issueServer, knownMachines, takeOver, unawareWorkers } from './take-over.ts';
+
+jest.setTimeout(120_000);
+
+const prefix = '/muster';
+const now = Date.now();
+const key = createKey();
+const origin = { by: 'test', at: now };
+const server = { id: 'new', hostname: 'new', address: '127.0.0.1' };
+const holderOf = (id: string, role: Holder['role'], address: string | null = null): Holder => ({
+  ...firstHolder({ key, machine: { id, hostname: id, address } }, origin),
+  role,
+});
+const holders = {
+  m1: holderOf('m1', 'server', '10.0.0.1'),
+  present: holderOf('present', 'worker'),
+  old: holderOf('old', 'worker'),
+  absent: holderOf('absent', 'worker'),
+  revoked: { ...holderOf('revoked', 'worker'), revoked: origin },
+  kim: holderOf('kim', 'admin'),
+};
+const notifyKeys = ['/notify', '/notified', '.credentials/.notify'];
+let top: string;
+let place: Workplace;
+let authorities: Authorities;
+let snapshot: string;
+const endings: (() => Promise<void>)[] = [];
+
+/** Fills an etcd as `init` and `join` do, and leaves it full. */
+async function fill({ store, users, roster }: EtcdAdmin): Promise<void> {
+  const write = (name: string, value: object | string, lease: string | null = null) =>
+    store.txn({
+      success: [
+        put(prefix + name, typeof value === 'string' ? value : JSON.stringify(value), lease),
+      ],
+    });
+  await write('/cluster', encodeCluster('c1', 1));
+  await write('.ca/authorities', authorities);
+  await write('.ca/routes', {});
+  await write('.ca/acme', {});
+  for (const name of notifyKeys) await write(name, {});
+  await write('.ca/token/abc', {});
+  await write('/unit/web.service', {});
+  for (const holder of Object.values(holders)) {
+    await write(`/certificate/${holder.name}`, encodeHolder(holder, 'nonce'));
+    if (holder.role === 'worker') await users.addWorker(etcdUserOf(holder), holder.name);
+  }
+  await users.addServer(etcdUserOf(holders.m1));
+  const { lease } = await store.grantLease(600);
+  for (const [id, recordVersion] of [
+    ['present', 9],
+    ['old', 8],
+  ] as const) {
+    const machine = facts(id, { hostname: id, apiUrl: `https://10.0.1.${recordVersion}:7450` });
+    const presence = encodePresence({ ...machine, recordVersion, awaySince: null }, 'token');
+    await write(`/machine/${id}`, presence, lease);
+  }
+  const task = { origin, since: 1, units: 0, bootId: 'b', group: 'default' };
+  const reboot = { ...task, type: 'reboot', state: 'rebooting' };
+  await write('/maintenance/present', { cordon: { origin }, task: reboot });
+  await write('/maintenance/m1', { task: reboot });
+  await write('/maintenance/old', { task: { ...task, type: 'drain', state: 'drained' } });
+  const m1 = { machine: 'm1', hostname: 'm1', address: '10.0.0.1' };
+  await roster.changeServers(() => [{ ...m1, isReady: true, isEndpoint: true, lostMember: null }]);
+  await roster.beginDeparture('m1', 'stop');
+  await roster.beginDeparture('revoked', 'remove');
+  await users.enforce();
+  await store.request('raise an alarm', ({ maintenance }) =>
+    maintenance.alarm({ action: 1, memberID: '1', alarm: 1 }),
+  );
+}
+
+beforeAll(async () => {
+  top = await mkdtemp(join(tmpdir(), 'muster-stage-'));
+  place = { directory: join(top, 'work'), etcd: join(await packagedEtcd(), 'etcd') };
+  await mkdir(place.directory);
+  authorities = await createAuthorities('m1', now);
+  const { child, options } = await startPrivateEtcd(place, { data: join(top, 'm1'), name: 'm1' });
+  const admin = openEtcdAdmin({ ...options, prefix });
+  await child.until(() => admin.roster.read().then(() => true));
+  await fill(admin);
+  await admin.store.close();
+  await child.end('SIGTERM');
+  // This is what `etcdctl snapshot save` writes.
+  const database = await readFile(join(top, 'm1/member/snap/db'));
+  const path = join(top, 'muster.db');
+  await writeFile(path, [database, createHash('sha256').update(database).digest()]);
+  snapshot = (await unpackBackup({ ...place, path, identities: [] })).snapshotPath;
+});
+afterEach(async () => {
+  for (const end of endings.splice(0)) await end();
+});
+afterAll(() => rm(top, { recursive: true }));
+
+async function stage(more: Partial<StageOptions> = {}): Promise<StagedData> {
+  const staged = await stageData(place, { snapshot, prefix, server, above: 0, now, ...more });
+  endings.push(staged.close);
+  return staged;
+}
+
+/** Starts etcd on the staged files as its service would, and returns a way to connect as a machine. */
+async function serveStaged(): Promise<(holder: Holder) => Promise<EtcdAdmin>> {
+  const tls = tlsPaths(stagedState(place), 'etcd');
+  const url = `https://127.0.0.1:${await freePort()}`;
+  const child = startChild(place, ['etcd'], {
+    ...isolated,
+    'data-dir': join(stagedState(place), 'etcd/data'),
+    'listen-client-urls': url,
+    'advertise-client-urls': url,
+    'client-cert-auth': true,
+    'trusted-ca-file': tls.ca,
+    'cert-file': tls.cert,
+    'key-file': tls.key,
+  });
+  const connect = async (holder: Holder): Promise<EtcdAdmin> => {
+    const { etcd } = await issue(authorities, holder, { publicKey: publicKeyOf(key) });
+    const [ca, cert] = [Buffer.from(authorities.etcd.cert), Buffer.from(etcd?.cert ?? '')];
+    const admin = openEtcdAdmin({
+      endpoints: [url],
+      tls: { ca, cert, key: Buffer.from(key) },
+      prefix,
+    });
+    endings.unshift(() => admin.store.close());
+    return admin;
+  };
+  endings.push(() => child.end('SIGKILL'));
+  const { roster } = await connect(holders.m1);
+  await child.until(() => roster.read().then(() => true));
+  return connect;
+}
+
+test('a snapshot becomes a cluster with one server, which the former machines can use', async () => {
+  const staged = await stage();
+  const { saved, id, firstRevision } = staged;
+  const { holder } = await issueServer(stagedState(place), saved, { server, now });
+  const machines = knownMachines(saved, server.id);
+  expect(machines.map((each) => `${each.id} ${each.address}`)).toEqual([
+    'absent null',
+    'm1 10.0.0.1',
+    'old 10.0.1.8',
+    'present 10.0.1.9',
+  ]);
+  expect(unawareWorkers(saved, machines, new Set(['10.0.1.8']))).toMatchObject([{ id: 'absent' }]);
+  const lockedOut = unawareWorkers(saved, machines, new Set());
+  const times = { savedAt: now, at: now, firstRevision };
+  const restore = { id, fileHash: null, ...times, server: 'new', machines, isForced: false };
+  await takeOver(staged, { restore: { ...restore, hold: 'held' }, server, holder, lockedOut });
+  await staged.close();
+
+  const connect = await serveStaged();
+  const { store, roster, members } = await connect(holder);
+  expect(await members.list()).toMatchObject([{ peerUrl: 'https://127.0.0.1:7452' }]);
+  const { servers, departures } = await roster.read();
+  expect(servers).toMatchObject([{ machine: 'new', address: '127.0.0.1', isEndpoint: true }]);
+  expect([...departures]).toEqual([['revoked', 'remove']]);
+  const after = await new RestoredData(store, prefix).read();
+  expect(after).toMatchObject({ restore, machines: [], counts: { units: 1 } });
+  const { gets } = await store.txn({ success: [get(keysUnder(prefix))] });
+  const stored = new Map(gets[0]?.keys.map((each) => [each.key.slice(prefix.length), each]));
+  expect(stored.get('/restore')?.modRevision).toBeGreaterThanOrEqual(firstRevision);
+  expect(stored.get('/unit/web.service')?.modRevision).toBeLessThan(firstRevision);
+  expect(['.ca/routes', '.ca/acme', ...notifyKeys].filter((name) => !stored.has(name))).toEqual([]);
+  expect(['.ca/token/abc', '/maintenance/m1'].filter((name) => stored.has(name))).toEqual([]);
+  expect(stored.get('/maintenance/present')?.value).toMatch(/^\{"cordon":\{[^}]*\}\},"nonce"/);
+  expect(stored.get('/maintenance/old')?.value).toContain('drained');
+  // The alarm of the backup would refuse a lease.
+  await (await connect(holders.present)).store.grantLease(5);
+  await (await connect(holders.present)).roster.read();
+  const worker = (await connect(holders.present)).store;
+  const readUrls = get(oneKey(`${prefix}.credentials/.notify`));
+  for (const op of [readUrls, ...notifyKeys.map((name) => put(prefix + name, '{}'))])
+    await expect(worker.txn({ success: [op] })).rejects.toThrow('permission denied');
+  for (const unaware of [holders.old, holders.absent])
+    await expect((await connect(unaware)).roster.read()).rejects.toThrow('permission denied');
+});
+
+test('the revision follows the clock, or is above what a machine has seen', async () => {
+  const revisionOf = async (more: Partial<StageOptions>): Promise<number> => {
+    const staged = await stage(more);
+    const { revision } = await staged.admin.roster.read();
+    await staged.close();
+    expect(staged.firstRevision).toBe(revision + 1);
+    return revision;
+  };
+  expect(await revisionOf({})).toBe(now * 1000);
+  // The data of a restored cluster is raised to the clock, and not by it.
+  const restored = join(top, 'restored.db');
+  await writeFile(restored, await readFile(join(stagedState(place), 'etcd/data/member/snap/db')));
+  expect(await revisionOf({ snapshot: restored, now: now + 1 })).toBe((now + 1) * 1000);
+  expect(await revisionOf({ above: now * 2000 })).toBeGreaterThan(now * 2000);
+});
+
+test('data without a cluster, and a file that is no database, are refused', async () => {
+  await expect(stage({ prefix: '/other' })).rejects.toThrow('has no cluster below /other');
+  await writeFile(join(top, 'noise'), Buffer.alloc(65_536, 'x'));
+  await expect(stage({ snapshot: join(top, 'noise') })).rejects.toThrow(
+    /^etcdutl cannot use this data \(.+\); .*restore another backup$/,
+  );
+});

@@ -1,0 +1,119 @@
+import { randomUUID } from 'node:crypto';
+import { mkdir, rm, stat, statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import { formatBytes } from '@muster/core';
+import type { Revision } from '@muster/core';
+import { urlOf } from '@muster/host';
+import { openEtcdAdmin, RestoredData } from '@muster/registry';
+import type { EtcdAdmin, SavedCluster } from '@muster/registry';
+import { SetupError } from '../setup/setup.ts';
+import { startChild, startPrivateEtcd } from './private-etcd.ts';
+import type { Workplace } from './private-etcd.ts';
+
+/** The machine that becomes the only server. */
+export interface NewServer {
+  readonly id: string;
+  readonly hostname: string;
+  readonly address: string;
+}
+
+export interface StageOptions {
+  /** The path of a snapshot of etcd, or of a member's database. */
+  readonly snapshot: string;
+  readonly prefix: string;
+  readonly server: NewServer;
+  /** The highest revision that a machine is known to have acted on. */
+  readonly above: Revision;
+  /** In ms since the epoch. */
+  readonly now: number;
+}
+
+/** Restored data, which is open in a private etcd. */
+export interface StagedData {
+  /** The random id of this restore. It also makes etcd's id of its cluster a new one. */
+  readonly id: string;
+  readonly firstRevision: Revision;
+  /** The revision of the snapshot. */
+  readonly formerRevision: Revision;
+  readonly saved: SavedCluster;
+  readonly admin: EtcdAdmin;
+  readonly data: RestoredData;
+  /** Stops the private etcd. It can be repeated. */
+  readonly close: () => Promise<void>;
+}
+
+/** etcd reserves two segments of its log. */
+const logBytes = 2 * 64_000_000;
+/** A cluster whose revision is ahead of the clock may have gone on by up to this much unseen. */
+const revisionMargin = 1_000_000_000;
+
+/** Returns the directory whose files take the place of those in the state directory. */
+export function stagedState({ directory }: Pick<Workplace, 'directory'>): string {
+  return join(directory, 'state');
+}
+
+/**
+ * Makes the data of a cluster with one member from a snapshot, and opens it. Its revision is the time
+ * in microseconds, so that it also rises when one snapshot is restored twice.
+ * @throws {SetupError}
+ */
+export async function stageData(place: Workplace, options: StageOptions): Promise<StagedData> {
+  const { snapshot, prefix, server, above, now } = options;
+  const directory = join(stagedState(place), 'etcd/data');
+  await rm(stagedState(place), { recursive: true, force: true });
+  await mkdir(join(stagedState(place), 'etcd'), { recursive: true, mode: 0o700 });
+  await assertRoom(place, (await stat(snapshot)).size + logBytes);
+  const status = startChild(place, ['etcdutl', 'snapshot', 'status', snapshot], {
+    'write-out': 'json',
+  });
+  const { revision: former }: { revision: Revision } = JSON.parse(await status.output());
+  const highest = Math.max(former, above);
+  const revision = highest < now * 1000 ? Math.floor(now * 1000) : highest + revisionMargin;
+  const id = randomUUID();
+  const peerUrl = urlOf(server.address, 'peers');
+  await startChild(place, ['etcdutl', 'snapshot', 'restore', snapshot], {
+    name: server.id,
+    'data-dir': directory,
+    'initial-cluster': `${server.id}=${peerUrl}`,
+    'initial-advertise-peer-urls': peerUrl,
+    'initial-cluster-token': id,
+    'bump-revision': revision - former,
+    'mark-compacted': true,
+    // A member's database has no checksum. That of a snapshot was compared when it was unpacked.
+    'skip-hash-check': true,
+  }).output();
+
+  const etcd = await startPrivateEtcd(place, { data: directory, name: server.id });
+  const admin = openEtcdAdmin({ ...etcd.options, prefix });
+  const data = new RestoredData(admin.store, prefix);
+  const close = async (): Promise<void> => {
+    await admin.store.close();
+    await etcd.child.end('SIGTERM');
+  };
+  try {
+    await etcd.child.until(() => data.disarmAlarms().then(() => true));
+    const saved = await data.read(revision);
+    if (saved === null || (await admin.roster.read()).servers.length === 0) {
+      throw new SetupError(
+        `this data has no cluster below ${prefix} whose servers run etcd: set etcd.prefix if it had another prefix, and see docs/guides/backup.md for an etcd that you operate`,
+      );
+    }
+    return { id, firstRevision: revision + 1, formerRevision: former, saved, admin, data, close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+/** @throws {SetupError} if the disk has less room */
+export async function assertRoom(
+  { directory }: Pick<Workplace, 'directory'>,
+  bytes: number,
+): Promise<void> {
+  const { bavail, bsize } = await statfs(directory);
+  const lack = bytes - bavail * bsize;
+  if (lack <= 0) return;
+  throw new SetupError(
+    `the disk of ${directory} has too little room: free at least ${formatBytes(lack, 'up')} there`,
+  );
+}

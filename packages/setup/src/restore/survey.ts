@@ -1,0 +1,86 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { readApiTls, tlsPaths } from '@muster/host';
+import type { Membership } from '@muster/host';
+import { isPermissionDenied, openEtcdAdmin, RestoredData } from '@muster/registry';
+import type { EtcdAdmin } from '@muster/registry';
+import { askMachines, readEtcdOptions, worksForMs } from '@muster/servers';
+import type { Report, Survey } from './judge-restore.ts';
+
+export interface SurveyOptions {
+  /** A state directory with the certificates of a server of the cluster. */
+  readonly certificates: string;
+  readonly prefix: string;
+  /** The addresses to begin with. The machines name more. */
+  readonly servers: readonly string[];
+  readonly others: readonly string[];
+  /** This machine's state directory and membership. */
+  readonly state: string;
+  readonly membership: Membership | null;
+}
+
+const answerLimitMs = 3000;
+
+/** Asks all machines that can be found how their store is. It changes nothing. */
+export async function surveyCluster(options: SurveyOptions): Promise<Survey> {
+  const first = await surveyOnce(options);
+  const hasMajority = first.majorities.length > 0 || first.ownStore !== null;
+  const isClaimed = [...first.reports.values()].some(({ isStoreWorking }) => isStoreWorking);
+  if (hasMajority || !isClaimed) return first;
+  // The servers may have just been switched off, which a machine notices only after this time.
+  await sleep(worksForMs);
+  const second = await surveyOnce(options);
+  // A machine that is silent now has not taken its word back.
+  return { ...second, reports: new Map([...first.reports, ...second.reports]) };
+}
+
+async function surveyOnce(options: SurveyOptions): Promise<Survey> {
+  const { certificates, prefix, state, membership } = options;
+  const ownAddress = membership?.role === 'server' ? membership.address : null;
+  const tls = await readApiTls(tlsPaths(certificates, 'api'));
+  const reports = new Map<string, Report>();
+  const majorities: string[] = [];
+  const asked = new Set<string>();
+  const probed = new Set([ownAddress]);
+  const ask = async (addresses: readonly string[]): Promise<void> => {
+    for (const address of addresses) asked.add(address);
+    for (const [address, report] of await askMachines({ addresses, tls, limitMs: answerLimitMs }))
+      if (report !== null) reports.set(address, report);
+  };
+  // etcd may work although no musterd says so: they may be stopped, or too old to be asked.
+  const probe = async (address: string): Promise<void> => {
+    probed.add(address);
+    const read = atEtcd({ state: certificates, prefix, address }, ({ roster }) => roster.read());
+    // etcd looks at the user only when a majority has confirmed the read.
+    if (await read.then(() => true, isPermissionDenied)) majorities.push(address);
+  };
+  const round = (servers: readonly string[], others: readonly string[]): Promise<unknown> =>
+    Promise.all([
+      ask([...new Set([...servers, ...others])].filter((address) => !asked.has(address))),
+      ...[...new Set(servers)].filter((address) => !probed.has(address)).map(probe),
+    ]);
+  await round(options.servers, options.others);
+  const answers = [...reports.values()];
+  await round(
+    answers.flatMap(({ servers }) => servers),
+    answers.flatMap(({ machines }) => machines.map(({ address }) => address)),
+  );
+  if (ownAddress === null) return { reports, majorities, ownStore: null };
+  const own = atEtcd({ state, prefix, address: ownAddress }, ({ store }) =>
+    new RestoredData(store, prefix).read(),
+  );
+  return { reports, majorities, ownStore: await own.catch(() => null) };
+}
+
+/** Calls `use` with a connection to the etcd of one server. */
+export async function atEtcd<T>(
+  { state, prefix, address }: { state: string; prefix: string; address: string },
+  use: (admin: EtcdAdmin) => Promise<T>,
+): Promise<T> {
+  const options = await readEtcdOptions({ prefix, servers: [address], etcd: null }, state);
+  const admin = openEtcdAdmin({ ...options, prefix });
+  try {
+    return await use(admin);
+  } finally {
+    await admin.store.close();
+  }
+}

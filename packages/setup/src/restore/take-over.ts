@@ -1,0 +1,106 @@
+import { isIP } from 'node:net';
+import { isMachineRole, knowsFeature } from '@muster/core';
+import type { Holder } from '@muster/core';
+import type { KnownMachine, Restore } from '@muster/core/recovery';
+import { hostOf } from '@muster/host';
+import type { Credentials } from '@muster/protocol';
+import type { SavedCluster } from '@muster/registry';
+import { ownKey, saveCertificates } from '@muster/servers';
+import { etcdUserOf, firstHolder, issue, publicKeyOf, serverUrl } from '@muster/trust';
+import type { NewServer, StagedData } from './stage-data.ts';
+
+/** The certificates of the new server, and their record. */
+export interface ServerIdentity {
+  readonly holder: Holder;
+  readonly key: string;
+  readonly credentials: Credentials;
+}
+
+/** Writes a new key and its certificates to a state directory. They replace this machine's former ones. */
+export async function issueServer(
+  state: string,
+  { authorities, holders }: SavedCluster,
+  { server, now }: { readonly server: NewServer; readonly now: number },
+): Promise<ServerIdentity> {
+  const key = await ownKey(state);
+  const holder = {
+    ...firstHolder({ key, machine: server }, { by: `root@${server.hostname}`, at: now }),
+    generation: (holders.find(({ name }) => name === server.id)?.generation ?? 0) + 1,
+  };
+  const issued = await issue(authorities, holder, { publicKey: publicKeyOf(key) });
+  const credentials = { ...issued, servers: [serverUrl(server.address)] };
+  await saveCertificates(state, credentials);
+  return { holder, key, credentials };
+}
+
+/** Returns the other machines whose certificates are not revoked, by their host names. */
+export function knownMachines(saved: SavedCluster, self: string): KnownMachine[] {
+  const present = new Map(saved.machines.map((machine) => [machine.id, machine]));
+  // Data that was saved soon after a restore may have no presences.
+  const earlier = new Map(saved.restore?.machines.map(({ id, address }) => [id, address]));
+  const known = saved.holders.flatMap(({ name: id, role, hostname, address, revoked }) => {
+    if (!isMachineRole(role) || revoked !== undefined || id === self) return [];
+    const machine = present.get(id);
+    const url = machine?.apiUrl ?? '';
+    const host = URL.canParse(url) ? hostOf(url) : '';
+    return {
+      id,
+      hostname: machine?.hostname ?? hostname ?? id,
+      role,
+      address: address ?? (isIP(host) === 0 ? (earlier.get(id) ?? null) : host),
+    };
+  });
+  return known.toSorted((a, b) => a.hostname.localeCompare(b.hostname));
+}
+
+/**
+ * Returns the workers that may not notice a restore. They would take the restored assignments for
+ * new orders, and stop the units that the backup lacks.
+ * @param answering - the addresses of the machines that have told about their store
+ */
+export function unawareWorkers(
+  saved: SavedCluster,
+  machines: readonly KnownMachine[],
+  answering: ReadonlySet<string | null>,
+): KnownMachine[] {
+  const aware = new Set([
+    ...saved.machines.filter((machine) => knowsFeature(machine, 'recovery')).map(({ id }) => id),
+    // The restore before has judged these.
+    ...(saved.restore?.machines.map(({ id }) => id) ?? []),
+  ]);
+  return machines.filter(
+    ({ id, role, address }) => role === 'worker' && !aware.has(id) && !answering.has(address),
+  );
+}
+
+export interface TakeOver {
+  readonly restore: Omit<Restore, 'modRevision'>;
+  readonly server: NewServer;
+  readonly holder: Holder;
+  /** The workers that lose their access to etcd. */
+  readonly lockedOut: readonly KnownMachine[];
+}
+
+/**
+ * Makes a machine the only server in restored data. The former servers keep their certificates and
+ * their users, so that they can join again without a token.
+ */
+export async function takeOver(
+  { saved, data, admin: { roster, users } }: StagedData,
+  { restore, server, holder, lockedOut }: TakeOver,
+): Promise<void> {
+  const { id: machine, hostname, address } = server;
+  await data.dropTransient();
+  for (const [id, step] of (await roster.read()).departures) {
+    // The leader completes the removal of a machine. One that was only leaving has to ask again.
+    if (step !== 'remove' || id === machine) await roster.endDeparture(id);
+  }
+  await roster.changeServers(() => [
+    { machine, hostname, address, isReady: true, isEndpoint: true, lostMember: null },
+  ]);
+  const ids = new Set([machine, ...lockedOut.map(({ id }) => id)]);
+  for (const former of saved.holders)
+    if (ids.has(former.name)) await users.remove(etcdUserOf(former));
+  await users.addServer(etcdUserOf(holder));
+  await data.record(restore, holder);
+}

@@ -1,0 +1,172 @@
+import { join } from 'node:path';
+import { wouldKeep } from '@muster/agent';
+import { StoreUntrustedError } from '@muster/core';
+import type { Assignment, StoreIdentityRecord, UnitCheckpoint } from '@muster/core';
+import type { AcceptStoreRequest } from '@muster/core/recovery';
+import { readEtcdTls, StateFileDamagedError, StoreIdentityFile, systemctl } from '@muster/host';
+import { glanceAtStore, MemoryKnownStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
+import type { Store, StoreGlance } from '@muster/registry';
+import { stepDownFile, steppedDownProblem } from '@muster/servers';
+import { FileCheckpointStore } from '@muster/systemd';
+import { localApi, musterdService } from './services.ts';
+import { SetupError, waitFor } from './setup.ts';
+import type { Setup } from './setup.ts';
+
+type Service = (verb: 'stop' | 'restart') => Promise<unknown>;
+
+const maxListed = 40;
+
+/**
+ * Makes this machine's musterd trust the store that it is configured for, and keep the units that
+ * this would stop or restart. Nothing changes before the question. It can be repeated at each step.
+ */
+export async function acceptStore(
+  setup: Setup,
+  { isDryRun }: AcceptStoreRequest,
+  service: Service = (verb) => systemctl(verb, musterdService),
+): Promise<void> {
+  const { config, facts, log, say, ask, step } = setup;
+  const steppedDownFor = await stepDownFile(config.state).load();
+  if (steppedDownFor !== null) throw new SetupError(steppedDownProblem(steppedDownFor));
+  const file = new StoreIdentityFile(config.state);
+  const directory = join(config.runtime, 'units');
+  const checkpoints = new FileCheckpointStore({ directory, bootId: facts.bootId, log });
+  const known = await file.load().catch(noRecordIfDamaged);
+  const units = [...(await checkpoints.load()).values()];
+  if (known === null && units.length === 0)
+    throw new SetupError('this machine has had no store, so there is nothing to accept');
+  step('reading the store');
+  const glance = await readStore(setup);
+  const isTrusted =
+    known != null && (await checkStore(setup, known).then(() => true, falseIfUntrusted));
+  if (isTrusted) say('This machine has accepted its store, but musterd does not work with it.');
+  else
+    for (const line of [storeSentence(known ?? null, glance), ...keptLines(units, glance)])
+      say(line);
+  if (isDryRun) return;
+  await ask(isTrusted ? 'Restart musterd?' : question(known ?? null, glance));
+  if (!isTrusted) {
+    const { keepsNoUnits: _, ...accepted } = await checkStore(setup, null);
+    if (glance.clusterId !== null && accepted.clusterId !== glance.clusterId)
+      throw new SetupError('the store holds another cluster by now: run this command again');
+    step('stopping musterd');
+    await service('stop');
+    await markAsEarlier(checkpoints, accepted);
+    await file.save(accepted);
+  }
+  step('starting musterd');
+  await service('restart');
+  const hint = 'see journalctl -u musterd, and run this command again';
+  await waitFor(setup, { what: 'musterd to use the store', hint }, () =>
+    localApi(setup)
+      .restore()
+      .then(() => true),
+  );
+  say(
+    'musterd trusts the store. Accept it on each machine; "musterctl accept" then lists the kept units.',
+  );
+}
+
+async function readStore(setup: Setup): Promise<StoreGlance> {
+  const store = await openStore(setup);
+  try {
+    return await glanceAtStore(store, setup.config.etcd.prefix, setup.facts.id);
+  } finally {
+    await store.close();
+  }
+}
+
+async function openStore({ config: { etcd }, facts }: Setup): Promise<Store> {
+  const tls = etcd.tls === null ? {} : { tls: await readEtcdTls(etcd.tls) };
+  const { endpoints, prefix } = etcd;
+  return openEtcdAdmin({ endpoints, prefix, ...tls, ownAddress: facts.address }).store;
+}
+
+/**
+ * Checks the store as musterd does, and returns what that would know of it afterwards.
+ * @param known - null accepts any store, and creates a cluster in an empty one
+ * @throws {StoreUntrustedError}
+ */
+async function checkStore(
+  setup: Setup,
+  known: StoreIdentityRecord | null,
+): Promise<StoreIdentityRecord> {
+  const { config, facts, clock, log } = setup;
+  const knownStore = new MemoryKnownStore();
+  knownStore.known = known;
+  const options = { prefix: config.etcd.prefix, machineId: facts.id, clock, log, knownStore };
+  const registry = openRegistryOn(await openStore(setup), options);
+  try {
+    await registry.units.machine(facts.id);
+  } finally {
+    await registry.close();
+  }
+  const after = await knownStore.load();
+  if (after === null) throw new SetupError('the store has changed: run this command again');
+  return after;
+}
+
+/**
+ * The agent keeps the units whose checkpoints have another `acceptedAt`. A wiped store counts its
+ * revisions anew, and so may be accepted at the same one as the store before it.
+ */
+async function markAsEarlier(
+  checkpoints: FileCheckpointStore,
+  accepted: StoreIdentityRecord,
+): Promise<void> {
+  for (const { acceptedAt, ...checkpoint } of (await checkpoints.load()).values()) {
+    if (acceptedAt === accepted.acceptedAt) await checkpoints.save(checkpoint);
+  }
+}
+
+function storeSentence(known: StoreIdentityRecord | null, { clusterId }: StoreGlance): string {
+  if (clusterId === null)
+    return 'The store is EMPTY: it was wiped, or is another etcd. If there is a backup, restore that first.';
+  if (known === null)
+    return `The store holds cluster ${clusterId}. This machine has lost the record of its own.`;
+  if (clusterId !== known.clusterId)
+    return `The store holds ANOTHER cluster, ${clusterId}. This machine belongs to ${known.clusterId}.`;
+  return `The store holds this machine's cluster, but not as the machine knew it: it was restored, or is a copy.`;
+}
+
+function question(known: StoreIdentityRecord | null, { clusterId }: StoreGlance): string {
+  if (clusterId === null)
+    return 'Begin a new cluster in it, without the units, machines and logins of the old one?';
+  return clusterId === known?.clusterId
+    ? 'Go on with the restored store?'
+    : 'Make this machine a part of that cluster?';
+}
+
+function keptLines(units: readonly UnitCheckpoint[], { assignments }: StoreGlance): string[] {
+  const kept = units
+    .filter((each) => wouldKeep(each, assignments.get(each.unit) ?? null))
+    .sort((a, b) => (a.unit < b.unit ? -1 : 1));
+  const own = new Set(units.map(({ unit }) => unit));
+  const starting = [...assignments.values()].filter(
+    ({ unit, desiredState }) => desiredState === 'launched' && !own.has(unit),
+  );
+  const lines = [
+    ...kept.map(
+      (each) => `${each.unit} will be kept: ${whyKept(each, assignments.get(each.unit))}`,
+    ),
+    ...starting.map(({ unit }) => `${unit} will start: only the store has it`),
+  ];
+  if (lines.length === 0) return ['It has the units of this machine as they are.'];
+  const more = lines.length > maxListed ? [`and ${lines.length - maxListed} more`] : [];
+  return [...lines.slice(0, maxListed), ...more].map((line) => `  ${line}`);
+}
+
+function whyKept({ hash }: UnitCheckpoint, assignment: Assignment | undefined): string {
+  if (assignment === undefined) return 'the store does not have it here';
+  return assignment.hash === hash ? 'the store would stop it' : 'the store has another unit file';
+}
+
+function noRecordIfDamaged(error: unknown): undefined {
+  if (error instanceof StateFileDamagedError) return undefined;
+  throw error;
+}
+
+function falseIfUntrusted(error: unknown): false {
+  if (error instanceof StoreUntrustedError) return false;
+  throw error;
+}

@@ -1,0 +1,108 @@
+import { createServer, isIP, SocketAddress } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import { resolve } from 'node:path';
+import { InvalidInputError } from '@muster/core';
+import type { InitRequest } from '@muster/core';
+import { endpoint, errorCode, hostAndPort, isOwnAddress, ports, readAddress } from '@muster/host';
+import type { ExternalEtcd } from '@muster/host';
+import { etcdService, installedEtcd, LocalEtcd, minorOf, testedMinor } from '@muster/servers';
+import { serviceProblem } from './services.ts';
+import type { Setup } from './setup.ts';
+
+/**
+ * Returns the address that the operator has chosen, by `--address` or `machine.address`.
+ * @param name - how errors name the option
+ */
+export async function chosenAddress(
+  { config }: Setup,
+  option?: string,
+  name = '--address',
+): Promise<string | null> {
+  if (option === undefined) {
+    const { address } = config.machine;
+    // The configured one may be that of a router which translates addresses.
+    return address !== null && (await isOwnAddress(address)) ? canonical(address) : null;
+  }
+  if (isIP(option) !== 0 && ownAddresses(true).includes(canonical(option)))
+    return canonical(option);
+  throw new InvalidInputError(
+    `${name} ${JSON.stringify(option)} is no IP address of this machine; it has ${ownAddresses(true).join(', ')}`,
+  );
+}
+
+/** Returns the address of the default route, or else the only one. */
+export async function defaultAddress(how = 'with --address'): Promise<string> {
+  const all = ownAddresses(false);
+  const address = (await readAddress(null)) ?? (all.length === 1 ? all[0] : undefined);
+  if (address !== undefined) return address;
+  throw new InvalidInputError(
+    `this machine has no default route: say ${how} where others reach it (${ownAddresses(true).join(', ')})`,
+  );
+}
+
+function canonical(address: string): string {
+  return new SocketAddress({ address, family: isIP(address) === 6 ? 'ipv6' : 'ipv4' }).address;
+}
+
+function ownAddresses(withLoopback: boolean): string[] {
+  return Object.values(networkInterfaces())
+    .flatMap((addresses) => addresses ?? [])
+    .filter(({ internal, scopeid }) => (withLoopback || !internal) && !scopeid)
+    .map(({ address }) => address);
+}
+
+/** Returns why this machine cannot listen on a port; null: it can. */
+export function portProblem(address: string, service: keyof typeof ports): Promise<string | null> {
+  const where = hostAndPort(address, service);
+  return new Promise((done) => {
+    const server = createServer((socket) => socket.destroy());
+    server.once('error', (error) => {
+      done(`cannot listen on ${where} (${errorCode(error)}); "ss -ltnp" shows who uses the port`);
+    });
+    server.listen(ports[service], address, () => server.close(() => done(null)));
+  });
+}
+
+/** Returns why this machine cannot run etcd; null: it can. */
+export async function serverProblem({ config }: Setup, address: string): Promise<string | null> {
+  const version = await installedEtcd();
+  if (version === null || minorOf(version) < testedMinor) {
+    const found = version === null ? 'none' : `3.${minorOf(version)}`;
+    return `a server needs etcd 3.5, and this machine has ${found}; muster's Debian package includes it`;
+  }
+  const missing = await serviceProblem(etcdService);
+  if (missing !== null || (await new LocalEtcd(config.state).token()) !== null) return missing;
+  return (await portProblem(address, 'etcd')) ?? (await portProblem(address, 'peers'));
+}
+
+/**
+ * Returns the etcd that the options name; null: the servers run etcd.
+ * @param defaults - what the server has that this machine joins
+ */
+export function externalEtcd(
+  options: Omit<InitRequest, 'verb'>,
+  defaults: ExternalEtcd | null = null,
+): ExternalEtcd | null {
+  const path = (given?: string): string | null => (given === undefined ? null : resolve(given));
+  const endpoints = options.etcd?.split(',').map(parseEndpoint) ?? defaults?.endpoints ?? [];
+  const ca = path(options.etcdCa) ?? defaults?.ca ?? null;
+  const cert = path(options.etcdCert) ?? defaults?.cert ?? null;
+  const key = path(options.etcdKey) ?? defaults?.key ?? null;
+  const secure = endpoints.filter((url) => url.startsWith('https:')).length;
+  const refuse = (problem: string): never => {
+    throw new InvalidInputError(problem);
+  };
+  if (secure === 0 && (ca ?? cert ?? key) !== null) {
+    refuse('--etcd-ca, --etcd-cert and --etcd-key are only for a cluster with --etcd https://…');
+  }
+  if (secure > 0 && secure < endpoints.length) refuse('--etcd has both https and other addresses');
+  if (secure > 0 && ca === null) refuse('--etcd with https needs --etcd-ca');
+  if ((cert === null) !== (key === null)) refuse('--etcd-cert and --etcd-key belong together');
+  return endpoints.length === 0 ? null : { endpoints, ca, cert, key };
+}
+
+function parseEndpoint(text: string): string {
+  const url = endpoint.parse(text.trim());
+  if (url !== null) return url;
+  throw new InvalidInputError(`--etcd has ${JSON.stringify(text)}; expected ${endpoint.expected}`);
+}

@@ -1,0 +1,42 @@
+import { messageOf } from '@muster/core';
+import type { StoreIdentityRecord } from '@muster/core';
+import type { EtcdLocation } from '@muster/host';
+import { MemoryKnownStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
+import type { EtcdAdmin, Registry } from '@muster/registry';
+import { readEtcdOptions } from '@muster/servers';
+import { serverName } from '@muster/trust';
+import { SetupError } from './setup.ts';
+import type { Setup } from './setup.ts';
+
+export interface Connection extends EtcdAdmin {
+  readonly registry: Registry;
+}
+
+interface ConnectOptions {
+  /** The store has to be this one. Absent: any store is trusted. */
+  readonly known?: StoreIdentityRecord | null;
+  /** Any server may answer at an address, also one whose certificate has another. */
+  readonly isByName?: boolean;
+}
+
+/** Connects to etcd with this machine's certificate. The connection ends with the process. */
+export async function connect(
+  setup: Setup,
+  cluster: EtcdLocation,
+  { known = null, isByName = false }: ConnectOptions = {},
+): Promise<Connection> {
+  const { config, facts, clock, log } = setup;
+  const { prefix } = cluster;
+  const options = await readEtcdOptions(cluster, config.state).catch((error: unknown) => {
+    const remedy = cluster.etcd === null ? '' : '; see --etcd-ca, --etcd-cert and --etcd-key';
+    throw new SetupError(`cannot read the certificates for etcd (${messageOf(error)})${remedy}`);
+  });
+  const { tls } = options;
+  const byName = isByName && cluster.etcd === null && tls && { tls: { ...tls, serverName } };
+  const admin = openEtcdAdmin({ ...options, ...byName, prefix, ownAddress: facts.address });
+  const knownStore = new MemoryKnownStore();
+  knownStore.known = known;
+  const machineId = facts.id;
+  const registry = openRegistryOn(admin.store, { prefix, machineId, clock, log, knownStore });
+  return { ...admin, registry };
+}

@@ -1,0 +1,41 @@
+import type { Membership } from '@muster/host';
+import { DuplicateMachineFile, isOwnAddress } from '@muster/host';
+import { memberOf } from '@muster/servers';
+import type { Connection } from './connection.ts';
+import type { Setup } from './setup.ts';
+
+/** Whether musterd has found in this boot that another machine with this machine-id is alive. */
+export async function wasRefused({ config, facts, log }: Setup): Promise<boolean> {
+  return (await new DuplicateMachineFile(config.runtime, log).load(facts.bootId)) === facts.bootId;
+}
+
+/**
+ * Looks for another machine that is in the cluster under the machine-id of this one. musterd has not
+ * noticed such a machine if it has not run in this boot, or only for a few seconds.
+ * @returns words for that machine; null: there is none
+ * @throws {StoreUnavailableError}
+ */
+export async function findOriginal(
+  { facts }: Setup,
+  { registry, members }: Connection,
+  membership: Membership,
+): Promise<string | null> {
+  const present = await registry.units.machine(facts.id);
+  if (present !== null && present.bootId !== facts.bootId) {
+    const { hostname, address } = present;
+    if (address === null) return hostname;
+    // With an address of this machine, the record is left over from its last boot.
+    if (!(await isOwnAddress(address))) return `${hostname} (${address})`;
+  }
+  // The etcd of a server goes on while its musterd is stopped.
+  const address = etcdAddress(membership);
+  if (address === null || (await isOwnAddress(address))) return null;
+  const member = memberOf({ address }, await members.list());
+  if (member === undefined || member.clientUrl === null) return null;
+  return (await members.answers(member)) ? `The server at ${address}` : null;
+}
+
+/** Returns the address at which the member of etcd of this membership runs; null: it has none. */
+export function etcdAddress({ role, etcd, address }: Membership): string | null {
+  return role === 'server' && etcd === null ? address : null;
+}

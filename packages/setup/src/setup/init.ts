@@ -1,0 +1,198 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import type { Authorities, InitRequest } from '@muster/core';
+import { isRecord, StateFile, urlOf, writeMembership } from '@muster/host';
+import type { ExternalEtcd, Membership } from '@muster/host';
+import { LocalEtcd, otherClusterError, ownKey, saveCertificates } from '@muster/servers';
+import type { EtcdSetup } from '@muster/servers';
+import {
+  createAuthorities,
+  createToken,
+  fingerprintOf,
+  foundCluster,
+  issueFirstServer,
+} from '@muster/trust';
+import {
+  chosenAddress,
+  defaultAddress,
+  externalEtcd,
+  portProblem,
+  serverProblem,
+} from './checks.ts';
+import { connect } from './connection.ts';
+import type { Connection } from './connection.ts';
+import { boundCluster, forgetOtherClusters, foundingFile, removeState } from './local-state.ts';
+import { startMember, stopMusterd } from './services.ts';
+import { SetupError, waitFor } from './setup.ts';
+import type { Setup } from './setup.ts';
+
+/** Makes this machine a cluster. Each step keeps what an earlier run has made. */
+export async function init(setup: Setup, request: InitRequest): Promise<void> {
+  const etcd = externalEtcd(request);
+  const chosen = await chosenAddress(setup, request.address);
+  const membership =
+    setup.membership ?? (await found(setup, chosen ?? (await defaultAddress()), etcd));
+  const isSame =
+    membership.by === 'init' &&
+    (chosen === null || chosen === membership.address) &&
+    isDeepStrictEqual(etcd, membership.etcd);
+  if (!isSame) {
+    throw new SetupError('this machine belongs to a cluster already; run "musterctl leave" first');
+  }
+  await removeState(setup, foundingFile);
+  await startMember(setup, membership);
+  await invite(setup, membership);
+}
+
+async function found(
+  setup: Setup,
+  address: string,
+  etcd: ExternalEtcd | null,
+): Promise<Membership> {
+  const { config, facts, clock, step } = setup;
+  const { state } = config;
+  const problem =
+    (await portProblem(address, 'api')) ??
+    (etcd === null ? await serverProblem(setup, address) : null);
+  if (problem !== null) throw new SetupError(problem);
+  const boundTo = await boundCluster(setup);
+  if (boundTo !== null && etcd === null && !existsSync(join(state, 'etcd/data'))) {
+    throw new SetupError(
+      'units of a cluster run on this machine; name its etcd with --etcd, or stop them with "musterctl leave --force"',
+    );
+  }
+  step('creating the keys');
+  const key = await ownKey(state);
+  const authorities = await ownAuthorities(setup, address);
+  step('creating the certificates');
+  const machine = { id: facts.id, hostname: facts.hostname, address };
+  const credentials = await issueFirstServer(authorities, { key, machine, now: clock.now() });
+  await saveCertificates(state, credentials);
+
+  const cluster = { prefix: config.etcd.prefix, servers: [address], etcd };
+  const member = {
+    name: facts.id,
+    address,
+    peers: [],
+    token: fingerprintOf(authorities.etcd.cert),
+  };
+  if (etcd === null) await startEtcd(setup, member);
+  const connection = await connect(setup, cluster);
+  const { registry, roster } = connection;
+  const wait =
+    etcd === null
+      ? { hint: 'see journalctl -u muster-etcd, and run this command again' }
+      : { hint: 'check --etcd and its certificates', limitMs: 5000 };
+  await waitFor(setup, { what: 'etcd', ...wait }, () => roster.read().then(() => true));
+  const { clusterId } = (await registry.units.cluster()).snapshot();
+  if (boundTo !== null && boundTo !== clusterId) throw otherClusterError();
+  if (etcd === null && credentials.etcd !== undefined) {
+    // If the data is ever lost, etcd must not begin an empty cluster without access control.
+    await new LocalEtcd(state).configure(member);
+    await becomeFirstServer(setup, connection, { address, user: credentials.etcd.user });
+  }
+  step('storing the certificate authorities');
+  const founder = { key, machine, origin: originOf(setup) };
+  if ((await foundCluster(registry.access, authorities, founder)) === 'taken') {
+    await removeState(setup, foundingFile, 'tls');
+    throw new SetupError(
+      'this etcd has a cluster already; run "musterctl token create server" on one of its machines, and "musterctl join" here',
+    );
+  }
+  await stopMusterd(setup);
+  await forgetOtherClusters(setup, clusterId);
+  const membership: Membership = {
+    role: 'server',
+    machine: facts.id,
+    address,
+    by: 'init',
+    ...cluster,
+  };
+  await writeMembership(state, membership);
+  return membership;
+}
+
+interface Founding {
+  readonly address: string;
+  readonly authorities: Authorities;
+}
+
+function isFounding(value: unknown): value is Founding {
+  return isRecord(value) && typeof value['address'] === 'string' && isRecord(value['authorities']);
+}
+
+async function ownAuthorities(setup: Setup, address: string): Promise<Authorities> {
+  const { config, facts, clock } = setup;
+  const path = join(config.state, foundingFile);
+  const file = new StateFile(path, (value) => (isFounding(value) ? value : null));
+  const begun = await file.load();
+  if (begun?.address === address) return begun.authorities;
+  if (begun !== null) {
+    throw new SetupError(
+      `an init at ${begun.address} was begun here; continue it with --address ${begun.address}, or undo it with "musterctl leave --force"`,
+    );
+  }
+  // New authorities would replace the only certificates that open this etcd.
+  if ((await new LocalEtcd(config.state).token()) !== null) {
+    throw new SetupError(
+      'this machine has the data of a cluster; "musterctl leave --force" sets it aside',
+    );
+  }
+  const authorities = await createAuthorities(facts.hostname, clock.now());
+  await file.save({ address, authorities });
+  return authorities;
+}
+
+async function startEtcd(setup: Setup, member: EtcdSetup): Promise<void> {
+  // With --dev, musterd has an etcd on the same data.
+  await stopMusterd(setup);
+  setup.step('starting etcd');
+  const etcd = new LocalEtcd(setup.config.state);
+  await etcd.configure({ ...member, isNew: true });
+  await etcd.start();
+}
+
+async function becomeFirstServer(
+  { facts: { id: machine, hostname }, step }: Setup,
+  { members, roster, users }: Connection,
+  { address, user }: { address: string; user: string },
+): Promise<void> {
+  step('recording this server');
+  const [own] = await members.list();
+  const peerUrl = urlOf(address, 'peers');
+  // The member of --dev has an address that nobody can reach.
+  if (own !== undefined && own.peerUrl !== peerUrl) await members.setPeerUrl(own.id, peerUrl);
+  const server = { machine, hostname, address, isReady: true, isEndpoint: true, lostMember: null };
+  await roster.changeServers(() => [server]);
+  step("turning on etcd's access control");
+  await users.addServer(user);
+  await users.enforce();
+}
+
+async function invite(setup: Setup, membership: Membership): Promise<void> {
+  const { facts, say, step } = setup;
+  const { address, etcd } = membership;
+  step('creating the tokens');
+  const { access } = (await connect(setup, membership)).registry;
+  const wanted = { name: null, origin: originOf(setup) };
+  const server = await createToken(access, { ...wanted, role: 'server' });
+  const worker = etcd === null ? await createToken(access, { ...wanted, role: 'worker' }) : null;
+  const time = new Date(server.expiresAt).toTimeString().slice(0, 5);
+  say(`${facts.hostname} (${address}) is a cluster now. musterd is running and starts at boot.`);
+  say('');
+  say(`To add machines, install muster there and run, before tomorrow ${time}:`);
+  if (worker !== null) {
+    say("  # as a server: stores the cluster's data, may change the cluster; have 3 or 5");
+  }
+  say(`  musterctl join ${address} ${server.token}`);
+  if (worker !== null) {
+    say('  # as a worker: runs units');
+    say(`  musterctl join ${address} ${worker.token}`);
+  }
+  say('To give people or dashboards access: musterctl token create admin|reader NAME');
+}
+
+function originOf({ facts, clock }: Setup): { by: string; at: number } {
+  return { by: `root@${facts.hostname}`, at: clock.now() };
+}

@@ -1,0 +1,292 @@
+import { existsSync } from 'node:fs';
+import { createApiClient, UnreachableError } from '@muster/client';
+import { messageOf, StoreUnavailableError } from '@muster/core';
+import type { LeaveRequest } from '@muster/core';
+import { isOwnAddress, readApiTls, tlsPaths, urlOf, writeMembership } from '@muster/host';
+import type { Membership } from '@muster/host';
+import { removeNames, removeStore, storeDirectory, storedTrees } from '@muster/provision';
+import { isPermissionDenied } from '@muster/registry';
+import type { Roster } from '@muster/registry';
+import { LocalEtcd, memberOf, readEtcdOptions, retireBackups } from '@muster/servers';
+import { serverName } from '@muster/trust';
+import { connect } from './connection.ts';
+import type { Connection } from './connection.ts';
+import { drainSelf } from './drain-self.ts';
+import { etcdAddress, findOriginal, wasRefused } from './find-original.ts';
+import { handOverTrees } from './hand-over-trees.ts';
+import { judgeLeave } from './judge-leave.ts';
+import type { LeaveVerdict } from './judge-leave.ts';
+import {
+  boundCluster,
+  forgetOtherClusters,
+  foundingFile,
+  removeState,
+  removeUnits,
+} from './local-state.ts';
+import { disableServices, stopMusterd } from './services.ts';
+import { SetupError, waitFor } from './setup.ts';
+import type { Setup } from './setup.ts';
+import { untilNoTurn } from './until-no-turn.ts';
+
+const forcedDrainMs = 60_000;
+
+/** Takes this machine out of its cluster. `Membership.leaving` tells a later run where to go on. */
+export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<void> {
+  const { membership, config, facts, say, step } = setup;
+  const etcd = new LocalEtcd(config.state);
+  if (membership === null && !isForced) {
+    if ((await boundCluster(setup)) === null && (await etcd.token()) === null) {
+      return say(`${facts.hostname} has not joined a cluster.`);
+    }
+    throw new SetupError(
+      'no init or join was completed on this machine; --force stops musterd and its units all the same',
+    );
+  }
+  let leaving = membership?.leaving;
+  if (membership !== null && (leaving === undefined || leaving === 'begun')) {
+    leaving = await signOff(setup, membership, isForced);
+    await stopMusterd(setup);
+    await writeMembership(config.state, { ...membership, leaving });
+  }
+  step('disabling the services');
+  await disableServices();
+  await removeUnits(setup);
+  const problem = await removeNames(config);
+  if (problem !== null) setup.note(`warning: ${problem}; remove the lines with names in .muster`);
+  // Only a leave that was neither forced nor the last has seen its trees on another keeper.
+  const mayHaveOnlyCopies = isForced || leaving !== 'released';
+  const store = await removeStore(config.state, { mayHaveOnlyCopies });
+  step('removing the certificates');
+  const backups = await retireBackups(config.state, { mayBeLast: leaving !== 'released' });
+  if (leaving === 'released' && (await etcd.token()) !== null) await removeState(setup, 'etcd');
+  else await etcd.setAside();
+  await forgetOtherClusters(setup, null);
+  await removeState(setup, foundingFile, 'restore/work', 'tls', 'membership.json');
+  say(`${facts.hostname} has left the cluster. musterd is stopped.`);
+  if (existsSync(etcd.aside)) {
+    say(`${etcd.aside} has a cluster's data and keys. Remove it when you no longer need it.`);
+  }
+  if (backups !== null) {
+    say(`${backups} has a cluster's backups and keys. Remove it when you no longer need it.`);
+  }
+  if (store === 'kept') {
+    const directory = storeDirectory(config.state);
+    say(
+      `${directory} may have the only copy of units' files. Remove it when you no longer need it.`,
+    );
+  }
+}
+
+/** Does all that needs the cluster. */
+async function signOff(
+  setup: Setup,
+  membership: Membership,
+  isForced: boolean,
+): Promise<'released' | 'alone'> {
+  const { config, facts, note, step } = setup;
+  const giveUp = (error: unknown): 'released' | 'alone' => {
+    // The user in etcd is the last thing that the leader removes.
+    const mayBeOut = membership.role === 'worker' || membership.leaving === 'begun';
+    if (mayBeOut && membership.etcd === null && isPermissionDenied(error)) return 'released';
+    if (!isForced) throw withForceHint(error);
+    note(`warning: ${messageOf(error)}`);
+    note(
+      `The cluster may still count this machine. Run on a server: musterctl machine forget ${facts.id}`,
+    );
+    return 'alone';
+  };
+  step('asking the cluster');
+  const found = await survey(setup, membership).catch(giveUp);
+  if (typeof found === 'string') return found;
+  if ('original' in found) return leaveAsClone(setup, membership, found.original, isForced);
+  const { connection, verdict, servers } = found;
+  if (verdict.type === 'refused') throw new SetupError(verdict.reason);
+  if (membership.leaving === undefined) {
+    await confirm(setup, verdict);
+    const limitMs = isForced ? forcedDrainMs : Infinity;
+    if (verdict.type !== 'last') {
+      await drainSelf(setup, connection, { limitMs, isForced }).catch((error: unknown) => {
+        if (!isForced) throw withForceHint(error);
+        note(`warning: ${messageOf(error)}; the units here are stopped`);
+      });
+      const handed = Promise.all([
+        connection.registry.units.cluster(),
+        storedTrees(config.state),
+      ]).then(([view, onDisk]) => handOverTrees(setup, view, { limitMs, onDisk }));
+      await handed.catch((error: unknown) => {
+        if (!isForced) throw withForceHint(error);
+        note(`warning: ${messageOf(error)}; apply or start their units again to send them`);
+      });
+    }
+    if (membership.role === 'server')
+      await takeTurn(setup, connection, membership, { verdict, isForced });
+  }
+  const begun = { ...membership, servers, leaving: 'begun' as const };
+  // A later run must not ask a stopped musterd for the drain. A running one also writes this file,
+  // so that it is written again after the stop.
+  await writeMembership(config.state, begun);
+  await stopMusterd(setup);
+  await writeMembership(config.state, begun);
+  // A socket unit may have started musterd again. From now on it refuses to start.
+  await stopMusterd(setup);
+  await removeUnits(setup);
+  try {
+    await connection.roster.endPresence(facts.id);
+    if (verdict.type !== 'last') return await untilReleased(setup, connection, begun);
+    if (membership.etcd !== null) await connection.roster.dissolve();
+    return 'alone';
+  } catch (error) {
+    // The vote of this server may still be needed, so --force is not suggested.
+    if (!isForced) throw error;
+    return giveUp(error);
+  }
+}
+
+/** A clone has the keys of its original, so whatever it told the cluster would count for that. */
+async function leaveAsClone(
+  { note, ask }: Setup,
+  membership: Membership,
+  original: string,
+  isForced: boolean,
+): Promise<'alone'> {
+  const address = etcdAddress(membership);
+  if (!isForced && address !== null && (await isOwnAddress(address))) {
+    throw new SetupError(
+      'another machine uses the machine-id of this server, whose etcd may be needed; run leave on that one first, or --force leaves all the same',
+    );
+  }
+  note(
+    `${original} has the machine-id of this one, and stays in the cluster. Only this machine's units and files are removed.`,
+  );
+  if (!isForced) await ask('Leave?');
+  note(
+    'Before it joins, run "rm -f /etc/machine-id /var/lib/dbus/machine-id; systemd-machine-id-setup" and reboot.',
+  );
+  return 'alone';
+}
+
+/**
+ * Makes sure that this is the only server that leaves, and that it still may. Each one writes before
+ * it reads, so of two at once at least one sees the other.
+ */
+async function takeTurn(
+  setup: Setup,
+  connection: Connection,
+  membership: Membership,
+  { verdict: before, isForced }: { verdict: LeaveVerdict; isForced: boolean },
+): Promise<void> {
+  const { machine, etcd } = membership;
+  if ((await connection.roster.read()).departures.get(machine) === 'remove') return;
+  await connection.roster.beginDeparture(machine, 'stop');
+  try {
+    await untilNoTurn(setup, connection.roster, isForced ? machine : null);
+    const roster = await connection.roster.read();
+    const others = roster.servers.filter((server) => server.machine !== machine);
+    for (const [id, step] of roster.departures) {
+      const isServer = etcd === null ? others.some((each) => each.machine === id) : id !== machine;
+      if (!isServer || step === 'drain') continue;
+      throw new SetupError(`server ${id} is leaving, too; run leave on one after the other`);
+    }
+    const now = await judge(connection, membership, roster);
+    if (now.type === 'refused') throw new SetupError(now.reason);
+    if (now.type !== before.type) throw new SetupError('the servers have changed; run leave again');
+    if (others.length > 0 && now.type !== 'last') await assertOneRuns(setup, others);
+  } catch (error) {
+    await connection.roster.endDeparture(machine);
+    throw error;
+  }
+}
+
+/** Another musterd has to lead, and take this server out. */
+async function assertOneRuns({ config }: Setup, servers: Roster['servers']): Promise<void> {
+  const tls = { ...(await readApiTls(tlsPaths(config.state, 'api'))), servername: serverName };
+  const endpoint = servers.map(({ address }) => urlOf(address, 'api')).join(',');
+  await createApiClient({ endpoint, tls, timeoutMs: 5000 })
+    .version()
+    .catch((error: unknown) => {
+      throw new SetupError(`musterd has to run on another server (${messageOf(error)})`);
+    });
+}
+
+function withForceHint(error: unknown): Error {
+  const text = `${messageOf(error)}; --force leaves all the same`;
+  const isSilent = error instanceof StoreUnavailableError || error instanceof UnreachableError;
+  return isSilent ? new UnreachableError(text) : new SetupError(text);
+}
+
+async function confirm({ note, ask }: Setup, verdict: LeaveVerdict): Promise<void> {
+  if (verdict.type === 'free') return;
+  const ends = 'This is the last machine: its units stop, and the cluster ends.';
+  note('reason' in verdict ? verdict.reason : ends);
+  await ask('Leave?');
+}
+
+interface Survey {
+  readonly connection: Connection;
+  readonly verdict: LeaveVerdict;
+  /** The addresses at which etcd will answer when this machine is out. */
+  readonly servers: readonly string[];
+}
+
+async function survey(
+  setup: Setup,
+  membership: Membership,
+): Promise<Survey | { readonly original: string }> {
+  if (await wasRefused(setup)) return { original: 'Another machine' };
+  const connection = await connect(setup, membership);
+  const roster = await connection.roster.read();
+  const original = await findOriginal(setup, connection, membership);
+  if (original !== null) return { original };
+  const verdict = await judge(connection, membership, roster);
+  // The only voter hands over to the learner.
+  const isOnlyVoter = membership.servers.every((address) => address === membership.address);
+  const heirs = isOnlyVoter ? roster.servers.filter(({ isReady }) => isReady) : [];
+  const servers = new Set([...membership.servers, ...heirs.map(({ address }) => address)]);
+  return { connection, verdict, servers: [...servers] };
+}
+
+async function judge(
+  { registry, members }: Connection,
+  { role, etcd, machine }: Membership,
+  roster: Roster,
+): Promise<LeaveVerdict> {
+  if (role === 'worker') return { type: 'free' };
+  const { machines } = (await registry.units.cluster()).snapshot();
+  const others = [...machines.values()].filter(({ id }) => id !== machine);
+  if (etcd !== null) {
+    const servers = (await registry.access.holders()).filter((holder) => holder.role === 'server');
+    const hasOthers = servers.some(
+      ({ name, revoked }) => name !== machine && revoked === undefined,
+    );
+    if (hasOthers || others.length === 0) return { type: hasOthers ? 'free' : 'last' };
+    const reason = 'the other machines were set up by hand; let one of them join first';
+    return { type: 'refused', reason };
+  }
+  const all = await members.list();
+  const seen = roster.servers.map(async (server) => {
+    const member = memberOf(server, all);
+    if (member === undefined || member.clientUrl === null) return [];
+    return [{ ...server, isVoter: !member.isLearner, answers: await members.answers(member) }];
+  });
+  const servers = (await Promise.all(seen)).flat();
+  return judgeLeave(
+    machine,
+    servers,
+    others.map(({ hostname }) => hostname),
+  );
+}
+
+async function untilReleased(
+  setup: Setup,
+  { roster, store }: Connection,
+  membership: Membership,
+): Promise<'released'> {
+  const { machine } = membership;
+  await roster.beginDeparture(machine, 'remove');
+  store.reconfigure(await readEtcdOptions(membership, setup.config.state));
+  const hint = 'see musterctl status on a server, and run this command again';
+  await waitFor(setup, { what: 'the leader to take this machine out', hint, limitMs: 60_000 }, () =>
+    roster.read().then(({ departures }) => !departures.has(machine), isPermissionDenied),
+  );
+  return 'released';
+}

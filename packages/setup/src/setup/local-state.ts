@@ -1,0 +1,68 @@
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { activityOf, isDown } from '@muster/core';
+import { StoreIdentityFile } from '@muster/host';
+import { LocalHaproxy } from '@muster/ingress';
+import { openCredentialFiles } from '@muster/provision';
+import { FileCheckpointStore, openSystemd, removeRuns } from '@muster/systemd';
+import { waitFor } from './setup.ts';
+import type { Setup } from './setup.ts';
+
+/** Holds the authorities of an `init` until they are in etcd. */
+export const foundingFile = 'init.json';
+
+const clusterFiles = [
+  'assignments.json',
+  'kept.json',
+  'ports.json',
+  'lease.json',
+  'known-store.json',
+  'notice.json',
+  'machines.json',
+];
+
+export async function removeState({ config }: Setup, ...names: readonly string[]): Promise<void> {
+  for (const name of names) await rm(join(config.state, name), { recursive: true, force: true });
+}
+
+/** Returns the id of the cluster whose units are on this machine; null: there are none. */
+export async function boundCluster({ config, facts, log }: Setup): Promise<string | null> {
+  const directory = join(config.runtime, 'units');
+  const units = await new FileCheckpointStore({ directory, bootId: facts.bootId, log }).load();
+  if (units.size === 0) return null;
+  return (await new StoreIdentityFile(config.state).load())?.clusterId ?? 'unknown';
+}
+
+/** Removes what musterd knows of any cluster but this one. musterd must not run. */
+export async function forgetOtherClusters(setup: Setup, clusterId: string | null): Promise<void> {
+  const known = await new StoreIdentityFile(setup.config.state).load().catch(() => null);
+  if (known?.clusterId === clusterId) return;
+  await openCredentialFiles(setup.config, process.env)?.removeAll();
+  await new LocalHaproxy(setup).removeAll();
+  await removeState(setup, ...clusterFiles);
+}
+
+/** Stops all units of the cluster on this machine, and removes them. musterd must not run. */
+export async function removeUnits(setup: Setup): Promise<void> {
+  const { config, clock, log } = setup;
+  const guardDirectory = config.runtime;
+  await removeRuns({ manager: 'system', env: process.env, directory: config.runtime, clock, log });
+  const systemd = openSystemd({ manager: 'system', env: process.env, guardDirectory, clock, log });
+  const own = await systemd.files();
+  const hint = 'see systemctl list-jobs, and run this command again';
+  await waitFor(setup, { what: 'the units here to stop', hint, limitMs: 600_000 }, async () => {
+    const up = (await systemd.listUnits()).filter((unit) => own.has(unit.name) && !isDown(unit));
+    const running = up.filter((unit) => activityOf(unit) !== 'stopping');
+    await Promise.all(running.map(({ name }) => systemd.stop(name)));
+    return up.length === 0;
+  });
+  for (const name of own.keys()) {
+    if (!name.includes('@.')) await systemd.resetFailed(name);
+    await systemd.removeFile(name);
+  }
+  await systemd.reload();
+  await systemd.close();
+  for (const name of ['units', 'refused.json']) {
+    await rm(join(config.runtime, name), { recursive: true, force: true });
+  }
+}

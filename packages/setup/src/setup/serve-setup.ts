@@ -1,0 +1,132 @@
+import { existsSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
+import { join as joinPath } from 'node:path';
+import { ApiError, UnreachableError } from '@muster/client';
+import { InvalidInputError, messageOf, StoreUnavailableError } from '@muster/core';
+import type { SetupMessage, SetupRequest } from '@muster/core';
+import {
+  acquireInstanceLock,
+  AlreadyRunningError,
+  clonedProblem,
+  ConfigError,
+  createClock,
+  leavingProblem,
+  loadOperatorConfig,
+  loadSystemConfig,
+  prepareDirectories,
+  readFacts,
+  readMembership,
+  restoreMarkPath,
+  restoringProblem,
+  systemctl,
+} from '@muster/host';
+import type { Config, Membership } from '@muster/host';
+import { createLog } from '@muster/telemetry';
+import { assertOnlyService, musterdService, serviceProblem } from './services.ts';
+import { SetupError } from './setup.ts';
+import type { Setup } from './setup.ts';
+
+/** muster-etcd.service has this path, too. */
+const stateDirectory = '/var/lib/muster';
+
+/** Carries out the request of the musterctl that has started this process, and exits. */
+export async function serveSetup(
+  carryOut: (setup: Setup, request: SetupRequest) => Promise<void>,
+): Promise<never> {
+  // When musterctl is killed, nothing goes on unseen.
+  process.once('disconnect', () => process.exit(1));
+  let sent = Promise.resolve();
+  const send = (type: SetupMessage['type'], text: string): void => {
+    sent = new Promise((resolve) => process.send?.({ type, text }, () => resolve()));
+  };
+  let status = 0;
+  try {
+    const request = await receive<SetupRequest>();
+    await carryOut(await prepare(request, send), request);
+  } catch (error) {
+    send(errorType(error), messageOf(error));
+    status = 1;
+  }
+  await sent;
+  process.exit(status);
+}
+
+function receive<T>(): Promise<T> {
+  return new Promise((resolve) => process.once('message', (message: T) => resolve(message)));
+}
+
+function errorType(error: unknown): SetupMessage['type'] {
+  if (error instanceof InvalidInputError) return 'usage';
+  const isSilent = error instanceof UnreachableError || error instanceof StoreUnavailableError;
+  return isSilent || (error instanceof ApiError && error.status === 503) ? 'unreachable' : 'failed';
+}
+
+async function prepare(
+  request: SetupRequest,
+  send: (type: SetupMessage['type'], text: string) => void,
+): Promise<Setup> {
+  const problem = await serviceProblem(musterdService);
+  if (problem !== null) throw new SetupError(problem);
+  const config = await readServiceConfig(request);
+  const facts = await readFacts(null);
+  await prepareDirectories(config);
+  await lock(config);
+  await assertOnlyService(config.state);
+  const isRestore = request.verb === 'restore' || request.verb === 'recover';
+  if (!isRestore && existsSync(restoreMarkPath(config.state))) {
+    throw new SetupError(restoringProblem);
+  }
+  return {
+    config,
+    facts,
+    membership: await ownMembership(request, facts.id),
+    clock: createClock(),
+    // Failures reach the user as errors.
+    log: createLog('error', { write: () => undefined }),
+    step: (text) => send('step', text),
+    say: (text) => send('say', text),
+    note: (text) => send('note', text),
+    ask: (question) => {
+      send('ask', question);
+      return receive();
+    },
+  };
+}
+
+/** Reads the configuration with the variables of musterd.service, not with those of this shell. */
+async function readServiceConfig({ verb }: SetupRequest): Promise<Config> {
+  const shown = await systemctl('show', '--value', '-p', 'Environment', musterdService);
+  const variables = [...shown.matchAll(/"(MUSTER_\w+)=([^"]*)"|(?<!\S)(MUSTER_\w+)=(\S*)/g)];
+  const env = Object.fromEntries(variables.map((m) => [m[1] ?? m[3] ?? '', m[2] ?? m[4]]));
+  // `accept` also works for a cluster that was set up by hand.
+  if (verb === 'accept') return loadSystemConfig(env);
+  const { config, problems } = await loadOperatorConfig(env);
+  if (verb !== 'leave' && problems.length > 0) throw new ConfigError(problems);
+  if (config.state === stateDirectory) return config;
+  throw new SetupError(
+    `${verb} needs musterd's state in ${stateDirectory}, not in ${config.state}`,
+  );
+}
+
+async function lock({ runtime }: Config): Promise<void> {
+  const directory = joinPath(runtime, 'setup');
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  await acquireInstanceLock(directory).catch((error: unknown) => {
+    if (!(error instanceof AlreadyRunningError)) throw error;
+    throw new SetupError(
+      'another command such as init, join, leave or restore is running on this machine',
+    );
+  });
+}
+
+async function ownMembership(request: SetupRequest, machine: string): Promise<Membership | null> {
+  const read = await readMembership(stateDirectory);
+  if (read === null) return null;
+  if (typeof read === 'string' || read.machine !== machine) {
+    // A clone must not take its original out of the cluster.
+    if (request.verb === 'leave' && request.isForced) return null;
+    throw new SetupError(typeof read === 'string' ? read : clonedProblem(read));
+  }
+  if (read.leaving !== undefined && request.verb !== 'leave') throw new SetupError(leavingProblem);
+  return read;
+}

@@ -1,0 +1,96 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { createApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import { messageOf } from '@muster/core';
+import {
+  acquireInstanceLock,
+  AlreadyRunningError,
+  roleKey,
+  runProgram,
+  systemctl,
+} from '@muster/host';
+import type { Membership } from '@muster/host';
+import { etcdService, installedEtcd, untestedWarning } from '@muster/servers';
+import { SetupError, waitFor } from './setup.ts';
+import type { Setup } from './setup.ts';
+import { readSystemWarnings } from './system-warnings.ts';
+
+export const musterdService = 'musterd.service';
+const hint = 'see journalctl -u musterd, and run this command again';
+
+/** Returns why systemd cannot start a unit; null: it can. */
+export async function serviceProblem(unit: string): Promise<string | null> {
+  const state = await systemctl('show', '--value', '-p', 'LoadState', unit);
+  if (state === 'loaded') return null;
+  if (state !== 'not-found') return `${unit} is ${state}; see systemctl status ${unit}`;
+  return `${unit} is not installed; docs/start/packages.md says where to get it`;
+}
+
+/** @throws {SetupError} if a musterd runs that systemctl cannot stop */
+export async function assertOnlyService(state: string): Promise<void> {
+  if ((await systemctl('show', '--value', '-p', 'MainPID', musterdService)) !== '0') return;
+  try {
+    (await acquireInstanceLock(state)).release();
+  } catch (error) {
+    if (!(error instanceof AlreadyRunningError)) throw error;
+    throw new SetupError(`${error.message}; stop it first: its units keep running`);
+  }
+}
+
+export async function stopMusterd({ step }: Setup): Promise<void> {
+  step('stopping musterd');
+  await systemctl('stop', musterdService);
+}
+
+/** Stops musterd for a change, and starts it again if that fails. */
+export async function withoutMusterd<T>(setup: Setup, change: () => Promise<T>): Promise<T> {
+  await stopMusterd(setup);
+  try {
+    return await change();
+  } catch (error) {
+    await systemctl('start', '--no-block', musterdService);
+    throw error;
+  }
+}
+
+/** Starts musterd now and at each boot, and waits until the machine is present. */
+export async function startMember(setup: Setup, { role, etcd }: Membership): Promise<void> {
+  const { config, facts, step } = setup;
+  step('enabling the services');
+  // A system extension has no installation script that could create the groups.
+  if (existsSync('/usr/lib/sysusers.d/muster.conf'))
+    await runProgram('systemd-sysusers', 'muster.conf');
+  const units =
+    role === 'server' && etcd === null ? [etcdService, musterdService] : [musterdService];
+  const warning = units.includes(etcdService) ? untestedWarning(await installedEtcd()) : null;
+  if (warning !== null) setup.note(`warning: ${warning}`);
+  for (const each of await readSystemWarnings()) setup.note(`warning: ${each}`);
+  await systemctl('enable', ...units);
+  step('starting musterd');
+  const client = localApi(setup);
+  const isPresent = async (): Promise<boolean> => {
+    const own = (await client.machines()).find(({ id }) => id === facts.id);
+    return !config.agent.enabled || (own?.awaySince === null && roleKey in own.metadata);
+  };
+  try {
+    // A socket unit may have started a musterd that does not know of the membership yet.
+    if (!(await isPresent().catch(() => false))) await systemctl('stop', musterdService);
+    await systemctl('start', ...units);
+  } catch (error) {
+    throw new SetupError(`${messageOf(error).split('\n')[0]?.replace(/\.$/, '')}; ${hint}`);
+  }
+  await waitFor(setup, { what: 'musterd to register this machine', hint }, isPresent);
+}
+
+export async function disableServices(): Promise<void> {
+  for (const unit of ['musterd.socket', 'musterd-read.socket', musterdService, etcdService]) {
+    if ((await serviceProblem(unit)) === null) await systemctl('disable', '--now', unit);
+  }
+}
+
+export function localApi({ config }: Setup): ApiClient {
+  const socket = config.api.listen.find((address) => address.type === 'unix');
+  const path = socket?.path ?? join(config.runtime, 'muster.sock');
+  return createApiClient({ endpoint: `unix:${path}`, timeoutMs: 5000 });
+}

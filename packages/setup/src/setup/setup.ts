@@ -1,0 +1,57 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { UnreachableError } from '@muster/client';
+import { messageOf, MusterError } from '@muster/core';
+import type { Clock } from '@muster/core';
+import type { Config, Facts, Membership } from '@muster/host';
+import type { DaemonLog } from '@muster/telemetry';
+
+export class SetupError extends MusterError {
+  readonly code = 'setup';
+}
+
+/** The dependencies of `init`, `join` and `leave`. */
+export interface Setup {
+  /** The operator's configuration, without what follows from the membership. */
+  readonly config: Config;
+  readonly facts: Facts;
+  /** null: the machine belongs to no cluster. */
+  readonly membership: Membership | null;
+  readonly clock: Clock;
+  readonly log: DaemonLog;
+  /** Shows what is done next. */
+  readonly step: (text: string) => void;
+  /** Prints a line of the result. */
+  readonly say: (text: string) => void;
+  /** Prints a line on standard error. */
+  readonly note: (text: string) => void;
+  /** Resolves if the user agrees. Otherwise the process ends. */
+  readonly ask: (question: string) => Promise<void>;
+}
+
+const noteEveryMs = 10_000;
+
+/**
+ * Calls `probe` until it returns true. Errors count as "not yet".
+ * @param what - completes "waiting for …"
+ * @throws {UnreachableError} after `limitMs`, with the last error and the hint
+ */
+export async function waitFor(
+  { step, note, clock }: Setup,
+  { what, hint, limitMs = 30_000 }: { what: string; hint: string; limitMs?: number },
+  probe: () => Promise<boolean>,
+): Promise<void> {
+  step(`waiting for ${what}`);
+  const began = clock.monotonic();
+  for (let notes = 1; ; await sleep(100)) {
+    const result = await probe().catch(messageOf);
+    if (result === true) return;
+    const waitedMs = clock.monotonic() - began;
+    if (waitedMs >= limitMs) {
+      const why = result === false ? '' : ` (${result})`;
+      throw new UnreachableError(`waited ${limitMs / 1000} s for ${what}${why}; ${hint}`);
+    }
+    if (waitedMs < notes * noteEveryMs) continue;
+    note(`waiting for ${what}`);
+    notes += 1;
+  }
+}

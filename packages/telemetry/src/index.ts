@@ -1,0 +1,7 @@
+export { createLog } from './log.ts';
+export type { DaemonLog, RootLog } from './log.ts';
+export { createMetrics } from './metrics.ts';
+export type { Metrics } from './metrics.ts';
+export { OutageLog } from './outage-log.ts';
+export type { TreeObserver } from './tree-metrics.ts';
+export { unitProjects } from './unit-projects.ts';

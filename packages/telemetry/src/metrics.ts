@@ -1,0 +1,391 @@
+import { Registry } from 'prom-client';
+import type { AgentObserver } from '@muster/agent';
+import type { ApiObserver, MetricsPage } from '@muster/api';
+import type { Clock, JobEnd, StoreConnectivity } from '@muster/core';
+import { version } from '@muster/core';
+import type { RegistryObserver } from '@muster/registry';
+import type { PlanCounts, SchedulerObserver } from '@muster/scheduler';
+import type { BusObserver } from '@muster/systemd';
+import { apiMetrics } from './api-metrics.ts';
+import { addCauseMetrics } from './cause-metrics.ts';
+import { MetricFactory } from './metric-factory.ts';
+import { addProcessMetrics } from './process-metrics.ts';
+import { addRouteMetrics } from './route-metrics.ts';
+import { addServerMetrics } from './server-metrics.ts';
+import type { ServerFigures } from './server-metrics.ts';
+import { treeMetrics } from './tree-metrics.ts';
+import type { TreeObserver } from './tree-metrics.ts';
+import { unitMetrics } from './unit-metrics.ts';
+import type { UseSource } from './unit-metrics.ts';
+
+/** Values that are read only when the metrics are requested. */
+interface MetricSources {
+  readonly registry: {
+    readonly contact: StoreConnectivity;
+    readonly agent: { session(): string | null };
+    revision(): number | null;
+    isTrusted(): boolean;
+  };
+  /** null if no units run on this machine. */
+  readonly agent: {
+    activeStates(): ReadonlyMap<string, number>;
+    flapping(): readonly string[];
+    unhealthy(): number;
+  } | null;
+  readonly offlineStart: { units(): number | null };
+  readonly use: UseSource;
+  /** Returns null on a machine that does not lead. */
+  readonly causes: () => readonly { readonly code: string }[] | null;
+  readonly servers: () => ServerFigures;
+}
+
+/**
+ * All metrics of this process, and the observers that update them. docs/reference/metrics.md
+ * describes them.
+ */
+export interface Metrics {
+  readonly page: MetricsPage;
+  readonly registry: Omit<RegistryObserver, 'contact'>;
+  readonly bus: BusObserver;
+  readonly jobEnded: (end: JobEnd) => void;
+  readonly agent: AgentObserver;
+  readonly scheduler: SchedulerObserver;
+  readonly api: ApiObserver;
+  readonly trees: TreeObserver;
+  /** @param waiting - the number of changed keys that need a restart */
+  readonly reloaded: (result: 'applied' | 'refused', waiting: number) => void;
+  readonly setHostsProblem: (hasProblem: boolean) => void;
+  readonly setSources: (sources: Partial<MetricSources>) => void;
+}
+
+export function createMetrics(clock: Clock): Metrics {
+  const registers = new Registry();
+  const factory = new MetricFactory(registers);
+  const sources: {
+    registry: MetricSources['registry'] | null;
+    agent: MetricSources['agent'];
+    causes?: MetricSources['causes'];
+    offlineStart: MetricSources['offlineStart'] | null;
+    servers?: MetricSources['servers'];
+    use?: UseSource;
+  } = { registry: null, agent: null, offlineStart: null };
+  factory
+    .gauge('muster_build_info', 'The version that runs; always 1.', ['version'])
+    .set({ version }, 1);
+  addCauseMetrics(factory, () => sources.causes?.() ?? null);
+  addProcessMetrics(factory);
+  const measureUnits = unitMetrics(factory);
+  addServerMetrics(factory, () => sources.servers?.());
+  addStoreMetrics(factory, () => sources.registry, clock);
+  factory.computedGauge(
+    'muster_machine_registered',
+    'Whether this machine is registered: 0 or 1; no value where no unit can run.',
+    () => (sources.agent === null ? null : flag(sources.registry?.agent.session() != null)),
+  );
+  factory.computedGauge(
+    'muster_agent_units_without_store',
+    'Units that run by their assignments from before this boot, because etcd has not answered since.',
+    () => (sources.agent === null ? null : (sources.offlineStart?.units() ?? 0)),
+  );
+  const hosts = factory.gauge(
+    'muster_hosts_file_problem',
+    'Whether names cannot be written to a hosts file: 0 or 1.',
+  );
+  return {
+    setHostsProblem: (hasProblem) => hosts.set(Number(hasProblem)),
+    page: {
+      contentType: registers.contentType,
+      render: () => measureUnits(sources.use).then(() => registers.metrics()),
+    },
+    ...loopMetrics(factory, () => sources.agent, clock),
+    registry: registryMetrics(factory),
+    ...systemdMetrics(factory, () => sources.agent !== null),
+    api: apiMetrics(factory),
+    trees: treeMetrics(factory),
+    reloaded: reloadMetrics(factory),
+    setSources: (more) => void Object.assign(sources, more),
+  };
+}
+
+function loopMetrics(
+  factory: MetricFactory,
+  agent: () => MetricSources['agent'],
+  clock: Clock,
+): { agent: AgentObserver; scheduler: SchedulerObserver } {
+  const passes = factory.counter('muster_loop_passes_total', 'Passes of a loop, by result.', [
+    'loop',
+    'result',
+  ]);
+  const durations = factory.seconds('muster_loop_pass_duration_seconds', 'How long a pass took.', [
+    'loop',
+  ]);
+  const passed = (loop: string): AgentObserver['passed'] => {
+    for (const result of ['ok', 'failed']) passes.inc({ loop, result }, 0);
+    return ({ ms, isFailed }) => {
+      passes.inc({ loop, result: isFailed ? 'failed' : 'ok' });
+      durations.observe({ loop }, ms / 1000);
+    };
+  };
+  const tasks = factory.counter(
+    'muster_agent_tasks_total',
+    'Steps of the agent, for one unit each, by the requested systemd job and the result.',
+    ['job', 'result'],
+  );
+  for (const job of ['start', 'stop', 'restart', 'none']) {
+    for (const result of ['done', 'failed']) tasks.inc({ job, result }, 0);
+  }
+  const probes = factory.counter(
+    'muster_agent_probes_total',
+    'Probes of checks, by their type and their result.',
+    ['type', 'result'],
+  );
+  for (const type of ['http', 'tcp', 'exec', 'container']) {
+    for (const result of ['passed', 'failed', 'void']) probes.inc({ type, result }, 0);
+  }
+  addUnitStates(factory, agent);
+  return {
+    agent: {
+      passed: passed('agent'),
+      taskEnded: (job, result) => tasks.inc({ job, result }),
+      probed: (type, result) => probes.inc({ type, result }),
+    },
+    scheduler: { passed: passed('scheduler'), ...schedulerMetrics(factory, clock) },
+  };
+}
+
+function addUnitStates(factory: MetricFactory, agent: () => MetricSources['agent']): void {
+  const states = ['active', 'activating', 'deactivating', 'failed', 'inactive', 'reloading'];
+  const none = new Map(states.map((state) => [state, 0]));
+  factory.computedGauges(
+    'active_state',
+    {
+      name: 'muster_agent_units',
+      help: "This machine's units by systemd's active state; no value where none can run.",
+    },
+    () => {
+      const counts = agent()?.activeStates();
+      return counts === undefined ? new Map() : new Map([...none, ...counts]);
+    },
+  );
+  factory.computedGauge(
+    'muster_agent_units_flapping',
+    'Units of this machine that are restarted again and again; no value where none can run.',
+    () => agent()?.flapping().length ?? null,
+  );
+  factory.computedGauge(
+    'muster_agent_units_unhealthy',
+    'Units of this machine that are active but fail their check; no value where none can run.',
+    () => agent()?.unhealthy() ?? null,
+  );
+}
+
+function schedulerMetrics(factory: MetricFactory, clock: Clock): Omit<SchedulerObserver, 'passed'> {
+  const leading = factory.gauge('muster_scheduler_leading', 'Whether this machine leads: 0 or 1.');
+  const won = factory.counter(
+    'muster_scheduler_elections_won_total',
+    'How often this machine became leader.',
+  );
+  const changes = factory.counter(
+    'muster_scheduler_changes_total',
+    'Changes of placement that the leader tried to write, by result.',
+    ['result'],
+  );
+  for (const result of ['committed', 'conflict', 'not-leader']) changes.inc({ result }, 0);
+  const checks = factory.counter(
+    'muster_scheduler_plan_checks_total',
+    'Plans that were compared with a plan computed from scratch, by result.',
+    ['result'],
+  );
+  for (const result of ['same', 'different']) checks.inc({ result }, 0);
+  const counts: { last: PlanCounts | null } = { last: null };
+  factory.computedGauge(
+    'muster_scheduler_units',
+    'Units of the cluster, as the leader saw them last; no value on other machines.',
+    () => counts.last?.units ?? null,
+  );
+  factory.computedGauge(
+    'muster_scheduler_machines',
+    'Machines of the cluster, as the leader saw them last; no value on other machines.',
+    () => counts.last?.machines ?? null,
+  );
+  factory.computedGauge(
+    'muster_scheduler_unplaced_units',
+    'Units that the leader could not place; no value on other machines.',
+    () => counts.last?.unplaced ?? null,
+  );
+  factory.computedGauge(
+    'muster_scheduler_absent_machines',
+    'Absent machines that have units; no value on machines that do not lead.',
+    () => counts.last?.absent ?? null,
+  );
+  factory.computedGauge(
+    'muster_scheduler_brake',
+    'Whether units of absent machines are held back, 0 or 1; no value on machines that do not lead.',
+    () => (counts.last === null ? null : flag(counts.last.isBraked)),
+  );
+  factory.computedGauges(
+    'state',
+    {
+      name: 'muster_scheduler_maintenance_machines',
+      help: 'Machines with a cordon or a task, by state; no value on machines that do not lead.',
+    },
+    () => counts.last?.maintenance ?? new Map(),
+  );
+  factory.computedGauge(
+    'muster_scheduler_reboots_needed',
+    'Machines that need a reboot; no value on machines that do not lead.',
+    () => counts.last?.rebootsNeeded ?? null,
+  );
+  factory.computedGauge(
+    'muster_scheduler_reboot_problems',
+    'Machines whose reboot has a problem; no value on machines that do not lead.',
+    () => counts.last?.rebootProblems ?? null,
+  );
+  factory.computedGauge(
+    'muster_scheduler_moves',
+    'Moves of units under way; no value on machines that do not lead.',
+    () => counts.last?.moves ?? null,
+  );
+  addRouteMetrics(factory, () => counts.last?.snapshot, clock);
+  return {
+    leads: (isLeading) => {
+      leading.set(isLeading ? 1 : 0);
+      if (isLeading) won.inc();
+      else counts.last = null;
+    },
+    planned: (last) => {
+      counts.last = last;
+    },
+    committed: (results) => {
+      for (const result of results) changes.inc({ result });
+    },
+    checked: (result) => checks.inc({ result }),
+  };
+}
+
+function registryMetrics(factory: MetricFactory): Metrics['registry'] {
+  const call = factory.calls({
+    prefix: 'muster_registry_request',
+    label: 'operation',
+    of: 'requests to etcd',
+  });
+  const opened = factory.counter(
+    'muster_registry_watches_opened_total',
+    'Watches that were opened.',
+  );
+  const failed = factory.counter(
+    'muster_registry_watch_failures_total',
+    'Watches that broke or could not be opened; they are opened again.',
+  );
+  const reads = factory.counter(
+    'muster_registry_full_reads_total',
+    'Complete reads of the watched data, where a watch could not continue.',
+  );
+  const renewals = factory.counter(
+    'muster_machine_lease_renewals_total',
+    "Renewals of this machine's lease, by result.",
+    ['result'],
+  );
+  for (const result of ['renewed', 'gone', 'unanswered']) renewals.inc({ result }, 0);
+  return {
+    call,
+    watchOpened: () => opened.inc(),
+    watchFailed: () => failed.inc(),
+    fullRead: () => reads.inc(),
+    leaseRenewal: (result) => renewals.inc({ result }),
+  };
+}
+
+function addStoreMetrics(
+  factory: MetricFactory,
+  registry: () => MetricSources['registry'] | null,
+  clock: Clock,
+): void {
+  factory.computedGauge(
+    'muster_registry_store_revision',
+    'The highest revision of the store that was seen; no value while the store is not trusted.',
+    () => registry()?.revision() ?? null,
+  );
+  factory.computedGauge(
+    'muster_registry_store_trusted',
+    'Whether the store is the one this machine belongs to: 0 means that nothing is touched.',
+    () => flag(registry()?.isTrusted() ?? null),
+  );
+  factory.computedGauge(
+    'muster_registry_contact_seconds',
+    'For how long the store has answered every request; 0 if it does not answer.',
+    () => {
+      const contact = registry()?.contact;
+      if (contact === undefined) return null;
+      const since = contact.unbrokenSince();
+      return since === null ? 0 : (clock.monotonic() - since) / 1000;
+    },
+  );
+}
+
+function flag(value: boolean | null): number | null {
+  if (value === null) return null;
+  return value ? 1 : 0;
+}
+
+function systemdMetrics(
+  factory: MetricFactory,
+  isUsed: () => boolean,
+): { bus: BusObserver; jobEnded: (end: JobEnd) => void } {
+  const call = factory.calls({
+    prefix: 'muster_systemd_call',
+    label: 'member',
+    of: 'D-Bus calls',
+  });
+  let isConnected = false;
+  factory.computedGauge(
+    'muster_systemd_connected',
+    'Whether the message bus is connected: 0 or 1; no value where no unit can run.',
+    () => (isUsed() ? flag(isConnected) : null),
+  );
+  const connections = factory.counter(
+    'muster_systemd_connections_total',
+    'Connections to the message bus; all but the first are reconnects.',
+  );
+  const jobs = factory.counter(
+    'muster_systemd_jobs_total',
+    "systemd's jobs that were asked for here and have ended, by type and result.",
+    ['type', 'result'],
+  );
+  return {
+    bus: {
+      call,
+      connected: () => {
+        connections.inc();
+        isConnected = true;
+      },
+      lost: () => {
+        isConnected = false;
+      },
+    },
+    jobEnded: ({ type, result }) => jobs.inc({ type, result }),
+  };
+}
+
+function reloadMetrics(factory: MetricFactory): Metrics['reloaded'] {
+  const reloads = factory.counter(
+    'muster_config_reloads_total',
+    'Reloads of the configuration, by result.',
+    ['result'],
+  );
+  for (const result of ['applied', 'refused']) reloads.inc({ result }, 0);
+  const last = factory.gauge(
+    'muster_config_last_reload_successful',
+    'Whether the last reload was applied: 0 or 1; 1 when there was none.',
+  );
+  last.set(1);
+  const waiting = factory.gauge(
+    'muster_config_keys_awaiting_restart',
+    'Configuration keys with a new value that needs a restart of musterd.',
+  );
+  return (result, keys) => {
+    reloads.inc({ result });
+    last.set(result === 'applied' ? 1 : 0);
+    if (result === 'applied') waiting.set(keys);
+  };
+}

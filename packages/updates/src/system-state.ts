@@ -1,0 +1,106 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { Log, MachineSystem, Revision } from '@muster/core';
+import type { StateFile } from '@muster/host';
+import type { SystemReporter } from '@muster/registry';
+import type { BootNotes } from './boot-notes.ts';
+
+/** The facts that each musterd finds out anew. null: it is not known, or does not apply. */
+interface Findings {
+  readonly bootedAt: number | null;
+  readonly staysUp: string | null;
+  readonly etcdMembers: readonly string[] | null;
+  readonly failedUnits: readonly string[] | null;
+}
+
+export interface SystemStateOptions {
+  readonly bootId: string;
+  /** As in `MachineSystem`. */
+  readonly kernel: string;
+  readonly file: Pick<StateFile<BootNotes>, 'load' | 'save'>;
+  readonly readVersion: () => Promise<string | null>;
+  readonly reporter: SystemReporter;
+  readonly log: Log;
+}
+
+/** The known state of the machine's system. Each change is published. */
+export class SystemState {
+  readonly #options: SystemStateOptions;
+  #notes: BootNotes;
+  #findings: Findings = { bootedAt: null, staysUp: null, etcdMembers: null, failedUnits: null };
+
+  constructor(options: SystemStateOptions) {
+    this.#options = options;
+    this.#notes = {
+      bootId: options.bootId,
+      version: null,
+      need: null,
+      neededSince: null,
+      goesDown: false,
+    };
+  }
+
+  get notes(): BootNotes {
+    return this.#notes;
+  }
+
+  get findings(): Findings {
+    return this.#findings;
+  }
+
+  /** Has to end before the machine registers, or `goesDown` would be missing. Never rejects. */
+  async restore(): Promise<void> {
+    const { file, bootId, readVersion, reporter, log } = this.#options;
+    const warn = (err: unknown): null => {
+      log.warn({ err }, 'cannot read which version of the operating system was booted');
+      return null;
+    };
+    const saved = await file.load().catch(warn);
+    if (saved?.bootId === bootId) this.#notes = saved;
+    else await this.note({ version: await readVersion().catch(warn) });
+    reporter.report(this.#system());
+  }
+
+  /** Never rejects: a full /run must not prevent the reboot that empties it. */
+  async note(change: Partial<BootNotes>): Promise<void> {
+    const { file, reporter, log } = this.#options;
+    const notes = { ...this.#notes, ...change };
+    if (isDeepStrictEqual(notes, this.#notes)) return;
+    this.#notes = notes;
+    reporter.report(this.#system());
+    await file.save(notes).catch((err: unknown) => {
+      log.warn({ err }, 'cannot save the state of the system for the next musterd');
+    });
+  }
+
+  found(change: Partial<Findings>): void {
+    const findings = { ...this.#findings, ...change };
+    if (isDeepStrictEqual(findings, this.#findings)) return;
+    this.#findings = findings;
+    this.#options.reporter.report(this.#system());
+  }
+
+  /** See `SystemReporter.goDown`. */
+  async goDown(permission: Revision): Promise<boolean> {
+    const { staysUp: _staysUp, ...system } = this.#system();
+    if (!(await this.#options.reporter.goDown(system, permission))) return false;
+    this.#findings = { ...this.#findings, staysUp: null };
+    await this.note({ goesDown: true });
+    return true;
+  }
+
+  #system(): MachineSystem {
+    const { version, need, neededSince, goesDown } = this.#notes;
+    const { bootedAt, staysUp, etcdMembers, failedUnits } = this.#findings;
+    const since = neededSince ?? bootedAt;
+    return {
+      ...(version === null ? {} : { version }),
+      kernel: this.#options.kernel,
+      ...(need ?? { rebootNeed: 'unknown' }),
+      ...(since === null ? {} : { since }),
+      ...(etcdMembers === null ? {} : { etcdMembers }),
+      ...(failedUnits === null ? {} : { failedUnits }),
+      ...(staysUp === null ? {} : { staysUp }),
+      ...(goesDown ? { goesDown } : {}),
+    };
+  }
+}
