@@ -13,9 +13,10 @@ function sourceFileOf(specifier, importer) {
   const [, name, subpath = ''] = /^@muster\/([^/]+)(\/.+)?$/.exec(specifier) ?? [];
   if (name === undefined) return null;
   const { exports } = require(path.join(packages, name, 'package.json'));
+  const prefix = Object.keys(exports).find((key) => key.endsWith('/*'));
   const source =
     exports[`.${subpath}`]?.source ??
-    exports[`.${path.dirname(subpath)}/*`]?.source.replace('*', path.basename(subpath));
+    exports[prefix]?.source.replace('*', `.${subpath}`.slice(prefix.length - 1));
   if (source === undefined) throw new Error(`${importer}: there is no module ${specifier}`);
   return path.join(packages, name, source);
 }

@@ -1,13 +1,13 @@
 // lab: 230 s, busy
 // needs: curl deb root:trixie release:e3ac9b08
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
-import { putFiles } from './containers/podman-cluster.ts';
-import { Cluster, sleeper } from './lab/cluster.ts';
-import type { Running } from './lab/cluster.ts';
-import { Lab, longLease, untilText } from './lab/lab.ts';
-import { buildOf, currentBuild, makeLeader } from './lab/releases.ts';
-import { SharedFile } from './lab/shared-file.ts';
-import { sequenceIn } from './lab/testing/sequence.ts';
+import { Cluster, sleeper } from '@muster/lab/cluster';
+import type { Running } from '@muster/lab/cluster';
+import { putFiles } from '@muster/lab/fixtures/podman-cluster';
+import { Lab, longLease, untilText } from '@muster/lab/lab';
+import { buildOf, currentBuild, makeLeader } from '@muster/lab/releases';
+import { SharedFile } from '@muster/lab/shared-file';
+import { sequenceIn } from '@muster/lab/testing/sequence';
 
 // The last release sets up a cluster with files, routes, limits and a job. The machines are then
 // upgraded one after the other. packaging/old-releases.release.test.ts has the earlier releases.

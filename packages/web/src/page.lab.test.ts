@@ -1,7 +1,7 @@
 // needs: chromium
 import type { Browser, Page } from 'playwright-core';
-import { Cluster } from '../../e2e/src/lab/cluster.ts';
-import { Lab, testLabName } from '../../e2e/src/lab/lab.ts';
+import { Cluster } from '../../lab/src/cluster.ts';
+import { Lab, testLabName } from '../../lab/src/lab.ts';
 import { go, launchBrowser, openTab, sees } from './testing/browser.ts';
 import { billingUnit } from './testing/lab-units.ts';
 import { startWeb } from './testing/web-process.ts';

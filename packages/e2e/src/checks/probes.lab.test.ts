@@ -1,8 +1,8 @@
 // lab: 30 s
-import { untilPrinted } from '../containers/podman-cluster.ts';
-import type { Cluster } from '../lab/cluster.ts';
-import { waitFor } from '../lab/lab.ts';
-import { useSharedCluster } from '../lab/testing/shared-cluster.ts';
+import type { Cluster } from '@muster/lab/cluster';
+import { untilPrinted } from '@muster/lab/fixtures/podman-cluster';
+import { waitFor } from '@muster/lab/lab';
+import { useSharedCluster } from '@muster/lab/testing/shared-cluster';
 
 jest.setTimeout(300_000);
 

@@ -1,8 +1,8 @@
 import { countRestart, isActive } from '@muster/core';
 import type { StateReport } from '@muster/core';
+import { MemoryCluster } from '@muster/sim/in-memory/cluster';
+import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 import { FakeContainers } from '@muster/systemd';
-import { MemoryCluster } from '../in-memory.ts';
-import type { MemoryMachine } from '../in-memory.ts';
 
 jest.setTimeout(120_000);
 

@@ -1,7 +1,7 @@
 import { resumeEvents } from '@muster/client';
+import { Cluster, sleeper } from '@muster/lab/cluster';
+import { waitFor } from '@muster/lab/lab';
 import type { EventBody } from '@muster/protocol';
-import { Cluster, sleeper } from '../lab/cluster.ts';
-import { waitFor } from '../lab/lab.ts';
 
 jest.setTimeout(300_000);
 

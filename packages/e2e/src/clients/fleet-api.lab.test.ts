@@ -1,9 +1,9 @@
+import type { Cluster } from '@muster/lab/cluster';
+import { waitFor } from '@muster/lab/lab';
+import { useSharedCluster } from '@muster/lab/testing/shared-cluster';
 import { Fleetctl } from '../../../api/src/testing/fleetctl.ts';
 import type { Option } from '../../../api/src/testing/fleetctl.ts';
 import { requestAt } from '../../../api/src/testing/fixture.ts';
-import type { Cluster } from '../lab/cluster.ts';
-import { waitFor } from '../lab/lab.ts';
-import { useSharedCluster } from '../lab/testing/shared-cluster.ts';
 
 jest.setTimeout(300_000);
 

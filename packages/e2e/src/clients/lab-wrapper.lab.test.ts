@@ -5,8 +5,8 @@ import { once } from 'node:events';
 import { mkdtempSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import type { Cluster } from '../lab/cluster.ts';
-import { useSharedCluster } from '../lab/testing/shared-cluster.ts';
+import type { Cluster } from '@muster/lab/cluster';
+import { useSharedCluster } from '@muster/lab/testing/shared-cluster';
 
 jest.setTimeout(300_000);
 

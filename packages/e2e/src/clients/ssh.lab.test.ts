@@ -6,11 +6,11 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Readable } from 'node:stream';
-import { sleeper } from '../lab/cluster.ts';
-import type { Cluster } from '../lab/cluster.ts';
-import { waitFor } from '../lab/lab.ts';
-import type { MachineStatus } from '../lab/lab.ts';
-import { useSharedCluster } from '../lab/testing/shared-cluster.ts';
+import { sleeper } from '@muster/lab/cluster';
+import type { Cluster } from '@muster/lab/cluster';
+import { waitFor } from '@muster/lab/lab';
+import type { MachineStatus } from '@muster/lab/lab';
+import { useSharedCluster } from '@muster/lab/testing/shared-cluster';
 
 jest.setTimeout(300_000);
 

@@ -1,6 +1,6 @@
 import { confineUnit } from '@muster/core/confinement';
-import { MemoryCluster } from '../in-memory.ts';
-import { offlineMs } from '../memory-musterd.ts';
+import { MemoryCluster } from '@muster/sim/in-memory/cluster';
+import { offlineMs } from '@muster/sim/in-memory/musterd';
 
 function confined(fleet = '', first = 8000, last = 8002): string {
   const text = `[Service]\nExecStart=/bin/sleep infinity\nMemoryMax=8M\nCPUQuota=1%\n[X-Fleet]\n${fleet}\n`;

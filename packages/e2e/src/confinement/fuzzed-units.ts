@@ -1,4 +1,4 @@
-import type { Random } from '../sim/random.ts';
+import type { Random } from '@muster/sim/random';
 
 /** Section → lines that pass, or nearly do, between "|". */
 const samples: Readonly<Record<string, string>> = {

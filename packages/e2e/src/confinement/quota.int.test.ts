@@ -5,6 +5,7 @@ import type { ClusterSnapshot } from '@muster/core';
 import { EtcdStore, MemoryKnownStore, openRegistry } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import { createExplainer, Scheduler } from '@muster/scheduler';
+import { Random } from '@muster/sim/random';
 import { setLimits } from '../../../api/src/limits/write-limits.ts';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
 import { keysOf } from '../../../registry/src/records/keys.ts';
@@ -14,7 +15,6 @@ import { startEtcd } from '../../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../../registry/src/testing/etcd.ts';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { ClusterModel } from '../../../registry/src/view/cluster-model.ts';
-import { Random } from '../sim/random.ts';
 
 jest.setTimeout(180_000);
 

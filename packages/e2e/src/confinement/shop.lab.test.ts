@@ -3,8 +3,8 @@
 import { execSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { userOf } from '@muster/core/confinement';
-import { installation } from '../install/fresh-machines.ts';
-import { Lab, labSystems, untilText } from '../lab/lab.ts';
+import { installation } from '@muster/lab/fixtures/fresh-machines';
+import { Lab, labSystems, untilText } from '@muster/lab/lab';
 
 jest.setTimeout(300_000);
 

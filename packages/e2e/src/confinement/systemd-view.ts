@@ -1,6 +1,6 @@
 import { parseUnitFile } from '@muster/core';
 import { quotaUseOf } from '@muster/core/confinement';
-import type { Lab } from '../lab/lab.ts';
+import type { Lab } from '@muster/lab/lab';
 
 /** The lines of `systemctl show`. */
 export type View = readonly string[];

@@ -2,10 +2,9 @@
 // needs: caddy root:podman
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { Cluster } from '../lab/cluster.ts';
-import { failuresOf } from '../discovery/name-clients.ts';
-import { NamedService } from '../discovery/named-service.ts';
-import { Lab, testLabName } from '../lab/lab.ts';
+import type { Cluster } from '@muster/lab/cluster';
+import { failuresOf } from '@muster/lab/fixtures/name-clients';
+import { NamedService } from '@muster/lab/fixtures/named-service';
 import {
   container,
   countReloads,
@@ -15,7 +14,8 @@ import {
   registry,
   startRegistry,
   untilPrinted,
-} from './podman-cluster.ts';
+} from '@muster/lab/fixtures/podman-cluster';
+import { Lab, testLabName } from '@muster/lab/lab';
 
 jest.setTimeout(300_000);
 

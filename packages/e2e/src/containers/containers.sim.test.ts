@@ -1,6 +1,6 @@
 import { writeDrain } from '@muster/api';
+import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import { FakeContainers } from '@muster/systemd';
-import { MemoryCluster } from '../in-memory.ts';
 
 const web = (tag: string): string => `[Container]\nImage=web:${tag}\n`;
 const sleeper = '[Service]\nExecStart=/bin/sleep infinity\n';

@@ -1,9 +1,9 @@
 // lab: 150 s
-import { Lab, longLease, untilText } from '../lab/lab.ts';
-import { openNamedShop } from './named-shop.ts';
-import { databaseDown } from './programs.ts';
-import { machines } from './shop.ts';
-import type { Observation, Shop } from './shop.ts';
+import { openNamedShop } from '@muster/lab/fixtures/named-shop';
+import { machines } from '@muster/lab/fixtures/shop';
+import type { Observation, Shop } from '@muster/lab/fixtures/shop';
+import { databaseDown } from '@muster/lab/fixtures/shop-programs';
+import { Lab, longLease, untilText } from '@muster/lab/lab';
 
 jest.setTimeout(240_000);
 

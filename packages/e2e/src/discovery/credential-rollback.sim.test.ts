@@ -1,5 +1,5 @@
 import { setCredential, undoCredential } from '@muster/api';
-import { MemoryCluster } from '../in-memory.ts';
+import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
 const service = (fleet: string): string =>
   `[Service]\nExecStart=/bin/sleep infinity\nLoadCredential=db\n[X-Fleet]\n${fleet}\n`;

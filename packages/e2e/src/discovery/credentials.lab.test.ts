@@ -1,9 +1,9 @@
 // lab: 150 s
 // needs: root:trixie
-import { Cluster } from '../lab/cluster.ts';
-import { Lab, labSystems, untilText } from '../lab/lab.ts';
-import type { Ran } from '../lab/lab.ts';
-import { SharedFile } from '../lab/shared-file.ts';
+import { Cluster } from '@muster/lab/cluster';
+import { Lab, labSystems, untilText } from '@muster/lab/lab';
+import type { Ran } from '@muster/lab/lab';
+import { SharedFile } from '@muster/lab/shared-file';
 
 jest.setTimeout(300_000);
 

@@ -1,7 +1,7 @@
 import { countRestart, nameTable } from '@muster/core';
 import type { MemoryStore, Watch } from '@muster/registry';
-import { MemoryCluster } from '../in-memory.ts';
-import type { MemoryMachine } from '../in-memory.ts';
+import { MemoryCluster } from '@muster/sim/in-memory/cluster';
+import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 
 const service = '[Service]\nExecStart=/bin/sleep infinity\n';
 const named = `${service}LoadCredential=key\n[X-Fleet]\nPorts=80\n`;

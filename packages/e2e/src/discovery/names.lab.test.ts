@@ -1,11 +1,11 @@
 // lab: 200 s, busy
 // needs: caddy nginx
-import { Cluster, sleeper } from '../lab/cluster.ts';
-import { untilPrinted } from '../containers/podman-cluster.ts';
-import { Lab } from '../lab/lab.ts';
-import { interruptWrites } from './interrupted-writes.ts';
-import { failuresOf } from './name-clients.ts';
-import { examples, NamedService } from './named-service.ts';
+import { Cluster, sleeper } from '@muster/lab/cluster';
+import { interruptWrites } from '@muster/lab/fixtures/interrupted-writes';
+import { failuresOf } from '@muster/lab/fixtures/name-clients';
+import { examples, NamedService } from '@muster/lab/fixtures/named-service';
+import { untilPrinted } from '@muster/lab/fixtures/podman-cluster';
+import { Lab } from '@muster/lab/lab';
 
 jest.setTimeout(300_000);
 

@@ -1,7 +1,7 @@
 // needs: etcdctl root:trixie
-import { putFiles } from '../containers/podman-cluster.ts';
-import { FreshMachines } from '../install/fresh-machines.ts';
-import { Lab, untilText } from '../lab/lab.ts';
+import { FreshMachines } from '@muster/lab/fixtures/fresh-machines';
+import { putFiles } from '@muster/lab/fixtures/podman-cluster';
+import { Lab, untilText } from '@muster/lab/lab';
 
 jest.setTimeout(300_000);
 

@@ -1,8 +1,8 @@
 // lab: 100 s
 import { setTimeout as pause } from 'node:timers/promises';
-import { Cluster, sleeper } from '../lab/cluster.ts';
-import type { Running } from '../lab/cluster.ts';
-import { waitFor } from '../lab/lab.ts';
+import { Cluster, sleeper } from '@muster/lab/cluster';
+import type { Running } from '@muster/lab/cluster';
+import { waitFor } from '@muster/lab/lab';
 
 jest.setTimeout(300_000);
 

@@ -1,18 +1,18 @@
 // lab: 110 s
-import { checkAnswers, checkFence } from '../chaos/checks/check-store.ts';
-import { checkRequests, preparationUser } from '../chaos/checks/check-requests.ts';
-import { sendRequests } from '../chaos/client.ts';
-import type { Evidence, Request } from '../chaos/evidence.ts';
-import { monotonicMs } from '../chaos/evidence.ts';
-import { injectFault } from '../chaos/faults/inject-fault.ts';
-import type { Tools } from '../chaos/faults/inject-fault.ts';
-import { Links } from '../chaos/faults/links.ts';
-import { Observer } from '../chaos/observer.ts';
-import { StoreAccess } from '../chaos/store-access.ts';
-import { StoreRecorder } from '../chaos/store-recorder.ts';
-import { history } from '../chaos/testing/history.ts';
-import { Cluster, sleeper } from '../lab/cluster.ts';
-import { waitFor } from '../lab/lab.ts';
+import { checkRequests, preparationUser } from '@muster/chaos/checks/check-requests';
+import { checkAnswers, checkFence } from '@muster/chaos/checks/check-store';
+import { sendRequests } from '@muster/chaos/client';
+import type { Evidence, Request } from '@muster/chaos/evidence';
+import { monotonicMs } from '@muster/chaos/evidence';
+import { injectFault } from '@muster/chaos/faults/inject-fault';
+import type { Tools } from '@muster/chaos/faults/inject-fault';
+import { Links } from '@muster/chaos/faults/links';
+import { Observer } from '@muster/chaos/observer';
+import { StoreAccess } from '@muster/chaos/store-access';
+import { StoreRecorder } from '@muster/chaos/store-recorder';
+import { history } from '@muster/chaos/testing/history';
+import { Cluster, sleeper } from '@muster/lab/cluster';
+import { waitFor } from '@muster/lab/lab';
 
 jest.setTimeout(300_000);
 

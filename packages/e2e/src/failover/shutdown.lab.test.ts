@@ -2,9 +2,9 @@
 // needs: root:trixie
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { Cluster } from '../lab/cluster.ts';
-import { labSystems, waitFor } from '../lab/lab.ts';
-import type { Probed } from '../lab/lab.ts';
+import { Cluster } from '@muster/lab/cluster';
+import { labSystems, waitFor } from '@muster/lab/lab';
+import type { Probed } from '@muster/lab/lab';
 
 jest.setTimeout(240_000);
 

@@ -1,10 +1,10 @@
 // lab: 100 s
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
-import { putFiles } from '../containers/podman-cluster.ts';
-import { Cluster } from '../lab/cluster.ts';
-import { Lab, untilText } from '../lab/lab.ts';
-import { sequenceIn } from '../lab/testing/sequence.ts';
-import { askExampleWeb, putExampleWeb } from './example-web.ts';
+import { Cluster } from '@muster/lab/cluster';
+import { askExampleWeb, putExampleWeb } from '@muster/lab/fixtures/example-web';
+import { putFiles } from '@muster/lab/fixtures/podman-cluster';
+import { Lab, untilText } from '@muster/lab/lab';
+import { sequenceIn } from '@muster/lab/testing/sequence';
 
 jest.setTimeout(300_000);
 

@@ -1,9 +1,9 @@
 // lab: 70 s
 import { setTimeout as delay } from 'node:timers/promises';
-import { randomFor, whole } from '../chaos/draw.ts';
-import { putFiles } from '../containers/podman-cluster.ts';
-import { Cluster } from '../lab/cluster.ts';
-import { Lab, untilText } from '../lab/lab.ts';
+import { randomFor, whole } from '@muster/chaos/draw';
+import { Cluster } from '@muster/lab/cluster';
+import { putFiles } from '@muster/lab/fixtures/podman-cluster';
+import { Lab, untilText } from '@muster/lab/lab';
 
 const kills = Number(process.env['MUSTER_TEST_KILLS'] ?? 3);
 const random = randomFor(Number(process.env['MUSTER_TEST_SEED'] ?? 1), 'kills');

@@ -1,9 +1,9 @@
 import { writeDrain } from '@muster/api';
 import { downloadPhrase, FilesNoSpaceError, makeManifest } from '@muster/core/files';
 import type { Manifest, UnitHost } from '@muster/core/files';
+import { MemoryCluster } from '@muster/sim/in-memory/cluster';
+import { offlineMs } from '@muster/sim/in-memory/musterd';
 import { FakeContainers } from '@muster/systemd';
-import { MemoryCluster } from '../in-memory.ts';
-import { offlineMs } from '../memory-musterd.ts';
 import { FakeSupply } from './fake-supply.ts';
 
 const tree = (size: number): Manifest =>

@@ -2,9 +2,9 @@
 // needs: root:podman
 import { parseUnitFile, serializeUnitFile } from '@muster/core';
 import { layoutOf, pathExpander, placeFiles } from '@muster/core/files';
-import { countReloads, putFiles, untilPrinted } from '../containers/podman-cluster.ts';
-import { Cluster } from '../lab/cluster.ts';
-import { labSystems, longLease } from '../lab/lab.ts';
+import { Cluster } from '@muster/lab/cluster';
+import { countReloads, putFiles, untilPrinted } from '@muster/lab/fixtures/podman-cluster';
+import { labSystems, longLease } from '@muster/lab/lab';
 
 // Tests what muster relies on when systemd and podman give a unit its files.
 

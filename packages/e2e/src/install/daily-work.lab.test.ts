@@ -1,10 +1,10 @@
 // lab: 50 s
 // needs: root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
-import { putFiles } from '../containers/podman-cluster.ts';
-import { Cluster } from '../lab/cluster.ts';
-import { Lab, untilText } from '../lab/lab.ts';
-import { sequenceIn } from '../lab/testing/sequence.ts';
+import { Cluster } from '@muster/lab/cluster';
+import { putFiles } from '@muster/lab/fixtures/podman-cluster';
+import { Lab, untilText } from '@muster/lab/lab';
+import { sequenceIn } from '@muster/lab/testing/sequence';
 
 // A server and a worker have the .deb, so these verbs meet TLS, a worker's rights and the packaged Node.
 

@@ -2,11 +2,11 @@
 // needs: etcdctl root:trixie
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { X509Certificate } from 'node:crypto';
+import { askExampleWeb, putExampleWeb } from '@muster/lab/fixtures/example-web';
+import { FreshMachines } from '@muster/lab/fixtures/fresh-machines';
+import { Lab, untilText } from '@muster/lab/lab';
+import { sequenceIn } from '@muster/lab/testing/sequence';
 import { issueFirstServer } from '@muster/trust';
-import { askExampleWeb, putExampleWeb } from '../files/example-web.ts';
-import { Lab, untilText } from '../lab/lab.ts';
-import { FreshMachines } from './fresh-machines.ts';
-import { sequenceIn } from '../lab/testing/sequence.ts';
 
 jest.setTimeout(400_000);
 

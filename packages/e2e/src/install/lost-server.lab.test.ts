@@ -1,14 +1,14 @@
 // lab: 160 s, busy
 // needs: root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
-import { fetchMetrics } from '../bench-scale/prometheus.ts';
-import { Cluster } from '../lab/cluster.ts';
-import { Lab, untilText } from '../lab/lab.ts';
-import { runAllCommands } from './all-commands.ts';
-import type { CommandRun } from './all-commands.ts';
-import { ServerLoss } from './server-loss.ts';
-import type { Loss } from './server-loss.ts';
-import { sequenceIn } from '../lab/testing/sequence.ts';
+import { Cluster } from '@muster/lab/cluster';
+import { runAllCommands } from '@muster/lab/fixtures/all-commands';
+import type { CommandRun } from '@muster/lab/fixtures/all-commands';
+import { ServerLoss } from '@muster/lab/fixtures/server-loss';
+import type { Loss } from '@muster/lab/fixtures/server-loss';
+import { Lab, untilText } from '@muster/lab/lab';
+import { fetchMetrics } from '@muster/lab/prometheus';
+import { sequenceIn } from '@muster/lab/testing/sequence';
 
 // Three servers and a worker, installed from the .deb. `npm run bench -- --only lost-server`
 // measures the times, and chaos checks their bounds.

@@ -1,11 +1,11 @@
 // lab: 130 s
 // needs: root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
-import { Cluster, sleeper } from '../lab/cluster.ts';
-import type { Running } from '../lab/cluster.ts';
-import { Lab, untilText } from '../lab/lab.ts';
-import { sequenceIn } from '../lab/testing/sequence.ts';
-import { killAfterEachStep } from './fresh-machines.ts';
+import { Cluster, sleeper } from '@muster/lab/cluster';
+import type { Running } from '@muster/lab/cluster';
+import { killAfterEachStep } from '@muster/lab/fixtures/fresh-machines';
+import { Lab, untilText } from '@muster/lab/lab';
+import { sequenceIn } from '@muster/lab/testing/sequence';
 
 // The only server and a worker, installed from the .deb.
 

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
-import { quote } from '../lab/cluster.ts';
-import { untilText } from '../lab/lab.ts';
-import type { Lab, MachineIdentity } from '../lab/lab.ts';
+import { quote } from '@muster/lab/cluster';
+import { untilText } from '@muster/lab/lab';
+import type { Lab, MachineIdentity } from '@muster/lab/lab';
 
 /** The machines of the lab that play those of a page, by the page's names. */
 export type Cast = Readonly<Record<string, MachineIdentity>>;

@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parse } from 'yaml';
-import { pushImage, putFiles, registry, startRegistry } from '../containers/podman-cluster.ts';
-import { Lab, untilText } from '../lab/lab.ts';
-import { sequenceIn } from '../lab/testing/sequence.ts';
+import { pushImage, putFiles, registry, startRegistry } from '@muster/lab/fixtures/podman-cluster';
+import { Lab, untilText } from '@muster/lab/lab';
+import { sequenceIn } from '@muster/lab/testing/sequence';
 
 // `npm run test:recipes` runs this file. The tunnel gives the machines the addresses of the pages.
 

@@ -1,6 +1,6 @@
 import { copyFile } from 'node:fs/promises';
-import { untilText } from '../lab/lab.ts';
-import type { Lab, MachineStatus } from '../lab/lab.ts';
+import { untilText } from '@muster/lab/lab';
+import type { Lab, MachineStatus } from '@muster/lab/lab';
 
 /** The key of age whose bytes are all 0x42. */
 const identity = 'AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX';

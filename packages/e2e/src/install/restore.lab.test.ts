@@ -1,8 +1,8 @@
 // lab: 330 s, busy
 // needs: etcdctl root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
-import { Lab, untilText } from '../lab/lab.ts';
-import { sequenceIn } from '../lab/testing/sequence.ts';
+import { Lab, untilText } from '@muster/lab/lab';
+import { sequenceIn } from '@muster/lab/testing/sequence';
 import { PageCommands } from './page-commands.ts';
 import { recipient, RestoreLab } from './restore-lab.ts';
 

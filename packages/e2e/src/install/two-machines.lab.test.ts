@@ -3,9 +3,9 @@
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { Lab, untilText } from '../lab/lab.ts';
-import { FreshMachines } from './fresh-machines.ts';
-import { sequenceIn } from '../lab/testing/sequence.ts';
+import { FreshMachines } from '@muster/lab/fixtures/fresh-machines';
+import { Lab, untilText } from '@muster/lab/lab';
+import { sequenceIn } from '@muster/lab/testing/sequence';
 
 jest.setTimeout(300_000);
 

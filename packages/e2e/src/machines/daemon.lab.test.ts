@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { resolve } from 'node:path';
-import { Cluster, sleeper } from '../lab/cluster.ts';
-import { waitFor } from '../lab/lab.ts';
+import { Cluster, sleeper } from '@muster/lab/cluster';
+import { waitFor } from '@muster/lab/lab';
 
 jest.setTimeout(300_000);
 

@@ -1,5 +1,5 @@
-import { askExampleWeb, putExampleWeb } from '../files/example-web.ts';
-import { Lab, waitFor } from '../lab/lab.ts';
+import { askExampleWeb, putExampleWeb } from '@muster/lab/fixtures/example-web';
+import { Lab, waitFor } from '@muster/lab/lab';
 
 jest.setTimeout(300_000);
 

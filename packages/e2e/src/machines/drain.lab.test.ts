@@ -1,10 +1,10 @@
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { Cluster } from '../lab/cluster.ts';
-import { longLease, waitFor } from '../lab/lab.ts';
-import type { Ran } from '../lab/lab.ts';
-import { server } from '../os-updates/update-lab.ts';
-import { ServicePoller } from '../lab/service-poller.ts';
+import { Cluster } from '@muster/lab/cluster';
+import { server } from '@muster/lab/fixtures/update-lab';
+import { longLease, waitFor } from '@muster/lab/lab';
+import type { Ran } from '@muster/lab/lab';
+import { ServicePoller } from '@muster/lab/service-poller';
 
 jest.setTimeout(300_000);
 

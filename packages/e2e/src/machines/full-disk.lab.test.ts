@@ -1,6 +1,6 @@
 // lab: alone
-import { Cluster, sleeper } from '../lab/cluster.ts';
-import { waitFor } from '../lab/lab.ts';
+import { Cluster, sleeper } from '@muster/lab/cluster';
+import { waitFor } from '@muster/lab/lab';
 
 /** musterd is restarted, as by an upgrade, while it cannot write. */
 

@@ -1,5 +1,5 @@
 import { createExplainer } from '@muster/scheduler';
-import { MemoryCluster } from '../in-memory.ts';
+import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
 const [job, app] = ['migrate.service', 'app.service'];
 const jobFile = (program: string): string =>

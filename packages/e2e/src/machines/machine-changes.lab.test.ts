@@ -1,7 +1,7 @@
 // lab: 70 s
-import { Cluster, sleeper } from '../lab/cluster.ts';
-import { longLease, untilText, waitFor } from '../lab/lab.ts';
-import { SharedFile } from '../lab/shared-file.ts';
+import { Cluster, sleeper } from '@muster/lab/cluster';
+import { longLease, untilText, waitFor } from '@muster/lab/lab';
+import { SharedFile } from '@muster/lab/shared-file';
 
 jest.setTimeout(300_000);
 

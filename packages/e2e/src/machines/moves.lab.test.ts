@@ -1,5 +1,5 @@
-import { Cluster } from '../lab/cluster.ts';
-import { waitFor } from '../lab/lab.ts';
+import { Cluster } from '@muster/lab/cluster';
+import { waitFor } from '@muster/lab/lab';
 
 jest.setTimeout(300_000);
 

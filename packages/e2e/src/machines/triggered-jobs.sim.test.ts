@@ -1,6 +1,6 @@
 import type { MachineTask } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
-import { MemoryCluster } from '../in-memory.ts';
+import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
 const origin = { by: 'test' };
 const drain = { type: 'drain', state: 'draining', since: 0, units: 2, origin } as const;

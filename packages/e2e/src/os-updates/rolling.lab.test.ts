@@ -1,8 +1,8 @@
 // lab: 150 s
-import { Lab, longLease } from '../lab/lab.ts';
-import { stageUpdate } from './fake-os.ts';
-import { ports, rackOf, services, turnOn } from './five-machines.ts';
-import { isOut, UpdateLab } from './update-lab.ts';
+import { stageUpdate } from '@muster/lab/fixtures/fake-os';
+import { ports, rackOf, services, turnOn } from '@muster/lab/fixtures/five-machines';
+import { isOut, UpdateLab } from '@muster/lab/fixtures/update-lab';
+import { Lab, longLease } from '@muster/lab/lab';
 
 const lab = new Lab();
 afterAll(() => lab.down(), 60_000);

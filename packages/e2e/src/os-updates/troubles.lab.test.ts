@@ -1,9 +1,9 @@
 // lab: 180 s
 // needs: root:trixie
-import { Lab, labSystems, waitFor } from '../lab/lab.ts';
-import { downtimesOf, stageUpdate } from './fake-os.ts';
-import { server, UpdateLab } from './update-lab.ts';
-import type { Row } from './update-lab.ts';
+import { downtimesOf, stageUpdate } from '@muster/lab/fixtures/fake-os';
+import { server, UpdateLab } from '@muster/lab/fixtures/update-lab';
+import type { Row } from '@muster/lab/fixtures/update-lab';
+import { Lab, labSystems, waitFor } from '@muster/lab/lab';
 
 /* Three machines with a member of etcd in each. Each test goes on where the one before has ended. */
 

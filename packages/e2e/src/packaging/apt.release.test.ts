@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
-import { testLabName } from '../lab/lab.ts';
+import { testLabName } from '@muster/lab/lab';
+import { builds, previousVersion, repository, sh, version } from '@muster/lab/packages';
 import { PackageLab } from './machine.ts';
-import { builds, previousVersion, repository, sh, version } from './packages.ts';
 
 // Each machine serves the repository to itself over HTTP. Each test continues where the one before
 // has ended.

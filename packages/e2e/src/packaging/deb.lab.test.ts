@@ -2,9 +2,9 @@
 // needs: root:trixie deb
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { Lab, labSystems, testLabName } from '../lab/lab.ts';
+import { Lab, labSystems, testLabName } from '@muster/lab/lab';
+import { builds, previousVersion, recordFigure, sh, version } from '@muster/lab/packages';
 import { PackageLab } from './machine.ts';
-import { builds, previousVersion, recordFigure, sh, version } from './packages.ts';
 
 // The life of the .deb on a machine. Each test continues where the one before has ended.
 

@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from 'node:fs/promises';
-import type { Lab } from '../lab/lab.ts';
-import { sh } from './packages.ts';
+import type { Lab } from '@muster/lab/lab';
+import { sh } from '@muster/lab/packages';
 
 /**
  * The lab has no way out, so this system fetches from Debian what `apt install` would fetch on

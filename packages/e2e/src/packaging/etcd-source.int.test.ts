@@ -7,7 +7,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { repository, sh } from './packages.ts';
+import { repository, sh } from '@muster/lab/packages';
 
 // `scripts/package --etcd` runs in a copy of the scripts, with a mirror on loopback.
 

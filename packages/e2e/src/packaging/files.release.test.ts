@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { builds, recordFigure, repository, sh, version } from './packages.ts';
+import { builds, recordFigure, repository, sh, version } from '@muster/lab/packages';
 
 jest.setTimeout(120_000);
 

@@ -1,11 +1,11 @@
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { chmod, copyFile } from 'node:fs/promises';
+import { Outside } from '@muster/lab/fixtures/outside';
+import { Lab, untilText } from '@muster/lab/lab';
+import { builds, version } from '@muster/lab/packages';
+import { sequenceIn } from '@muster/lab/testing/sequence';
 import { PageCommands } from '../install/page-commands.ts';
-import { Lab, untilText } from '../lab/lab.ts';
-import { sequenceIn } from '../lab/testing/sequence.ts';
-import { Outside } from '../routes/outside.ts';
 import { mirrorDebian } from './debian-mirror.ts';
-import { builds, version } from './packages.ts';
 
 jest.setTimeout(1_800_000);
 

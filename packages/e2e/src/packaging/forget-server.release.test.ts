@@ -1,7 +1,7 @@
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
-import { Cluster, sleeper } from '../lab/cluster.ts';
-import { Lab, untilText } from '../lab/lab.ts';
-import { sequenceIn } from '../lab/testing/sequence.ts';
+import { Cluster, sleeper } from '@muster/lab/cluster';
+import { Lab, untilText } from '@muster/lab/lab';
+import { sequenceIn } from '@muster/lab/testing/sequence';
 
 jest.setTimeout(300_000);
 

@@ -1,5 +1,5 @@
-import { Lab, waitFor } from '../lab/lab.ts';
-import type { UpOptions } from '../lab/lab.ts';
+import { Lab, waitFor } from '@muster/lab/lab';
+import type { UpOptions } from '@muster/lab/lab';
 
 /** A lab without etcd and musterd, on whose first machine a test installs a package. */
 export class PackageLab extends Lab {

@@ -1,6 +1,6 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { builds, repository, sh, version } from './packages.ts';
+import { builds, repository, sh, version } from '@muster/lab/packages';
 
 jest.setTimeout(300_000);
 

@@ -2,11 +2,11 @@
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { Cluster, sleeper } from '../lab/cluster.ts';
-import { Lab, waitFor } from '../lab/lab.ts';
-import type { Ran } from '../lab/lab.ts';
-import { buildOf, currentBuild, makeLeader } from '../lab/releases.ts';
-import { SharedFile } from '../lab/shared-file.ts';
+import { Cluster, sleeper } from '@muster/lab/cluster';
+import { Lab, waitFor } from '@muster/lab/lab';
+import type { Ran } from '@muster/lab/lab';
+import { buildOf, currentBuild, makeLeader } from '@muster/lab/releases';
+import { SharedFile } from '@muster/lab/shared-file';
 
 // Runs the releases before the last one and this version in one cluster. Each test continues where
 // the one before has ended.

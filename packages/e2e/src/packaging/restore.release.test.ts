@@ -1,8 +1,8 @@
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
-import { killAfterEachStep } from '../install/fresh-machines.ts';
+import { killAfterEachStep } from '@muster/lab/fixtures/fresh-machines';
+import { Lab, untilText } from '@muster/lab/lab';
+import { sequenceIn } from '@muster/lab/testing/sequence';
 import { recipient, RestoreLab } from '../install/restore-lab.ts';
-import { Lab, untilText } from '../lab/lab.ts';
-import { sequenceIn } from '../lab/testing/sequence.ts';
 
 // `restore` and `recover` are killed at each step, which takes too long for each commit.
 

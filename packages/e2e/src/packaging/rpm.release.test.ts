@@ -1,6 +1,6 @@
-import { testLabName } from '../lab/lab.ts';
+import { testLabName } from '@muster/lab/lab';
+import { builds, version } from '@muster/lab/packages';
 import { PackageLab } from './machine.ts';
-import { builds, version } from './packages.ts';
 
 // The machines are Debian with this system's rpm, which knows none of the installed packages, so
 // dependencies are not checked. Each test continues where the one before has ended.

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { testLabName } from '../lab/lab.ts';
+import { testLabName } from '@muster/lab/lab';
+import { builds, recordFigure, sh, version } from '@muster/lab/packages';
 import { PackageLab } from './machine.ts';
-import { builds, recordFigure, sh, version } from './packages.ts';
 
 // The lab's machines have no loop devices, so they get the extension as a directory. Each test
 // continues where the one before has ended.

@@ -1,10 +1,10 @@
 // lab: 80 s
 // needs: git
+import { Cluster } from '@muster/lab/cluster';
+import { UnitRepository } from '@muster/lab/fixtures/unit-repository';
+import { longLease, waitFor } from '@muster/lab/lab';
 import type { ProjectRequest } from '@muster/protocol';
-import { Cluster } from '../lab/cluster.ts';
 import { holdApply } from './held-apply.ts';
-import { longLease, waitFor } from '../lab/lab.ts';
-import { UnitRepository } from './unit-repository.ts';
 
 jest.setTimeout(300_000);
 

@@ -4,15 +4,15 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
-import { Cluster } from '../lab/cluster.ts';
+import { Cluster } from '@muster/lab/cluster';
+import { UnitRepository } from '@muster/lab/fixtures/unit-repository';
+import type { Files } from '@muster/lab/fixtures/unit-repository';
+import { waitFor } from '@muster/lab/lab';
+import type { Ran } from '@muster/lab/lab';
+import { roundsMissedByMore, ServicePoller } from '@muster/lab/service-poller';
+import type { Polled } from '@muster/lab/service-poller';
+import { Random } from '@muster/sim/random';
 import { holdApply } from './held-apply.ts';
-import { waitFor } from '../lab/lab.ts';
-import type { Ran } from '../lab/lab.ts';
-import { roundsMissedByMore, ServicePoller } from '../lab/service-poller.ts';
-import type { Polled } from '../lab/service-poller.ts';
-import { Random } from '../sim/random.ts';
-import { UnitRepository } from './unit-repository.ts';
-import type { Files } from './unit-repository.ts';
 
 jest.setTimeout(180_000);
 

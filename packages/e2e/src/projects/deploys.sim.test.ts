@@ -1,5 +1,5 @@
 import { nameTable } from '@muster/core';
-import type { MemoryMachine } from '../in-memory.ts';
+import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 import { ProjectCluster } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 

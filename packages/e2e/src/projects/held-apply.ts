@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pipeline } from 'node:stream';
-import type { Ran } from '../lab/lab.ts';
+import type { Ran } from '@muster/lab/lab';
 
 /** A `musterctl apply` that has its plan, and whose request to store it has not reached musterd. */
 export interface HeldApply {

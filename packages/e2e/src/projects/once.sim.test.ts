@@ -1,8 +1,8 @@
 import type { UnitRequest } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
+import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
+import { offlineMs } from '@muster/sim/in-memory/musterd';
 import { FakeSystemd } from '@muster/systemd';
-import type { MemoryMachine } from '../in-memory.ts';
-import { offlineMs } from '../memory-musterd.ts';
 import { ProjectCluster } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 

@@ -16,7 +16,7 @@ import type {
   UnitsPlannedBody,
 } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
-import { MemoryCluster } from '../in-memory.ts';
+import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
 export type Units = NonNullable<ProjectRequest['units']>;
 

@@ -1,8 +1,8 @@
 // lab: 120 s
 // needs: git sshd
-import { putFiles, untilPrinted } from '../containers/podman-cluster.ts';
-import { waitFor } from '../lab/lab.ts';
-import { SyncedCluster } from './synced-cluster.ts';
+import { putFiles, untilPrinted } from '@muster/lab/fixtures/podman-cluster';
+import { SyncedCluster } from '@muster/lab/fixtures/synced-cluster';
+import { waitFor } from '@muster/lab/lab';
 
 jest.setTimeout(300_000);
 

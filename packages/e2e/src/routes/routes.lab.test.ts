@@ -1,13 +1,13 @@
 // lab: 160 s
 // needs: root:trixie deb
-import type { Observation, Shop } from '../deploy/shop.ts';
-import { monotonicMs } from '../discovery/name-clients.ts';
-import { Cluster } from '../lab/cluster.ts';
-import { Lab, untilText } from '../lab/lab.ts';
-import { Outside } from './outside.ts';
-import { Pebble } from './pebble.ts';
-import { chatHost, shopHost } from './programs.ts';
-import { Site } from './site.ts';
+import { Cluster } from '@muster/lab/cluster';
+import { monotonicMs } from '@muster/lab/fixtures/name-clients';
+import { Outside } from '@muster/lab/fixtures/outside';
+import { Pebble } from '@muster/lab/fixtures/pebble';
+import type { Observation, Shop } from '@muster/lab/fixtures/shop';
+import { Site } from '@muster/lab/fixtures/site';
+import { chatHost, shopHost } from '@muster/lab/fixtures/site-programs';
+import { Lab, untilText } from '@muster/lab/lab';
 
 jest.setTimeout(420_000);
 

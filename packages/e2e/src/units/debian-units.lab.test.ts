@@ -2,7 +2,7 @@
 import { lstatSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseUnitFile, parseUnitName, serializeUnitFile, unitTypes } from '@muster/core';
-import { Lab } from '../lab/lab.ts';
+import { Lab } from '@muster/lab/lab';
 import { differences, putFiles, readProperties } from './unit-properties.ts';
 import type { Properties } from './unit-properties.ts';
 

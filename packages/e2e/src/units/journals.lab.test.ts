@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
-import { Cluster } from '../lab/cluster.ts';
-import { longLease, waitFor } from '../lab/lab.ts';
+import { Cluster } from '@muster/lab/cluster';
+import { longLease, waitFor } from '@muster/lab/lab';
 
 jest.setTimeout(400_000);
 

@@ -1,6 +1,6 @@
 import { countRestart, SystemdUnavailableError } from '@muster/core';
-import { MemoryCluster } from '../in-memory.ts';
-import type { MemoryMachine } from '../in-memory.ts';
+import { MemoryCluster } from '@muster/sim/in-memory/cluster';
+import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 
 // musterd is killed between the two checkpoints of a restart.
 

@@ -1,7 +1,7 @@
-import { sleeper } from '../lab/cluster.ts';
-import type { Cluster } from '../lab/cluster.ts';
-import { waitFor } from '../lab/lab.ts';
-import { useSharedCluster } from '../lab/testing/shared-cluster.ts';
+import { sleeper } from '@muster/lab/cluster';
+import type { Cluster } from '@muster/lab/cluster';
+import { waitFor } from '@muster/lab/lab';
+import { useSharedCluster } from '@muster/lab/testing/shared-cluster';
 
 jest.setTimeout(300_000);
 

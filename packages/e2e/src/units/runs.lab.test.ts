@@ -1,10 +1,10 @@
 // lab: 70 s
 // needs: tmux postgresql
 import { hash } from 'node:crypto';
-import { putFiles } from '../containers/podman-cluster.ts';
-import { Cluster } from '../lab/cluster.ts';
-import { Lab, longLease, testLabName, untilText } from '../lab/lab.ts';
-import type { Ran } from '../lab/lab.ts';
+import { Cluster } from '@muster/lab/cluster';
+import { putFiles } from '@muster/lab/fixtures/podman-cluster';
+import { Lab, longLease, testLabName, untilText } from '@muster/lab/lab';
+import type { Ran } from '@muster/lab/lab';
 
 jest.setTimeout(300_000);
 

@@ -1,8 +1,8 @@
 // lab: 110 s
 // needs: root:trixie
-import { Cluster } from '../lab/cluster.ts';
-import { labSystems, longLease, waitFor } from '../lab/lab.ts';
-import type { Ran } from '../lab/lab.ts';
+import { Cluster } from '@muster/lab/cluster';
+import { labSystems, longLease, waitFor } from '@muster/lab/lab';
+import type { Ran } from '@muster/lab/lab';
 
 // `start` and `stop` refer to what runs now, even if a unit was started or stopped without muster.
 

@@ -1,9 +1,9 @@
 // lab: 100 s
 // needs: root:trixie
 import { createHash } from 'node:crypto';
-import { fetchMetrics, total } from '../bench-scale/prometheus.ts';
-import { Cluster, sleeper } from '../lab/cluster.ts';
-import { labSystems, waitFor } from '../lab/lab.ts';
+import { Cluster, sleeper } from '@muster/lab/cluster';
+import { labSystems, waitFor } from '@muster/lab/lab';
+import { fetchMetrics, total } from '@muster/lab/prometheus';
 
 /** Units that systemd does not simply start or stop on request. */
 

@@ -1,8 +1,8 @@
 // lab: 240 s
 // needs: root:trixie
 import { resolve } from 'node:path';
-import { Cluster, sleeper } from '../lab/cluster.ts';
-import { labSystems, waitFor } from '../lab/lab.ts';
+import { Cluster, sleeper } from '@muster/lab/cluster';
+import { labSystems, waitFor } from '@muster/lab/lab';
 
 // Tests everything that muster uses of systemd, with each version of systemd that the lab has.
 

@@ -1,6 +1,6 @@
 // lab: 40 s
-import { Cluster } from '../lab/cluster.ts';
-import { untilText } from '../lab/lab.ts';
+import { Cluster } from '@muster/lab/cluster';
+import { untilText } from '@muster/lab/lab';
 
 // Each timer has one time. A slow computer changes which machine runs a job, but never how often.
 

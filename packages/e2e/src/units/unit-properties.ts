@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import type { Lab } from '../lab/lab.ts';
+import type { Lab } from '@muster/lab/lab';
 
 /** unit → property → value as JSON, with the properties that `systemctl show` prints. */
 export type Properties = ReadonlyMap<string, ReadonlyMap<string, string>>;

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
+import { sleeper } from '@muster/lab/cluster';
+import type { Cluster } from '@muster/lab/cluster';
+import { waitFor } from '@muster/lab/lab';
+import { useSharedCluster } from '@muster/lab/testing/shared-cluster';
 import type { UnitRequest } from '@muster/protocol';
-import { sleeper } from '../lab/cluster.ts';
-import type { Cluster } from '../lab/cluster.ts';
-import { waitFor } from '../lab/lab.ts';
-import { useSharedCluster } from '../lab/testing/shared-cluster.ts';
 
 jest.setTimeout(300_000);
 

@@ -1,7 +1,7 @@
-import type { Cluster } from '../lab/cluster.ts';
-import { waitFor } from '../lab/lab.ts';
-import type { Ran } from '../lab/lab.ts';
-import { useSharedCluster } from '../lab/testing/shared-cluster.ts';
+import type { Cluster } from '@muster/lab/cluster';
+import { waitFor } from '@muster/lab/lab';
+import type { Ran } from '@muster/lab/lab';
+import { useSharedCluster } from '@muster/lab/testing/shared-cluster';
 
 // Tests musterctl's verbs as a user types them, on machines with a real systemd.
 

@@ -1,5 +1,5 @@
-import { Cluster } from '../../../e2e/src/lab/cluster.ts';
-import { Lab } from '../../../e2e/src/lab/lab.ts';
+import { Cluster } from '../../../lab/src/cluster.ts';
+import { Lab } from '../../../lab/src/lab.ts';
 import { launchBrowser, openTab, sees, until } from './browser.ts';
 import { billingUnit } from './lab-units.ts';
 import { startWeb } from './web-process.ts';

@@ -1,0 +1,82 @@
+import { setTimeout as pause } from 'node:timers/promises';
+import { namedPort, openNamedShop } from '@muster/lab/fixtures/named-shop';
+import type { Observation, Shop } from '@muster/lab/fixtures/shop';
+import { faults } from '@muster/lab/fixtures/shop-programs';
+import type { Lab } from '@muster/lab/lab';
+import { say, step } from './progress.ts';
+import { seconds } from './row.ts';
+import type { AddRows, Row } from './row.ts';
+
+const check = 'Check=/up';
+/** The default of `CheckStartSec=`, and the time that muster may need besides. */
+const verdictMs = 30_000 + 15_000;
+const quietMs = 10_000;
+
+/** Measures what the clients of a name notice of changes, with three instances and with one. */
+export async function deployRows(lab: Lab, add: AddRows): Promise<void> {
+  const shop = await openNamedShop(lab, check);
+  const measure = async (what: string, event: () => Promise<Observation>): Promise<void> => {
+    step(what);
+    add(rowOf(what, await event()));
+  };
+  await shop.scale(3);
+  await measure('no event', () =>
+    shop.observe(() => pause(quietMs, { status: 0, stdout: '', stderr: '' })),
+  );
+  await measureChanges(shop, '3 instances', add);
+  await measure('3 instances: scale-down to 2', () => shop.scale(2));
+  // With three instances, the drained one has no machine to go to.
+  await measure('2 instances: drain', () => shop.drain());
+  await measure('2 instances: scale-down to 1', () => shop.scale(1));
+  await measureChanges(shop, '1 instance', add);
+}
+
+async function measureChanges(shop: Shop, size: string, add: AddRows): Promise<void> {
+  step(`${size}: a deploy without ${check}, and one with it`);
+  // A stop waits if the running or the next file has a check, so the floor is the second deploy.
+  shop.options = namedPort;
+  await shop.deploy();
+  const floor = await shop.deploy();
+  shop.options = `${namedPort}\n${check}`;
+  await shop.deploy();
+  const deploy = rowOf(`${size}: deploy`, await shop.deploy());
+  add({ ...deploy, floor: `${summary(floor)} (without Check=)` });
+  const events = {
+    'new credential': () => shop.changeCredential(),
+    drain: () => shop.drain(),
+    'musterctl reboot': () => shop.reboot(),
+  };
+  for (const [name, event] of Object.entries(events)) {
+    step(`${size}: ${name}`);
+    add(rowOf(`${size}: ${name}`, await event()));
+  }
+  for (const fault of faults) {
+    const what = `${size}: a version that ${fault}`;
+    step(what);
+    const seen = await shop.deploy(fault);
+    const row = rowOf(what, seen, 1);
+    const target = `${row.target}, <= ${verdictMs / 1000} s`;
+    add({ ...row, target, isMet: row.isMet && seen.ms <= verdictMs });
+  }
+  step(`${size}: a good version again`);
+  await shop.deploy();
+}
+
+export function rowOf(what: string, seen: Observation, status = 0): Row {
+  const { requests, errors, ran } = seen;
+  for (const error of new Set(errors)) say(`a request failed with: ${error}`);
+  if (ran.status !== status) say(`the command said:\n${ran.stdout}${ran.stderr}`);
+  const showsStatus = status !== 0 || ran.status !== 0;
+  return {
+    what,
+    measured: `${summary(seen)}${showsStatus ? `, exit status ${ran.status}` : ''}`,
+    floor: null,
+    ratio: null,
+    target: `none failed${status === 0 ? '' : `, exit status ${status}`}`,
+    isMet: requests > 0 && errors.length === 0 && ran.status === status,
+  };
+}
+
+function summary({ requests, errors, ms }: Observation): string {
+  return `${requests} requests, ${errors.length} failed, ${seconds(ms)}`;
+}

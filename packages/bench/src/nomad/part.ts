@@ -1,0 +1,54 @@
+import type { Outside } from '@muster/lab/fixtures/outside';
+import type { Product } from './product.ts';
+
+export const fullSizes = {
+  samples: 3,
+  starts: 20,
+  group: 20,
+  many: 300,
+  settleMs: 40_000,
+  // Both products do some work every 10 s, so a span is a multiple of that.
+  restMs: 20_000,
+};
+export const quickSizes = {
+  samples: 1,
+  starts: 3,
+  group: 4,
+  many: 12,
+  settleMs: 4000,
+  restMs: 4000,
+};
+export type Sizes = Readonly<typeof fullSizes>;
+
+/** A row of the table. Less is better in each. One without a target explains another row. */
+export interface Figure {
+  readonly what: string;
+  /** The target for muster's median, as a multiple of Nomad's. */
+  readonly times?: number;
+  /** The target for muster's median, in the row's unit. */
+  readonly most?: number;
+  readonly isMusterOnly?: true;
+  /** The worst samples are compared too, because a median would hide one harmful run. */
+  readonly isHarm?: true;
+}
+
+/** Returns a row in which muster must not be behind. */
+export const level = (what: string): Figure => ({ what, times: 1 });
+
+/** Returns such a row for a count of failures. */
+export const harm = (what: string): Figure => ({ ...level(what), isHarm: true });
+
+export interface Scene {
+  readonly product: Product;
+  readonly outside: Outside;
+  readonly record: (figure: Figure, value: number) => void;
+}
+
+/** Rows that are measured together. */
+export interface Part {
+  readonly figures: Readonly<Record<string, Figure>>;
+  /** Each sample needs an empty cluster. Otherwise only the first does, and one after a failure. */
+  readonly isSingleUse?: true;
+  /** Sets an empty cluster up. @returns the function that takes a sample */
+  readonly prepare: (scene: Scene) => Promise<() => Promise<void>>;
+}

@@ -1,0 +1,68 @@
+import { Lab } from '@muster/lab/lab';
+import { deployRows } from './deploys.ts';
+import { routeOutageRows, routeRows, singleRouteRows } from './routes.ts';
+import { deployParts, filesParts } from './arguments.ts';
+import type { Arguments, OwnCase } from './arguments.ts';
+import { backupRows } from './backup.ts';
+import { containerRows } from './containers.ts';
+import { fileRows } from './files/file-rows.ts';
+import { lostServerRows } from './lost-server.ts';
+import { nameOutageRows, nameRows } from './names.ts';
+import { step } from './progress.ts';
+import type { AddRows } from './row.ts';
+import { runRows } from './runs.ts';
+import { setupRows } from './setup.ts';
+import { packagedNode } from './shape.ts';
+import { syncRows } from './sync.ts';
+
+/** The cases with machines of their own that `--all` has. The others are too long for it. */
+export const casesOfAll: readonly OwnCase[] = ['containers', 'join', 'names', 'sync'];
+
+const measures: Record<OwnCase, (lab: Lab, add: AddRows, options: Arguments) => Promise<void>> = {
+  backup: backupRows,
+  containers: containerRows,
+  deploy: async (lab, add, { parts }) => {
+    const rows = { names: deployRows, routes: routeRows, single: singleRouteRows };
+    for (const part of deployParts.filter((each) => parts.includes(each))) {
+      await rows[part](lab, add);
+      await lab.down();
+    }
+  },
+  files: (lab, add, { parts }) =>
+    fileRows(
+      lab,
+      add,
+      filesParts.filter((each) => parts.includes(each)),
+    ),
+  join: setupRows,
+  'lost-server': (lab, add, { isQuick }) => lostServerRows(lab, { rounds: isQuick ? 2 : 10, add }),
+  names: nameRows,
+  outage: nameOutageRows,
+  'route-outage': routeOutageRows,
+  runs: runRows,
+  sync: syncRows,
+};
+
+/** Measures a case that boots the machines that it needs, and removes them. */
+export async function measureOwnCase(
+  name: OwnCase,
+  options: Arguments,
+  add: AddRows,
+): Promise<void> {
+  const lab = new Lab('bench');
+  step(`the case ${name}, on machines of its own`);
+  try {
+    await measures[name](lab, add, options);
+  } finally {
+    await lab.down();
+  }
+}
+
+/** Names the shape and the Node of a case. Without the .deb, machines have this system's Node. */
+export function describeOwnCase(name: OwnCase): string {
+  if (name === 'backup' || name === 'files' || name === 'lost-server') {
+    return `shape installed, musterd on Node ${packagedNode()}`;
+  }
+  const shape = name === 'join' ? 'init and join without the .deb' : 'shape own-etcd';
+  return `${shape}, musterd on Node ${process.version}`;
+}

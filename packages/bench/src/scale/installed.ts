@@ -1,0 +1,133 @@
+import { spawn } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { parseEnv } from 'node:util';
+import type { Holder } from '@muster/core';
+import { urlOf, writeMembership } from '@muster/host';
+import { waitFor } from '@muster/lab/lab';
+import { fetchMetrics } from '@muster/lab/prometheus';
+import type { Samples } from '@muster/lab/prometheus';
+import { MemoryKnownStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
+import { packagedEtcd } from '@muster/registry/testing';
+import { LocalEtcd, ownKey, saveCertificates } from '@muster/servers';
+import { createAuthorities, etcdUserOf, firstHolder, issue, publicKeyOf } from '@muster/trust';
+import type { Endings } from './endings.ts';
+import { etcdTlsOf } from './member-parts.ts';
+import type { Member } from './member-parts.ts';
+import { serviceEnvironment } from './service-files.ts';
+import { machineId, noLog } from './simulated-machine.ts';
+import { clock } from './simulator.ts';
+
+/** The etcd of a cluster, and what its machines need to use it. */
+export interface Ground {
+  readonly endpoint: string;
+  readonly etcdMetrics: () => Promise<Samples>;
+  /** The index is the number of the machine. null: etcd is open to all. */
+  readonly members: readonly Member[] | null;
+}
+
+interface Installation {
+  readonly directory: string;
+  readonly prefix: string;
+  readonly machines: number;
+  /** etcd gets the settings of "A large cluster" in docs/reference/performance.md. */
+  readonly isLarge: boolean;
+}
+
+/**
+ * Leaves files, records and users as `musterctl init` and a `join` of each worker do, and starts the
+ * packaged etcd. The last machine is the server, whose musterd finds its state in `directory`.
+ */
+export async function install(
+  { directory, prefix, machines, isLarge }: Installation,
+  endings: Endings,
+  say: (text: string) => void,
+): Promise<Ground> {
+  const network = `127.${randomInt(1, 255)}`;
+  const addressOf = (number: number): string => `${network}.${number >> 7}.${(number % 128) + 1}`;
+  const address = addressOf(machines - 1);
+  const state = join(directory, 'state');
+  const id = readFileSync('/etc/machine-id', 'utf8').trim();
+  const hostname = `simulated-${machines - 1}`;
+  const key = await ownKey(state);
+  const authorities = await createAuthorities(hostname, Date.now());
+  const origin = { by: 'bench', at: Date.now() };
+  const server = firstHolder({ key, machine: { id, hostname, address } }, origin);
+  const workers = Array.from({ length: machines - 1 }, (_, number): Holder => {
+    const names = { name: machineId(number), hostname: `simulated-${number}` };
+    return { ...server, ...names, role: 'worker', address: null };
+  });
+  const publicKey = publicKeyOf(key);
+  const memberOf = async (holder: Holder, number: number): Promise<Member> => ({
+    id: holder.name,
+    address: addressOf(number),
+    serverUrl: urlOf(address, 'api'),
+    key,
+    issued: { ...(await issue(authorities, holder, { publicKey })), servers: [] },
+  });
+  const own = await memberOf(server, machines - 1);
+  const members = [...(await Promise.all(workers.map(memberOf))), own];
+  await saveCertificates(state, own.issued);
+  const location = { prefix, servers: [address], etcd: null };
+  await writeMembership(state, { role: 'server', machine: id, address, by: 'init', ...location });
+  const setup = { name: id, address, peers: [], token: id };
+  await new LocalEtcd(state).configure({ ...setup, isNew: true });
+
+  const program = await providePrograms(directory);
+  const [endpoint, tls] = [urlOf(address, 'etcd'), etcdTlsOf(own)];
+  const httpUrl = isLarge ? `https://${address}:7453` : endpoint;
+  const { store, roster, users } = openEtcdAdmin({ endpoints: [endpoint], tls, prefix });
+  const knownStore = new MemoryKnownStore();
+  const registry = openRegistryOn(store, { prefix, machineId: id, clock, log: noLog, knownStore });
+  const startEtcd = async (overrides = {}): Promise<() => Promise<void>> => {
+    const stop = runEtcd(program, state, overrides);
+    await endings.add(stop);
+    await waitFor('etcd', async () => ({ done: true, value: await roster.read() }), 120_000);
+    return stop;
+  };
+  try {
+    // Each worker takes a dozen writes, which are not measured and need not wait for the disk.
+    const stop = await startEtcd({ ETCD_UNSAFE_NO_FSYNC: 'true', GOGC: '1000' });
+    await registry.access.found(authorities, server);
+    for (const worker of workers) await registry.access.writeHolder(worker);
+    const flags = { isReady: true, isEndpoint: true, lostMember: null };
+    await roster.changeServers(() => [{ machine: id, hostname, address, ...flags }]);
+    say(`adding ${workers.length} users to etcd`);
+    await users.addWorkers(new Map(workers.map((each) => [etcdUserOf(each), each.name])));
+    await users.addServer(etcdUserOf(server));
+    say('restarting etcd');
+    await stop();
+    await new LocalEtcd(state).configure(setup);
+    await startEtcd(isLarge ? { ETCD_LISTEN_CLIENT_HTTP_URLS: httpUrl, GOGC: '200' } : {});
+    await users.enforce();
+  } finally {
+    await registry.close();
+  }
+  return { endpoint, members, etcdMetrics: () => fetchMetrics(httpUrl, tls) };
+}
+
+/** Fills the folder that comes first in the server's `PATH`. Returns the path of etcd. */
+async function providePrograms(directory: string): Promise<string> {
+  const etcd = join(await packagedEtcd(), 'etcd');
+  mkdirSync(join(directory, 'bin'));
+  // A server starts and restarts its etcd, and must not reach the systemd of this system for that.
+  for (const [name, command] of Object.entries({ systemctl: 'true', etcd: `exec '${etcd}' "$@"` }))
+    writeFileSync(join(directory, 'bin', name), `#!/bin/sh\n${command}\n`, { mode: 0o755 });
+  return join(directory, 'bin/etcd');
+}
+
+/** Starts etcd as muster-etcd.service does. Returns a function that ends it. */
+function runEtcd(program: string, state: string, overrides: object): () => Promise<void> {
+  const settings = readFileSync(join(state, 'etcd/etcd.env'), 'utf8');
+  writeFileSync(join(state, 'etcd/etcd.env.started'), settings);
+  const env = { ...serviceEnvironment('muster-etcd.service'), ...parseEnv(settings), ...overrides };
+  const child = spawn(program, { env, stdio: 'ignore' });
+  const ended = once(child, 'exit');
+  return async () => {
+    // An orderly end would wait for the open watches, and the log has all writes anyway.
+    child.kill('SIGKILL');
+    await ended;
+  };
+}

@@ -1,0 +1,109 @@
+import { createHash } from 'node:crypto';
+import { buffer } from 'node:stream/consumers';
+import { CredentialKeeper, OwnAddresses } from '@muster/agent';
+import { createApiClient } from '@muster/client';
+import type { Clock, Log } from '@muster/core';
+import { makeManifest } from '@muster/core/files';
+import { MemoryTreeStore } from '@muster/files';
+import type { Credentials } from '@muster/protocol';
+import { assignedTrees, MachineTrees, treesAtPaths } from '@muster/provision';
+import type { TreePeer } from '@muster/provision';
+import type { MemoryAssignmentStore, Registry } from '@muster/registry';
+import { MemoryCredentialFiles } from '@muster/sim/in-memory/credential-files';
+import { memoryUnitHost } from '@muster/sim/in-memory/unit-host';
+import type { FakeSystemd } from '@muster/systemd';
+import { serverName } from '@muster/trust';
+
+/** A machine has this after `musterctl init` or `join`. */
+export interface Member {
+  readonly id: string;
+  readonly address: string;
+  readonly serverUrl: string;
+  readonly key: string;
+  readonly issued: Credentials;
+}
+
+export const architecture = 'x86-64';
+
+/** The only file of `programTree`. */
+export const program = Buffer.alloc(100_000, 'program');
+
+export const programTree = makeManifest([
+  { type: 'folder', path: '' },
+  {
+    type: 'file',
+    path: 'program',
+    size: program.length,
+    sha256: createHash('sha256').update(program).digest('hex'),
+    isExecutable: true,
+  },
+]);
+
+export function etcdTlsOf({ id, key, issued }: Member): Record<'ca' | 'cert' | 'key', Buffer> {
+  if (issued.etcd === undefined) throw new Error(`${id} has no certificate for etcd`);
+  const { ca, cert } = issued.etcd;
+  return { ca: Buffer.from(ca), cert: Buffer.from(cert), key: Buffer.from(key) };
+}
+
+/** A worker that holds the tree gives it from memory, because simulated machines have no API. */
+const otherWorker: TreePeer = {
+  treeManifest: async () => programTree,
+  async *readTree(_, selection) {
+    yield* MemoryTreeStore.stream(programTree, selection).chunks;
+  },
+};
+
+interface Parts {
+  readonly registry: Registry;
+  readonly systemd: FakeSystemd;
+  readonly assignments: MemoryAssignmentStore;
+  readonly store: MemoryTreeStore;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** Returns the agent's parts for names, credentials and files. They ask the server over TLS. */
+export function memberParts(
+  { id, key, issued: { ca, cert }, serverUrl }: Member,
+  { registry, systemd, assignments, store, clock, log }: Parts,
+) {
+  const target = { endpoint: serverUrl, tls: { ca, cert, key, servername: serverName } };
+  const server = () => createApiClient({ ...target, isPeer: true });
+  const peer: TreePeer = {
+    treeManifest: (...call) => server().treeManifest(...call),
+    async *readTree(digest, selection, signal) {
+      await buffer(server().readTree(digest, selection, signal));
+      // The store in memory has a stream of its own kind.
+      yield* MemoryTreeStore.stream(programTree, selection).chunks;
+    },
+  };
+  const installed = async () => [...systemd.texts.values()].flatMap(treesAtPaths);
+  const assigned = () => assignedTrees(registry.agent, assignments);
+  return {
+    addresses: new OwnAddresses(id, registry.addresses, clock),
+    proxies: registry.proxy,
+    unitHost: memoryUnitHost(() => systemd),
+    credentials: new CredentialKeeper({
+      files: new MemoryCredentialFiles(),
+      fetch: (name) => server().credentialValue(name),
+      registry: registry.agent,
+      watched: registry.credentials,
+      store: registry.units.credentials,
+      clock,
+      log,
+    }),
+    trees: new MachineTrees({
+      machine: id,
+      architecture,
+      store,
+      registry: registry.copies,
+      peers: async (_, apiUrl) => (apiUrl === serverUrl ? peer : otherWorker),
+      inUse: { assigned, installed, mounted: installed },
+      notes: { load: async () => null, save: async () => undefined },
+      roomBytes: async () => store.roomBytes(),
+      onRoom: () => undefined,
+      clock,
+      log,
+    }),
+  };
+}

@@ -1,0 +1,104 @@
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer } from 'node:https';
+import { createSecureContext } from 'node:tls';
+import { askMachines, clusterForwarder, keptConnectionMs } from '@muster/api';
+import type { TlsMaterial } from '@muster/api';
+import { MemoryStore, openFakeRegistry } from '@muster/registry';
+import { createAuthorities, createKey, issueFirstServer, machineName } from '@muster/trust';
+import type { Row } from '../row.ts';
+import { clock } from './simulator.ts';
+
+const unitNames = Array.from({ length: 20 }, (_, i) => `web@${i}.service`);
+const idOf = (i: number): string => i.toString(16).padStart(32, '0');
+
+/** Measures a server's rounds of `GET /v1/use`. In the first, each machine costs a real handshake with its own certificate. */
+export async function useRows(count: number): Promise<Row[]> {
+  const now = Date.now();
+  const authorities = await createAuthorities('bench', now);
+  const tlsOf = async (id: string): Promise<TlsMaterial> => {
+    const key = createKey();
+    const machine = { id, hostname: 'bench', address: '127.0.0.1' };
+    const { ca, cert } = await issueFirstServer(authorities, { key, machine, now });
+    return { ca, cert, key };
+  };
+  const ids = Array.from({ length: count }, (_, i) => idOf(i + 1));
+  const certificates = await Promise.all(ids.map(async (id) => [id, await tlsOf(id)]));
+  const self = { machineId: idOf(0), hostname: 'bench', version: '0' };
+  const registry = openFakeRegistry(new MemoryStore({ clock }), self);
+  const forward = clusterForwarder(await tlsOf(self.machineId), {
+    role: 'server',
+    registry: registry.access,
+  });
+  // musterd has read the revocations long before a round.
+  await registry.access.follow();
+  const child = fork(process.argv[1] ?? '', ['--counters']);
+  try {
+    child.send(certificates);
+    const [port]: unknown[] = await once(child, 'message');
+    const presence = { apiUrl: `https://127.0.0.1:${Number(port)}` };
+    const chosen = ids.map((machine) => ({ machine, presence, units: new Set(unitNames) }));
+    const rows: Row[] = [];
+    for (const round of ['the first round', 'a later round']) {
+      const before = process.cpuUsage();
+      const began = performance.now();
+      const { missing } = await askMachines(
+        chosen,
+        { forward, clock, self },
+        new AbortController().signal,
+      );
+      const failed = missing.find(({ code }) => code === 'failed');
+      if (failed !== undefined) throw new Error(`a simulated machine ${failed.why}`);
+      const seconds = (performance.now() - began) / 1000;
+      const { user, system } = process.cpuUsage(before);
+      const what = `${round} of top over ${count} machines`;
+      rows.push(rowOf(what, seconds, (user + system) / 1e6, missing.length));
+    }
+    return rows;
+  } finally {
+    child.kill();
+    await registry.close();
+  }
+}
+
+function rowOf(round: string, seconds: number, cpuSeconds: number, late: number): Row {
+  return {
+    what: `${round} with ${unitNames.length} units each, with TLS`,
+    measured: `${seconds.toFixed(1)} s (CPU of the server: ${cpuSeconds.toFixed(1)} s; ${late} answers missed)`,
+    floor: null,
+    ratio: null,
+    target: '< 5 s',
+    isMet: seconds < 5 && late === 0,
+  };
+}
+
+/** Answers for all simulated machines, in a process of its own. */
+export function serveCounters(): void {
+  const figures = { cpuSeconds: 1234.567891, memoryBytes: 2e8, memoryMaxBytes: 5e8, tasks: 11 };
+  const units = unitNames.map((unit) => ({
+    unit,
+    ...figures,
+    readBytes: 1e9,
+    writtenBytes: 1e9,
+    oomKills: 0,
+  }));
+  process.once('disconnect', () => process.exit());
+  process.once('message', (certificates: [string, TlsMaterial][]) => {
+    const contexts = new Map(
+      certificates.map(([id, tls]) => [machineName(id), createSecureContext(tls)]),
+    );
+    const server = createServer(
+      {
+        ...certificates[0]?.[1],
+        requestCert: true,
+        keepAliveTimeout: keptConnectionMs,
+        SNICallback: (name, done) => done(null, contexts.get(name)),
+      },
+      (_, res) => res.end(JSON.stringify({ at: performance.now(), units })),
+    );
+    server.listen(0, '127.0.0.1', () => {
+      const address = server.address();
+      process.send?.(typeof address === 'object' && address?.port);
+    });
+  });
+}

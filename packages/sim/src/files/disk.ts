@@ -1,0 +1,137 @@
+import { setMaxListeners } from 'node:events';
+import type { CachedAssignments } from '@muster/core';
+import type { Digest, TreeStore } from '@muster/core/files';
+import { MemoryTreeStore } from '@muster/files';
+import { assignedTrees, MachineTrees, treesAtPaths } from '@muster/provision';
+import type { TreeNotes, TreeParts } from '@muster/provision';
+import { factsOf } from '../in-memory/musterd.ts';
+import type { MusterdParts } from '../in-memory/musterd.ts';
+import { memoryUnitHost } from '../in-memory/unit-host.ts';
+import type { SimMachine } from '../cluster/machine.ts';
+import { clockOf, ofProcess } from '../cluster/process.ts';
+import type { SimProcess } from '../cluster/process.ts';
+import { unitNames } from './releases.ts';
+import type { SkippingClock } from './skipping-clock.ts';
+
+/** A machine that boots without etcd starts its units after this time. */
+export const offlineMs = 3_000;
+
+interface DiskOptions {
+  readonly clock: SkippingClock;
+  readonly diskBytes: number;
+  /** See `SchedulerOptions.servers`. null: the leader picks the keepers. */
+  readonly servers: readonly string[] | null;
+  readonly peers: (process: SimProcess) => TreeParts['peers'];
+  readonly onRemoved: (digest: Digest) => void;
+  /** Makes the machine, whose musterd gets the parts that `extend` returns. */
+  readonly machine: (extend: Disk['extend']) => SimMachine;
+}
+
+/** The trees of a simulated machine, and all that uses them there. It outlives each musterd. */
+export class Disk {
+  readonly store: MemoryTreeStore;
+  readonly machine: SimMachine;
+  /** Trees that are mounted by a process that has outlived its unit. */
+  readonly strays = new Set<Digest>();
+  /** The behaviour of this machine when it is asked for a tree. */
+  manner: 'honest' | 'silent' | 'lying' | 'busy' | 'slow' = 'honest';
+  /** The content of `assignments.json`. */
+  cached: CachedAssignments | null = null;
+  readonly #options: DiskOptions;
+  #notes: TreeNotes | null = null;
+  #served: TreeStore | null = null;
+
+  constructor(options: DiskOptions) {
+    this.#options = options;
+    this.store = new MemoryTreeStore(options.clock);
+    this.machine = options.machine((...run) => this.extend(...run));
+  }
+
+  get id(): string {
+    return this.machine.id;
+  }
+
+  /** The store as the machine's API has it. null: musterd does not run. */
+  get served(): TreeStore | null {
+    return this.machine.process === null ? null : this.#served;
+  }
+
+  /** Returns the text with which a unit was started. null: it has no process. */
+  running(unit: string): string | null {
+    const found = this.machine.systemd.peek(unit);
+    const isDown = found === undefined || ['inactive', 'failed'].includes(found.activeState);
+    return isDown ? null : found.startedWith;
+  }
+
+  mounted(): Digest[] {
+    const texts = unitNames.map((unit) => this.running(unit) ?? '');
+    return [...texts.flatMap(treesAtPaths), ...this.strays];
+  }
+
+  /** Adds the real loops for trees to a musterd that starts. */
+  extend(parts: MusterdParts, process: SimProcess, ended: AbortSignal): MusterdParts {
+    setMaxListeners(0, ended);
+    const { diskBytes, servers, peers } = this.#options;
+    const { registry, log } = parts;
+    const { id, systemd } = this.machine;
+    const clock = clockOf(process, this.#options.clock);
+    const facts = {
+      apiUrl: `https://${id}`,
+      architecture: 'x86-64',
+      capacity: { cpus: 1, memoryBytes: 1, diskBytes },
+    };
+    const assignments = ofProcess(process, {
+      load: async () => this.cached,
+      save: async (cached: CachedAssignments) => void (this.cached = cached),
+    });
+    const trees = new MachineTrees({
+      machine: id,
+      architecture: facts.architecture,
+      store: this.#storeOf(process, ended),
+      registry: registry.copies,
+      peers: peers(process),
+      inUse: ofProcess(process, {
+        assigned: () => assignedTrees(registry.agent, assignments),
+        installed: async () => [...systemd.texts.values()].flatMap(treesAtPaths),
+        mounted: async () => this.mounted(),
+      }),
+      notes: ofProcess(process, {
+        load: async () => this.#notes,
+        save: async (notes: TreeNotes) => void (this.#notes = notes),
+      }),
+      roomBytes: async () => this.store.roomBytes(),
+      onRoom: (isLacking) => {
+        const lacksRoomForTrees = isLacking || undefined;
+        void registry.presence.update({ ...factsOf(parts), ...facts, lacksRoomForTrees });
+      },
+      clock,
+      log,
+    });
+    this.#served = trees.served;
+    const contact = this.#options.clock.timesOf(registry.contact);
+    const scheduler = { clock, contact, servers: servers === null ? undefined : () => servers };
+    void trees.run(ended);
+    const unitHost = memoryUnitHost(() => this.machine.systemd);
+    return { ...parts, assignments, trees, unitHost, facts, scheduler, offlineMs };
+  }
+
+  #storeOf(process: SimProcess, ended: AbortSignal): TreeParts['store'] {
+    const { store } = this;
+    // A process that has died must not keep the store locked.
+    const refusal = new Promise<boolean>((resolve) => {
+      ended.addEventListener('abort', () => resolve(false));
+    });
+    const remove: TreeStore['remove'] = (digest, mayRemove) =>
+      process.call(() =>
+        store.remove(digest, async () => {
+          const isAllowed = await Promise.race([mayRemove(), refusal]);
+          if (isAllowed) this.#options.onRemoved(digest);
+          return isAllowed;
+        }),
+      );
+    const own = ofProcess(process, store, { synchronous: ['pathOf', 'send'] });
+    return new Proxy(own, {
+      get: (target, name): unknown => (name === 'remove' ? remove : Reflect.get(target, name)),
+    });
+  }
+}

@@ -1,0 +1,264 @@
+import { fetchFromStore } from '@muster/agent';
+import { VirtualClock } from '@muster/core/testing';
+import { CertificateKeeper, ProxyKeeper } from '@muster/ingress';
+import type { Issuers } from '@muster/ingress';
+import { keyOf, MemoryStore } from '@muster/registry';
+import type { KeyEvent } from '@muster/registry';
+import { FakeProber, MemoryPortStore } from '@muster/systemd';
+import type { MusterdParts } from '../in-memory/musterd.ts';
+import type { Violation } from '../checks/invariants.ts';
+import { SimEtcd } from '../cluster/etcd.ts';
+import { SimMachine } from '../cluster/machine.ts';
+import type { SimMachineOptions } from '../cluster/machine.ts';
+import { Network } from '../cluster/network.ts';
+import { ofProcess } from '../cluster/process.ts';
+import { Records } from '../files/records.ts';
+import { Random } from '../random.ts';
+import type { Outcome, SimulationOptions } from '../run.ts';
+import type { Revert } from '../scene.ts';
+import { Trace } from '../trace.ts';
+import { CountingAuthority } from './authority.ts';
+import { failDependency, injectFault } from './faults.ts';
+import { FakeHaproxy } from './haproxy.ts';
+import { routeRequests, sendRequest } from './requests.ts';
+import { checkOwner, checkReload, tableFault } from './route-checks.ts';
+import type { RoutesScene, Site } from './scene.ts';
+import { ServingChecker } from './serving-checker.ts';
+import { StopChecker } from './stop-checker.ts';
+import { fixedPortsOf, proxyUnit } from './units.ts';
+
+/** Lets a test plant a defect whenever a musterd starts. */
+export type Plant = (at: {
+  parts: MusterdParts;
+  site: Site;
+  scene: RoutesScene;
+  issuers: Issuers;
+}) => void;
+
+export type Script = (scene: RoutesScene, advance: (ms: number) => Promise<void>) => Promise<void>;
+
+const stepMs = 500;
+const minuteMs = 60_000;
+/** Without faults, the tables have to become right within this time, and to stay so for `calmMs`. */
+const limitMs = 3 * minuteMs;
+const calmMs = 1_000;
+/** One of so many seeds compares each plan of the leader with one from scratch. */
+const thoroughEvery = 25;
+/** In one of so many seeds, a dependency of all units goes down. */
+const dependencyEvery = 3;
+/** The trace shows these fields of records. */
+const shownFields = 'project paths isUp isFailing ports port routes host path order attempts'.split(
+  ' ',
+);
+const nothing = (): void => undefined;
+
+/** One seed of the scenario `routes`. */
+export class RoutesSimulation {
+  readonly #options: SimulationOptions;
+  readonly #plant: Plant;
+  readonly #random: Random;
+  readonly #trace: Trace;
+  readonly #scene: RoutesScene;
+  readonly #stops: StopChecker;
+  readonly #serving: ServingChecker;
+  readonly #authority: CountingAuthority;
+  readonly #counts: Record<string, number> = {};
+  #violation: Violation | null = null;
+  #drawn = 0;
+
+  constructor(options: SimulationOptions & { readonly machines?: number }, plant: Plant = nothing) {
+    const clock = new VirtualClock({ turns: 1 });
+    const random = new Random(options.seed);
+    const sites: Site[] = [];
+    this.#options = options;
+    this.#plant = plant;
+    this.#random = random;
+    this.#trace = new Trace(() => clock.monotonic(), options.print);
+    this.#scene = {
+      clock,
+      sites,
+      fixedPorts: fixedPortsOf(options.seed),
+      store: new MemoryStore({ clock, onCommit: (events, _, by) => this.#committed(events, by) }),
+      network: new Network(clock, random.fork('network')),
+      records: new Records(),
+      say: this.#trace.say,
+      count: (what) => void (this.#counts[what] = (this.#counts[what] ?? 0) + 1),
+      report: (invariant, about, seen) => {
+        this.#violation ??= { invariant, about, seen, at: clock.monotonic() };
+      },
+    };
+    this.#stops = new StopChecker(this.#scene);
+    this.#serving = new ServingChecker(this.#scene);
+    this.#authority = new CountingAuthority(this.#scene, random.fork('authority'));
+    const etcd = new SimEtcd({ ...this.#scene, servers: [], random, onOutage: () => nothing });
+    const [size, entries] = [
+      options.machines ?? random.pick([1, 2, 2, 3, 3]),
+      random.pick([1, 2, 2]),
+    ];
+    for (let i = 1; i <= size; i += 1) sites.push(this.#createSite(i, etcd, i <= entries));
+  }
+
+  /** @param script - takes the place of the random requests and faults */
+  async run(script?: Script): Promise<Outcome> {
+    const { sites, clock } = this.#scene;
+    for (const { machine } of sites) machine.start();
+    await this.#advance(stepMs);
+    for (const type of ['start proxy', 'apply', 'start blog'] as const)
+      void sendRequest(this.#scene, type, this.#random.fork(type));
+    await this.#advance(2_000);
+    await (script?.(this.#scene, (ms) => this.#advance(ms)) ?? this.#disturb());
+    await this.#settle();
+    const violation = this.#violation;
+    const outcome = {
+      seed: this.#options.seed,
+      violation,
+      trace: violation === null ? [] : this.#trace.last(40, [...violation.about, 'fault', 'sim ']),
+      faults: this.#drawn,
+      digest: this.#trace.digest(),
+      virtualMs: clock.monotonic(),
+      counts: { ...this.#counts },
+    };
+    for (const { machine } of sites) machine.process?.kill();
+    return outcome;
+  }
+
+  #createSite(number: number, etcd: SimEtcd, isEntry: boolean): Site {
+    const scene = this.#scene;
+    const id = `m${number}`;
+    const prober = new FakeProber(() => machine.systemd, scene.clock);
+    const haproxy = new FakeHaproxy(scene.clock, (...workers) => checkReload(scene, id, workers));
+    const portStore = new MemoryPortStore();
+    const extend: SimMachineOptions['extend'] = (parts, process, stopSignal) => {
+      const { registry, clock, log } = parts;
+      const issuers = this.#authority.issuersOf(process.name);
+      const certificates = new CertificateKeeper({
+        issuers: ofProcess(process, issuers, { synchronous: ['createAccountKey', 'thumbprintOf'] }),
+        clock,
+        log,
+        stopSignal,
+      });
+      const fetch = fetchFromStore(registry.units.credentials);
+      this.#plant({ parts, site, scene, issuers });
+      return {
+        ...parts,
+        portStore: ofProcess(process, portStore),
+        proxy: new ProxyKeeper({ host: ofProcess(process, haproxy), registry, fetch, clock, log }),
+        facts: isEntry ? { haproxy: '2.6.12' } : {},
+        scheduler: { whileLeading: (access, signal) => certificates.run(access, signal) },
+      };
+    };
+    const own = { id, metadata: {}, etcd, random: this.#random.fork(id), prober, extend };
+    const machine: SimMachine = new SimMachine({
+      ...scene,
+      ...own,
+      observer: this.#observer(() => site),
+    });
+    const site: Site = { id, ip: `10.0.0.${number}`, machine, prober, haproxy, faults: 0 };
+    return site;
+  }
+
+  #observer(site: () => Site): SimMachineOptions['observer'] {
+    const { say, count, report, clock } = this.#scene;
+    const stops = this.#stops;
+    const isThorough = this.#options.seed % thoroughEvery === 0;
+    return {
+      ran: ({ id }, unit) => {
+        stops.began(site(), unit);
+        if (unit !== proxyUnit) return;
+        site().haproxy.start();
+        if (site().haproxy.worker === null)
+          report('X2', [id], `HAProxy of ${id} starts without its files`);
+      },
+      state: ({ id }, unit, state) => {
+        say(id, `${unit} is ${state}`);
+        if (state === 'active' || state === 'activating') return;
+        stops.ended(site(), unit);
+        if (unit === proxyUnit) site().haproxy.stop();
+      },
+      jobRequested: ({ id }, unit, job) => {
+        say(id, `the agent requests a ${job} of ${unit}`);
+        if (job !== 'start') stops.stopping(site(), unit);
+      },
+      checkpointSaved: (_, checkpoint) => stops.checkpointSaved(site(), checkpoint),
+      writeRefused: nothing,
+      planDiffered: isThorough ? ({ id }) => report('P1', [id], `${id} leads`) : null,
+      rebootRequested: (machine) => {
+        count('reboots by muster');
+        for (const run of stops.runs) if (run.site === site()) stops.stopping(run.site, run.unit);
+        machine.shutDown({
+          isSoft: false,
+          onOff: () => clock.after(1_000, () => machine.powerOn()),
+        });
+      },
+    };
+  }
+
+  #committed(events: readonly KeyEvent[], by: string | null): void {
+    const { records, say } = this.#scene;
+    const keys = events
+      .filter((event) => keyOf(event).startsWith('/muster/'))
+      .map((event) => records.apply(event));
+    for (const key of keys) {
+      if (/^(?:route|address|proxied)\//.test(key))
+        say('store', `${by ?? '-'}: ${key} ${JSON.stringify(records.fields(key), shownFields)}`);
+      this.#stops.committed(key);
+      this.#serving.committed(key);
+      this.#authority.committed(key, by);
+    }
+    if (keys.some((key) => /^(?:route|address|unit)\//.test(key))) checkOwner(this.#scene);
+  }
+
+  /** Requests, faults and jumps of the calendar come at random, and then all faults are reverted. */
+  async #disturb(): Promise<void> {
+    const scene = this.#scene;
+    const { clock, say } = scene;
+    const ms = this.#options.minutes * minuteMs;
+    const reverts = new Set<Revert>();
+    const every = (label: string, meanMs: number, act: (random: Random) => void): void => {
+      const times = this.#random.fork(label);
+      for (let at = times.between(0, meanMs); at < ms; at += times.between(0, 2 * meanMs)) {
+        const random = new Random(times.below(2 ** 32));
+        clock.after(at, () => act(random));
+      }
+    };
+    every('requests', 3_000, (random) => {
+      do void sendRequest(scene, random.weighted(routeRequests), random.fork('request'));
+      while (random.chance(0.25));
+    });
+    every('calendar', 5_000, (random) =>
+      clock.setWallClock(random.pick([5, 14, 16, 45]) * minuteMs),
+    );
+    const inject = (fault: typeof injectFault, leastMs: number) => (random: Random) => {
+      const number = this.#drawn++;
+      if (this.#options.skip?.has(number) === true) return;
+      const revert = fault(scene, random);
+      reverts.add(revert);
+      clock.after(random.spread(leastMs, 25_000), () => void (reverts.delete(revert) && revert()));
+    };
+    every('faults', this.#random.pick([3_000, 8_000, 60_000]), inject(injectFault, 500));
+    if (this.#options.seed % dependencyEvery === 0)
+      every('dependency', 10_000, inject(failDependency, 10_000));
+    await this.#advance(ms);
+    say('sim', 'all faults are reverted');
+    for (const revert of reverts) revert();
+    reverts.clear();
+  }
+
+  async #settle(): Promise<void> {
+    for (let [ms, rightMs] = [0, 0]; rightMs <= calmMs && this.#violation === null; ms += stepMs) {
+      await this.#advance(stepMs);
+      const fault = tableFault(this.#scene, this.#stops.runs);
+      rightMs = fault === null ? rightMs + stepMs : 0;
+      if (fault !== null && ms > limitMs) this.#scene.report('X2', [''], fault);
+    }
+  }
+
+  async #advance(ms: number): Promise<void> {
+    const { clock, store, network, sites } = this.#scene;
+    for (let left = ms; left > 0 && this.#violation === null; left -= stepMs) {
+      await clock.advance(stepMs);
+      if (!network.isStoreDown) store.expireOverdue();
+      for (const { haproxy } of sites) haproxy.serve(this.#random);
+    }
+  }
+}

@@ -1,0 +1,45 @@
+import { dirname, join } from 'node:path';
+import { productSources } from './sources.ts';
+
+/**
+ * The folders of each package's `src`. A folder imports only from folders before it in the list.
+ * Files directly in `src` may import from all folders. A new folder needs a place here.
+ */
+const order: Readonly<Record<string, string>> = {
+  core: 'runtime text model unit-file quadlet files recovery interfaces options confinement lint unit-facts routes status names projects acceptance updates',
+  registry: 'store etcd memory records view history presence discovery leader members',
+  systemd: 'dbus files lease-guard commands fake manager podman host runs analyze',
+  agent: 'decide credentials prepare act checks report outages',
+  scheduler:
+    'collections hosts constraints model selection placement moves changes turns liveness rollouts reboots addresses routes timers files restores planner explain leader',
+  protocol: 'schemas',
+  files: 'stream disk store',
+  backup: '',
+  api: 'http v1 lists access listen render names timers limits routes credentials files changes units projects machines use updates servers backups restores runs local cluster causes notify inspect journals events about fleet',
+  host: 'runtime config state-files machine',
+  provision: 'names credentials files probes',
+  ingress: 'proxy certificates',
+  servers: 'dev-etcd members health maintenance backups notices',
+  setup: 'setup address join restore',
+  daemon: 'service-manager presence reload',
+  cli: 'args directory output connection help progress files file-changes units runs projects sync updates servers backups lists web completion commands/units commands/machines commands/projects commands/access commands/servers commands',
+  web: 'model live parts views',
+};
+
+/** Returns the folder of PACKAGE/PATH within its package: '' for a file directly in `src`. */
+const folderOf = (name: string): string => dirname(name).split('/').slice(1).join('/');
+
+test.each(Object.keys(order))('the folders of %s import in one direction', (packageName) => {
+  const folders = [...(order[packageName] ?? '').split(' ').filter((folder) => folder !== ''), ''];
+  const wrong = productSources
+    .filter((source) => source.packageName === packageName)
+    .flatMap(({ name, text }) => {
+      const own = folders.indexOf(folderOf(name));
+      if (own < 0) return [`${name} is in a folder without a place in this list`];
+      return [...text.matchAll(/^(?:import|export|\}).* from '(\.[^']+)';/gm)]
+        .map(([, target = '']) => folderOf(join(dirname(name), target)))
+        .filter((folder) => folders.indexOf(folder) > own)
+        .map((folder) => `${name} imports from ${folder || 'src'}`);
+    });
+  expect(wrong).toEqual([]);
+});
