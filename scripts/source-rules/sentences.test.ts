@@ -14,8 +14,8 @@ const otherTexts: Exceptions = {
   'cli/connection/ssh-stream.ts': [4, 'the error output of ssh and of the command that it runs'],
   'cli/directory/read-text.ts': [1, 'a pointer file of Git LFS'],
   'cli/sync/git.ts': [1, "git's errors"],
-  'core/routes/proxy-commands.ts': [1, "HAProxy's answer to `show acl`"],
-  'core/routes/proxy-file.ts': [
+  'ingress/haproxy/commands.ts': [1, "HAProxy's answer to `show acl`"],
+  'ingress/haproxy/config-file.ts': [
     2,
     "lines for HAProxy's file, which only look like regular expressions",
   ],

@@ -363,7 +363,6 @@ export {
   withServiceNames,
 } from './quadlet/generator.ts';
 export { noQuadlet, podmanMismatch } from './quadlet/podman-version.ts';
-export { sharedNetworks } from './quadlet/networks.ts';
 export { neededImages } from './quadlet/images.ts';
 export type { NeededImage } from './quadlet/images.ts';
 export {
@@ -373,6 +372,8 @@ export {
   mayBeQuadlet,
   placeholderOption,
   quadletTypeIn,
+  splitFiles,
+  unquote,
 } from './quadlet/stored-text.ts';
 export type { Address, ReachablePort } from './model/address.ts';
 export { failedRunPhrase, isJobDone, runOutcomes, runStages } from './model/run.ts';

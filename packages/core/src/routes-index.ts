@@ -1,7 +1,6 @@
 /* `@muster/core/routes` has everything about `Route=`, the proxy and its certificates. */
 
 export type { CertificateStore } from './interfaces/certificate-store.ts';
-export { certificateSourceOf } from './routes/certificate-source.ts';
 export type { ProxyRegistry } from './interfaces/proxy-registry.ts';
 export type { PortStore, UnitPorts } from './interfaces/unit-ports.ts';
 export { autoPort, autoPorts, routeHostProblem, routePathProblem } from './model/route.ts';
@@ -31,30 +30,3 @@ export { hasLapsed } from './status/condition.ts';
 export { proxyStates } from './status/proxy-status.ts';
 export { routesStatus } from './status/route-status.ts';
 export type { RouteStatus } from './status/route-status.ts';
-export {
-  commandText,
-  inspectionText,
-  parseInspection,
-  tableCommands,
-} from './routes/proxy-commands.ts';
-export type { ProxyCommand, RunningProxy } from './routes/proxy-commands.ts';
-export { certificateFile, certificateList, proxyFile, structureHash } from './routes/proxy-file.ts';
-export type { ProxySite, ProxyStructure, ProxyValue } from './routes/proxy-file.ts';
-export {
-  isDirective,
-  structureRevision,
-  structureWith,
-  valuesIn,
-  wantedStructure,
-} from './routes/proxy-structure.ts';
-export type { StructureRecords, WantedStructure } from './routes/proxy-structure.ts';
-export {
-  backendOf,
-  enabledServers,
-  holdMs,
-  holdServer,
-  planTables,
-  serverName,
-} from './routes/proxy-tables.ts';
-export { withHeirs } from './routes/proxy-heirs.ts';
-export type { ProxyServer, ProxyTables } from './routes/proxy-tables.ts';

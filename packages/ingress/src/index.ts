@@ -5,3 +5,7 @@ export { LocalHaproxy } from './proxy/local-haproxy.ts';
 export type { ProxyHost, StoredProxy } from './proxy/proxy-host.ts';
 export { ProxyKeeper } from './proxy/proxy-keeper.ts';
 export { connectOverTcp } from './proxy/reachability.ts';
+export type { ProxyCommand, RunningProxy } from './haproxy/commands.ts';
+export { certificateFile, proxyFile } from './haproxy/config-file.ts';
+export type { ProxyStructure } from './haproxy/config-file.ts';
+export { backendOf } from './haproxy/tables.ts';

@@ -5,9 +5,9 @@ import {
   parseRequirements,
   parseUnitName,
   readPeer,
-  sharedNetworks,
   templateOf,
 } from '@muster/core';
+import { sharedNetworks } from './networks.ts';
 
 /**
  * Warns of containers and pods that share a network, and that nothing keeps on one machine. Instances

@@ -14,7 +14,7 @@ export function bundleScript(contents: string, directory: string): string {
   // This runs the command, because the library starts a service that would keep jest from ending.
   const esbuild = require.resolve('esbuild/bin/esbuild');
   const args = ['--bundle', '--platform=node', '--conditions=source', '--log-level=warning'];
-  execFileSync(esbuild, [...args, `--outfile=${script}`], {
+  execFileSync(esbuild, [...args, '--external:x11', '--external:usocket', `--outfile=${script}`], {
     cwd: join(__dirname, '../../..'),
     input: contents,
   });

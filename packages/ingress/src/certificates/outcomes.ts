@@ -1,6 +1,7 @@
 import type { ClusterSnapshot, Revision } from '@muster/core';
-import { certificateSourceOf, proxyCredentials } from '@muster/core/routes';
+import { proxyCredentials } from '@muster/core/routes';
 import type { CertificateOrder, RouteHost } from '@muster/core/routes';
+import { certificateSourceOf } from './certificate-source.ts';
 import type { Issued } from './issuers.ts';
 
 export interface Attempt {

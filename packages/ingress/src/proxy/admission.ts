@@ -1,4 +1,4 @@
-import type { ProxyValue } from '@muster/core/routes';
+import type { ProxyValue } from '../haproxy/config-file.ts';
 
 /** A credential gets another value. null: it is removed. */
 export type ValueChange = readonly [name: string, value: ProxyValue | null];

@@ -1,12 +1,8 @@
 import { messageOf } from '@muster/core';
-import {
-  certificateFile,
-  isDirective,
-  structureHash,
-  structureWith,
-  valuesIn,
-} from '@muster/core/routes';
-import type { ProxyStructure, ProxyValue, WantedStructure } from '@muster/core/routes';
+import { certificateFile, structureHash } from '../haproxy/config-file.ts';
+import { isDirective, structureWith, valuesIn } from '../haproxy/structure.ts';
+import type { ProxyStructure, ProxyValue } from '../haproxy/config-file.ts';
+import type { WantedStructure } from '../haproxy/structure.ts';
 import { ValueAdmission } from './admission.ts';
 import type { ValueChange } from './admission.ts';
 import type { Refusal, StoredProxy } from './proxy-host.ts';

@@ -1,6 +1,6 @@
 import { endianness } from 'node:os';
-import { serverName } from '@muster/core/routes';
 import { readFileIfPresent } from '@muster/host';
+import { serverName } from '../haproxy/tables.ts';
 
 interface Endpoint {
   readonly ip: string;

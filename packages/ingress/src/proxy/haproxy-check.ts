@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { proxyCredentials } from '@muster/core/routes';
-import type { ProxyStructure, ProxyValue } from '@muster/core/routes';
 import { errorCode, runProgram } from '@muster/host';
+import type { ProxyStructure, ProxyValue } from '../haproxy/config-file.ts';
 import { listenersBesides } from './connections.ts';
 
 export interface ProxyUser {

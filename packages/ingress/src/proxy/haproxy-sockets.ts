@@ -1,9 +1,9 @@
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import type { Clock } from '@muster/core';
-import { commandText, inspectionText, parseInspection } from '@muster/core/routes';
-import type { ProxyCommand, RunningProxy } from '@muster/core/routes';
 import { errorCode } from '@muster/host';
+import { commandText, inspectionText, parseInspection } from '../haproxy/commands.ts';
+import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
 import { firstAlert } from './haproxy-check.ts';
 
 const answerMs = 5_000;

@@ -3,16 +3,13 @@ import { chmod, chown, mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '@muster/core';
-import { certificateFile, certificateList, proxyFile, valuesIn } from '@muster/core/routes';
-import type {
-  ProxyCommand,
-  ProxySite,
-  ProxyStructure,
-  ProxyTables,
-  RunningProxy,
-} from '@muster/core/routes';
 import type { Config } from '@muster/host';
 import { errorCode, readFileIfPresent, unlessCode, writeFileAtomically } from '@muster/host';
+import { certificateFile, certificateList, proxyFile } from '../haproxy/config-file.ts';
+import { valuesIn } from '../haproxy/structure.ts';
+import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
+import type { ProxySite, ProxyStructure } from '../haproxy/config-file.ts';
+import type { ProxyTables } from '../haproxy/tables.ts';
 import { connectionsOf } from './connections.ts';
 import {
   checkFile,

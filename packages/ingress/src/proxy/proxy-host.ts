@@ -1,11 +1,7 @@
 import type { Revision } from '@muster/core';
-import type {
-  ProxyCommand,
-  ProxyServer,
-  ProxyStructure,
-  ProxyTables,
-  RunningProxy,
-} from '@muster/core/routes';
+import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
+import type { ProxyServer, ProxyTables } from '../haproxy/tables.ts';
+import type { ProxyStructure } from '../haproxy/config-file.ts';
 
 export interface Refusal {
   readonly credential: string;

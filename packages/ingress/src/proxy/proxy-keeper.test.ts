@@ -1,5 +1,6 @@
-import { backendOf, enabledServers, structureHash } from '@muster/core/routes';
 import { VirtualClock } from '@muster/core/testing';
+import { backendOf, enabledServers } from '../haproxy/tables.ts';
+import { structureHash } from '../haproxy/config-file.ts';
 import { ProxyRecords } from '../testing/proxy-records.ts';
 import type { ProxyHost, StoredProxy } from './proxy-host.ts';
 import { ProxyKeeper } from './proxy-keeper.ts';

@@ -10,12 +10,10 @@ import type {
   WatchedRecords,
   WatchedSnapshot,
 } from '@muster/core';
-import type {
-  ProxyRegistry,
-  ProxyServer,
-  RunningProxy,
-  StructureRecords,
-} from '@muster/core/routes';
+import type { ProxyRegistry } from '@muster/core/routes';
+import type { ProxyServer } from '../haproxy/tables.ts';
+import type { RunningProxy } from '../haproxy/commands.ts';
+import type { StructureRecords } from '../haproxy/structure.ts';
 import type { ProxyHost, StoredProxy } from './proxy-host.ts';
 import type { Connect } from './reachability.ts';
 

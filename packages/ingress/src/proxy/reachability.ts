@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import type { Clock } from '@muster/core';
-import { serverName } from '@muster/core/routes';
-import type { ProxyServer } from '@muster/core/routes';
+import { serverName } from '../haproxy/tables.ts';
+import type { ProxyServer } from '../haproxy/tables.ts';
 
 /** Returns whether a TCP connection can be opened. It never rejects. */
 export type Connect = (server: Pick<ProxyServer, 'ip' | 'port'>) => Promise<boolean>;

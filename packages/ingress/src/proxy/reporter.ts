@@ -1,4 +1,4 @@
-import type { ProxyServer } from '@muster/core/routes';
+import type { ProxyServer } from '../haproxy/tables.ts';
 import type { ProxyParts, ProxyState } from './proxy-state.ts';
 import { within } from './within.ts';
 

@@ -1,15 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf, ReconcileLoop } from '@muster/core';
 import type { Revision } from '@muster/core';
-import {
-  holdMs,
-  isDirective,
-  structureHash,
-  structureRevision,
-  valuesIn,
-  wantedStructure,
-} from '@muster/core/routes';
-import type { ProxyStructure } from '@muster/core/routes';
+import { holdMs } from '../haproxy/tables.ts';
+import { isDirective, structureRevision, valuesIn, wantedStructure } from '../haproxy/structure.ts';
+import { structureHash } from '../haproxy/config-file.ts';
+import type { ProxyStructure } from '../haproxy/config-file.ts';
 import { chooseStructure } from './choose-structure.ts';
 import type { Choice, Question } from './choose-structure.ts';
 import type { ProxyParts, ProxyState } from './proxy-state.ts';

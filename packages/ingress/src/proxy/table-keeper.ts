@@ -1,14 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf, ReconcileLoop } from '@muster/core';
-import {
-  holdMs,
-  holdServer,
-  planTables,
-  serverName,
-  tableCommands,
-  withHeirs,
-} from '@muster/core/routes';
-import type { ProxyCommand, ProxyServer, ProxyTables, RunningProxy } from '@muster/core/routes';
+import { holdMs, holdServer, planTables, serverName } from '../haproxy/tables.ts';
+import { tableCommands } from '../haproxy/commands.ts';
+import { withHeirs } from '../haproxy/renamed-backends.ts';
+import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
+import type { ProxyServer, ProxyTables } from '../haproxy/tables.ts';
 import type { ProxyParts, ProxyState } from './proxy-state.ts';
 import { Reachability } from './reachability.ts';
 import type { Reporter } from './reporter.ts';

@@ -1,8 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '@muster/core';
-import { certificateFile, proxyFile } from '@muster/core/routes';
-import type { ProxyCommand, ProxyStructure, RunningProxy } from '@muster/core/routes';
-import type { ProxyHost, StoredProxy } from '@muster/ingress';
+import type {
+  ProxyCommand,
+  ProxyHost,
+  ProxyStructure,
+  RunningProxy,
+  StoredProxy,
+} from '@muster/ingress';
+import { certificateFile, proxyFile } from '@muster/ingress';
 import type { Random } from '../random.ts';
 
 /** What a worker has read from the file, and was told since. */

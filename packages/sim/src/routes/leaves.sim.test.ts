@@ -1,6 +1,6 @@
 import type { Agent } from '@muster/agent';
 import { destroyUnits } from '@muster/api';
-import { backendOf } from '@muster/core/routes';
+import { backendOf } from '../../../ingress/src/haproxy/tables.ts';
 import { request } from '../client.ts';
 import { requestForMachine } from '../machine-requests.ts';
 import { serversOf } from './haproxy.ts';

@@ -1,4 +1,4 @@
-import { backendOf } from '@muster/core/routes';
+import { backendOf } from '@muster/ingress';
 import { serversOf } from './haproxy.ts';
 import type { Worker } from './haproxy.ts';
 import type { RoutesScene } from './scene.ts';

@@ -1,10 +1,9 @@
-import type { WatchedSnapshot } from '../interfaces/discovery.ts';
-import type { Address } from '../model/address.ts';
-import type { RouteHost, RoutePath } from '../model/route.ts';
-import type { ProxyStructure } from './proxy-file.ts';
-import { backendOf } from './proxy-tables.ts';
-import type { ProxyTable, ProxyTables } from './proxy-tables.ts';
-import { routeKey } from './tables.ts';
+import type { Address, WatchedSnapshot } from '@muster/core';
+import type { RouteHost, RoutePath } from '@muster/core/routes';
+import { routeKey } from '@muster/core/routes';
+import type { ProxyStructure } from './config-file.ts';
+import { backendOf } from './tables.ts';
+import type { ProxyTable, ProxyTables } from './tables.ts';
 
 /**
  * Until the reload, HAProxy sends requests to the backend of a removed path, which cannot tell those of

@@ -1,4 +1,4 @@
-import type { RouteHost } from '../model/route.ts';
+import type { RouteHost } from '@muster/core/routes';
 
 /**
  * Returns from where the leader gets a host's certificate: `internal`, or the URL of an ACME

@@ -1,6 +1,5 @@
-import { lastOption, optionValues } from '../unit-file/parser.ts';
-import type { UnitFile } from '../unit-file/parser.ts';
-import { splitFiles, unquote } from './stored-text.ts';
+import { lastOption, optionValues, splitFiles, unquote } from '@muster/core';
+import type { UnitFile } from '@muster/core';
 
 /** These values of `Network=` are modes, or the default network, in which nobody has a name. */
 const modes = /^(?:bridge|container|default|host|none|ns|pasta|podman|private|slirp4netns)$/;

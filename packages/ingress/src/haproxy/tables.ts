@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto';
-import type { WatchedSnapshot } from '../interfaces/discovery.ts';
-import type { Address } from '../model/address.ts';
-import { copiesByRoute, tableOf } from './tables.ts';
-import type { RouteCopy } from './tables.ts';
+import type { Address, WatchedSnapshot } from '@muster/core';
+import type { RouteCopy } from '@muster/core/routes';
+import { copiesByRoute, tableOf } from '@muster/core/routes';
 
 export type ProxyServer = Pick<RouteCopy, 'unit' | 'machine' | 'ip' | 'port'>;
 

@@ -1,5 +1,5 @@
-import { enabledServers, holdServer } from './proxy-tables.ts';
-import type { ProxyTables } from './proxy-tables.ts';
+import { enabledServers, holdServer } from './tables.ts';
+import type { ProxyTables } from './tables.ts';
 
 /** The state that HAProxy's newest worker reports. */
 export interface RunningProxy {

@@ -1,11 +1,14 @@
 import { createHash } from 'node:crypto';
-import { routeHostProblem, routePathProblem } from '../model/route.ts';
-import type { RoutePath } from '../model/route.ts';
-import type { Revision } from '../model/unit.ts';
-import { proxyCredentials } from './proxy-credentials.ts';
-import { backendOf, enabledServers, holdServer } from './proxy-tables.ts';
-import type { ProxyTables } from './proxy-tables.ts';
-import { routeKey } from './tables.ts';
+import type { Revision } from '@muster/core';
+import {
+  proxyCredentials,
+  routeHostProblem,
+  routeKey,
+  routePathProblem,
+} from '@muster/core/routes';
+import type { RoutePath } from '@muster/core/routes';
+import { backendOf, enabledServers, holdServer } from './tables.ts';
+import type { ProxyTables } from './tables.ts';
 
 /** One value of a credential. */
 export interface ProxyValue {

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
-import type { Address } from '../model/address.ts';
-import { commandText, tableCommands } from './proxy-commands.ts';
-import { certificateList, proxyFile } from './proxy-file.ts';
-import { backendOf, planTables } from './proxy-tables.ts';
+import type { Address } from '../../../core/src/model/address.ts';
+import { commandText, tableCommands } from './commands.ts';
+import { certificateList, proxyFile } from './config-file.ts';
+import { backendOf, planTables } from './tables.ts';
 
 const site = { certificates: '/c', runtime: '/r', addresses: ['::'], httpPort: 80, httpsPort: 443 };
 const usual = { host: 'a.test', path: '/api', ip: '10.0.0.1', port: 81, thumbprint: 'print' };

@@ -1,9 +1,7 @@
-import type { WatchedSnapshot } from '../interfaces/discovery.ts';
-import type { Credential } from '../model/credential.ts';
-import type { AcmeAccount, RouteHost } from '../model/route.ts';
-import type { Revision } from '../model/unit.ts';
-import { certificateFinder, isProxyCredential, proxyCredentials } from './proxy-credentials.ts';
-import type { ProxyStructure, ProxyValue, ServedHost } from './proxy-file.ts';
+import type { Credential, Revision, WatchedSnapshot } from '@muster/core';
+import type { AcmeAccount, RouteHost } from '@muster/core/routes';
+import { certificateFinder, isProxyCredential, proxyCredentials } from '@muster/core/routes';
+import type { ProxyStructure, ProxyValue, ServedHost } from './config-file.ts';
 
 export interface StructureRecords {
   readonly routes: WatchedSnapshot<RouteHost>;
