@@ -8,7 +8,7 @@ import { productSources } from './sources.ts';
 const order: Readonly<Record<string, string>> = {
   core: 'runtime text model unit-file quadlet files recovery interfaces options confinement lint unit-facts routes status names projects acceptance updates',
   registry: 'store etcd memory records view history presence discovery leader members',
-  systemd: 'dbus files lease-guard commands fake manager podman host runs analyze',
+  systemd: 'programs dbus files lease-guard commands fake manager podman host runs analyze',
   agent: 'decide credentials prepare act checks report outages',
   scheduler:
     'collections hosts constraints model selection placement moves changes turns liveness rollouts reboots addresses routes timers files restores planner explain leader',

@@ -23,3 +23,5 @@ export { MemoryPortStore } from './fake/fake-ports.ts';
 export { FakeProber } from './fake/fake-prober.ts';
 export { QueuedLinter } from './analyze/queued-linter.ts';
 export { CannotWriteError } from './files/replace-file.ts';
+export { runProgram, startProgram } from './programs/run-program.ts';
+export type { ProgramResult } from './programs/run-program.ts';
