@@ -4,7 +4,7 @@ import type { PeerCertificate } from 'node:tls';
 import type { TlsMaterial } from '@muster/api';
 import { ApiError, createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { generationOf, parseRecord } from '@muster/core';
+import { generationOf, linkSignals, parseRecord } from '@muster/core';
 import type { Fields, MachineRole } from '@muster/core';
 import { noticeOutcomes } from '@muster/core/recovery';
 import type { NoticeOutcome, SignedNotice, StoreReport } from '@muster/core/recovery';
@@ -72,7 +72,7 @@ export async function askMachine(
   options: CallOptions,
 ): Promise<MachineAnswer | 'older' | null> {
   let callee: Callee | undefined;
-  const signal = signalOf(options);
+  const { signal, unlink } = callSignal(options);
   try {
     const client = clientFor(address, options, (found) => (callee = found));
     const text = await client.localStore(signal);
@@ -83,6 +83,8 @@ export async function askMachine(
   } catch (error) {
     const isRefused = error instanceof ApiError && [403, 404, 503].includes(error.status);
     return isRefused || (callee !== undefined && signal.aborted) ? 'older' : null;
+  } finally {
+    unlink();
   }
 }
 
@@ -92,17 +94,20 @@ export async function sendNotice(
   notice: SignedNotice,
   options: CallOptions,
 ): Promise<NoticeOutcome | null> {
+  const { signal, unlink } = callSignal(options);
   try {
-    const text = await clientFor(address, options).sendNotice(notice, signalOf(options));
+    const text = await clientFor(address, options).sendNotice(notice, signal);
     const parsed = parseRecord(text, (f) => f.oneOf('outcome', noticeOutcomes));
     return parsed.type === 'parsed' ? parsed.record : null;
   } catch {
     return null;
+  } finally {
+    unlink();
   }
 }
 
-function signalOf({ limitMs, signal }: CallOptions): AbortSignal {
-  return AbortSignal.any([AbortSignal.timeout(limitMs), ...(signal === undefined ? [] : [signal])]);
+function callSignal({ limitMs, signal }: CallOptions): ReturnType<typeof linkSignals> {
+  return linkSignals([AbortSignal.timeout(limitMs), signal]);
 }
 
 /** Addresses change, so any machine of the cluster may answer. Only machines have this name. */

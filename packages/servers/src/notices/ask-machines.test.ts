@@ -1,0 +1,37 @@
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { createAuthorities } from '@muster/trust';
+import { askMachine, sendNotice } from './ask-machines.ts';
+import type { CallOptions } from './ask-machines.ts';
+
+setFlagsFromString('--expose-gc');
+const collectGarbage = runInNewContext('gc') as () => void;
+
+const calls = {
+  askMachine: (options: CallOptions) => askMachine('127.0.0.1', options),
+  sendNotice: (options: CallOptions) =>
+    sendNotice('127.0.0.1', { text: '', signature: '' }, options),
+};
+
+test.each(Object.entries(calls))(
+  '%s times out on a silent machine, also after a garbage collection',
+  async (_, call) => {
+    const { api } = await createAuthorities('c', Date.now());
+    const server = createServer().listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const { port } = server.address() as AddressInfo;
+    const result = call({ tls: { ...api, ca: api.cert }, port, limitMs: 500 });
+    const [socket] = (await once(server, 'connection')) as [Socket];
+    try {
+      collectGarbage();
+      expect(await Promise.race([result, sleep(3000, 'still waiting', { ref: false })])).toBeNull();
+    } finally {
+      socket.destroy();
+      server.close();
+    }
+  },
+);
