@@ -1,40 +1,33 @@
+import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { Agent, OwnAddresses } from '@muster/agent';
-import type { OfflineStart } from '@muster/agent';
-import type { UnitHost } from '@muster/core/files';
+import { linkSignals } from '@muster/core';
+import type { Log } from '@muster/core';
 import type { Config } from '@muster/host';
-import { MachineEnvironment, PortFile, readBootId } from '@muster/host';
-import { connectOverTcp, LocalHaproxy, ProxyKeeper } from '@muster/ingress';
+import { MachineEnvironment, PortFile } from '@muster/host';
+import { createProxyController } from '@muster/ingress';
 import {
-  createCredentialKeeper,
+  createCredentialController,
+  createHostClashCheck,
+  credentialFetcher,
   MachineProber,
-  rootHostsOf,
-  valueFetcher,
+  openUnitHost,
 } from '@muster/provision';
-import type { MachineFacts, Registry } from '@muster/registry';
-import type { Admission } from '@muster/servers';
-import { FileCheckpointStore, localUnitHost, openSystemd, Podman } from '@muster/systemd';
-import type { MachineRunner } from '@muster/systemd';
-import type { DaemonLog, Metrics } from '@muster/telemetry';
+import type { MachineFacts } from '@muster/registry';
+import { FileCheckpointStore, openSystemd, Podman } from '@muster/systemd';
 import { OutageLog } from '@muster/telemetry';
-import { leaveCluster, untilClientsLeft, untilMayEnd } from './leave-cluster.ts';
+import { createUpdates } from '@muster/updates';
+import type { ApiBackends } from './create-api.ts';
+import type { OfflineComponent } from './create-offline-start.ts';
+import type { DaemonContext } from './daemon-context.ts';
+import { leaveCluster, untilClientsLeft, untilMayEnd } from './presence/leave-cluster.ts';
 import { registerMachine } from './presence/register.ts';
 import { Retirement } from './presence/retirement.ts';
-import type { RunningConfig } from './reload/reload.ts';
-import type { FilesPart } from './create-files.ts';
-import { createHostClash } from './create-host-clash.ts';
-import type { OfflinePart } from './create-offline-start.ts';
-import { createSystemPart } from './create-system-part.ts';
-import type { DaemonParts } from './daemon-parts.ts';
 
-/** The parts of musterd that run the units of this machine. */
-export interface AgentPart {
+/** Registers this machine, and runs its units. */
+export interface AgentComponent {
   readonly agent: Agent;
-  readonly offlineStart: OfflineStart;
-  /**
-   * Resolves after the signal has aborted and the cluster knows whether the units run on or have
-   * ended.
-   */
+  /** Resolves after the signal has aborted and the cluster knows whether the units keep running. */
   readonly run: (signal: AbortSignal) => Promise<void>;
   /** Publishes the machine's record, and updates the environment file for units. Never rejects. */
   readonly publish: (machine: MachineFacts) => Promise<void>;
@@ -45,44 +38,95 @@ export interface AgentPart {
   readonly retire: () => void;
 }
 
-/** @param fail - called with the reason when this process cannot register the machine any more */
-export function createAgent(
-  parts: DaemonParts,
-  {
-    registry,
-    running,
-    metrics,
-    admission,
-    files,
-    runner,
-    offlinePart: { offlineStart, assignmentCache, keptFiles, onDuplicate, onAccepted },
-  }: {
-    registry: Registry;
-    running: RunningConfig;
-    metrics: Metrics;
-    admission: Admission;
-    files: FilesPart;
-    runner: MachineRunner;
-    offlinePart: OfflinePart;
-  },
-  fail: (error: unknown) => void,
-): AgentPart {
-  const { clock, log, env, leaseStore } = parts;
-  const { config, machine } = running;
-  const { bootId } = machine;
-  const { manager } = config.agent;
-  const agentLog = log.child({ component: 'agent' });
-  const systemdLog = log.child({ component: 'systemd' });
-  const guardDirectory = config.runtime;
+interface AgentOptions extends Pick<ApiBackends, 'files' | 'runner'> {
+  readonly offline: OfflineComponent;
+  /** Called with the reason when this process can no longer register the machine. */
+  readonly fail: (error: unknown) => void;
+}
+
+export function createAgent(context: DaemonContext, options: AgentOptions): AgentComponent {
+  const { config, running, registry } = context;
+  const parts = assembleAgent(context, options);
+  const retire = (): void => {
+    running.machine = { ...running.machine, isRetiring: true };
+    parts.retirement.begin();
+  };
+  if (!config.agent.enabled) retire();
+  return {
+    agent: parts.agent,
+    run: (signal) => runAgent(context, { ...options, ...parts }, signal),
+    publish: async (machine) => {
+      await parts.environment.setMachine(machine);
+      await registry.presence.update(machine);
+    },
+    retire,
+  };
+}
+
+/** Creates the `Agent` with its dependencies, and returns those that have to be run or closed. */
+function assembleAgent(context: DaemonContext, { files, runner, offline }: AgentOptions) {
+  const { config, running, registry, metrics, env, clock } = context;
+  const { machine } = running;
+  const log = context.log.child({ component: 'agent' });
+  const { systemd, outage } = connectSystemd(context);
+  const environment = new MachineEnvironment(config.runtime, {
+    registry: registry.agent,
+    machine,
+    log,
+  });
+  const checkpoints = openCheckpoints(config, machine.bootId, log);
+  const retirement = new Retirement({
+    registry: registry.agent,
+    openView: () => registry.units.cluster(),
+    systemd,
+    checkpoints,
+    clock,
+    log,
+  });
+  const local = { manager: config.agent.manager, env, directory: config.runtime };
+  const containers = new Podman(local);
+  const prober = new MachineProber({
+    ...local,
+    address: () => running.machine.address,
+    clock,
+    log,
+  });
+  const { offlineStart, keptFiles } = offline;
+  const agent = new Agent({
+    containers,
+    unitHost: openUnitHost(context),
+    hostClash: createHostClashCheck(context),
+    prober,
+    portStore: new PortFile(config.state, log),
+    trees: files.trees,
+    proxy: createProxyController(context, credentialFetcher(config, registry)),
+    credentials: createCredentialController(context, { kept: keptFiles, runs: runner, log }),
+    addresses: new OwnAddresses(machine.id, registry.addresses, clock),
+    proxies: registry.proxy,
+    registry: retirement.agentRegistry(),
+    systemd,
+    checkpoints,
+    clock,
+    log,
+    bootId: machine.bootId,
+    pollMs: config.agent.pollMs,
+    offlineStart,
+    keptFiles,
+    observer: metrics.agent,
+  });
+  return { agent, systemd, outage, environment, checkpoints, retirement, containers, prober, log };
+}
+
+function connectSystemd({ config, metrics, env, clock, log }: DaemonContext) {
   const code = 'systemd-unavailable';
   const outage = new OutageLog({ code, name: 'the message bus of systemd', clock, log });
   const systemd = openSystemd({
-    manager,
+    manager: config.agent.manager,
     env,
-    guardDirectory,
+    guardDirectory: config.runtime,
     stateDirectory: config.state,
     clock,
-    log: systemdLog,
+    log: log.child({ component: 'systemd' }),
     observer: {
       call: metrics.bus.call,
       connected: () => {
@@ -96,156 +140,56 @@ export function createAgent(
     },
   });
   systemd.onJobEnd(metrics.jobEnded);
-  const environment = new MachineEnvironment(config.runtime, {
-    registry: registry.agent,
-    machine,
-    log: agentLog,
-  });
-  const checkpoints = openCheckpoints(config, bootId, agentLog);
-  const retirement = new Retirement({
-    registry: registry.agent,
-    openView: () => registry.units.cluster(),
-    systemd,
-    checkpoints,
-    clock,
-    log: agentLog,
-  });
-  const containers = new Podman({ manager, env, directory: config.runtime });
-  const prober = new MachineProber({
-    manager,
-    env,
-    directory: config.runtime,
-    address: () => running.machine.address,
-    clock,
-    log: agentLog,
-  });
-  const agent = new Agent({
-    containers,
-    unitHost: openUnitHost(running, env),
-    hostClash: createHostClash(config, env),
-    prober,
-    portStore: new PortFile(config.state, agentLog),
-    trees: files.trees,
-    proxy: createProxyKeeper(parts, registry),
-    credentials: createCredentialKeeper(
-      { config, env, clock, log: agentLog },
-      registry,
-      keptFiles,
-      runner,
-    ),
-    addresses: new OwnAddresses(machine.id, registry.addresses, clock),
-    proxies: registry.proxy,
-    registry: retirement.agentRegistry(),
-    systemd,
-    checkpoints,
-    clock,
-    log: agentLog,
-    bootId,
-    pollMs: config.agent.pollMs,
-    offlineStart,
-    keptFiles,
-    observer: metrics.agent,
-  });
-  const { ttlSeconds } = config.machine;
+  return { systemd, outage };
+}
+
+async function runAgent(
+  context: DaemonContext,
+  parts: AgentOptions & ReturnType<typeof assembleAgent>,
+  signal: AbortSignal,
+): Promise<void> {
+  const { config, running, registry, leaseStore, admission, clock } = context;
+  const { agent, systemd, environment, checkpoints, retirement, runner, offline, log } = parts;
+  const updates = await createUpdates(context, { systemd, runner, clients: agent.leaving });
   const registration = {
     presence: registry.presence,
     machine: () => running.machine,
-    lease: { ttlSeconds, leaseStore },
+    lease: { ttlSeconds: config.machine.ttlSeconds, leaseStore },
     admission,
     clock,
-    log: agentLog,
-    onDuplicate,
-    onAccepted,
-    fail,
+    log,
+    onDuplicate: offline.onDuplicate,
+    onAccepted: offline.onAccepted,
+    fail: parts.fail,
   };
-  const run = async (signal: AbortSignal): Promise<void> => {
-    const system = await createSystemPart(parts, {
-      registry,
-      running,
-      systemd,
-      runner,
-      clients: agent.leaving,
-    });
-    void registerMachine(registration, signal);
-    // The first unit that starts may already read this file.
-    await environment.update();
-    const unsubscribe = registry.agent.onChange(() => void environment.update());
-    const loops = new AbortController();
-    const work = Promise.all([
-      agent.run(loops.signal),
-      assignmentCache.run(loops.signal),
-      system?.run(AbortSignal.any([signal, loops.signal])),
-    ]);
-    await Promise.race([work, retirement.run(signal)]);
-    runner.hangUp();
-    const leaving = {
-      agent,
-      checkpoints,
-      systemd,
-      registry,
-      config: running.config,
-      log: agentLog,
-    };
-    await untilClientsLeft(parts, agent.leaving, running.config);
-    const end = retirement.isOver ? 'ended' : await untilMayEnd(parts, leaving);
-    loops.abort();
-    await work;
-    containers.close();
-    await prober.close();
-    unsubscribe();
-    await leaveCluster(leaving, end);
-    await systemd.close();
-    outage.close();
-  };
-  const publish = async (changed: MachineFacts): Promise<void> => {
-    await environment.setMachine(changed);
-    await registry.presence.update(changed);
-  };
-  const retire = (): void => {
-    running.machine = { ...running.machine, isRetiring: true };
-    retirement.begin();
-  };
-  if (!config.agent.enabled) retire();
-  return { agent, offlineStart, run, publish, retire };
+  void registerMachine(registration, signal);
+  // machine.env has to be written before the agent runs, because the first unit may read it.
+  await environment.update();
+  const unsubscribe = registry.agent.onChange(() => void environment.update());
+  // The agent outlives `signal`, because it reports on the units while the machine shuts down.
+  const loops = new AbortController();
+  setMaxListeners(50, loops.signal);
+  const work = Promise.all([
+    agent.run(loops.signal),
+    offline.assignmentCache.run(loops.signal),
+    updates?.run(linkSignals([signal, loops.signal]).signal),
+  ]);
+  await Promise.race([work, retirement.run(signal)]);
+
+  runner.hangUp();
+  const leaving = { agent, checkpoints, systemd, registry, config: running.config, log };
+  await untilClientsLeft(context, agent.leaving, running.config);
+  const end = retirement.isOver ? 'ended' : await untilMayEnd(context, leaving);
+  loops.abort();
+  await work;
+  parts.containers.close();
+  await parts.prober.close();
+  unsubscribe();
+  await leaveCluster(leaving, end);
+  await systemd.close();
+  parts.outage.close();
 }
 
-export function openUnitHost(
-  running: Pick<RunningConfig, 'config'>,
-  env: DaemonParts['env'],
-): UnitHost {
-  const { config } = running;
-  return localUnitHost({
-    manager: config.agent.manager,
-    env,
-    ownDirectories: [config.state, config.runtime],
-    hostsFile: rootHostsOf(config),
-    namesFile: () => running.config.machine.hosts,
-  });
-}
-
-function createProxyKeeper({ config, clock, log }: DaemonParts, registry: Registry): ProxyKeeper {
-  return new ProxyKeeper({
-    host: new LocalHaproxy({ config, clock }),
-    registry,
-    fetch: valueFetcher(config, registry),
-    connect: connectOverTcp,
-    clock,
-    log: log.child({ component: 'proxy' }),
-  });
-}
-
-export function openCheckpoints(
-  config: Config,
-  bootId: string,
-  log: DaemonLog,
-): FileCheckpointStore {
+export function openCheckpoints(config: Config, bootId: string, log: Log): FileCheckpointStore {
   return new FileCheckpointStore({ directory: join(config.runtime, 'units'), bootId, log });
-}
-
-/**
- * Tells whether an earlier agent of this boot has left units here. They have to be removed even if
- * `agent.enabled` is false now.
- */
-export async function hasUnitsLeft(config: Config, log: DaemonLog): Promise<boolean> {
-  return (await openCheckpoints(config, await readBootId(), log).load()).size > 0;
 }

@@ -1,38 +1,32 @@
 import { AssignmentCache, KeptFiles, OfflineStart, offlineStartBarrier } from '@muster/agent';
 import { AssignmentFile, DuplicateMachineFile, KeptFilesOnDisk } from '@muster/host';
-import type { Registry } from '@muster/registry';
 import { expiryProblem } from '@muster/servers';
-import type { RunningConfig } from './reload/reload.ts';
-import type { DaemonParts } from './daemon-parts.ts';
+import type { DaemonContext } from './daemon-context.ts';
 
 /** Starts the units of this machine if etcd is unreachable after a boot. */
-export interface OfflinePart {
+export interface OfflineComponent {
   readonly offlineStart: OfflineStart;
   readonly assignmentCache: AssignmentCache;
   readonly keptFiles: KeptFiles;
-  /** Records that another machine with this machine-id is alive. Never rejects. */
+  /** Records that another live machine has the same machine id. Never rejects. */
   readonly onDuplicate: () => Promise<void>;
-  /** Removes that record, because the cluster has accepted this machine. Never rejects. */
+  /** Undoes the record of `onDuplicate` once the cluster accepts this machine. Never rejects. */
   readonly onAccepted: () => Promise<void>;
 }
 
 /** Has to be called before this machine is registered. */
-export async function createOfflineStart(
-  parts: DaemonParts,
-  { registry, running }: { registry: Registry; running: RunningConfig },
-): Promise<OfflinePart> {
-  const { clock, log, leaseStore } = parts;
-  const { config, machine } = running;
-  const { bootId } = machine;
-  const agentLog = log.child({ component: 'agent' });
-  const assignments = openAssignmentFile(parts, machine.id);
-  const duplicateFile = new DuplicateMachineFile(config.runtime, agentLog);
+export async function createOfflineStart(context: DaemonContext): Promise<OfflineComponent> {
+  const { config, registry, leaseStore, clock } = context;
+  const { bootId } = context.running.machine;
+  const log = context.log.child({ component: 'agent' });
+  const assignments = openAssignmentFile(context);
+  const duplicateFile = new DuplicateMachineFile(config.runtime, log);
   const lease = await leaseStore.load();
   const offlineStart = new OfflineStart({
     connectivity: registry.contact,
     assignments,
     clock,
-    log: agentLog,
+    log,
     afterMs: config.agent.offlineMs,
     barrier: offlineStartBarrier({ bootId, lease, refusedIn: await duplicateFile.load(bootId) }),
   });
@@ -40,13 +34,13 @@ export async function createOfflineStart(
     config.membership === undefined ? null : await expiryProblem(config.state, clock.now());
   if (expiry !== null) offlineStart.forbid(expiry);
   const store = new KeptFilesOnDisk(config.state);
-  const keptFiles = new KeptFiles({ registry: registry.agent, store, assignments, log: agentLog });
+  const keptFiles = new KeptFiles({ registry: registry.agent, store, assignments, log });
   const assignmentCache = new AssignmentCache({
     registry: registry.agent,
     assignments,
     keptFiles,
     clock,
-    log: agentLog,
+    log,
   });
   const onDuplicate = async (): Promise<void> => {
     offlineStart.forbid('another machine with its id is alive');
@@ -61,16 +55,14 @@ export async function createOfflineStart(
   };
 }
 
-export function openAssignmentFile(
-  { config, log, knownStore }: DaemonParts,
-  machine: string,
-): AssignmentFile {
+export function openAssignmentFile(context: DaemonContext): AssignmentFile {
+  const { config, running, knownStore, log } = context;
   const { prefix } = config.etcd;
-  // The servers of a member change, while its cluster stays the same.
+  // With muster's own etcd the endpoints change over time, so they do not identify the cluster.
   const endpoints = config.membership?.etcd === null ? [] : config.etcd.endpoints;
   return new AssignmentFile({
     directory: config.state,
-    home: { machine, prefix, endpoints },
+    home: { machine: running.machine.id, prefix, endpoints },
     knownStore,
     log: log.child({ component: 'agent' }),
   });

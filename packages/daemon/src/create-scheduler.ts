@@ -1,37 +1,25 @@
-import type { Registry } from '@muster/registry';
+import { createCertificateController } from '@muster/ingress';
 import { Scheduler } from '@muster/scheduler';
-import type { Metrics } from '@muster/telemetry';
-import { createCertificates } from './create-certificates.ts';
-import type { MemberPart } from './create-member.ts';
-import type { NotifyPart } from './create-notify.ts';
-import type { DaemonParts } from './daemon-parts.ts';
-import type { RunningConfig } from './reload/reload.ts';
-
-interface SchedulerParts {
-  readonly running: RunningConfig;
-  readonly registry: Registry;
-  readonly member: MemberPart | null;
-  readonly notify: NotifyPart;
-  readonly metrics: Metrics;
-  readonly daemonStatus: { isLeading: boolean; readonly changed: () => void };
-}
+import type { ApiBackends } from './create-api.ts';
+import type { DaemonContext } from './daemon-context.ts';
 
 /**
- * After a leader has died, another machine can lead when this time has passed. A cluster that allows
- * its machines longer pauses allows the leader longer ones too. The lease is shorter than that of the
- * machines, so that the next leader is in place when the units of the dead one have to move.
+ * Returns the TTL of the leader's lease, after which a dead leader is replaced. It grows with the
+ * machines' TTL, which says how long a pause the cluster tolerates. It stays shorter than that, so
+ * that the next leader is in place when the units of the dead one have to move.
  */
 function leaderTtlSeconds(machineTtlSeconds: number): number {
   return Math.min(Math.max(3, Math.floor(machineTtlSeconds / 3)), 10);
 }
 
-/** Creates the scheduler, with the other work that only the leader does. */
+/** Creates the scheduler. While it leads, it also runs the certificate controller and the alerts. */
 export function createScheduler(
-  { config, clock, log }: DaemonParts,
-  { running, registry, member, notify, metrics, daemonStatus }: SchedulerParts,
+  context: DaemonContext,
+  { member, alerts }: Pick<ApiBackends, 'member' | 'alerts'>,
   stopSignal: AbortSignal,
 ): Scheduler {
-  const keepCertificates = createCertificates({ clock, log }, stopSignal);
+  const { config, running, registry, metrics, status, clock, log } = context;
+  const certificates = createCertificateController(context, stopSignal);
   let placesAll = false;
   return new Scheduler({
     campaign: registry.campaign({
@@ -53,7 +41,7 @@ export function createScheduler(
     compactMs: config.etcd.compactMs,
     whileLeading: async (access, signal) => {
       const leading = { ...access, placesAll: () => placesAll };
-      await Promise.all([keepCertificates(access, signal), notify.whileLeading(leading, signal)]);
+      await Promise.all([certificates.run(access, signal), alerts.whileLeading(leading, signal)]);
     },
     observer: {
       ...metrics.scheduler,
@@ -68,9 +56,9 @@ export function createScheduler(
       leads: (isLeading) => {
         placesAll = false;
         metrics.scheduler.leads(isLeading);
-        member?.leads(isLeading);
-        daemonStatus.isLeading = isLeading;
-        daemonStatus.changed();
+        member?.setLeading(isLeading);
+        status.isLeading = isLeading;
+        status.changed();
       },
     },
   });

@@ -64,8 +64,8 @@ export class DaemonApi {
     const tls = config.tls === null ? null : await readApiTls(config.tls);
     const options = { tls, insecure: config.insecure, inherited: this.#inherited };
     const readSocket = { path: this.#readSocket, group: 'muster-read' };
-    const all = config.listen.map(showListenAddress);
-    const tcp = config.listen.filter(({ type }) => type === 'tcp').map(showListenAddress);
+    const all = config.listen.map(formatListenAddress);
+    const tcp = config.listen.filter(({ type }) => type === 'tcp').map(formatListenAddress);
     // A unix socket needs an inode. Without one, musterd still has to run its units.
     const complete = await this.#server.listen(all, { ...options, readSocket }).catch(nullIfNoRoom);
     this.#bound =
@@ -109,7 +109,7 @@ function nullIfNoRoom(error: unknown): null {
 }
 
 /** Formats an address as the API server accepts it. */
-export function showListenAddress(address: ListenAddress): string {
+export function formatListenAddress(address: ListenAddress): string {
   if (address.type === 'unix') return `unix:${address.path}`;
   const host = address.host.includes(':') ? `[${address.host}]` : address.host;
   return `tcp:${host}:${address.port}`;

@@ -7,25 +7,24 @@ import {
   createClock,
   FileLeaseStore,
   loadConfig,
-  parseCommandLine,
   prepareDirectories,
+  readBootId,
   StoreIdentityFile,
-  usage,
 } from '@muster/host';
 import type { Config, Flags, InstanceLock } from '@muster/host';
 import { removeNames } from '@muster/provision';
-import { serveSetup } from '@muster/setup';
+import { runSetupProcess } from '@muster/setup';
 import { defaultUnitDirectory } from '@muster/systemd';
 import { createLog } from '@muster/telemetry';
 import type { RootLog } from '@muster/telemetry';
 import { checkConfiguredCertificates } from './certificate-warnings.ts';
-import { hasUnitsLeft } from './create-agent.ts';
+import { parseCommandLine, usage } from './command-line.ts';
+import { openCheckpoints } from './create-agent.ts';
 import { forgetInheritedSockets, inheritedSockets } from './service-manager/inherited-sockets.ts';
-import { createNotifier } from './service-manager/notify.ts';
+import { createSdNotifier } from './service-manager/sd-notify.ts';
 import { StopDeadline, stopWithinMs } from './service-manager/stop-deadline.ts';
 import { ReloadRequests } from './reload/reload-requests.ts';
 import { onReloadSignal } from './reload/reload-signal.ts';
-import { carryOutSetup } from './carry-out-setup.ts';
 import { runDaemon } from './run-daemon.ts';
 
 const exitFailure = 1;
@@ -34,7 +33,7 @@ const restartWithinMs = 1000;
 
 async function main(): Promise<number> {
   // `musterctl init`, `join` and `leave` start musterd in this way.
-  if (process.argv[2] === 'setup' && process.send !== undefined) return serveSetup(carryOutSetup);
+  if (process.argv[2] === 'setup' && process.send !== undefined) return runSetupProcess();
   const command = parseCommandLine(process.argv.slice(2));
   switch (command.type) {
     case 'misuse':
@@ -95,8 +94,8 @@ async function run(flags: Flags): Promise<void> {
   const unitsLock = hasAgent ? await lockUnits(config) : null;
   const knownStore = new StoreIdentityFile(config.state);
   if (acceptStore) await knownStore.forget();
-  const notifier = createNotifier({ env: process.env, log });
-  const stopDeadline = new StopDeadline(notifier, () => exitLate(log));
+  const sdNotify = createSdNotifier({ env: process.env, log });
+  const stopDeadline = new StopDeadline(sdNotify, () => exitLate(log));
   const stopFor = (cause: object): void => {
     log.info(cause, 'stopping');
     stop.abort();
@@ -118,7 +117,7 @@ async function run(flags: Flags): Promise<void> {
         clock: createClock(),
         log,
         env: process.env,
-        notifier,
+        sdNotify,
         stopDeadline,
         knownStore,
         leaseStore: new FileLeaseStore(config, log),
@@ -135,10 +134,18 @@ async function run(flags: Flags): Promise<void> {
       stop.signal,
     );
   } finally {
-    notifier.close();
+    sdNotify.close();
     unitsLock?.release();
     lock.release();
   }
+}
+
+/**
+ * Whether an earlier agent of this boot has left units here. They have to be removed even if
+ * `agent.enabled` is false now.
+ */
+async function hasUnitsLeft(config: Config, log: RootLog): Promise<boolean> {
+  return (await openCheckpoints(config, await readBootId(), log).load()).size > 0;
 }
 
 function exitLate(log: RootLog): void {

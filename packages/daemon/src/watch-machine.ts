@@ -1,41 +1,38 @@
 import { timeAt } from '@muster/client';
 import { untilAborted } from '@muster/core';
-import { lostAddressProblem, readApiTls, watchClock, watchDisks } from '@muster/host';
-import type { MachineFacts, Registry } from '@muster/registry';
+import {
+  lostAddressProblem,
+  readApiTls,
+  readHaproxy,
+  readPodman,
+  watchClock,
+  watchDisks,
+  watchFacts,
+} from '@muster/host';
+import type { UpdateMachine } from '@muster/host';
+import type { MachineFacts } from '@muster/registry';
 import { spareAddress, watchAddress } from '@muster/setup';
-import type { HealthPart } from './create-health.ts';
-import type { MemberPart } from './create-member.ts';
+import type { ApiBackends } from './create-api.ts';
 import type { DaemonApi } from './daemon-api.ts';
-import type { DaemonParts } from './daemon-parts.ts';
-import type { RunningConfig } from './reload/reload.ts';
+import type { DaemonContext } from './daemon-context.ts';
 
-interface Watched {
-  readonly registry: Registry;
-  readonly running: RunningConfig;
+interface WatchOptions extends Pick<ApiBackends, 'member' | 'health'> {
   readonly api: DaemonApi;
-  readonly member: MemberPart | null;
-  readonly health: HealthPart;
-  readonly daemonStatus: { readonly changed: () => void };
-  /** Absent on a machine without an agent, which has no presence. */
-  readonly publish: ((machine: MachineFacts) => Promise<void>) | undefined;
+  readonly updateMachine: UpdateMachine;
 }
 
-/** Publishes what is wrong with this machine's disks, clock and address. Ends with the signal. */
+/** Publishes problems with this machine's disks, clock and address, until the signal aborts. */
 export async function watchMachine(
-  { clock, log, knownStore, leaseStore }: DaemonParts,
-  { registry, running, api, member, health, daemonStatus, publish }: Watched,
+  { running, registry, knownStore, leaseStore, status, clock, log }: DaemonContext,
+  { api, member, health, updateMachine }: WatchOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const report = (facts: Partial<MachineFacts>): void => {
-    running.machine = { ...running.machine, ...facts };
-    void publish?.(running.machine);
-  };
   const disks = watchDisks(
     {
       directories: [running.config.state, running.config.runtime],
       clock,
       log,
-      onProblem: (diskProblem) => report({ diskProblem }),
+      onProblem: (diskProblem) => updateMachine({ diskProblem }),
       catchUp: async () => {
         await Promise.all([
           knownStore.catchUp(),
@@ -57,7 +54,7 @@ export async function watchMachine(
         return timeAt(url, { signal, ...(tls !== null && { tls: await readApiTls(tls) }) });
       },
       onStep: () => member?.checkCertificates(),
-      onSkew: (clockSkew) => report({ clockSkew }),
+      onSkew: (clockSkew) => updateMachine({ clockSkew }),
     },
     signal,
   );
@@ -68,16 +65,27 @@ export async function watchMachine(
     const onChange = async (isLost: boolean): Promise<void> => {
       const spare = await spareAddress(membership);
       const configured = running.config.machine.address;
-      report({
+      updateMachine({
         lostAddress: isLost ? address : undefined,
         address: isLost && configured === address ? spare : configured,
       });
       health.own.report({ lacksAddress: isLost || undefined });
       api.outageReason = isLost ? lostAddressProblem(address) : null;
-      daemonStatus.changed();
+      status.changed();
     };
     watches.push(watchAddress({ address, clock, log, onChange }, signal));
   }
-  // A stop does not wait for a disk or an etcd that hangs.
+  // A hanging disk or etcd must not delay musterd's stop.
   await Promise.race([...watches, untilAborted(signal)]);
+}
+
+/** Publishes changes of this machine's address, host name and programs, until the signal aborts. */
+export function watchMachineFacts(
+  { config, running, clock, log }: DaemonContext,
+  { api, publish }: { api: DaemonApi; publish: (machine: MachineFacts) => Promise<void> },
+  signal: AbortSignal,
+): Promise<void> {
+  const urlAt = (address: string | null): string | null => api.urlAt(address);
+  const programs = { podman: readPodman[config.agent.manager], haproxy: readHaproxy };
+  return watchFacts({ running, clock, log, urlAt, ...programs, publish }, signal);
 }

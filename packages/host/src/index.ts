@@ -1,7 +1,5 @@
 export { checkCertificates } from './config/certificate-problems.ts';
 export type { CertificateReport } from './config/certificate-problems.ts';
-export { parseCommandLine, usage } from './config/command-line.ts';
-export type { Flags } from './config/command-line.ts';
 export { configKeyNames } from './config/config-keys.ts';
 export type { ConfigKey } from './config/config-keys.ts';
 export type { Config } from './config/config-model.ts';
@@ -32,6 +30,8 @@ export {
   lostAddressProblem,
   memberAddress,
 } from './config/own-address.ts';
+export type { Flags } from './config/resolve-config.ts';
+export type { ComponentContext, RunningConfig, UpdateMachine } from './config/running-config.ts';
 export { readApiTls, readEtcdTls } from './config/tls-files.ts';
 export { readBootId } from './machine/boot-id.ts';
 export { readCapacity } from './machine/capacity.ts';
@@ -39,10 +39,9 @@ export { watchClock } from './machine/clock-watch.ts';
 export { watchDisks } from './machine/disk-watch.ts';
 export { MachineEnvironment } from './machine/env-file-updater.ts';
 export { usableAddress, watchFacts } from './machine/facts-watch.ts';
-export { readAddress, readFacts } from './machine/facts.ts';
+export { readAddress, readFacts, readFeatures, readPodman } from './machine/facts.ts';
 export type { Facts } from './machine/facts.ts';
 export { readHaproxy } from './machine/haproxy.ts';
-export { readPodman } from './machine/podman.ts';
 export { hostOf, publishedUrl } from './machine/published-url.ts';
 export { readSandboxGaps, systemdVersionIn } from './machine/sandbox-gaps.ts';
 export { createClock } from './runtime/clock.ts';

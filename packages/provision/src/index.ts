@@ -1,9 +1,12 @@
-export { createCredentialKeeper, valueFetcher } from './credentials/create-keeper.ts';
+export { createCredentialController, credentialFetcher } from './credentials/create-controller.ts';
 export { openCredentialFiles } from './credentials/credential-files.ts';
+export { createTreeService } from './files/create-tree-service.ts';
+export type { TreeService } from './files/create-tree-service.ts';
 export { MachineTrees } from './files/machine-trees.ts';
-export { openTreeNotes, removeStore, storeDirectory, storedTrees } from './files/store-files.ts';
+export { removeStore, storeDirectory, storedTrees } from './files/store-files.ts';
 export type { TreeNotes, TreeParts, TreePeer } from './files/tree-parts.ts';
-export { assignedTrees, installedTrees, mountedTrees, treesAtPaths } from './files/trees-in-use.ts';
-export { HostsKeeper } from './names/hosts-keeper.ts';
-export { podmanRunOf, removeNames, rootHostsOf } from './names/write-names.ts';
+export { assignedTrees, treesAtPaths } from './files/trees-in-use.ts';
+export { createHostsController } from './names/create-hosts-controller.ts';
+export { removeNames } from './names/write-names.ts';
 export { MachineProber } from './probes/machine-prober.ts';
+export { createHostClashCheck, openUnitHost } from './unit-host.ts';

@@ -1,9 +1,22 @@
-export { setAddress } from './address/set-address.ts';
+import { setAddress } from './address/set-address.ts';
+import { join } from './join/join.ts';
+import { restore } from './restore/restore.ts';
+import { acceptStore } from './setup/accept-store.ts';
+import { init } from './setup/init.ts';
+import { leave } from './setup/leave.ts';
+import { serveSetup } from './setup/serve-setup.ts';
+
 export { spareAddress, watchAddress } from './address/watch-address.ts';
-export { join } from './join/join.ts';
-export { restore } from './restore/restore.ts';
-export { acceptStore } from './setup/accept-store.ts';
-export { init } from './setup/init.ts';
-export { leave } from './setup/leave.ts';
-export { serveSetup } from './setup/serve-setup.ts';
-export type { Setup } from './setup/setup.ts';
+
+/** Runs `musterd setup`: carries out the request of the parent musterctl, and exits. */
+export function runSetupProcess(): Promise<never> {
+  return serveSetup(async (setup, request) => {
+    if (request.verb === 'init') await init(setup, request);
+    else if (request.verb === 'join') await join(setup, request);
+    else if (request.verb === 'set-address') await setAddress(setup, request);
+    else if (request.verb === 'accept') await acceptStore(setup, request);
+    else if (request.verb === 'leave') await leave(setup, request);
+    else if (request.verb === 'restore' || request.verb === 'recover')
+      await restore(setup, request);
+  });
+}

@@ -1,10 +1,5 @@
-export { bootNotesFile } from './boot-notes.ts';
 export type { BootNotes } from './boot-notes.ts';
-export { localMembers, membersOn } from './local-members.ts';
-export { readOsVersion } from './os-version.ts';
-export { rebootRequiredFile } from './reboot-need.ts';
-export type { RebooterOptions } from './rebooter.ts';
-export { runShellCommand } from './shell-command.ts';
-export type { CommandEnd } from './shell-command.ts';
+export { createUpdates } from './create-updates.ts';
+export { membersOn } from './local-members.ts';
 export { SystemLoop } from './system-loop.ts';
 export { SystemState } from './system-state.ts';

@@ -1,8 +1,7 @@
 import { DuplicateMachineError } from '@muster/core';
-import type { Clock } from '@muster/core';
+import type { Clock, Log } from '@muster/core';
 import type { MachineFacts, RegisterOptions, Registry } from '@muster/registry';
 import type { Admission } from '@muster/servers';
-import type { DaemonLog } from '@muster/telemetry';
 
 export interface RegisterPlan {
   readonly presence: Pick<Registry['presence'], 'register'>;
@@ -11,7 +10,7 @@ export interface RegisterPlan {
   readonly lease: Pick<RegisterOptions, 'ttlSeconds' | 'leaseStore'>;
   readonly admission: Admission;
   readonly clock: Clock;
-  readonly log: DaemonLog;
+  readonly log: Log;
   /** Called when another machine with the same machine-id is alive. Never rejects. */
   readonly onDuplicate: () => Promise<void>;
   /** Called when a refused machine is registered after all. Never rejects. */

@@ -4,10 +4,10 @@ import type {
   CheckpointStore,
   Clock,
   Leader,
+  Log,
   Systemd,
 } from '@muster/core';
 import { untilAborted } from '@muster/core';
-import type { DaemonLog } from '@muster/telemetry';
 
 /** The data about the cluster that a retirement needs. */
 interface LeaderView {
@@ -21,7 +21,7 @@ export interface RetirementOptions {
   readonly checkpoints: Pick<CheckpointStore, 'load'>;
   readonly openView: () => Promise<LeaderView>;
   readonly clock: Clock;
-  readonly log: DaemonLog;
+  readonly log: Log;
 }
 
 const checkEveryMs = 500;

@@ -1,4 +1,4 @@
-import type { Flags } from '../../../host/src/config/command-line.ts';
+import type { Flags } from '../../../host/src/config/resolve-config.ts';
 import { configKeyNames } from '../../../host/src/config/config-keys.ts';
 import type { ConfigKey } from '../../../host/src/config/config-keys.ts';
 import type { Config } from '../../../host/src/config/config-model.ts';

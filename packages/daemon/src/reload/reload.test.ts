@@ -1,9 +1,10 @@
+import type { RunningConfig } from '@muster/host';
 import type { MachineFacts } from '@muster/registry';
 import { ConfigError } from '../../../host/src/config/config.ts';
 import type { Config } from '../../../host/src/config/config-model.ts';
 import { createLog } from '../../../telemetry/src/log.ts';
 import { reload } from './reload.ts';
-import type { ReloadOptions, RunningConfig } from './reload.ts';
+import type { ReloadOptions } from './reload.ts';
 import { resolveConfig } from '../../../host/src/config/resolve-config.ts';
 
 const machine: MachineFacts = {

@@ -1,16 +1,8 @@
-import type { Capacity } from '@muster/core';
+import type { Capacity, Log } from '@muster/core';
 import { ConfigError, usableAddress } from '@muster/host';
-import type { Config } from '@muster/host';
+import type { Config, RunningConfig } from '@muster/host';
 import type { MachineFacts } from '@muster/registry';
-import type { DaemonLog } from '@muster/telemetry';
 import { planReload } from './reload-plan.ts';
-
-/** The configuration and the machine record that are in use. A reload replaces both. */
-export interface RunningConfig {
-  config: Config;
-  /** The record of this machine that the cluster gets. */
-  machine: MachineFacts;
-}
 
 /** The functions that read new values. If one of them rejects, nothing has changed. */
 interface ReloadSources {
@@ -40,7 +32,7 @@ export interface ReloadOptions {
   readonly running: RunningConfig;
   readonly sources: ReloadSources;
   readonly targets: ReloadTargets;
-  readonly log: DaemonLog;
+  readonly log: Log;
   /** @param waiting - the number of keys that need a restart */
   readonly onEnd: (result: 'applied' | 'refused', waiting: number) => void;
 }

@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/core';
 import { lostAddressProblem } from '@muster/host';
-import type { Notifier } from './notify.ts';
+import type { SdNotifier } from './sd-notify.ts';
 
 /** The data for the line that `systemctl status musterd` shows. */
 export interface StatusFacts {
@@ -54,7 +54,7 @@ function countOf(units: number): string {
 }
 
 export interface StatusLineOptions {
-  readonly notifier: Notifier;
+  readonly notifier: SdNotifier;
   readonly clock: Clock;
   readonly facts: () => StatusFacts;
 }

@@ -1,4 +1,4 @@
-import type { Notifier } from './notify.ts';
+import type { SdNotifier } from './sd-notify.ts';
 
 /** The time limit for a graceful stop. After that musterd exits, which is as safe as a crash. */
 export const stopWithinMs = 5_000;
@@ -8,12 +8,12 @@ const extendEveryMs = 5_000;
 
 /** Ends musterd if a graceful stop takes too long because etcd or systemd does not answer. */
 export class StopDeadline {
-  readonly #notifier: Pick<Notifier, 'extendTimeout'>;
+  readonly #notifier: Pick<SdNotifier, 'extendTimeout'>;
   readonly #onLate: () => void;
   #timer: NodeJS.Timeout | null = null;
   #extendedAt = -Infinity;
 
-  constructor(notifier: Pick<Notifier, 'extendTimeout'>, onLate: () => void) {
+  constructor(notifier: Pick<SdNotifier, 'extendTimeout'>, onLate: () => void) {
     this.#notifier = notifier;
     this.#onLate = onLate;
   }

@@ -1,7 +1,7 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Flags } from './command-line.ts';
+import type { Flags } from './resolve-config.ts';
 import { ConfigError, loadConfig } from './config.ts';
 import type { Environment } from './config-sources.ts';
 

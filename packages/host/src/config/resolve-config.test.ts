@@ -1,4 +1,4 @@
-import type { Flags } from './command-line.ts';
+import type { Flags } from './resolve-config.ts';
 import { configKeyNames, environmentName } from './config-keys.ts';
 import type { Environment } from './config-sources.ts';
 import { resolveConfig } from './resolve-config.ts';

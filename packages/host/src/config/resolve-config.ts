@@ -1,5 +1,4 @@
 import { join, resolve } from 'node:path';
-import type { Flags } from './command-line.ts';
 import { contradictions } from './config-contradictions.ts';
 import { configKeys } from './config-keys.ts';
 import type { ConfigKey, ConfigValues } from './config-keys.ts';
@@ -7,6 +6,16 @@ import type { Config, EtcdTls } from './config-model.ts';
 import { readEnvironment, readYaml } from './config-sources.ts';
 import type { Environment, Setting, Settings } from './config-sources.ts';
 import { membershipConflicts } from './member-config.ts';
+
+/** The options on musterd's command line. */
+export interface Flags {
+  /** null: musterd reads the default file, if it exists. */
+  readonly config: string | null;
+  readonly dev: boolean;
+  readonly user: boolean;
+  readonly state: string | null;
+  readonly acceptStore: boolean;
+}
 
 export interface ConfigInput {
   readonly flags: Flags;

@@ -1,10 +1,13 @@
 import { hostname, networkInterfaces } from 'node:os';
 import type { Machine } from '@muster/core';
-import { version } from '@muster/core';
+import { generatorPaths, version } from '@muster/core';
+import { podmanVersionReader } from '@muster/systemd';
 import { readFileIfPresent } from '../state-files/atomic-file.ts';
 import { architectureName } from './architecture.ts';
 import { readBootId } from './boot-id.ts';
 import { FactsError } from './facts-error.ts';
+import { readHaproxy } from './haproxy.ts';
+import { readSandboxGaps } from './sandbox-gaps.ts';
 
 /** The properties that musterd reads from the system, without configuration and metadata. */
 export type Facts = Pick<Machine, 'id' | 'bootId' | 'hostname' | 'address' | 'version'> & {
@@ -23,6 +26,21 @@ export async function readFacts(configuredAddress: string | null): Promise<Facts
     address: await readAddress(configuredAddress),
     version,
     architecture: architectureName(),
+  };
+}
+
+/** For each kind of systemd manager, a function that returns the installed version of podman. */
+export const readPodman = {
+  system: podmanVersionReader(generatorPaths('system')),
+  user: podmanVersionReader(generatorPaths('user')),
+};
+
+/** Reads which optional features this machine offers to units: podman, HAProxy and confinement. */
+export async function readFeatures(manager: 'system' | 'user') {
+  return {
+    podman: await readPodman[manager](),
+    haproxy: await readHaproxy(),
+    ...(await readSandboxGaps(manager)),
   };
 }
 

@@ -18,7 +18,7 @@ import { put, remove } from '../../../registry/src/store/store.ts';
 import { startEtcdCluster } from '../../../registry/src/testing/etcd-cluster.ts';
 import type { TestEtcdCluster } from '../../../registry/src/testing/etcd-cluster.ts';
 import type { ExternalEtcd } from '../../../host/src/config/membership.ts';
-import { backupAccess } from '../../../daemon/src/create-backups.ts';
+import { backupAccess } from '../create-backups.ts';
 import { backupDirectory, listBackups } from './backup-files.ts';
 import { backupSource } from './backup-maker.ts';
 import type { BackupParts, BackupTrees } from './backup-maker.ts';

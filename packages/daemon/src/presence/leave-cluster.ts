@@ -2,12 +2,11 @@ import { readFileSync } from 'node:fs';
 import { untilUnitsEnded } from '@muster/agent';
 import type { Agent, ShutdownEnd } from '@muster/agent';
 import { isDown, messageOf } from '@muster/core';
-import type { CheckpointStore, Systemd } from '@muster/core';
+import type { CheckpointStore, Clock, Log, Systemd } from '@muster/core';
 import type { Config } from '@muster/host';
 import { readMembership } from '@muster/host';
 import type { Registry } from '@muster/registry';
-import type { DaemonLog } from '@muster/telemetry';
-import type { DaemonParts } from './daemon-parts.ts';
+import type { StopDeadline } from '../service-manager/stop-deadline.ts';
 
 interface Leaving {
   readonly agent: Pick<Agent, 'report' | 'unitsUp'>;
@@ -15,7 +14,7 @@ interface Leaving {
   readonly systemd: Systemd;
   readonly registry: Registry;
   readonly config: Config;
-  readonly log: DaemonLog;
+  readonly log: Log;
 }
 
 /**
@@ -26,7 +25,10 @@ interface Leaving {
 const answerLimitMs = { slow: 15_000, refused: 3_000 };
 const extendEveryMs = 1_000;
 
-type Clocks = Pick<DaemonParts, 'clock' | 'stopDeadline'>;
+interface Clocks {
+  readonly clock: Clock;
+  readonly stopDeadline: Pick<StopDeadline, 'extend'>;
+}
 
 /**
  * Runs when musterd is told to stop. If the machine shuts down, this waits until its units have

@@ -18,10 +18,10 @@ const never = new AbortController().signal;
  * it.
  */
 const daemon = `
-  import { createNotifier } from './daemon/src/service-manager/notify.ts';
+  import { createSdNotifier } from './daemon/src/service-manager/sd-notify.ts';
   const say = (fields, message) => console.log(message, fields);
   const log = { debug: say, info: say, warn: say, error: say };
-  const notifier = createNotifier({ env: process.env, log });
+  const notifier = createSdNotifier({ env: process.env, log });
   setInterval(() => {}, 60_000);
   process.on('SIGUSR1', () => { for (;;); });
   let mayEnd = false;

@@ -1,4 +1,4 @@
-import { watchdogIntervalMs } from './notify.ts';
+import { watchdogIntervalMs } from './sd-notify.ts';
 
 test.each([
   ['no watchdog', {}, null],

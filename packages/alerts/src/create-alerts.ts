@@ -1,12 +1,3 @@
-import {
-  createSender,
-  nothingNotified,
-  reportCauses,
-  subjectsOf,
-  vanishedMachines,
-  withoutNames,
-} from '@muster/alerts';
-import type { Look } from '@muster/alerts';
 import { findCauses } from '@muster/api';
 import type { NotifyTest } from '@muster/api';
 import { machineNames, readableSnapshot } from '@muster/core';
@@ -23,8 +14,14 @@ import { isHeld, rebootsAsPlanned } from '@muster/core/recovery';
 import { createExplainer } from '@muster/scheduler';
 import type { ServerWatch } from '@muster/servers';
 import type { Metrics } from '@muster/telemetry';
+import { nothingNotified } from './plan-changes.ts';
+import type { Look } from './plan-changes.ts';
+import { reportCauses } from './reporter.ts';
+import { createSender } from './sender.ts';
+import { subjectsOf, withoutNames } from './subjects.ts';
+import { vanishedMachines } from './vanished-machines.ts';
 
-interface NotifyOptions extends Pick<Parameters<typeof createSender>[0], 'runUnit'> {
+interface AlertsOptions extends Pick<Parameters<typeof createSender>[0], 'runUnit'> {
   readonly units: UnitRegistry;
   /** null: the cluster was set up by hand. */
   readonly access: AccessRegistry | null;
@@ -43,7 +40,7 @@ interface Leading {
   readonly placesAll: () => boolean;
 }
 
-export interface NotifyPart {
+export interface Alerts {
   readonly test: NotifyTest;
   /** Reports the causes, and exports them as a metric, until the signal aborts. Never rejects. */
   whileLeading(access: Leading, signal: AbortSignal): Promise<void>;
@@ -51,7 +48,7 @@ export interface NotifyPart {
 
 const surveyLimitMs = 1000;
 
-export function createNotify(options: NotifyOptions): NotifyPart {
+export function createAlerts(options: AlertsOptions): Alerts {
   const { units, access, servers, metrics, runUnit, clock, log } = options;
   const clusterName = async (): Promise<string> =>
     (await access?.authorities())?.cluster ?? (await units.cluster()).snapshot().clusterId;
@@ -97,7 +94,7 @@ export function createNotify(options: NotifyOptions): NotifyPart {
 async function lookAt(
   view: View,
   explainer: Explainer,
-  { access, servers, clock }: NotifyOptions,
+  { access, servers, clock }: AlertsOptions,
 ): Promise<Look> {
   const seen = await servers.recent(surveyLimitMs);
   const holders = [...((await access?.follow())?.holders().values() ?? [])];

@@ -9,7 +9,7 @@ const run = promisify(execFile);
  * Reports the state of musterd to systemd, as described in sd_notify(3). Without systemd it does
  * nothing.
  */
-export interface Notifier {
+export interface SdNotifier {
   /**
    * Reports that musterd is ready. From now on watchdog messages are sent while the event loop
    * runs.
@@ -31,10 +31,10 @@ export interface Notifier {
  * 1.3 ms of them in this process. Without root the unit needs `NotifyAccess=all`, because systemd
  * sees systemd-notify as the sender. If a message cannot be sent, this is only logged.
  */
-export function createNotifier(options: {
+export function createSdNotifier(options: {
   readonly env: Environment;
   readonly log: Log;
-}): Notifier {
+}): SdNotifier {
   const { env, log } = options;
   const isNotified = Boolean(env['NOTIFY_SOCKET']);
   const watchdogMs = isNotified ? watchdogIntervalMs(env, process.pid) : null;

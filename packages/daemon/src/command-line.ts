@@ -1,14 +1,6 @@
 import { parseArgs } from 'node:util';
 import { closestWord } from '@muster/core';
-
-export interface Flags {
-  /** null: musterd reads the default file, if it exists. */
-  readonly config: string | null;
-  readonly dev: boolean;
-  readonly user: boolean;
-  readonly state: string | null;
-  readonly acceptStore: boolean;
-}
+import type { Flags } from '@muster/host';
 
 /** `misuse`: the caller prints the message and exits with status 2. */
 export type CommandLine =

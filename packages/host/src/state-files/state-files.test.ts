@@ -2,10 +2,10 @@ import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Log } from '@muster/core';
-import { prepareDirectories } from '../../host/src/state-files/directories.ts';
-import { StoreIdentityFile } from '../../host/src/state-files/store-identity-file.ts';
-import { FileLeaseStore } from '../../host/src/state-files/lease-file.ts';
-import { StateFileDamagedError } from '../../host/src/state-files/state-file.ts';
+import { prepareDirectories } from './directories.ts';
+import { StoreIdentityFile } from './store-identity-file.ts';
+import { FileLeaseStore } from './lease-file.ts';
+import { StateFileDamagedError } from './state-file.ts';
 
 let directory: string;
 beforeEach(async () => {

@@ -10,7 +10,7 @@ import { requestAt } from '../../api/src/testing/fixture.ts';
 import { openFakeRegistry } from '../../registry/src/fake-registry.ts';
 import { remove } from '../../registry/src/store/store.ts';
 import { idOf, MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
-import { createNotify } from './create-notify.ts';
+import { createAlerts } from './create-alerts.ts';
 import { createMetrics } from '../../telemetry/src/metrics.ts';
 
 jest.setTimeout(60_000);
@@ -50,7 +50,7 @@ async function openCluster() {
     reason: 'it is lost',
   }));
   const servers = { isManaged: false, last: null, recent: async () => null };
-  const notify = createNotify({ units, access: null, servers, metrics, runUnit, clock, log });
+  const notify = createAlerts({ units, access: null, servers, metrics, runUnit, clock, log });
   const socket = `${made.api.socketPath}.2`;
   await made.api.serve(socket, { testNotify: notify.test, metrics: metrics.page, log, audit: say });
   const removeKey = (key: string) =>

@@ -5,7 +5,7 @@ import type { CheckpointStore } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { FakeSystemd } from '@muster/systemd';
 import { leaveCluster, untilClientsLeft, untilMayEnd } from './leave-cluster.ts';
-import { writeMembership } from '../../host/src/state-files/membership-file.ts';
+import { writeMembership } from '../../../host/src/state-files/membership-file.ts';
 
 type Leaving = Parameters<typeof leaveCluster>[0];
 

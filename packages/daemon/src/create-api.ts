@@ -1,0 +1,72 @@
+import { hostname } from 'node:os';
+import type { Alerts } from '@muster/alerts';
+import { KeptFilesOnDisk } from '@muster/host';
+import type { TreeService } from '@muster/provision';
+import { createExplainer } from '@muster/scheduler';
+import type { MemberComponent, ServerHealthComponent } from '@muster/servers';
+import { openInspector, QueuedLinter } from '@muster/systemd';
+import type { MachineRunner, UseMeter } from '@muster/systemd';
+import { membersOn } from '@muster/updates';
+import { DaemonApi } from './daemon-api.ts';
+import type { DaemonContext } from './daemon-context.ts';
+
+/** The timeout for one run of systemd-analyze. Requests stop waiting for its result sooner. */
+const lintTimeoutMs = 10_000;
+
+/** The components that the API serves. They are created before it. */
+export interface ApiBackends {
+  readonly files: TreeService;
+  readonly health: ServerHealthComponent;
+  readonly member: MemberComponent | null;
+  readonly runner: MachineRunner;
+  readonly meter: UseMeter;
+  readonly alerts: Alerts;
+}
+
+export function createApi(
+  context: DaemonContext,
+  { files, health, member, runner, meter, alerts }: ApiBackends,
+): DaemonApi {
+  const { config, registry, metrics, admission, status, inherited, env, clock, log } = context;
+  const { id, version } = context.running.machine;
+  return new DaemonApi({
+    ...member?.apiOptions,
+    units: registry.units,
+    trees: files.trees.served,
+    members: registry.members,
+    servers: health.watch,
+    testNotify: alerts.test,
+    maintenance: health.maintainer,
+    membersOn: async (machine) => membersOn(await registry.members.locate(), machine, id),
+    inspector: openInspector({ manager: config.agent.manager, env }),
+    runner,
+    explainer: createExplainer(),
+    meter,
+    linter: new QueuedLinter({
+      path: env['PATH'],
+      limitMs: lintTimeoutMs,
+      directory: config.runtime,
+      log,
+    }),
+    self: {
+      machineId: id,
+      version,
+      // The host name may change while musterd runs.
+      get hostname() {
+        return hostname();
+      },
+    },
+    refusal: () => admission.refusal,
+    clock,
+    log: log.child({ component: 'api' }),
+    inherited,
+    fleetTokenLimit: config.api.tokenLimit,
+    standing: () => status.text(),
+    ownUnits: () => registry.agent.snapshot().assignments.map(({ unit }) => unit),
+    keptFiles: new KeptFilesOnDisk(config.state),
+    metrics: metrics.page,
+    observer: metrics.api,
+    audit: log.audit,
+    readSocket: `${config.runtime}/read.sock`,
+  });
+}

@@ -1,0 +1,51 @@
+import type { OfflineStart } from '@muster/agent';
+import { MusterError } from '@muster/core';
+import type { Registry } from '@muster/registry';
+import type { DaemonApi } from './daemon-api.ts';
+import type { DaemonContext, DaemonStatus } from './daemon-context.ts';
+import { StatusLine, statusText } from './service-manager/status-line.ts';
+import type { StatusFacts } from './service-manager/status-line.ts';
+
+/** Returns the status that applies until `createStatusLine` is called. */
+export function initialStatus(): DaemonStatus {
+  return { isLeading: false, isStoreSilent: false, changed: () => {}, text: () => 'starting' };
+}
+
+/** Creates the line that `systemctl status musterd` shows, and connects `context.status` to it. */
+export function createStatusLine(
+  { running, registry, admission, status, sdNotify, clock }: DaemonContext,
+  { api, offlineStart }: { api: DaemonApi; offlineStart: OfflineStart },
+): StatusLine {
+  const storeState = (): StatusFacts['store'] => {
+    if (!registry.isTrusted()) return 'untrusted';
+    return status.isStoreSilent ? 'silent' : 'answers';
+  };
+  const facts = (): StatusFacts => ({
+    machine: running.machine.id,
+    bound: api.bound,
+    isLeading: status.isLeading,
+    isRegistered: registry.agent.session() !== null,
+    store: storeState(),
+    units: countUnits(registry),
+    unitsWithoutStore: offlineStart.units(),
+    refusal: admission.refusal,
+    lostAddress: running.machine.lostAddress,
+    isRetiring: running.machine.isRetiring === true,
+  });
+  const line = new StatusLine({ notifier: sdNotify, clock, facts });
+  status.text = () => statusText(facts());
+  status.changed = () => line.changed();
+  registry.agent.onChange(status.changed);
+  offlineStart.onChange(status.changed);
+  return line;
+}
+
+/** Returns null if the number is unknown, because etcd is not trusted or has never been read. */
+function countUnits({ agent }: Registry): number | null {
+  try {
+    return agent.snapshot().assignments.length;
+  } catch (error) {
+    if (error instanceof MusterError) return null;
+    throw error;
+  }
+}

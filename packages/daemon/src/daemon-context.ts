@@ -1,0 +1,47 @@
+import type { InheritedSocket } from '@muster/api';
+import type { ComponentContext, Config, FileLeaseStore, StoreIdentityFile } from '@muster/host';
+import type { EtcdAdmin, Registry } from '@muster/registry';
+import type { Admission } from '@muster/servers';
+import type { Metrics, RootLog } from '@muster/telemetry';
+import type { ReloadRequests } from './reload/reload-requests.ts';
+import type { SdNotifier } from './service-manager/sd-notify.ts';
+import type { StopDeadline } from './service-manager/stop-deadline.ts';
+
+/** What `main.ts` sets up for `runDaemon`. */
+export interface DaemonOptions extends Omit<ComponentContext, 'running'> {
+  readonly log: RootLog;
+  /** True if this musterd runs units, or still has to remove units from the machine. */
+  readonly hasAgent: boolean;
+  readonly sdNotify: SdNotifier;
+  readonly stopDeadline: Pick<StopDeadline, 'extend'>;
+  readonly knownStore: StoreIdentityFile;
+  readonly leaseStore: FileLeaseStore;
+  /** True with `--accept-store`, by which the operator confirms that this etcd is the right one. */
+  readonly acceptStore: boolean;
+  /** The sockets that systemd has passed in by socket activation. */
+  readonly inherited: readonly InheritedSocket[];
+  /** Stops musterd gracefully, so that systemd starts it again. */
+  readonly restart: () => void;
+  readonly reloads: ReloadRequests;
+  /** Reads the configuration again. @throws {ConfigError} */
+  readonly loadConfig: () => Promise<Config>;
+}
+
+/** What all components of a running musterd share. */
+export interface DaemonContext extends DaemonOptions, Pick<ComponentContext, 'running'> {
+  readonly registry: Registry;
+  readonly admin: EtcdAdmin;
+  readonly admission: Admission;
+  readonly metrics: Metrics;
+  readonly status: DaemonStatus;
+}
+
+/** The inputs of musterd's status line that the registry does not know. */
+export interface DaemonStatus {
+  isLeading: boolean;
+  isStoreSilent: boolean;
+  /** Has to be called when the status line may have changed. */
+  changed: () => void;
+  /** Returns the current status line. */
+  text: () => string;
+}

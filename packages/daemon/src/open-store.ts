@@ -1,0 +1,66 @@
+import { StoreUntrustedError } from '@muster/core';
+import { readEtcdTls } from '@muster/host';
+import { openEtcdAdmin, openRegistryOn } from '@muster/registry';
+import type { DevEtcd } from '@muster/servers';
+import { OutageLog } from '@muster/telemetry';
+import { openCheckpoints } from './create-agent.ts';
+import type { DaemonContext } from './daemon-context.ts';
+
+/**
+ * Opens the connection to etcd, without waiting for a response.
+ * @throws {StoreUntrustedError} if units run here, but no state file says for which cluster
+ */
+export async function openStore(
+  context: Omit<DaemonContext, 'registry' | 'admin'>,
+  { etcd, objection }: { etcd: DevEtcd | null; objection: () => Promise<string | null> },
+): Promise<Pick<DaemonContext, 'registry' | 'admin'>> {
+  const { config, clock, knownStore, acceptStore, metrics, status } = context;
+  const { machine } = context.running;
+  if (!acceptStore && (await knownStore.load()) === null) {
+    const checkpoints = await openCheckpoints(config, machine.bootId, context.log).load();
+    if (checkpoints.size > 0) {
+      throw new StoreUntrustedError(
+        `units of a cluster run here, but ${config.state} does not say of which; start musterd once with --accept-store to join the one that is configured`,
+      );
+    }
+  }
+  const tls = config.etcd.tls === null ? null : await readEtcdTls(config.etcd.tls);
+  const outage = new OutageLog({
+    code: 'store-unavailable',
+    name: 'etcd',
+    clock,
+    log: context.log,
+  });
+  const log = context.log.child({ component: 'registry' });
+  const admin = openEtcdAdmin({
+    endpoints: etcd === null ? config.etcd.endpoints : [etcd.endpoint],
+    ...(tls === null ? {} : { tls }),
+    prefix: config.etcd.prefix,
+    ownAddress: config.membership?.address ?? machine.address,
+    log,
+  });
+  const registry = openRegistryOn(admin.store, {
+    prefix: config.etcd.prefix,
+    machineId: machine.id,
+    clock,
+    log,
+    knownStore,
+    objection,
+    isEtcdManaged: config.membership?.etcd === null,
+    machineTtlMs: config.machine.ttlSeconds * 1000,
+    observer: {
+      ...metrics.registry,
+      contact: (isUnbroken, error) => {
+        status.isStoreSilent = !isUnbroken;
+        status.changed();
+        if (isUnbroken) outage.ended();
+        else outage.began(error);
+      },
+    },
+  });
+  const close = async (): Promise<void> => {
+    outage.close();
+    await registry.close();
+  };
+  return { registry: { ...registry, close }, admin };
+}

@@ -1,0 +1,55 @@
+import type { OfflineStart } from '@muster/agent';
+import { untilAborted } from '@muster/core';
+import { readAddress, readCapacity } from '@muster/host';
+import type { Scheduler } from '@muster/scheduler';
+import { warnOfCertificates } from './certificate-warnings.ts';
+import type { AgentComponent } from './create-agent.ts';
+import type { DaemonApi } from './daemon-api.ts';
+import type { DaemonContext } from './daemon-context.ts';
+import { reload } from './reload/reload.ts';
+import type { ReloadTargets } from './reload/reload.ts';
+import type { StatusLine } from './service-manager/status-line.ts';
+
+interface Reloadable {
+  readonly api: DaemonApi;
+  readonly agent: AgentComponent | null;
+  readonly offlineStart: OfflineStart;
+  readonly scheduler: Scheduler | null;
+  readonly names: { changed(): void };
+  readonly statusLine: StatusLine;
+}
+
+/** Starts to apply reloads of the configuration to the components, until `reloads.end()`. */
+export function serveReloads(
+  context: DaemonContext,
+  { api, agent, offlineStart, scheduler, names, statusLine }: Reloadable,
+  stopSignal: AbortSignal,
+): Pick<ReloadTargets, 'publish'> {
+  const { running, reloads, loadConfig, metrics, sdNotify, log } = context;
+  const sources = { config: loadConfig, address: readAddress, capacity: readCapacity };
+  const targets: ReloadTargets = {
+    listen: (config, address) => api.listen(config.api, address),
+    apply: (config) => {
+      log.setLevel(config.log.level);
+      if (agent !== null) {
+        agent.agent.setPoll(config.agent.pollMs);
+        if (!config.agent.enabled) agent.retire();
+        offlineStart.setAfter(config.agent.offlineMs);
+      }
+      scheduler?.setCompaction(config.etcd.compactMs);
+      api.setTokenLimit(config.api.tokenLimit);
+    },
+    publish: async (machine) => {
+      // An unresponsive etcd must not delay musterd's stop.
+      if (agent !== null) await Promise.race([agent.publish(machine), untilAborted(stopSignal)]);
+      await warnOfCertificates(context);
+    },
+  };
+  reloads.serveWith(async () => {
+    await sdNotify.reloading();
+    await reload({ running, sources, targets, log, onEnd: metrics.reloaded });
+    names.changed();
+    await sdNotify.ready(statusLine.text());
+  });
+  return targets;
+}

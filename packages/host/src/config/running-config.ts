@@ -1,0 +1,23 @@
+import type { Clock, Log } from '@muster/core';
+import type { MachineFacts } from '@muster/registry';
+import type { Config } from './config-model.ts';
+import type { Environment } from './config-sources.ts';
+
+/** The current configuration and this machine's current record. A reload replaces both. */
+export interface RunningConfig {
+  config: Config;
+  machine: MachineFacts;
+}
+
+/** What musterd passes to each of its components. */
+export interface ComponentContext {
+  /** The configuration at start-up. Read keys that a reload can change from `running` instead. */
+  readonly config: Config;
+  readonly running: RunningConfig;
+  readonly env: Environment;
+  readonly clock: Clock;
+  readonly log: Log & { child(fields: { component: string }): Log };
+}
+
+/** Changes fields of this machine's record, and publishes the record in the background. */
+export type UpdateMachine = (changes: Partial<MachineFacts>) => void;

@@ -1,0 +1,36 @@
+import type { FetchValue } from '@muster/agent';
+import type { ComponentContext } from '@muster/host';
+import type { Registry } from '@muster/registry';
+import { CertificateKeeper } from './certificates/certificate-keeper.ts';
+import { createIssuers } from './certificates/create-issuers.ts';
+import { LocalHaproxy } from './proxy/local-haproxy.ts';
+import { ProxyKeeper } from './proxy/proxy-keeper.ts';
+import { connectOverTcp } from './proxy/reachability.ts';
+
+/** Creates the controller of this machine's HAProxy. The agent runs it. */
+export function createProxyController(
+  { config, registry, clock, log }: ComponentContext & { readonly registry: Registry },
+  fetch: FetchValue,
+): ProxyKeeper {
+  return new ProxyKeeper({
+    host: new LocalHaproxy({ config, clock }),
+    registry,
+    fetch,
+    connect: connectOverTcp,
+    clock,
+    log: log.child({ component: 'proxy' }),
+  });
+}
+
+/** Creates the controller that obtains and renews the certificates of routes. The leader runs it. */
+export function createCertificateController(
+  { clock, log }: ComponentContext,
+  stopSignal: AbortSignal,
+): CertificateKeeper {
+  return new CertificateKeeper({
+    issuers: createIssuers(clock),
+    clock,
+    log: log.child({ component: 'certificates' }),
+    stopSignal,
+  });
+}

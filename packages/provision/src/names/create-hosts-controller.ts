@@ -1,0 +1,46 @@
+import { hostsLines, MusterError, StoreUnavailableError } from '@muster/core';
+import type { ComponentContext, UpdateMachine } from '@muster/host';
+import type { Registry } from '@muster/registry';
+import type { Metrics } from '@muster/telemetry';
+import { HostsKeeper } from './hosts-keeper.ts';
+import { podmanRunOf, rootHostsOf } from './write-names.ts';
+
+/** Creates the controller that writes the names of the cluster's units to the hosts files. */
+export function createHostsController(
+  context: ComponentContext & { readonly registry: Registry; readonly metrics: Metrics },
+  updateMachine: UpdateMachine,
+): HostsKeeper {
+  const { config, running, registry, metrics, clock, log } = context;
+  // During the hold after a restore, etcd has the backup's addresses. The hosts files are newer.
+  const mayWriteNames = (): boolean => {
+    try {
+      return registry.agent.snapshot().isOnHold !== true;
+    } catch (error) {
+      if (error instanceof MusterError) return false;
+      throw error;
+    }
+  };
+  const controller = new HostsKeeper({
+    path: () => running.config.machine.hosts,
+    run: podmanRunOf(config),
+    rootHosts: rootHostsOf(config),
+    lines: () => {
+      if (!mayWriteNames())
+        throw new StoreUnavailableError('the names of the cluster are not known yet');
+      return hostsLines(registry.addresses.snapshot().records.values());
+    },
+    onProblem: (problem) => {
+      metrics.setHostsProblem(problem !== null);
+      updateMachine({ hostsProblem: problem ?? undefined });
+    },
+    clock,
+    log: log.child({ component: 'names' }),
+  });
+  registry.addresses.onChange(() => controller.changed());
+  let wasAllowed = false;
+  registry.agent.onChange(() => {
+    if (wasAllowed !== mayWriteNames()) controller.changed();
+    wasAllowed = mayWriteNames();
+  });
+  return controller;
+}

@@ -1,0 +1,40 @@
+import type { HostClash } from '@muster/agent';
+import { factsOf, parseUnitFile } from '@muster/core';
+import { ownDirectories } from '@muster/core/confinement';
+import type { UnitHost } from '@muster/core/files';
+import { readSandboxGaps } from '@muster/host';
+import type { ComponentContext } from '@muster/host';
+import { directoryClash, localUnitHost, unitClash } from '@muster/systemd';
+import { openCredentialFiles } from './credentials/credential-files.ts';
+import { rootHostsOf } from './names/write-names.ts';
+
+/** Returns access to the parts of this machine that units with `Files=` depend on. */
+export function openUnitHost({
+  running,
+  env,
+}: Pick<ComponentContext, 'running' | 'env'>): UnitHost {
+  const { config } = running;
+  return localUnitHost({
+    manager: config.agent.manager,
+    env,
+    ownDirectories: [config.state, config.runtime],
+    hostsFile: rootHostsOf(config),
+    namesFile: () => running.config.machine.hosts,
+  });
+}
+
+/**
+ * Creates the check that precedes each start or run of a confined unit. It reports if this machine
+ * cannot confine the unit, or has a credential, unit or directory that clashes with it.
+ */
+export function createHostClashCheck({ config, env }: ComponentContext): HostClash {
+  return async (project, unit, text) => {
+    if ((await readSandboxGaps(config.agent.manager)).cannotConfine)
+      return "the systemd of this machine is a user's, or too old for confined units";
+    for (const { name } of factsOf(unit, text).credentials) {
+      if (await openCredentialFiles(config, env)?.isOfHost(name))
+        return `this machine has a credential ${name} of its own: choose another name`;
+    }
+    return unitClash(project) ?? directoryClash(project, ownDirectories(unit, parseUnitFile(text)));
+  };
+}

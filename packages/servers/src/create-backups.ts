@@ -1,0 +1,89 @@
+import { HttpError } from '@muster/api';
+import type { BackupSource } from '@muster/api';
+import { ReconcileLoop } from '@muster/core';
+import type { TreeStore, TreeSupply } from '@muster/core/files';
+import type { ComponentContext, Config } from '@muster/host';
+import { urlOf } from '@muster/host';
+import type { EtcdAdmin, Registry } from '@muster/registry';
+import { backupSource } from './backups/backup-maker.ts';
+import type { BackupParts } from './backups/backup-maker.ts';
+import { HourlyBackups } from './backups/hourly-backups.ts';
+import type { OwnHealth } from './health/own-health.ts';
+import type { Admission } from './notices/admission.ts';
+
+/** The loop can poll this often, because a pass costs nothing unless a backup is due. */
+const pollMs = 5000;
+
+interface BackupContext extends Pick<ComponentContext, 'clock' | 'log'> {
+  readonly config: Pick<Config, 'membership' | 'state'>;
+}
+
+interface StoreOptions {
+  readonly registry: Pick<Registry, 'revision'>;
+  readonly admin: EtcdAdmin;
+}
+
+export interface BackupAccessOptions extends StoreOptions {
+  readonly files: { readonly trees: Pick<TreeSupply, 'provide'> & { readonly served: TreeStore } };
+}
+
+/** Returns the API option for downloading backups. It is absent unless muster manages etcd. */
+export function backupAccess(
+  context: BackupContext,
+  { files: { trees }, ...store }: BackupAccessOptions,
+): { backups?: BackupSource } {
+  if (context.config.membership?.etcd !== null) return {};
+  const parts = backupParts(context, store);
+  if (parts === null) return { backups: () => refuseOnWorker(store.admin) };
+  const backups = backupSource(parts, {
+    provide: (digest, signal) => trees.provide(digest, () => undefined, signal),
+    send: (digest, selection) => trees.served.send(digest, selection),
+  });
+  return { backups };
+}
+
+/** Returns the loop that saves hourly backups, or null unless this machine runs muster's etcd. */
+export function createBackupLoop(
+  context: ComponentContext,
+  { health, admission, ...store }: StoreOptions & { health: OwnHealth; admission: Admission },
+): ReconcileLoop | null {
+  const parts = backupParts(context, store);
+  if (parts === null) return null;
+  const hourly = new HourlyBackups({
+    ...parts,
+    // A refused machine may have the data of a cluster that was restored elsewhere.
+    knownRevision: () => (admission.refusal === null ? parts.knownRevision() : null),
+    isEnabled: () => context.running.config.backups.enabled,
+    report: (backup) => health.report({ backup }),
+  });
+  return new ReconcileLoop({
+    clock: parts.clock,
+    pass: (signal) => hourly.pass(signal),
+    resyncMs: pollMs,
+    onFailure: (err) => parts.log.warn({ err }, 'cannot save a backup'),
+  });
+}
+
+function backupParts(
+  { config: { membership, state }, clock, log }: BackupContext,
+  { registry, admin }: StoreOptions,
+): BackupParts | null {
+  if (membership?.role !== 'server' || membership.etcd !== null) return null;
+  if (membership.address === null) return null;
+  return {
+    admin,
+    ownEndpoint: urlOf(membership.address, 'etcd'),
+    knownRevision: () => registry.revision(),
+    prefix: membership.prefix,
+    state,
+    clock,
+    log: log.child({ component: 'backups' }),
+  };
+}
+
+/** A backup contains the cluster's CAs, which a worker may not read. So it must not relay one. */
+function refuseOnWorker({ store }: EtcdAdmin): never {
+  const servers = store.endpoints.map((endpoint) => new URL(endpoint).hostname).join(', ');
+  const message = `this machine is a worker, and only servers have backups: run it on ${servers}, or use "musterctl login"`;
+  throw new HttpError(403, 'forbidden', message);
+}

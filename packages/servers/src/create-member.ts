@@ -1,0 +1,174 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { ApiServerOptions, ClusterAccess } from '@muster/api';
+import { ReconcileLoop, untilAborted } from '@muster/core';
+import { memberAddress, urlOf, writeMembership } from '@muster/host';
+import type { ComponentContext, Membership } from '@muster/host';
+import { backupAccess, createBackupLoop } from './create-backups.ts';
+import type { BackupAccessOptions } from './create-backups.ts';
+import type { ServerHealthComponent } from './create-server-health.ts';
+import { readEtcdOptions } from './members/etcd-options.ts';
+import { machineHooks } from './members/machine-hooks.ts';
+import { renewIfDue } from './members/renew-certificates.ts';
+import { RosterLoop } from './members/roster-loop.ts';
+import { MachineNotices } from './notices/machine-notices.ts';
+import type { NoticesOptions } from './notices/machine-notices.ts';
+
+const addressEveryMs = 10_000;
+const renewalEveryMs = 3_600_000;
+/** Retries are frequent, as a machine with invalid certificates is locked out until the next. */
+const maxRetryMs = 60_000;
+
+const deniedReason =
+  'the cluster has revoked or forgotten this machine, or was restored from a backup that lacks it; run musterctl join again with a new token, or leave --force';
+
+/** The work of a machine that `musterctl init` or `join` has set up. */
+export interface MemberComponent {
+  readonly apiOptions: Pick<ApiServerOptions, 'access' | 'backups' | 'localStore'>;
+  readonly notices: Pick<MachineNotices, 'begin' | 'objection'>;
+  /** Returns the servers' machine ids, as `SchedulerOptions.servers`. Absent with external etcd. */
+  readonly servers: (() => readonly string[] | null) | undefined;
+  /** Resolves as soon as the signal aborts, because each pass can be interrupted safely. */
+  readonly run: (offlineStart: OfflineStart, signal: AbortSignal) => Promise<void>;
+  readonly setLeading: (isLeading: boolean) => void;
+  /** Renews the certificates now if they are due, as they may be after the clock was set. */
+  readonly checkCertificates: () => void;
+}
+
+interface OfflineStart {
+  forbid(reason: string): void;
+}
+
+type Context = ComponentContext &
+  Pick<NoticesOptions, 'registry' | 'admin' | 'admission' | 'knownStore' | 'restart'>;
+
+interface MemberOptions extends Pick<BackupAccessOptions, 'files'> {
+  readonly health: ServerHealthComponent;
+  /** Makes the API listen with the certificates that are now on disk. */
+  readonly reloadApi: () => Promise<unknown>;
+  readonly requestReload: () => void;
+}
+
+/**
+ * Keeps this machine's list of servers, certificates and address up to date, and runs health checks,
+ * backups and restore notices. Returns null if the machine was configured by hand.
+ */
+export function createMember(context: Context, options: MemberOptions): MemberComponent | null {
+  const { running, registry, admin, admission, knownStore, restart, clock } = context;
+  const { state, runtime, membership } = context.config;
+  const { health, files } = options;
+  if (membership === undefined) return null;
+  const log = context.log.child({ component: 'member' });
+  const shared = { registry, admin, membership, state, clock, log };
+  const local = { runtime, bootId: running.machine.bootId, knownStore, restart };
+  const notices = new MachineNotices({ ...shared, ...local, admission, health: health.own });
+  const { onServers, renewal, loops } = createMembershipLoops({ ...shared, running }, options);
+  let leads = false;
+  const isLeading = (): boolean => leads;
+  let offlineStart: OfflineStart | null = null;
+  const forbidOfflineStart = (reason: string): void => offlineStart?.forbid(reason);
+  const onDenied = (): void => {
+    if (admission.refusal === deniedReason || membership.etcd !== null) return;
+    if (notices.refusal !== null) return;
+    // A refused machine also gives up leadership.
+    admission.refuse(deniedReason);
+    // This machine's units have moved to other machines.
+    forbidOfflineStart(deniedReason);
+    log.error({}, deniedReason);
+  };
+  const roster = new RosterLoop({ ...shared, onServers, onDenied, isLeading });
+  const backups = createBackupLoop(context, { registry, admin, admission, health: health.own });
+  return {
+    apiOptions: {
+      access: clusterAccess(context, membership),
+      ...backupAccess(context, { registry, admin, files }),
+      localStore: notices,
+    },
+    notices,
+    servers: membership.etcd === null ? () => roster.servers : undefined,
+    run: (start, signal) => {
+      offlineStart = start;
+      const noticeLoops = notices.loops({ useServers: onServers, isLeading, forbidOfflineStart });
+      const all = [...health.loops, backups, roster, ...loops, ...noticeLoops];
+      return Promise.race([
+        ...all.flatMap((loop) => loop?.run(signal) ?? []),
+        untilAborted(signal),
+      ]);
+    },
+    setLeading: (isNowLeading) => {
+      leads = isNowLeading;
+      health.maintainer?.leads(leads);
+      roster.kick();
+      notices.kick();
+    },
+    checkCertificates: () => renewal.kick(),
+  };
+}
+
+/** Returns the API option for checking roles and admitting machines. */
+function clusterAccess({ registry, admin }: Context, membership: Membership): ClusterAccess {
+  return {
+    role: membership.role,
+    registry: registry.access,
+    hooks: machineHooks(membership, admin, registry.units),
+    // `RosterLoop` keeps `lastRead` up to date.
+    listedServers: () => {
+      const roster = membership.etcd === null ? admin.roster.lastRead : null;
+      return roster?.servers.map(({ machine }) => machine) ?? null;
+    },
+  };
+}
+
+/** Creates the loops that save the list of servers, renew certificates and follow the address. */
+function createMembershipLoops(
+  context: Pick<Context, 'running' | 'registry' | 'admin' | 'clock'> &
+    Pick<NoticesOptions, 'membership' | 'state' | 'log'>,
+  { reloadApi, requestReload }: MemberOptions,
+) {
+  const { running, registry, admin, state, clock, log } = context;
+  let { membership } = context;
+  let saved = membership;
+  const onServers = async (servers: readonly string[]): Promise<void> => {
+    if (isDeepStrictEqual(servers, membership.servers)) return;
+    const changed = { ...membership, servers };
+    admin.store.reconfigure(await readEtcdOptions(changed, state));
+    membership = changed;
+    log.info({ servers }, 'the servers have changed');
+    // A full disk must not block `RosterLoop`, so another loop writes the file.
+    saving.kick();
+  };
+  const save = async (): Promise<void> => {
+    const current = membership;
+    if (current !== saved) await writeMembership(state, current);
+    saved = current;
+  };
+  let hasUnusedCertificates = false;
+  const renew = async (): Promise<void> => {
+    const servers = membership.servers.map((address) => urlOf(address, 'api'));
+    const request = { state, membership, servers, access: registry.access, now: clock.now() };
+    hasUnusedCertificates ||= await renewIfDue(request);
+    if (!hasUnusedCertificates) return;
+    admin.store.reconfigure(await readEtcdOptions(membership, state));
+    await reloadApi();
+    hasUnusedCertificates = false;
+    log.info({}, 'the certificates of this machine were renewed');
+  };
+  const followAddress = async (): Promise<void> => {
+    const address = await memberAddress(membership);
+    const listener = running.config.api.listen.find((each) => each.type === 'tcp');
+    if (address !== null && address !== listener?.host) requestReload();
+  };
+  const repeat = (pass: () => Promise<void>, resyncMs: number, failure: string): ReconcileLoop => {
+    const onFailure = (err: unknown, failures: number): void =>
+      log[failures % 60 === 1 ? 'warn' : 'debug']({ err }, failure);
+    const maxBackoffMs = Math.min(resyncMs, maxRetryMs);
+    return new ReconcileLoop({ clock, pass, resyncMs, maxBackoffMs, onFailure });
+  };
+  const saving = repeat(save, renewalEveryMs, 'cannot save the list of servers');
+  const renewal = repeat(renew, renewalEveryMs, 'cannot renew the certificates of this machine');
+  const address = repeat(
+    followAddress,
+    addressEveryMs,
+    'cannot determine the address of this machine',
+  );
+  return { onServers, renewal, loops: [saving, renewal, address] };
+}

@@ -1,0 +1,124 @@
+import { ReconcileLoop } from '@muster/core';
+import { isOwnAddress, readApiTls, systemctl, tlsPaths, urlOf } from '@muster/host';
+import type { ComponentContext } from '@muster/host';
+import { hostOf } from '@muster/registry';
+import type { EtcdAdmin, Registry } from '@muster/registry';
+import type { Metrics } from '@muster/telemetry';
+import { measureHealth } from './health/measure-health.ts';
+import { OwnHealth } from './health/own-health.ts';
+import { peerVersion } from './health/peer-version.ts';
+import { HealthReporter } from './health/report-health.ts';
+import { ServerWatch } from './health/server-watch.ts';
+import { surveyMembers, surveyServers } from './health/survey-servers.ts';
+import type { DirectCalls } from './health/survey-servers.ts';
+import { Maintainer } from './maintenance/maintainer.ts';
+import { installedEtcd } from './members/etcd-version.ts';
+import { etcdService, LocalEtcd } from './members/local-etcd.ts';
+import type { Admission } from './notices/admission.ts';
+import { askMachines } from './notices/ask-machines.ts';
+
+const checkEveryMs = 10_000;
+const directCallTimeoutMs = 2000;
+
+/** Tracks the health of this machine and of all servers. */
+export interface ServerHealthComponent {
+  readonly own: OwnHealth;
+  readonly watch: ServerWatch;
+  /** The health checks and etcd's maintenance. Empty unless this machine runs muster's etcd. */
+  readonly loops: readonly Pick<ReconcileLoop, 'run'>[];
+  /** Restarts and defragments the local etcd. It runs as one of `loops`. */
+  readonly maintainer?: Maintainer;
+}
+
+interface Context extends ComponentContext {
+  readonly registry: Registry;
+  readonly admin: EtcdAdmin;
+  readonly admission: Admission;
+  readonly metrics: Pick<Metrics, 'setSources'>;
+}
+
+export function createServerHealth(context: Context): ServerHealthComponent {
+  const { registry, admin, admission, metrics, clock, log } = context;
+  const { membership, state } = context.config;
+  const own = new OwnHealth();
+  const isManaged = membership?.etcd === null;
+  const address = isManaged && membership.role === 'server' ? membership.address : null;
+  const sources = {
+    admin,
+    knownVoters: () => admin.store.endpoints.map(hostOf),
+    own: () => own.current(),
+    direct: address === null ? null : directCalls(state),
+  };
+  const survey = () => (isManaged ? surveyServers(sources) : surveyMembers(admin));
+  const watch = new ServerWatch({ survey, isManaged, clock });
+  if (membership === undefined || address === null) return { own, watch, loops: [] };
+
+  metrics.setSources({ servers: () => ({ own: own.current(), survey: watch.last }) });
+  const server = { machine: membership.machine, address, state, maintenance: admin.maintenance };
+  const reporter = new HealthReporter(admin);
+  const repeat = (pass: () => Promise<unknown>): ReconcileLoop =>
+    new ReconcileLoop({
+      clock,
+      pass: async () => void (await pass()),
+      resyncMs: checkEveryMs,
+      maxBackoffMs: checkEveryMs,
+      // The usual cause is an outage of etcd, which is logged elsewhere.
+      onFailure: (err) => log.debug({ err }, 'cannot follow the health of the servers'),
+    });
+  const measuring = repeat(async () => own.setMeasured(await measureHealth(server)));
+  // Writing the result is a separate loop, so that a stuck etcd cannot delay the next health check.
+  // Other machines request the result directly.
+  const reporting = repeat(async () => {
+    const current = own.current();
+    // A refused machine may be a clone, which would overwrite the report of its original.
+    if (current === null || admission.refusal !== null) return;
+    if (registry.revision() === null) throw new Error('the store is not read or not trusted');
+    await reporter.report(current);
+  });
+  own.onChange(() => reporting.kick());
+  const maintainer = createMaintainer(context, server, { own, watch });
+  const loops = [measuring, reporting, repeat(() => watch.look()), maintainer];
+  return { own, watch, maintainer, loops };
+}
+
+function directCalls(state: string): DirectCalls {
+  return {
+    reports: async (addresses) => {
+      const tls = await readApiTls(tlsPaths(state, 'api')).catch(() => null);
+      const answers = tls && (await askMachines({ addresses, tls, limitMs: directCallTimeoutMs }));
+      return [...(answers?.values() ?? [])].flatMap((answer) => answer?.health ?? []);
+    },
+    peerVersion: (address) =>
+      readApiTls(tlsPaths(state, 'etcd')).then(
+        (tls) => peerVersion(urlOf(address, 'peers'), tls, directCallTimeoutMs),
+        () => null,
+      ),
+  };
+}
+
+function createMaintainer(
+  { registry, admin, admission, clock, log }: Context,
+  { machine, address, state }: Record<'machine' | 'address' | 'state', string>,
+  { own, watch }: Pick<ServerHealthComponent, 'own' | 'watch'>,
+): Maintainer {
+  return new Maintainer({
+    machine,
+    state,
+    endpoint: urlOf(address, 'etcd'),
+    admin,
+    view: () => registry.units.cluster(),
+    clock,
+    log: log.child({ component: 'maintenance' }),
+    report: (due) => own.report({ due }),
+    survey: () => watch.look(),
+    isOwnMember: async () => admission.refusal === null && (await isOwnAddress(address)),
+    quotaBytes: () => new LocalEtcd(state).runningQuotaBytes(),
+    installed: installedEtcd,
+    // With this job mode, the restart fails instead of replacing a queued stop job.
+    tryRestart: () => systemctl('try-restart', '--job-mode=fail', etcdService),
+    returnMs: 60_000,
+    settleMs: 5000,
+    patienceMs: 60_000,
+    pauseMs: { busy: 2000, idle: 10_000 },
+  });
+}

@@ -1,0 +1,73 @@
+import { existsSync } from 'node:fs';
+import { release } from 'node:os';
+import { untilAborted } from '@muster/core';
+import type { ComponentContext } from '@muster/host';
+import type { Registry } from '@muster/registry';
+import { BusHostSystem } from '@muster/systemd';
+import type { MachineRunner } from '@muster/systemd';
+import { bootNotesFile } from './boot-notes.ts';
+import { localMembers } from './local-members.ts';
+import { readOsVersion } from './os-version.ts';
+import { rebootRequiredFile } from './reboot-need.ts';
+import { runShellCommand } from './shell-command.ts';
+import type { CommandEnd } from './shell-command.ts';
+import { SystemLoop } from './system-loop.ts';
+import type { SystemLoopOptions } from './system-loop.ts';
+import { SystemState } from './system-state.ts';
+
+const commandTimeoutMs = { needed: 30_000, reboot: 10 * 60_000 };
+
+interface UpdatesOptions extends Pick<SystemLoopOptions, 'systemd' | 'clients'> {
+  readonly runner: MachineRunner;
+}
+
+/**
+ * Creates the component that reports on the operating system and reboots it. This has to resolve
+ * before the machine registers. `run` never rejects.
+ * @returns null with a user's systemd, because that musterd is not in charge of the machine
+ */
+export async function createUpdates(
+  context: ComponentContext & { readonly registry: Registry },
+  { systemd, runner, clients }: UpdatesOptions,
+): Promise<{ run(signal: AbortSignal): Promise<void> } | null> {
+  const { config, running, registry, clock, env } = context;
+  if (config.agent.manager === 'user') return null;
+  const log = context.log.child({ component: 'updates' });
+  const state = new SystemState({
+    bootId: running.machine.bootId,
+    kernel: release(),
+    file: bootNotesFile(config.runtime),
+    readVersion: readOsVersion,
+    reporter: registry.presence.system,
+    log,
+  });
+  await state.restore();
+  runner.refuseWhile(() => state.notes.goesDown);
+  const runCommand = (key: 'needed' | 'reboot'): Promise<CommandEnd> | null => {
+    const command = running.config.updates[key];
+    return command === null ? null : runShellCommand(command, commandTimeoutMs[key], env);
+  };
+  const run = async (signal: AbortSignal): Promise<void> => {
+    const host = new BusHostSystem({ env, clock, log });
+    const loop = new SystemLoop({
+      state,
+      host,
+      systemd,
+      agent: registry.agent,
+      clients,
+      runs: () => runner.blockers(),
+      maintenance: () => registry.maintenance(),
+      localMembers: async () =>
+        localMembers(await registry.members.locate(), running.machine.address),
+      hasFile: () => existsSync(rebootRequiredFile),
+      askCommand: () => runCommand('needed'),
+      rebootCommand: () => runCommand('reboot'),
+      clock,
+      log,
+    });
+    // Waiting for the loop could deadlock: the reboot command may wait for musterd to stop.
+    await Promise.race([loop.run(signal), untilAborted(signal)]);
+    await host.close();
+  };
+  return { run };
+}
