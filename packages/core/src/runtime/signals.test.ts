@@ -1,5 +1,5 @@
 import { getEventListeners } from 'node:events';
-import { linkSignals } from './signals.ts';
+import { abortable, linkSignals, untilAborted } from './signals.ts';
 
 const setUp = () => [new AbortController(), new AbortController()] as const;
 const listenersOf = (of: readonly AbortController[]): number[] =>
@@ -26,4 +26,35 @@ test('unlink removes all listeners without aborting the signal', () => {
   unlink();
   sources[0].abort();
   expect([signal.aborted, ...listenersOf(sources)]).toEqual([false, 0, 0]);
+});
+
+test('the linked signal has the reason of its source, and undefined sources are ignored', () => {
+  const source = new AbortController();
+  const { signal } = linkSignals([undefined, source.signal]);
+  source.abort('shutdown');
+  expect(signal.reason).toBe('shutdown');
+});
+
+test('untilAborted resolves when the signal aborts, or has aborted before the call', async () => {
+  const source = new AbortController();
+  const aborted = untilAborted(source.signal).then(() => source.signal.aborted);
+  setImmediate(() => source.abort());
+  expect(await aborted).toBe(true);
+  await untilAborted(source.signal);
+});
+
+test('abortable passes on the result or the failure, and leaves no listener', async () => {
+  const source = new AbortController();
+  expect(await abortable(Promise.resolve('done'), source.signal)).toBe('done');
+  const failed = abortable(Promise.reject(new Error('failed')), source.signal);
+  await expect(failed).rejects.toThrow('failed');
+  expect(listenersOf([source])).toEqual([0]);
+});
+
+test('abortable rejects with the reason of the signal, also of one that has aborted', async () => {
+  const source = new AbortController();
+  const pending = abortable(new Promise(() => undefined), source.signal);
+  source.abort('shutdown');
+  await expect(pending).rejects.toBe('shutdown');
+  await expect(abortable(Promise.resolve('done'), source.signal)).rejects.toBe('shutdown');
 });
