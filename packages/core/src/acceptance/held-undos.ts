@@ -6,9 +6,9 @@ import type { DueUnit } from '../projects/due-units.ts';
 import { rolloutScope } from '../projects/rollout-scope.ts';
 import { isHeld, isOfHold } from '../recovery/restore.ts';
 
-/** The effects, after the hold, of the revisions that were stored during it. */
+/** What the project undos that were requested during the hold will do once the hold ends. */
 export interface HeldUndos {
-  /** Sorted. */
+  /** The names of the undone projects, sorted. */
   readonly projects: readonly string[];
   /** The units that get another file or state, by name. */
   readonly changed: ReadonlyMap<string, DueUnit>;
@@ -16,7 +16,7 @@ export interface HeldUndos {
   readonly pruned: ReadonlySet<string>;
 }
 
-/** The result is empty after the hold. Pure. */
+/** Finds the undos that wait for the end of the hold. The result is empty outside of a hold. */
 export function heldUndos(snapshot: ClusterSnapshot): HeldUndos {
   const projects: string[] = [];
   const changed = new Map<string, DueUnit>();
@@ -35,8 +35,9 @@ export function heldUndos(snapshot: ClusterSnapshot): HeldUndos {
 }
 
 /**
- * Returns when a revision counts as ordered. An undo during the hold only chooses among the backup's
- * revisions, so it counts as older than all kept units and all that was stopped during the hold.
+ * Returns the etcd revision at which a project revision counts as requested. An undo during the
+ * hold only picks among the backup's revisions, so it counts as older than all kept units and all
+ * stops during the hold.
  */
 export function orderedAt(
   { restore }: ClusterSnapshot,

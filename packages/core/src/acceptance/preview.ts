@@ -21,8 +21,8 @@ import type { HeldUndos } from './held-undos.ts';
  * What the end of the hold does with a unit on one machine.
  * - `kept-unknown`, `kept-other-text`, `kept-stopped`: the copy is kept. See `keptDifference`.
  * - `kept-second`: the copy is kept, although the unit belongs on another machine that has it too.
- * - `follows`: the backup has the unit like this, but not there. It is assigned there, and keeps its
- *   process. If the unit may not be on that machine, the copy stays kept.
+ * - `follows`: the backup has the unit like this, but not there. It is assigned there, and keeps
+ *   its process. If the unit may not be on that machine, the copy stays kept.
  * - `starts`: the backup has the unit launched, and it does not run.
  * - `starts-elsewhere`: its machine is not back.
  * - `waits`: its machine is not back, and `Sticky=` or `MachineID=` allow no other.
@@ -42,16 +42,16 @@ export const acceptanceOutcomes = [
 
 export interface AcceptedCopy {
   readonly unit: string;
-  /** null: the unit starts, and the leader has yet to choose its machine. */
+  /** The copy's machine. Null if the unit will start, and the leader has yet to place it. */
   readonly machine: string | null;
   readonly outcome: (typeof acceptanceOutcomes)[number];
   /** The copy is kept, but does not run: it was stopped, has ended, or has `OnPartition=stop`. */
   readonly isDown?: true;
-  /** The copy is not kept after all: the backup wins. */
+  /** The kept copy has been released, so the records of the backup apply to it. */
   readonly isReleased?: true;
-  /** A job with `Once=yes` that starts. If it has run since the backup, it runs a second time. */
+  /** A job with `Once=yes` will start. If it has run since the backup, it runs a second time. */
   readonly mayRunAgain?: true;
-  /** A sticky unit that starts on a machine which does not have it. It may have moved since the backup. */
+  /** A sticky unit will start on a machine that lacks it. It may have moved since the backup. */
   readonly mayHaveOldData?: true;
 }
 
@@ -66,19 +66,19 @@ export interface Relocation {
   readonly machine: string;
   /** The machines that lose their assignment. */
   readonly from: readonly string[];
-  /** `home/` has to name `machine`: it names another one, or the backup lacks the record. */
+  /** The unit's home has to be set to `machine`, because it differs or is not in the backup. */
   readonly setsHome: boolean;
 }
 
 export interface AcceptancePreview {
-  /** Sorted by unit. Units that are as the backup has them are left out. */
+  /** The affected copies, sorted by unit. Units that match the backup are omitted. */
   readonly copies: readonly AcceptedCopy[];
   readonly relocations: readonly Relocation[];
   /** The ids of the machines that are not back, sorted. They will count as lost. */
   readonly missing: readonly string[];
   /** The machines that the backup has cordoned or draining, sorted. They will be cordoned. */
   readonly cordoned: readonly string[];
-  /** The projects whose rollout was under way at the backup, sorted. It goes on. */
+  /** The projects whose rollout was in progress at the backup, and will continue. Sorted. */
   readonly rollouts: readonly string[];
   /** The projects that were undone or destroyed during the hold, sorted. */
   readonly undone: readonly string[];
@@ -86,7 +86,7 @@ export interface AcceptancePreview {
   readonly rolling: readonly string[];
 }
 
-/** Says what the end of the hold after a restore does. Pure. */
+/** Predicts what `musterctl accept`, which ends the hold after a restore, does to each unit. */
 export function previewAcceptance(snapshot: ClusterSnapshot): AcceptancePreview {
   const { units, states, assignments, machines, restore, maintenance, projects } = snapshot;
   const copies: AcceptedCopy[] = [];
@@ -146,7 +146,7 @@ function endsUnit(undo: DueUnit | undefined): boolean {
   return undo?.current?.desiredState === 'launched' && undo.desiredState !== 'launched';
 }
 
-/** Whether a kept copy is just what an undo brings back, so that nothing happens to it. */
+/** Whether a kept copy already matches what an undo restores, so that nothing happens to it. */
 function runsAsUndone(
   snapshot: ClusterSnapshot,
   copy: KeptCopy,
@@ -207,8 +207,9 @@ function holdersOf({ assignments }: ClusterSnapshot, unit: string): Assignment[]
 }
 
 /**
- * Returns the kept copy that is the unit from now on. null: there is none, the unit is global, or its
- * assigned machine has it as well. The word of one machine never takes a unit from another that runs it.
+ * Returns the kept copy that becomes the unit's real copy. Null if there is none, the unit is
+ * global, or its assigned machine has it too. One machine's report never takes a unit away from
+ * another machine that runs it.
  */
 export function lastLaunched(snapshot: ClusterSnapshot, unit: string): KeptCopy | null {
   const copies = keptCopiesOf(snapshot, unit);
@@ -221,7 +222,7 @@ export function lastLaunched(snapshot: ClusterSnapshot, unit: string): KeptCopy 
   const state = holder && snapshot.states.get(unit)?.get(holder.machine);
   if (holder === undefined || state === undefined) return last;
   const own = copies.find((copy) => copy === state);
-  // A leader has written this assignment since the restore, so the question is decided.
+  // A leader wrote this assignment after the restore, so it is authoritative.
   if (holder.modRevision > (snapshot.restore?.firstRevision ?? Infinity)) return own ?? null;
   if (own !== undefined) return rankOf(own) >= rankOf(last) ? own : last;
   const isLaunched = holder.desiredState === 'launched' && state.answers >= holder.modRevision;
@@ -258,8 +259,8 @@ function relocationTo(snapshot: ClusterSnapshot, { unit, machine, kept }: KeptCo
 }
 
 /**
- * Returns where a unit starts that the backup has launched.
- * @param hash - the file that it will have
+ * Returns where a unit will start that is launched in the backup.
+ * @param hash - the hash of the file that the unit will have
  */
 function starts(
   snapshot: ClusterSnapshot,
@@ -297,7 +298,7 @@ function isFinished(snapshot: ClusterSnapshot, unit: string, hash: string): bool
   const content = runContentOf(snapshot, unit, facts);
   const run = snapshot.runs.get(unit)?.runs.findLast((each) => each.content === content);
   if (run === undefined || run.rerun < rerun) return false;
-  // An open run can begin only in the boot to which it was given.
+  // An open run can begin only in the boot for which it was permitted.
   const isOpen =
     run.outcome === 'open' && snapshot.machines.get(run.machine)?.bootId === run.bootId;
   return !isOpen || isJobDone(snapshot.states.get(unit)?.get(run.machine)?.mark?.stage);

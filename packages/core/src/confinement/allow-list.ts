@@ -28,7 +28,8 @@ const table: Readonly<Record<string, readonly (readonly [names: string, rule: Ru
     ['ExecReload ExecStop ExecStopPost', rules.command],
     ['Type', rules.oneOf('simple', 'exec', 'forking', 'oneshot', 'notify', 'notify-reload')],
     ['KillMode', rules.oneOf('control-group', 'mixed')],
-    // `RuntimeDirectory=` could fill the host's /run, which stops systemd's reloads and musterd.
+    // `RuntimeDirectory=` is left out: it could fill /run, which stops systemd's reloads and
+    // musterd.
     ['StateDirectory CacheDirectory LogsDirectory', rules.directories],
     [
       'StateDirectoryMode CacheDirectoryMode LogsDirectoryMode',
@@ -37,7 +38,7 @@ const table: Readonly<Record<string, readonly (readonly [names: string, rule: Ru
     ['WorkingDirectory', rules.workingDirectory],
     ['LoadCredential', rules.credential],
     ['EnvironmentFile', rules.environmentFile],
-    // The scheduler would reserve a percentage in `MemoryHigh=`, whatever `MemoryMax=` says.
+    // Percentages are refused, as the scheduler would reserve them whatever `MemoryMax=` says.
     ['MemoryMax MemoryHigh', rules.memory],
     ['CPUQuota', rules.cpu],
     ['TasksMax', rules.tasks],
@@ -68,7 +69,7 @@ const table: Readonly<Record<string, readonly (readonly [names: string, rule: Ru
   'X-Files': [['Tree', rules.tree]],
 };
 
-/** Section → option → its rule. */
+/** The rule for each option that confined units may use, by section and then by option. */
 export const allowList: ReadonlyMap<string, ReadonlyMap<string, Rule>> = new Map(
   Object.entries(table).map(([section, rows]) => [
     section,
@@ -76,7 +77,7 @@ export const allowList: ReadonlyMap<string, ReadonlyMap<string, Rule>> = new Map
   ]),
 );
 
-/** Unit type → its sections. */
+/** The sections that a confined unit may have, by unit type. */
 export const allowedSections: ReadonlyMap<string, readonly string[]> = new Map([
   ['service', ['Unit', 'Service', 'X-Fleet', 'X-Files']],
   ['timer', ['Unit', 'Timer', 'X-Fleet']],

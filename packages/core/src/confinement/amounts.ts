@@ -4,8 +4,8 @@ import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
 
 /*
- * systemd ignores an amount that it cannot read, and the unit then has no limit. It also reads a
- * leading zero as octal. So only the spellings pass that mean the same to it and to muster.
+ * Parses a size strictly. systemd ignores an amount that it cannot read, leaving the unit without a
+ * limit, and reads a leading zero as octal. So only unambiguous spellings are accepted.
  */
 
 export function plainBytes(text: string): number | null {
@@ -28,7 +28,7 @@ export interface QuotaUse {
   readonly units: number;
 }
 
-/** Returns what a confined unit counts, running or not. A template never runs, and counts nothing. */
+/** Returns a confined unit's share of the quota, even if it is stopped. Templates use none. */
 export function quotaUseOf(name: string, file: UnitFile): QuotaUse {
   if (parseUnitName(name).isTemplate) return { memoryBytes: 0, milliCpus: 0, units: 0 };
   return {

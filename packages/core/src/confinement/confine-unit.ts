@@ -16,7 +16,7 @@ import { contextOf } from './value-rules.ts';
 import type { Context, RevisionUnits, TextLimits } from './value-rules.ts';
 
 export interface ConfinedUnit {
-  /** The normalised text with the sandbox and the mark. null: there are refusals. */
+  /** The normalised text with the sandbox and the `Confined=` line. Null if there are refusals. */
   readonly text: string | null;
   readonly refusals: readonly Refusal[];
 }
@@ -24,9 +24,9 @@ export interface ConfinedUnit {
 const maxRefusals = 50;
 
 /**
- * Checks a unit of a confined project, and writes its text anew. A template and its instances get
- * the same text, but each name has to be checked. A text that is confined already passes, and gets
- * the sandbox of these limits. This does not replace `checkUnitFile`.
+ * Validates a unit of a confined project, and adds the sandbox to its text. A template and its
+ * instances get the same text, but each name has to be checked. An already confined text passes,
+ * and gets the sandbox of these limits. This does not replace `checkUnitFile`.
  */
 export function confineUnit(
   name: string,
@@ -83,7 +83,7 @@ function confineLines(
   return refused(refuseUnit(name, 'confined-syntax', message));
 }
 
-/** No line of the new text is continued, so that no reader can differ about where one ends. */
+/** Joins continuation lines, so that systemd and muster cannot disagree on where a line ends. */
 function onOneLine(option: UnitOption): UnitOption {
   const { section, name } = option;
   return { section, name, value: lastOption({ options: [option] }, section, name) ?? '' };
@@ -93,7 +93,7 @@ function keyOf({ section, name, value }: UnitOption): string {
   return `[${section}]${name}=${/^(?:true|on|1)$/.test(value) ? 'yes' : value}`;
 }
 
-/** Returns further lines that are left out without a refusal. An undo brings an earlier sandbox. */
+/** Returns the lines to drop silently, such as an earlier sandbox that an undo brings back. */
 function tolerated(type: string, file: UnitFile, project: string): UnitOption[] {
   const isMarked = file.options.map(keyOf).includes(keyOf(markOption(project)));
   const earlier = isMarked ? sandboxOf(type, file, sandboxLimitsIn(project, file)) : [];
@@ -114,10 +114,10 @@ function faultOf(
     const phrase = `is not allowed ${where}: ${remedyFor(option, sections)}`;
     return [isForced ? 'confined-sandbox' : 'confined-option', phrase];
   }
-  // systemd stops reading at a noncharacter, and regular expressions begin a line at a separator.
+  // systemd stops reading at a noncharacter, and a regex treats a separator as a line break.
   if (/(?!\t)[\p{Cc}\p{Zl}\p{Zp}\p{Noncharacter_Code_Point}\uFEFF]/u.test(value))
     return ['confined-syntax', 'has a control character: remove it, or write an escape like \\x1b'];
-  // In a copy with an empty instance expanded, the backslash could swallow the next line.
+  // If the instance expands to nothing, the backslash could join the next line to this one.
   if (/\\[ \t]*%[iI]/.test(value))
     return ['confined-syntax', 'has a backslash before the instance: remove it, or write \\x5c'];
   return value === '' ? null : (rule(value, context) ?? foreignCredential(option, context));

@@ -9,7 +9,7 @@ const tops = {
   RuntimeDirectory: '/run',
 };
 
-/** Splits a value as systemd does, for which other white space is a part of a word. */
+/** Splits a value at spaces and tabs only, as systemd does. */
 export function wordsOf(value: string): string[] {
   return value.split(/[ \t]+/).filter((word) => word !== '');
 }

@@ -6,8 +6,8 @@ import { readMetadata } from '../options/metadata.ts';
 const readings = new WeakMap<ProjectLimits['machines'], ReturnType<typeof readMetadata>>();
 
 /**
- * Returns why a project may not use a machine, or null. The conditions stay apart from the unit's
- * `MachineMetadata=`, where another value of the same key would widen them.
+ * Returns why a project may not use a machine, or null. The conditions are not merged with the
+ * unit's `MachineMetadata=`, where another value for the same key would widen them.
  */
 export function machinesMismatch(
   { project, machines }: ProjectLimits,

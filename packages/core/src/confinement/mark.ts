@@ -1,13 +1,13 @@
 import type { UnitOption } from '../unit-file/parser.ts';
 
-/** The version of the rules and the sandbox. An agent runs no text of a version that it lacks. */
+/** The version of the rules and the sandbox. An agent refuses units with a version it lacks. */
 export const confinementVersion = 1;
 
-/** The line `Confined=shop 1` in `[X-Muster]`. */
+/** The parsed line `Confined=shop 1` in `[X-Muster]`, which marks a unit file as confined. */
 export interface Mark {
-  /** '' if the line is damaged. */
+  /** The confined project, or '' if the line is malformed. */
   readonly project: string;
-  /** 0 if the line is damaged. */
+  /** The `confinementVersion` of the text, or 0 if the line is malformed. */
   readonly version: number;
 }
 
@@ -16,8 +16,9 @@ export function markOption(project: string): UnitOption {
 }
 
 /**
- * Returns the mark of a normalised text, or null. The text is not parsed, so that a damaged one
- * does not lose its mark. A mark is only a claim, which `checkMarkedText` verifies.
+ * Returns the `Confined=` mark of a normalised text, or null. It scans without parsing, so that a
+ * corrupt text still counts as confined. The mark is only a claim, which `checkMarkedText`
+ * verifies.
  */
 export function readMark(text: string): Mark | null {
   if (!text.includes('[X-Muster]\n')) return null;

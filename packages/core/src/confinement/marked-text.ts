@@ -6,8 +6,8 @@ import type { Refusal } from './refusal.ts';
 import { sandboxLimitsIn } from './sandbox.ts';
 
 /**
- * Checks a stored text again, without the record of the limits. It passes only if confining it once
- * more gives the same bytes. A text without a mark is refused, so the caller asks `readMark` first.
+ * Verifies a stored confined text without the project's limits record. The text passes only if
+ * confining it again gives the same bytes. An unmarked text is refused, so call `readMark` first.
  */
 export function checkMarkedText(name: string, text: string): readonly Refusal[] {
   const mark = readMark(text);

@@ -6,12 +6,12 @@ export function prefixOf(project: string): string {
   return `${project}-`;
 }
 
-/** Whether the name is closed to everyone but the project. The project may still not use it. */
+/** Whether the name is reserved for the project. It may still be invalid; see `isOwnName`. */
 export function hasPrefix(project: string, name: string): boolean {
   return name.startsWith(prefixOf(project));
 }
 
-/** Returns the one of the confined projects to which a unit, directory or credential belongs. */
+/** Returns the confined project that owns the name of a unit, directory or credential, or null. */
 export function ownerOf(name: string, projects: Iterable<string>): string | null {
   for (const project of projects) if (hasPrefix(project, name)) return project;
   return null;
@@ -33,14 +33,14 @@ export function isOwnUnit(project: string, name: string): boolean {
   const [, stem] = /^(.*[a-z0-9@])\.(?:service|socket|timer)$/.exec(name) ?? [];
   return (
     stem !== undefined &&
-    // `%j` would be empty. Copies for runs and checks expand it, and ` %j;` would begin a command.
+    // With `-@`, `%j` is empty, so ` %j;` would start a second command in runs and checks.
     !stem.includes('-@') &&
     isOwnName(project, stem.replace(/@$/, '@1')) &&
     (checkUnitName(name) ?? reservedNameProblem(name)) === null
   );
 }
 
-/** Whether the name of a project gives a prefix and a slice that systemd takes. */
+/** Whether the project's name is valid as a unit prefix and in the name of a slice. */
 export function isConfinableName(project: string): boolean {
   return project.length <= 63 && /^[a-z0-9]+(?:-[a-z0-9]+)*$/.test(project);
 }

@@ -1,7 +1,7 @@
 import { printable } from '../text/printable.ts';
 import type { UnitOption } from '../unit-file/parser.ts';
 
-/** The rules, as docs/reference/confinement.md lists them. */
+/** The error codes of the confinement rules, as listed in docs/reference/confinement.md. */
 export const refusalCodes = [
   'confined-name',
   'confined-type',
@@ -23,7 +23,7 @@ export const refusalCodes = [
 export interface Refusal {
   readonly code: (typeof refusalCodes)[number];
   readonly unit: string;
-  /** The line in the checked text, from 1. null: it is about the name, or about a missing line. */
+  /** The line number, from 1. Null if the refusal is about the unit's name or a missing line. */
   readonly line: number | null;
   /** The refused line as it is written, by which a client finds it among the drop-ins. */
   readonly option: UnitOption | null;
@@ -31,7 +31,7 @@ export interface Refusal {
   readonly message: string;
 }
 
-/** A broken rule, and the rest of a sentence that begins with the line. */
+/** A violated rule: its code, and a phrase that follows the offending line in the message. */
 export type Fault = readonly [code: Refusal['code'], phrase: string];
 
 export function refuseLine(

@@ -2,7 +2,7 @@ import { closestWithin } from '../text/suggestions.ts';
 import type { UnitOption } from '../unit-file/parser.ts';
 import { allowList } from './allow-list.ts';
 
-/** These only word the advice. They decide nothing. */
+/** The advice for refused options. This table affects only messages, not what is allowed. */
 const remedies: readonly (readonly [names: RegExp, remedy: string])[] = [
   [/^(?:User|Group|SupplementaryGroups|DynamicUser)$/, 'remove it; the project has its own user'],
   [/Capabilit/, 'remove it, and use Route= in place of a port below 1024'],

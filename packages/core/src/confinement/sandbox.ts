@@ -6,15 +6,16 @@ import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { wordsOf } from './directories.ts';
 
 /*
- * Agents compare stored texts with these lines. So a change of them needs a new
- * `confinementVersion`, and the lines of the old one have to stay known.
+ * Agents verify stored texts against the sandbox lines in this file. Changing them therefore needs
+ * a new `confinementVersion`, and the lines of the old version have to stay known.
  */
 
 export type SandboxLimits = Pick<ProjectLimits, 'project' | 'ports' | 'denyAddresses'>;
 
 /**
  * Clouds serve a machine's metadata, and with it their keys, at these addresses. The source is the
- * list of data sources of cloud-init. Azure's 168.63.129.16 is also its DNS server, so it stays open.
+ * list of data sources of cloud-init. Azure's 168.63.129.16 is also its DNS server, so it stays
+ * open.
  */
 export const defaultDenyAddresses: readonly string[] = [
   'link-local',
@@ -27,14 +28,14 @@ export const defaultDenyAddresses: readonly string[] = [
 
 export const unprivilegedPorts: PortSpan = { first: 1024, last: 65_535 };
 
-/** The name is a hash, because `DynamicUser=` would take a user of the host that has it. */
+/** Returns a project's user name. It is a hash, as `DynamicUser=` would reuse a host's user. */
 export function userOf(project: string): string {
   return `muster-p-${createHash('sha256').update(project).digest('hex').slice(0, 16)}`;
 }
 
 /**
- * A dash would put the slice into another one, where it would get a smaller share. The parent is not
- * muster.slice, where a project would take the CPU of etcd and outweigh all units of the host.
+ * Returns a project's slice. Dashes are escaped, as they would nest it and shrink its share. It is
+ * not in muster.slice, where a project would take etcd's CPU and outweigh all units of the host.
  */
 function sliceOf(project: string): string {
   return `confined-${project.replaceAll('-', '\\x2d')}.slice`;
@@ -44,7 +45,7 @@ export function formatPortSpan({ first, last }: PortSpan): string {
   return first === last ? `${first}` : `${first}-${last}`;
 }
 
-/** Whether systemd takes the word in `IPAddressDeny=`. */
+/** Whether the word is a valid value for systemd's `IPAddressDeny=`. */
 export function isDenyAddress(word: string): boolean {
   if (/^(?:any|localhost|link-local|multicast)$/.test(word)) return true;
   const [, address = '', bits = 0] = /^([^/]+)(?:\/(0|[1-9]\d*))?$/.exec(word) ?? [];
@@ -80,7 +81,7 @@ const sameForAll = [
   'LimitCORE=0',
 ];
 
-/** `DynamicUser=yes` implies these, so that a file may have them although the sandbox does not. */
+/** `DynamicUser=yes` implies these options, so a confined file may contain them harmlessly. */
 export const impliedOptions = inSection('Service', [
   'ProtectSystem=strict',
   'PrivateTmp=yes',
@@ -88,7 +89,7 @@ export const impliedOptions = inSection('Service', [
   'RestrictSUIDSGID=yes',
 ]);
 
-/** Returns the forced lines. They are the same for a template and its instances. */
+/** Returns the sandbox options of a confined unit. A template and its instances get the same. */
 export function sandboxOf(type: string, file: UnitFile, limits: SandboxLimits): UnitOption[] {
   if (type === 'timer') return [];
   const ofControlGroup = [
@@ -98,7 +99,7 @@ export function sandboxOf(type: string, file: UnitFile, limits: SandboxLimits): 
     ...limits.ports.map((span) => `SocketBindAllow=${formatPortSpan(span)}`),
     ...limits.denyAddresses.map((address) => `IPAddressDeny=${address}`),
   ];
-  // A socket keeps the filters of its own unit when a service sends through it.
+  // A socket unit needs the filters too, as its own apply when a service sends through it.
   if (type === 'socket') return inSection('Socket', ofControlGroup);
   const states = optionValues(file, 'Service', 'StateDirectory').flatMap(wordsOf);
   return inSection('Service', [
@@ -117,7 +118,7 @@ export function defaultsOf(file: UnitFile): UnitOption[] {
   );
 }
 
-/** Returns the limits with which a text was confined, but for values that no limits can have. */
+/** Recovers a project's limits from a confined text, dropping values that no limits allow. */
 export function sandboxLimitsIn(project: string, { options }: UnitFile): SandboxLimits {
   const values = (name: string) => options.filter((o) => o.name === name).map((o) => o.value);
   const ports = values('SocketBindAllow')
@@ -129,7 +130,7 @@ export function sandboxLimitsIn(project: string, { options }: UnitFile): Sandbox
   return { project, ports, denyAddresses: values('IPAddressDeny').filter(isDenyAddress) };
 }
 
-/** Returns a confined service without the lines that depend on the limits or the version of muster. */
+/** Returns a confined service without the lines that depend on its limits or muster's version. */
 export function withoutSandbox(project: string, file: UnitFile): UnitFile {
   const keyOf = ({ section, name, value }: UnitOption): string => `[${section}]${name}=${value}`;
   const forced = new Set(sandboxOf('service', file, sandboxLimitsIn(project, file)).map(keyOf));

@@ -18,17 +18,17 @@ import type { SandboxLimits } from './sandbox.ts';
 
 /** The part of `ProjectLimits` that concerns a single text. */
 export interface TextLimits extends SandboxLimits {
-  /** null: they are not known, and any passes. */
+  /** The hosts that `Route=` may name. If null, they are unknown, and any host passes. */
   readonly hosts: readonly string[] | null;
 }
 
-/** The names of the units of a revision. null: they are not known, and any own name passes. */
+/** The unit names in the revision. If null, any name with the project's prefix passes. */
 export type RevisionUnits = Pick<ReadonlySet<string>, 'has'> | null;
 
-/** Returns what the rules need to know beyond one line. */
+/** Returns the information about the unit and its project that the rules need for each line. */
 export function contextOf(name: string, file: UnitFile, limits: TextLimits, units: RevisionUnits) {
   const { isTemplate } = parseUnitName(name);
-  // A template never runs. It is read like an instance, and each real one is checked for itself.
+  // A template never runs, so it is checked as instance 1. Real instances are checked separately.
   const instance = isTemplate ? name.replace('@.', '@1.') : name;
   const expand = (text: string): string => expandSpecifiers(text, instance);
   const destinations = new Set(readSources(file).sources.flatMap((each) => each.destination ?? []));
@@ -38,7 +38,7 @@ export function contextOf(name: string, file: UnitFile, limits: TextLimits, unit
     revision: units,
     instance,
     expand,
-    /** Whether only an instance can tell what the text names. */
+    /** Whether the text depends on the instance, and so cannot be checked for a template. */
     isOpen: (text: string): boolean => isTemplate && /%[inN]/.test(text),
     directories: new Set(ownDirectories(instance, file)),
     destinations: groupBy([...destinations], expand),
@@ -48,7 +48,7 @@ export function contextOf(name: string, file: UnitFile, limits: TextLimits, unit
 
 export type Context = ReturnType<typeof contextOf>;
 
-/** Judges a value that is on one line and not empty. null: it passes. */
+/** Validates a non-empty value without line breaks. Returns the violation, or null if it passes. */
 export type Rule = (value: string, context: Context) => Fault | null;
 
 export const any: Rule = () => null;
@@ -67,7 +67,7 @@ export const command: Rule = (value, { expand }) => {
       'has to begin with a plain program in a confined project: write its name or path without quotes or specifiers, and with no prefix but "-"',
     ];
   }
-  // Copies for runs and checks have their specifiers expanded, and an instance may be empty.
+  // Runs and checks expand specifiers first, and an empty instance could leave a bare ";".
   if (!/[ \t](?:%[iI])*;/.test(value)) return null;
   return [
     'confined-command',
@@ -75,7 +75,7 @@ export const command: Rule = (value, { expand }) => {
   ];
 };
 
-/** @param others - the units of the host that may be named, too */
+/** Allows only units of the same revision, and the host units in `others`. */
 export function dependency(...others: readonly string[]): Rule {
   return (value, { project, revision, expand, isOpen }) => {
     const isKnown = (word: string): boolean =>
@@ -89,7 +89,7 @@ export function dependency(...others: readonly string[]): Rule {
   };
 }
 
-/** systemd would make an instance of a template, which no quota has counted. */
+/** Like `dependency`, but refuses templates, whose implicit instances would bypass the quota. */
 export function started(...others: readonly string[]): Rule {
   return (value, context) =>
     context.expand(value).includes('@.')
@@ -164,7 +164,7 @@ export const openFiles = amount((value) => {
   return rest.length === 0 && isCountUpTo(hard, 65_536) && isCountUpTo(soft, Number(hard));
 }, 'a number from 1 to 65536, or SOFT:HARD');
 
-/** Another address would send musterd's checks, which no sandbox holds, to another host. */
+/** Only local addresses pass, as health probes run outside the sandbox and could reach any host. */
 const localPort = /^(?:(?:0\.0\.0\.0|127\.0\.0\.1|\[::1?\]):)?[1-9]\d*(?:-\d+)?(?:\/(?:tcp|udp))?$/;
 
 function isOwnPort(word: string, context: Context): boolean {
@@ -197,7 +197,7 @@ export const ports: Rule = (value, context) => {
 export const listen: Rule = (value, context) =>
   isOwnPort(value, context) && !/[/-]/.test(context.expand(value)) ? null : portFault(context);
 
-/** Returns the value of the `Check=` that counts, if it asks a port that the unit does not name. */
+/** Returns the effective `Check=` value if it probes a port that the unit does not declare. */
 function strayCheck(name: string, file: UnitFile): string | null {
   const claims = readResources(file, name).resources?.ports ?? [];
   const probe = readCheck({ file, name, ports: claims }, () => null).check?.probe;
@@ -213,7 +213,7 @@ export const check: Rule = (value, context) => {
   const text = lastFleetLine(fleetLine('Check', value), 'Check') ?? '';
   if (/^exec(?:\s|$)/.test(text)) {
     const line = text.slice('exec'.length).trim();
-    // Without its quotes or its last blank, the command would swallow the line that follows it.
+    // A trailing backslash would join the next line to the command once the quotes are removed.
     if (!line.endsWith('\\')) return command(line, context);
     return ['confined-command', 'ends in a backslash: remove it, or quote the last word'];
   }
@@ -221,7 +221,7 @@ export const check: Rule = (value, context) => {
   return ['confined-port', 'asks a port that the unit does not name: add that port to Ports='];
 };
 
-/** `readRouteLines` already refuses a port that the unit does not name. */
+/** Checks the host of a route. `readRouteLines` already refuses ports that the unit lacks. */
 export const route: Rule = (value, { project, hosts, expand, isOpen }) => {
   const [, host] = /^(?:http:\/\/)?([\w.%-]+)(?:[/ \t]|$)/.exec(value) ?? [];
   if (host === undefined)
@@ -232,7 +232,7 @@ export const route: Rule = (value, { project, hosts, expand, isOpen }) => {
   return ['confined-host', `is not for a host of ${project}: ${remedy}`];
 };
 
-/** The sandbox has a /srv of its own. systemd would create any other destination on the host. */
+/** Destinations must be in the sandbox's private /srv, or systemd would create them on the host. */
 function destinationFault(
   written: string,
   { project, expand, destinations }: Context,
@@ -244,7 +244,7 @@ function destinationFault(
       `needs a plain destination below /srv in a confined project: write it like Files=../dist:/srv/${project}`,
     ];
   }
-  // A link in the outer files could lead the inner mount anywhere.
+  // Nested destinations are refused, as a symlink in the outer one could redirect the inner mount.
   const above = [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index));
   const outer =
     above.find((other) => destinations.has(other)) ??

@@ -1,12 +1,12 @@
 import { MusterError } from '../runtime/errors.ts';
 
-/** No machine that has the tree gave it. */
+/** The tree could not be fetched from any machine. */
 export class FilesUnavailableError extends MusterError {
   readonly code = 'files-unavailable';
   override readonly retry = 'transient';
 }
 
-/** The files do not fit beside `machine.reserve.disk`, or the disk became full. */
+/** The files do not fit on the disk without using `machine.reserve.disk`, or the disk filled up. */
 export class FilesNoSpaceError extends MusterError {
   readonly code = 'files-no-space';
   override readonly retry = 'transient';
@@ -15,7 +15,7 @@ export class FilesNoSpaceError extends MusterError {
 /** A stream or a stored file has other bytes than its manifest says. */
 export class FilesMismatchError extends MusterError {
   readonly code = 'files-mismatch';
-  /** The file's path inside the tree. null: the stream as a whole is broken. */
+  /** The file's path inside the tree. Null if the stream as a whole is broken. */
   readonly path: string | null;
 
   constructor(path: string | null, message: string, options?: ErrorOptions) {

@@ -1,11 +1,11 @@
 import type { UnitFile } from '../unit-file/parser.ts';
 import { boundSources, sourcesFor } from './tree-lines.ts';
 
-/** The demands that the files of a unit make of a machine. */
+/** The requirements that a unit's `Files=` place on a machine. */
 export interface FileNeeds {
-  /** Absent: the unit brings no files. */
+  /** Absent if the unit has no `Files=` sources. */
   readonly files?: {
-    /** The architectures for which each destination has a line, sorted. null: all of them. */
+    /** The architectures for which every destination has a source, sorted. Null means any. */
     readonly architectures: readonly string[] | null;
   };
 }
@@ -19,7 +19,7 @@ export function readFileNeeds(file: UnitFile): FileNeeds {
   return { files: { architectures } };
 }
 
-/** Why the files do not suit an architecture. null: they do, or the architecture is not known. */
+/** Explains why the unit's files do not suit an architecture. Null if they do, or it is unknown. */
 export function architectureMismatch(
   needs: FileNeeds['files'],
   architecture: string | undefined,
@@ -30,7 +30,7 @@ export function architectureMismatch(
   return `the unit has no complete Files= for ${architecture}${only}`;
 }
 
-/** Why a machine is not known to be able to run a unit with files. null: it is. */
+/** Explains why a machine may not support the unit's `Files=`. Null if it certainly does. */
 export function unknownFileSupport(
   needs: FileNeeds['files'],
   machine: { readonly knowsFiles: boolean; readonly architecture?: string | undefined },

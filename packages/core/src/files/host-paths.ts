@@ -1,8 +1,8 @@
 import type { UnitFile } from '../unit-file/parser.ts';
 
 /**
- * A path that systemd or podman reads on the host, where a unit's destinations are empty. Each is
- * the part of an option's value from `start` to `end`.
+ * A path that systemd or podman resolves on the host, where the unit's `Files=` are not mounted.
+ * `start` and `end` locate the path within the option's value.
  */
 export interface HostPath {
   /** The position of the option in `UnitFile.options`. */
@@ -11,16 +11,16 @@ export interface HostPath {
   readonly path: string;
   readonly start: number;
   readonly end: number;
-  /** It is relative to the file that has the line, and so a source of files. */
+  /** The path is relative to the unit file, which makes it an implicit `Files=` source. */
   readonly isRelative: boolean;
 }
 
 interface Rule {
-  /** The first group that matches is the path. */
+  /** The first capture group that matches is the path. */
   readonly pattern: RegExp;
-  /** The beginning of a relative path, if other texts are names, as of a volume or of a credential. */
+  /** Recognises relative paths, for options that also take names of volumes or credentials. */
   readonly relative?: RegExp;
-  /** Only the last line counts. */
+  /** Only the option's last line takes effect. */
   readonly isSingle?: true;
 }
 
@@ -42,7 +42,7 @@ const rules: ReadonlyMap<string, Rule> = new Map([
   ['Container Image', { pattern: /^"?oci(?:-archive)?:([^:"]+)/dg, isSingle: true }],
 ]);
 
-/** Returns the paths of the lines that have an effect, in their order. */
+/** Returns the host paths in a unit file, in order, without those of overridden lines. */
 export function hostPaths(file: UnitFile): HostPath[] {
   let found: { readonly key: string; readonly path: HostPath }[] = [];
   for (const [index, { section, name, value }] of file.options.entries()) {

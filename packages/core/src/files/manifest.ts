@@ -7,7 +7,7 @@ export const treeLimits = {
   entries: 200_000,
   bytes: 16 * 1024 ** 3,
   manifestBytes: 64 * 1024 ** 2,
-  /** This leaves room for the store's own part of a path, of which Linux allows 4,095 bytes. */
+  /** Linux allows 4,095 bytes in a path. This leaves room for the prefix of the tree store. */
   pathBytes: 3_072,
   nameBytes: 255,
 } as const;
@@ -16,7 +16,7 @@ export interface FileEntry {
   readonly type: 'file';
   readonly path: string;
   readonly size: number;
-  /** 64 hex digits. */
+  /** The checksum of the content, as 64 hex digits. */
   readonly sha256: string;
   readonly isExecutable: boolean;
 }
@@ -27,19 +27,19 @@ export type ManifestEntry =
   | { readonly type: 'folder'; readonly path: string }
   | { readonly type: 'link'; readonly path: string; readonly target: string };
 
-/** The checked list of a tree. Only `makeManifest` and `parseManifest` create one. */
+/** The validated listing of a tree. Only `makeManifest` and `parseManifest` create one. */
 export interface Manifest extends TreeSize {
   readonly digest: Digest;
-  /** Sorted by the bytes of the path. The first one is the top: a folder, or the only file. */
+  /** The entries, sorted bytewise by path. The first is the root folder, or the only file. */
   readonly entries: readonly ManifestEntry[];
   /** The form that is hashed, stored and sent: a heading, and one line of JSON for each entry. */
   readonly encoded: Uint8Array;
 }
 
 const heading = 'muster tree 1\n';
-/** This matches the line of a file whose path needs no escapes, and only in its normal form. */
+/** A fast path that matches the canonical line of a file whose path needs no escapes. */
 const plainFileLine = /\["([fx])","([ !#-[\]-\uffff]*)",(0|[1-9]\d{0,14}),"([0-9a-f]{64})"\]\n/y;
-/** One transfer reads the same manifest several times, and a large one takes a second to parse. */
+/** A cache, as one transfer reads a manifest several times and a large one takes 1 s to parse. */
 const recent = new Map<Digest, WeakRef<Manifest>>();
 
 export function isDigest(text: string): boolean {
@@ -47,7 +47,7 @@ export function isDigest(text: string): boolean {
 }
 
 /**
- * @param entries - in any order
+ * Sorts and validates the entries of a tree, and builds its manifest.
  * @throws {InvalidInputError} with a sentence that names the path inside the tree
  */
 export function makeManifest(entries: readonly ManifestEntry[]): Manifest {
@@ -57,9 +57,9 @@ export function makeManifest(entries: readonly ManifestEntry[]): Manifest {
 }
 
 /**
- * Reads a manifest from anywhere. Its paths stay inside the tree and lead through no link.
+ * Parses an untrusted manifest, and checks that no path leaves the tree or passes through a link.
  * @param encoded - becomes a part of the result, and must not be changed afterwards
- * @param digest - the one that was asked for
+ * @param digest - the expected digest
  * @throws {InvalidInputError}
  */
 export function parseManifest(encoded: Uint8Array, digest: Digest): Manifest {
@@ -90,7 +90,7 @@ function lineOf(entry: ManifestEntry): string {
   return `["${entry.isExecutable ? 'x' : 'f'}",${path},${entry.size},"${entry.sha256}"]\n`;
 }
 
-/** A tree has one manifest only, so this refuses each line that `lineOf` would not write. */
+/** Parses the entries. Each tree must have exactly one encoding, so non-canonical lines fail. */
 function entriesIn(encoded: Uint8Array): ManifestEntry[] {
   const text = Buffer.from(encoded.buffer, encoded.byteOffset, encoded.length).toString();
   if (!text.startsWith(heading)) refuse('it is not a manifest of a known version');
@@ -128,7 +128,7 @@ function entryOf(line: string, index: number): ManifestEntry {
 
 function fieldsOf(line: string): readonly unknown[] {
   try {
-    // No entry is nested or this long, and either could make the parser use much memory.
+    // No valid entry is this long, and a long nested line could make the parser use much memory.
     const fields: unknown = line.length < 64 * 1024 ? JSON.parse(line) : null;
     return Array.isArray(fields) ? fields : [];
   } catch {
@@ -189,8 +189,8 @@ function contentProblem(entry: ManifestEntry): string | null {
 }
 
 /**
- * muster never follows a link, so this guards no store. It finds links that would mean something
- * else at the destination. An absolute link means the same everywhere.
+ * Whether a relative symlink points outside of its tree, and so would mean something else at the
+ * destination. This is not a security check, since muster never follows links.
  */
 export function leadsOutside(path: string, target: string): boolean {
   if (target.startsWith('/')) return false;
@@ -207,7 +207,7 @@ function isText(text: string): boolean {
   return !text.includes('\0') && !/\p{Surrogate}/u.test(text);
 }
 
-/** A unit of UTF-16 takes at most three bytes, so most texts need no counting. */
+/** Whether the text exceeds `bytes` in UTF-8. Short texts, at 3 bytes per unit, skip the count. */
 function isLonger(text: string, bytes: number): boolean {
   return text.length * 3 > bytes && Buffer.byteLength(text) > bytes;
 }

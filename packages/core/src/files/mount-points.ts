@@ -15,17 +15,17 @@ type Kind = 'file' | 'folder';
 
 /** The folders that systemd creates in a `RootDirectory=`, and those that a program expects. */
 const baseFolders = ['root', 'usr', 'var', 'etc', 'tmp'];
-/** Linux follows no more links than these in one path. */
+/** Linux follows at most this many symlinks in one path. */
 const maxLinks = 40;
 const emptySha256 = createHash('sha256').digest('hex');
 
 /**
- * Returns the entries to add to the manifest of a source, because systemd or podman would otherwise
- * create them in the store. They are folders, empty files and links. A file with problems of
- * `checkUnitFile` gets those that can be known.
- * @param entriesOf - gives what a source of this file contains, with or without such entries. It is
- *   called only if something is mounted inside the source.
- * @throws {InvalidInputError} if something else is in the way. The sentence begins with the line.
+ * Returns the folders, empty files and links to add to a source's manifest as mount points, which
+ * systemd or podman would otherwise create inside the tree store. For an invalid unit file, it
+ * returns those that can be determined.
+ * @param entriesOf - lists a source of this file, with or without such entries. It is called only
+ *   if something is mounted inside the source.
+ * @throws {InvalidInputError} if another entry is in the way; the message begins with the line
  */
 export function mountPointsIn(
   file: UnitFile,
@@ -44,7 +44,7 @@ export function byPath(entries: readonly ManifestEntry[]): Entries {
   return new Map(entries.map((entry) => [entry.path, entry]));
 }
 
-/** Like `mountPointsIn`, for the tree of `place` in a layout. */
+/** Like `mountPointsIn`, for the tree of the source named `place` in a layout. */
 export function missingMountPoints(
   layout: Layout,
   place: string,
@@ -78,9 +78,9 @@ export function missingMountPoints(
 }
 
 /**
- * Follows the links on the way from the folder `from` to `rest`. Parts that are missing are kept.
+ * Resolves the path `rest` below the folder `from`, following symlinks. Missing parts are kept.
  * @param isRoot - `from` is the unit's `/`, so that absolute links begin there
- * @returns the path inside the tree. null: it leads out of `from`, or in a circle.
+ * @returns the path inside the tree, or null if it leaves `from` or the links form a loop
  */
 export function resolveInTree(
   entries: Entries,
@@ -108,7 +108,7 @@ export function resolveInTree(
   return joinPaths(top, ...done);
 }
 
-/** Returns what is at a path of a tree. null: nothing, or a link that leads out of it. */
+/** Returns whether a tree path is a file or a folder. Null if it is missing or links outside. */
 export function kindInTree(entries: Entries, { inside }: Pick<TreePath, 'inside'>): Kind | null {
   const path = resolveInTree(entries, '', inside.replaceAll('%%', '%'));
   const type = path === null ? undefined : entries.get(path)?.type;
@@ -121,8 +121,8 @@ function kindOf({ what }: Mount, entriesAt: (place: string) => Entries): Kind {
 }
 
 /**
- * Adds a mount point and the folders above it. Returns what is in the way, or null.
- * @param isCertain - false: `kind` is a guess, so that an entry of the other kind is right
+ * Adds a mount point and its parent folders. Returns what is in the way, or null.
+ * @param isCertain - if false, `kind` is a guess, and an existing entry of any kind is accepted
  */
 function addPath(
   entries: Map<string, ManifestEntry>,
@@ -148,7 +148,7 @@ function emptyEntry(type: Kind, path: string): ManifestEntry {
   return { type, path, size: 0, sha256: emptySha256, isExecutable: false };
 }
 
-/** Adds what systemd's base_filesystem_create() would. */
+/** Adds the folders and links that systemd's base_filesystem_create() would create in a root. */
 function addBase(entries: Map<string, ManifestEntry>, inside: string): void {
   const top = resolveInTree(entries, '', inside);
   if (top === null || entries.get(top)?.type !== 'folder') return;

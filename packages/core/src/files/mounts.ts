@@ -8,39 +8,39 @@ import { pathBelow } from './paths.ts';
 import type { ExpandPath } from './paths.ts';
 import { placeOf, readSources } from './sources.ts';
 
-/** A file or folder of a source. */
+/** A path inside the tree of one `Files=` source. */
 export interface TreePath {
-  /** As from `placeOf`. */
+  /** The name of the source, as returned by `placeOf`. */
   readonly place: string;
-  /** '' for the top of the tree. */
+  /** The path relative to the root of the tree, or '' for the root itself. */
   readonly inside: string;
 }
 
 /** Something that systemd or podman puts into the file system that a unit sees. */
 export interface Mount {
-  /** The line that asks for it, as `Option=value`. null: it comes without a line. */
+  /** The unit file line that causes the mount, as `Option=value`. Null for an implicit mount. */
   readonly line: string | null;
-  /** The expanded path in the unit's view. */
+  /** The mount point as the unit sees it, with specifiers expanded. */
   readonly target: string;
   /**
-   * The thing that is mounted. `directory`: the host's folder of the same name, as with `StateDirectory=`.
-   * `link`: systemd makes a link instead of a mount.
+   * What is mounted. `directory` is the host's folder of the same name, as with `StateDirectory=`.
+   * `link` means that systemd creates a symlink instead of a mount.
    */
   readonly what: TreePath | 'folder' | 'file' | 'directory' | 'link';
-  /** The expanded source of a bind mount. `what` is then a guess, or a tree. '': there is none. */
+  /** The expanded source of a bind mount, else ''. With a source, `what` is a tree or a guess. */
   readonly from?: string;
   /** Only for a line `Files=`: the destination as it is written. */
   readonly destination?: string;
 }
 
-/** Where a unit file puts its trees. It is the same for all architectures. */
+/** Where a unit file mounts its trees and other paths. It is the same for all architectures. */
 export interface Layout {
   readonly mounts: readonly Mount[];
   /** The host paths that lead into trees. */
   readonly paths: readonly (HostPath & TreePath)[];
-  /** That one of them which is the unit's `RootDirectory=` or `RootImage=`. */
+  /** The entry of `paths` that is the unit's `RootDirectory=` or `RootImage=`, if any. */
   readonly root: (HostPath & TreePath) | null;
-  /** Finds the tree in which an absolute path would lie for the unit. */
+  /** Finds the tree that contains an absolute path, as the unit sees it. */
   readonly locate: (path: string) => TreePath | null;
   readonly expand: ExpandPath;
 }
@@ -76,7 +76,7 @@ export function layoutOf(file: UnitFile, expand: ExpandPath): Layout {
   }
   const root = paths.find(({ option }) => option.startsWith('Root')) ?? null;
   const mounts = [
-    // The destination that brings the root is not mounted inside of it again.
+    // The tree that provides the root directory is not mounted inside that root again.
     ...destinations.filter(({ destination }) => destination !== root?.place),
     ...serviceMounts(file, expand),
   ];
@@ -89,7 +89,7 @@ export function layoutOf(file: UnitFile, expand: ExpandPath): Layout {
   return { mounts, paths, root, locate, expand };
 }
 
-/** Returns the mount in which the mount point of another one lies. null: it is on the host. */
+/** Returns the mount that contains another mount's mount point, or null if that is on the host. */
 export function mountAround({ mounts }: Layout, { target }: Mount): Mount | null {
   const others = mounts.filter((each) => each.target !== target);
   return nearest(others, target);
@@ -106,7 +106,7 @@ export function serviceWords(file: UnitFile, option: string): { line: string; wo
   );
 }
 
-/** Returns the last value of a boolean in `[Service]`. null: there is none, or it is another word. */
+/** Returns the last value of a boolean in `[Service]`, or null if it is missing or invalid. */
 export function serviceSwitch(file: UnitFile, option: string): boolean | null {
   const value = lastOption(file, 'Service', option) ?? '';
   if (/^(?:1|yes|y|true|t|on)$/i.test(value)) return true;
@@ -189,8 +189,8 @@ function containerMount(option: string, value: string): Omit<Mount, 'line'> | nu
 }
 
 /**
- * Only the machine knows whether its path is a file. Its agent refuses a wrong guess, which is
- * corrected by creating the mount point in the source.
+ * Guesses from its name whether a host path is a file. Only the machine knows. Its agent refuses a
+ * wrong guess, which the user corrects by creating the mount point in the source.
  */
 function likelyKind(path: string): 'file' | 'folder' {
   const isFile =

@@ -13,12 +13,12 @@ export const systemDirectories: Readonly<Record<string, string>> = {
   '%V': '/var/tmp',
 };
 
-/** Gives a path of a unit file the form in which it can be compared with others. */
+/** Expands and normalises a path of a unit file, so that it can be compared with others. */
 export type ExpandPath = (path: string) => string;
 
 /**
- * The result has no `.`, `..` or empty parts. `%%` and specifiers that are not known stay in it.
- * @param unit - null: the specifiers of the name are not known
+ * The expanded paths have no `.`, `..` or empty parts, but keep `%%` and unknown specifiers.
+ * @param unit - the unit's name, or null to leave the specifiers of the name unexpanded
  */
 export function pathExpander(unit: string | null, directories = systemDirectories): ExpandPath {
   const valueOf = (specifier: string): string =>
@@ -36,15 +36,15 @@ export function pathExpander(unit: string | null, directories = systemDirectorie
 }
 
 /**
- * Returns whether the name of a unit gives a path a `..`, or a character that separates the parts of
- * an option or the lines of a file.
+ * Whether expanding the unit's name in a path would inject a `..`, or a character that separates
+ * the parts of an option or the lines of a file.
  */
 export function isSpoiledByName(path: string, unit: string): boolean {
   const values = (path.match(/%./g) ?? []).map((specifier) => partOfName(specifier, unit));
   return values.some((value) => /[\s"':,$\p{Cc}]|(?:^|\/)\.\.(?:\/|$)/u.test(value));
 }
 
-/** @see systemd.unit(5) */
+/** Expands a specifier that derives from the unit's name, as in systemd.unit(5). */
 function partOfName(specifier: string, unit: string): string {
   const { prefix, instance } = parseUnitName(unit);
   const last = prefix.slice(prefix.lastIndexOf('-') + 1);
@@ -58,7 +58,7 @@ function partOfName(specifier: string, unit: string): string {
   return parts[specifier] ?? expandSpecifiers(specifier, unit);
 }
 
-/** Undoes systemd's escapes in a part of a unit's name. The result is for a unit file. */
+/** Undoes systemd's escapes in a part of a unit's name, and doubles `%` for use in a unit file. */
 export function unescapedName(name: string): string {
   return name
     .replaceAll('-', '/')
@@ -70,7 +70,7 @@ export function hasSpecifier(path: string): boolean {
   return path.replaceAll('%%', '').includes('%');
 }
 
-/** Returns the rest of a path at or below `top`, '' for `top` itself. null: it lies elsewhere. */
+/** Returns `path` relative to `top`, '' if they are equal, or null if it lies outside of `top`. */
 export function pathBelow(top: string, path: string): string | null {
   if (path === top) return '';
   const prefix = top === '/' ? top : `${top}/`;

@@ -8,29 +8,29 @@ import { serviceSwitch } from './mounts.ts';
 import type { Layout, TreePath } from './mounts.ts';
 import { joinPaths } from './paths.ts';
 
-/** An image in the store. podman cannot look up such a source, so the image gets a name. */
+/** A container image inside a tree. podman cannot look it up by path, so it is given a name. */
 export interface StoredImage {
   /** `oci:PATH` or `oci-archive:PATH`, perhaps with a reference. */
   readonly source: string;
-  /** Its tag begins with the digest of the tree. */
+  /** The name for podman, whose tag begins with the digest of the tree. */
   readonly name: string;
 }
 
 export const storedImageRepository = 'localhost/muster-files';
 
-/** A machine's part in the text of a unit with files. */
+/** The machine-specific values that are needed to mount `Files=` into a unit. */
 export interface Placement {
   readonly unit: string;
-  /** Returns the tree of a source, and its path in the store. */
+  /** Returns the digest of a source's tree, and the tree's path in the local store. */
   readonly treeAt: (place: string) => { readonly digest: Digest; readonly path: string };
   readonly isUserManager: boolean;
-  /** The store is mounted `noexec`. */
+  /** The tree store is on a file system that is mounted `noexec`. */
   readonly isNoexec: boolean;
-  /** The file that becomes `/etc/hosts` of a root. */
+  /** The host file to mount as `/etc/hosts` in a unit that has its own root directory. */
   readonly hostsFile: string;
 }
 
-/** Returns the file that systemd or podman's generator gets in place of the stored one. Pure. */
+/** Rewrites a stored unit file so that systemd or podman mounts its trees from the local store. */
 export function placeFiles(
   file: UnitFile,
   layout: Layout,
@@ -38,7 +38,7 @@ export function placeFiles(
 ): { file: UnitFile; image: StoredImage | null } {
   const options = [...file.options];
   let image: StoredImage | null = null;
-  // From the end, so that the positions of other paths in the same line stay right.
+  // Paths are replaced back to front, so that the offsets of others in the line stay valid.
   for (const found of layout.paths.toReversed()) {
     const option = options[found.index];
     if (option === undefined) continue;
@@ -66,7 +66,7 @@ function storePath({ place, inside }: TreePath, { treeAt }: Placement): string {
   return joinPaths(treeAt(place).path.replaceAll('%', '%%'), inside);
 }
 
-/** A private SELinux label would take the files from all other containers that share them. */
+/** Makes a volume's SELinux label shared, as a private one would lock other containers out. */
 export function withSharedLabel(option: string, value: string): string {
   if (option !== 'Volume' && option !== 'Mount') return value;
   return value
@@ -81,7 +81,7 @@ function storedImage(
   { treeAt }: Placement,
 ): StoredImage {
   const { digest, path } = treeAt(place);
-  // One tree can have several images.
+  // One tree can contain several images, so the tag also identifies the image within the tree.
   const part = createHash('sha256').update(`${inside} ${reference}`).digest('hex').slice(0, 12);
   return {
     source: transport + joinPaths(path, inside.replaceAll('%%', '%')) + reference,
@@ -104,7 +104,7 @@ function containerLines(layout: Layout, placement: Placement, hasImage: boolean)
       'Volume',
       `${from}:${to}:${flags}`,
     ]),
-    // No registry has the image, whatever `Pull=` says.
+    // The image is in no registry, so podman must not pull it, whatever `Pull=` says.
     ...(hasImage ? [['PodmanArgs', '--pull=never'] as const] : []),
   ];
 }
@@ -127,19 +127,19 @@ function serviceLines(file: UnitFile, layout: Layout, placement: Placement): Lin
 function rootLines(file: UnitFile, layout: Layout, { hostsFile }: Placement): Line[] {
   const { root, mounts } = layout;
   if (root === null) return [];
-  // `ProtectSystem=strict` would keep these two writable, in spite of `+/`.
+  // `ProtectSystem=strict` would leave /root and /home writable, in spite of `ReadOnlyPaths=+/`.
   const homes = ['/root', '/home'].filter((path) => !mounts.some(({ target }) => target === path));
   const lines: Line[] = [['ReadOnlyPaths', ['+/', ...homes.map((path) => `-+${path}`)].join(' ')]];
   if (needsHostsFile(layout))
     lines.push(['BindReadOnlyPaths', `${hostsFile.replaceAll('%', '%%')}:/etc/hosts`]);
-  // Only with `/` in this spelling does systemd open an image read-only.
+  // systemd opens an image read-only only if `ReadOnlyPaths=` has a plain `/`, without `+`.
   if (root.option === 'RootImage') lines.push(['ReadOnlyPaths', '/']);
   if (root.option === 'RootImage' && lastOption(file, 'Service', 'RootImageOptions') === null)
     lines.push(['RootImageOptions', 'ro']);
   return lines;
 }
 
-/** Whether the unit has a root from the store, and brings no `/etc/hosts` into it itself. */
+/** Whether the unit's root directory is a tree, and it does not mount its own `/etc/hosts`. */
 export function needsHostsFile({ root, mounts }: Layout): boolean {
   return (
     root !== null && mounts.some(({ line, target }) => line === null && target === '/etc/hosts')

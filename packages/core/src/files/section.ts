@@ -1,10 +1,10 @@
 /**
- * musterctl adds this section to the stored text, with one line `Tree=` for each source. So other
- * files give another text, and plans, rollouts and undo need to know nothing about them.
+ * musterctl adds this section to the stored text, with one `Tree=` line for each source. Changed
+ * files thus change the text, so plans, rollouts and undo need no special handling for them.
  */
 export const filesSection = 'X-Files';
 
-/** A quick test that saves parsing a normalised text. */
+/** Whether a normalised unit file may name trees. This quick test avoids parsing it. */
 export function mayHaveTrees(text: string): boolean {
   return text.includes(`[${filesSection}]\n`);
 }

@@ -1,10 +1,10 @@
 import { InvalidInputError } from '../runtime/errors.ts';
 import type { FileEntry, Manifest } from './manifest.ts';
 
-/** Some files of a tree: a bitmap with one bit for each entry of its manifest, the lowest bit first. */
+/** A subset of a tree's files, as a bitmap with one bit per manifest entry, lowest bit first. */
 export type Selection = Uint8Array;
 
-/** `isWanted` is called for each file, in the order of the manifest. */
+/** Builds a selection. `isWanted` is called for each file, in the order of the manifest. */
 export function selectFiles(
   { entries }: Manifest,
   isWanted: (file: FileEntry) => boolean,

@@ -3,21 +3,21 @@ import type { UnitFile } from '../unit-file/parser.ts';
 import { hostPaths } from './host-paths.ts';
 import { isDigest } from './manifest.ts';
 
-/** Something that a unit file asks to be brought along: a line `Files=`, or a relative host path. */
+/** A file, folder or URL that is shipped with a unit: a `Files=` line, or a relative host path. */
 export interface FileSource {
-  /** The position of its line in `UnitFile.options`. */
+  /** The index of the source's line in `UnitFile.options`. */
   readonly index: number;
   /** `Files`, or the option that has the relative path. */
   readonly option: string;
-  /** An https URL, or a path. A relative one begins at the file that has the line. */
+  /** An https URL or a path. A relative path starts at the file that contains the line. */
   readonly source: string;
   readonly isUrl: boolean;
-  /** Specifiers are not expanded. null: a relative host path, which the unit itself does not see. */
+  /** The mount point, with specifiers unexpanded. Null for a relative host path, which has none. */
   readonly destination: string | null;
   readonly sha256: string | null;
-  /** The folder of the archive to take, '' for all of it. null: the source is not unpacked. */
+  /** The folder of the archive to take, '' for all of it. Null if the source is not unpacked. */
   readonly unpack: string | null;
-  /** null: it is for all machines. */
+  /** The CPU architecture for which the source is meant, or null for all machines. */
   readonly architecture: string | null;
 }
 
@@ -43,7 +43,7 @@ const architectures = [
 
 const example = 'an example is Files=../dist:/opt/shop';
 
-/** The result is the same for a template and its instances. */
+/** Reads a unit's `Files=` sources. The result is the same for a template and its instances. */
 export function readSources(file: UnitFile): ReadSources {
   const byPlace = new Map<string, FileSource>();
   let problems: string[] = [];
@@ -74,12 +74,12 @@ export function readSources(file: UnitFile): ReadSources {
   return { sources: [...byPlace.values()], problems };
 }
 
-/** Names a source in its unit file. Lines for different architectures have the same name. */
+/** Returns a source's name: its destination, or else its path. Architectures share the name. */
 export function placeOf({ destination, source }: FileSource): string {
   return destination ?? source;
 }
 
-/** Identifies what a URL gives without the URL, which may be signed anew or hold a token. */
+/** Returns a cache key for a download. It omits the URL, which may be re-signed or hold a token. */
 export function downloadKey({ sha256, unpack }: Pick<FileSource, 'sha256' | 'unpack'>): string {
   return createHash('sha256')
     .update(JSON.stringify([sha256, unpack]))
@@ -89,7 +89,7 @@ export function downloadKey({ sha256, unpack }: Pick<FileSource, 'sha256' | 'unp
 type Options = Pick<FileSource, 'sha256' | 'unpack' | 'architecture'>;
 const plain: Options = { sha256: null, unpack: null, architecture: null };
 
-/** A returned text says what is wrong, as the rest of a sentence that begins with the line. */
+/** Parses a `Files=` value. On error, returns the problem as a phrase to follow the line. */
 function readLine(line: string, index: number): FileSource | string {
   const [, source, place, list] = /^(.+):(\/(?!\/)[^:]*|%[^:]*)(?::([^:]*))?$/.exec(line) ?? [];
   if (source === undefined || place === undefined) {

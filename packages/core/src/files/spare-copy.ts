@@ -1,24 +1,21 @@
 import type { Revision } from '../model/unit.ts';
 
-/** The records about a tree at one revision of etcd. */
+/** The replication status of a tree on the keepers, at one revision of etcd. */
 export interface TreeStanding {
-  /** The mod revision of `tree/<digest>`. 0: there is no such record. */
+  /** The mod revision of `tree/<digest>`. 0 if there is no such record. */
   readonly record: Revision;
-  /** The mod revision of `keepers`. 0: there is no such record. */
+  /** The mod revision of `keepers`. 0 if there is no such record. */
   readonly keepersRecord: Revision;
   readonly keepers: readonly {
     readonly machine: string;
-    /** It has a presence, its musterd runs, and it is not about to give up its agent. */
+    /** The keeper is registered, its musterd runs, and its agent is not being retired. */
     readonly isPresent: boolean;
-    /** The mod revision of its `copy/` key. 0: it does not have the tree. */
+    /** The mod revision of the keeper's `copy/` key, or 0 if it does not have the tree. */
     readonly copy: Revision;
   }[];
 }
 
-/**
- * Whether the cluster can do without this machine's copy of a tree. The machine itself may still
- * use it.
- */
+/** Whether the cluster can spare this machine's copy of a tree. Local units may still use it. */
 export function isSpareCopy(machine: string, { record, keepers }: TreeStanding): boolean {
   if (record === 0) return true;
   return (

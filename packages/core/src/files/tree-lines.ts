@@ -8,7 +8,7 @@ export interface BoundSource extends FileSource {
   readonly digest: Digest;
 }
 
-/** Returns the line that says which tree a source has. */
+/** Returns the `Tree=` line that records the digest of a source. */
 export function treeOption(bound: BoundSource): UnitOption {
   const { digest, destination, source, architecture } = bound;
   const only = architecture === null ? '' : `:arch=${architecture}`;
@@ -16,15 +16,15 @@ export function treeOption(bound: BoundSource): UnitOption {
   return { section: filesSection, name: 'Tree', value };
 }
 
-/** Reads the value of a `Tree=`. `place` is all that follows the digest. */
+/** Parses the value of a `Tree=` line. `place` is everything after the digest. */
 export function readTreeLine(value: string): { digest: Digest; place: string } | null {
   const [, digest, place] = /^sha256:([0-9a-f]{64}):(.*)$/s.exec(value) ?? [];
   return digest === undefined || place === undefined ? null : { digest, place };
 }
 
 /**
- * Returns the sources with their trees. null: `[X-Files]` does not have one line for each source, in
- * their order. A text that an older version has stored may be like that, and then brings no files.
+ * Returns the sources with their digests. Null unless `[X-Files]` has one line for each source, in
+ * order. A text that an older version stored may lack these lines, and then ships no files.
  */
 export function boundSources(file: UnitFile): BoundSource[] | null {
   const lines = file.options.filter(({ section }) => section === filesSection);
@@ -41,7 +41,7 @@ export function isTreeOption({ section, name }: UnitOption): boolean {
   return section === filesSection && name === 'Tree';
 }
 
-/** Returns the tree that a file names for the place of a source, wherever its line stands. */
+/** Returns the digest that a `Tree=` line anywhere in the file gives for this source, or null. */
 export function writtenTree(file: UnitFile, source: FileSource): Digest | null {
   for (const { value } of file.options.filter(isTreeOption)) {
     const digest = readTreeLine(value)?.digest;
@@ -50,21 +50,21 @@ export function writtenTree(file: UnitFile, source: FileSource): Digest | null {
   return null;
 }
 
-/** Returns each tree that a normalised text names, for any architecture. These have to be kept. */
+/** Returns the trees that a normalised text names for any architecture, which must be retained. */
 export function treesNamedIn(text: string): Digest[] {
   if (!mayHaveTrees(text)) return [];
   return [...new Set(text.match(/(?<=^Tree=sha256:)[0-9a-f]{64}/gm))];
 }
 
-/** Returns the name of the source and the digest of each line `Tree=`, also of a written file. */
+/** Returns the source name and digest of each `Tree=` line, also in an installed unit file. */
 export function placesOfTrees(text: string): [place: string, digest: Digest][] {
   const lines = text.matchAll(/^Tree=sha256:([0-9a-f]{64}):(.*?)(?::arch=[\w-]+)?$/gm);
   return [...lines].map(([, digest = '', place = '']) => [place, digest]);
 }
 
 /**
- * Returns the source of each destination on a machine. A line for its architecture wins over one for
- * all machines. null: a destination has neither.
+ * Returns the source of each destination on a machine. A line for its architecture wins over one
+ * for all machines. Null if a destination has neither.
  */
 export function sourcesFor<T extends FileSource>(
   sources: readonly T[],

@@ -1,9 +1,9 @@
 import type { Authorities, Holder, Token } from '../model/access.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 
-/** A copy of all holders that follows etcd. During an outage it stays as it is. */
+/** A cache of all certificate identities that a watch keeps current, and that survives outages. */
 export interface HolderView {
-  /** By name. */
+  /** Returns all identities, by name. */
   holders(): ReadonlyMap<string, Holder>;
   /** A record that cannot be parsed counts as revoked. */
   isRevoked(name: string, generation: number): boolean;
@@ -11,17 +11,17 @@ export interface HolderView {
 }
 
 /**
- * The records about trust. Workers can read only the holders. All methods throw
- * {StoreUnavailableError} and {StoreUntrustedError}, and {ConflictError} if the one record that
- * they need cannot be parsed.
+ * Reads and writes CAs, tokens and identities. Workers can read only the identities. All methods
+ * throw {StoreUnavailableError} and {StoreUntrustedError}, and {ConflictError} if the one record
+ * that they need cannot be parsed.
  */
 export interface AccessRegistry {
-  /** null: the cluster was set up by hand. */
+  /** Returns the cluster's CAs, or null if the cluster was set up by hand. */
   authorities(): Promise<Authorities | null>;
-  /** Stores both records, unless there are authorities. Returns those that are stored now. */
+  /** Stores the CAs and the first server, unless CAs exist already. Returns the stored CAs. */
   found(authorities: Authorities, firstServer: Holder): Promise<Authorities>;
   token(hash: string): Promise<Token | null>;
-  /** Includes expired tokens. */
+  /** Returns all tokens, including expired ones. */
   tokens(): Promise<readonly Token[]>;
   putToken(token: Token): Promise<void>;
   deleteToken(hash: string): Promise<void>;

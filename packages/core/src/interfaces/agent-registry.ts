@@ -13,15 +13,15 @@ export interface AgentSnapshot {
   readonly settings: MachineSettings | null;
   /** Units whose assignment cannot be parsed. The agent must leave them exactly as they are. */
   readonly unreadable: readonly string[];
-  /** As in `StoreIdentityRecord`. Absent means 0. */
+  /** The revision at which this machine accepted a restored etcd. Absent means 0. */
   readonly acceptedAt?: Revision;
   /** Units from before `acceptedAt` are kept if the assignments would stop or restart them. */
   readonly keepsUnits?: true;
-  /** The hold after a restore lasts: the agent starts, stops and restarts nothing. */
+  /** The hold after a restore is in effect, so the agent starts, stops and restarts nothing. */
   readonly isOnHold?: true;
-  /** The revision at which the last hold has ended. Absent: there was none, or it lasts. */
+  /** The revision at which the last hold ended. Absent if there was none, or it is in effect. */
   readonly holdEndedAt?: Revision;
-  /** The units that this machine may stop keeping. Absent: there are none. */
+  /** The kept units that were released, which the agent may now stop or restart. Absent if none. */
   readonly released?: ReadonlySet<string>;
 }
 
@@ -33,7 +33,7 @@ export type StateReport = Omit<UnitState, 'machine' | 'modRevision'>;
  */
 export interface AgentRegistry {
   /**
-   * Returns the latest snapshot from memory. During an outage of etcd it stays as it was.
+   * Returns the latest cached snapshot, which stays unchanged during an outage of etcd.
    * @throws {StoreUnavailableError} when the records have never been read completely
    * @throws {StoreUntrustedError} when the store is not the one that this machine belongs to
    */
@@ -41,38 +41,37 @@ export interface AgentRegistry {
   /** Calls back when the snapshot, the session or the trust in the store may have changed. */
   onChange(listener: () => void): Unsubscribe;
   /**
-   * Returns the texts of unit files by hash. A hash that is not stored is missing from the result.
-   * A text that was read before may come from memory, so an answer does not show that etcd is there.
+   * Returns the texts of unit files by hash, omitting hashes that are not stored. Texts may come
+   * from a cache, so a result does not prove that etcd is reachable.
    * @throws {StoreUnavailableError}
    */
   unitFiles(hashes: readonly string[]): Promise<ReadonlyMap<string, string>>;
   /**
    * Identifies the lease on which this machine's states are stored. When it changes, the agent has
-   * to publish every state again. null while the machine is not registered.
+   * to publish every state again. Null while the machine is not registered.
    */
   session(): string | null;
   /**
-   * Returns the machine's lease, as of the last renewal that etcd answered. null while the machine
+   * Returns the machine's lease, as of the last renewal that etcd answered. Null while the machine
    * is not registered. Also null after it has registered, and after a gap in its renewals, until it
    * has read its assignments again: the leader may have withdrawn some.
    */
   lease(): LeaseTerm | null;
   /**
-   * Calls back after each answered renewal. When musterd is stopped, it moves the machine's records
-   * to a longer lease, and the last call brings that one.
+   * Calls back after each successful lease renewal. When musterd stops, it moves the machine's
+   * records to a longer lease, which the last call reports.
    */
   onLease(listener: (term: LeaseTerm) => void): Unsubscribe;
   /**
    * Calls back before the machine's presence moves to a new lease or is removed, and waits for the
-   * listener. From then on `term` limits how long the machine has a lease, even if etcd does not
-   * answer. If the listener rejects, the presence stays as it is, and the caller tries again.
-   * When etcd says that the lease or the presence is gone, it calls back with a term that is over.
+   * listener. From then on, `term` bounds the machine's lease even if etcd does not respond. If the
+   * listener rejects, the presence is left unchanged, and the caller retries. When etcd reports
+   * that the lease or the presence is gone, the listener gets an expired term.
    */
   beforeLease(listener: (term: LeaseTerm) => Promise<void>): Unsubscribe;
   /**
-   * Returns the units for which etcd has a state of this machine, also from an earlier musterd. If
-   * an earlier `publishStates` had no answer, it is either included, or etcd refuses it from now
-   * on.
+   * Returns the units for which etcd has a state of this machine, even from an earlier musterd. An
+   * unanswered `publishStates` is either reflected in the result, or can no longer take effect.
    * @throws {StoreUnavailableError} also when the session has ended
    */
   publishedUnits(): Promise<readonly string[]>;

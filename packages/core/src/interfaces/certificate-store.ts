@@ -9,11 +9,11 @@ import type { CredentialWrite } from './discovery.ts';
 export interface CertificateStore {
   /** Returns the internal CA for routes. If there is none, it stores the result of `create`. */
   authority(create: () => Promise<Authority>): Promise<Authority>;
-  /** Does the same for the private key with which the cluster has its accounts at ACME CAs. */
+  /** Returns the private key of the cluster's ACME accounts, and stores a new one if needed. */
   accountKey(create: () => string): Promise<string>;
   writeAccount(account: Omit<AcmeAccount, 'modRevision'>): Promise<void>;
   /**
-   * Sets the host's credential and ends its order in one transaction. No unit restarts.
+   * Stores the host's certificate and clears its order in one transaction. No unit is restarted.
    * @returns false if nothing was written, because the host's record or the leader has changed
    */
   writeCertificate(

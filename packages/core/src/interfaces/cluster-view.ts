@@ -22,7 +22,7 @@ import type { Restore } from '../recovery/restore.ts';
 import type { ServerTurn } from '../recovery/server-turn.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 
-/** unit → machine → record */
+/** Records by unit name, and then by machine id. */
 export type ByUnitAndMachine<T> = ReadonlyMap<string, ReadonlyMap<string, T>>;
 
 /**
@@ -33,12 +33,12 @@ export interface ClusterSnapshot {
   readonly revision: Revision;
   readonly clusterId: string;
   readonly units: ReadonlyMap<string, Unit>;
-  /** hash → normalised text */
+  /** The normalised text of each unit file, by hash. */
   readonly files: ReadonlyMap<string, string>;
   /** Mod revision of each `file/` key, by hash. */
   readonly fileRevisions: ReadonlyMap<string, Revision>;
   readonly machines: ReadonlyMap<string, Machine>;
-  /** The last host names of machines that this view has seen leave, by id. They are not stored. */
+  /** The host names of machines that this view has seen leave, by id. They are not in etcd. */
   readonly hostnames?: ReadonlyMap<string, string>;
   /** The absent machines that this view has seen leave, lose a unit or be forgotten, by id. */
   readonly gone?: ReadonlyMap<string, 'missed' | 'forgotten'>;
@@ -47,56 +47,56 @@ export interface ClusterSnapshot {
   readonly assignments: ByUnitAndMachine<Assignment>;
   readonly states: ByUnitAndMachine<UnitState>;
   readonly addresses: ByUnitAndMachine<Address>;
-  /** By unit, also of units that do not exist. A home that cannot be parsed is only in `corrupt`. */
+  /** By unit, including destroyed units. A home that cannot be parsed is only in `corrupt`. */
   readonly homes: ReadonlyMap<string, Home>;
-  /** By unit, also of units that do not exist. */
+  /** The runs of `Once=yes` jobs by unit, including destroyed units. */
   readonly runs: ReadonlyMap<string, Runs>;
   readonly timers: ReadonlyMap<string, TimerRecord>;
-  /** By template, or by unit for one that is no instance. */
+  /** The rolling changes, by template, or by unit name for a unit that is not an instance. */
   readonly changes: ReadonlyMap<string, Change>;
   readonly credentials: ReadonlyMap<string, Credential>;
-  /** By host. */
+  /** The routed hosts, by host name. */
   readonly routes: ReadonlyMap<string, RouteHost>;
-  /** By entry machine. */
+  /** The proxy reports, by the id of the entry machine. */
   readonly proxies: ReadonlyMap<string, ProxyReport>;
-  /** null: the cluster has no account at a CA. */
+  /** Null if the cluster has no account at a CA. */
   readonly acme: AcmeAccount | null;
-  /** null: notifications are off. */
+  /** Null if notifications are off. */
   readonly notify: NotifySettings | null;
-  /** null: no cause has begun since they were turned on. */
+  /** The delivery state of alerts. Null if no cause has begun since alerts were turned on. */
   readonly notified: Notified | null;
   readonly trees: ReadonlyMap<Digest, Tree>;
-  /** machine → digest → record */
+  /** The trees that each machine has on disk, by machine id and then by digest. */
   readonly treeCopies: ReadonlyMap<string, ReadonlyMap<Digest, TreeCopy>>;
-  /** null: no leader has picked any yet. */
+  /** Null if no leader has chosen keepers yet. */
   readonly keepers: Keepers | null;
-  /** null: muster has never restored this cluster. */
+  /** Null if muster has never restored this cluster. */
   readonly restore: Restore | null;
   readonly releases: ByUnitAndMachine<Release>;
-  /** null: no server has the turn to maintain its member of etcd. */
+  /** Null if no server has the turn to maintain its member of etcd. */
   readonly serverTurn: ServerTurn | null;
   readonly leader: Leader | null;
-  /** null: the brake has never stopped failover in this cluster. */
+  /** Null if the brake has never stopped failover in this cluster. */
   readonly brake: Brake | null;
-  /** null: no operator has set a policy. */
+  /** Null if no operator has set a policy. */
   readonly policy: Policy | null;
-  /** null: no rebalance is under way, and the last one did not fail. */
+  /** Null if no rebalance is under way, and the last one did not fail. */
   readonly rebalance: Rebalance | null;
-  /** null: no move is under way, except those of a rebalance. */
+  /** Null if no move is under way, except those of a rebalance. */
   readonly moves: RequestedMoves | null;
-  /** By machine. */
+  /** The machines that were declared lost, by machine id. */
   readonly losses: ReadonlyMap<string, Loss>;
-  /** By machine. */
+  /** The cordons, drains and reboots, by machine id. */
   readonly maintenance: ReadonlyMap<string, Maintenance>;
-  /** Mod revision of `last-cordon`. 0: no machine has ever been cordoned. */
+  /** Mod revision of `last-cordon`. 0 if no machine has ever been cordoned. */
   readonly lastCordon: Revision;
   readonly updateGroups: ReadonlyMap<string, UpdateGroup>;
   readonly projects: ReadonlyMap<string, Project>;
-  /** By project. `limitsIn` adds the projects whose record does not parse. */
+  /** The limits, by project. `limitsIn` adds the projects whose record is corrupt. */
   readonly limits: ReadonlyMap<string, StoredLimits>;
-  /** project → number → revision */
+  /** The stored revisions, by project and then by revision number. */
   readonly projectRevisions: ReadonlyMap<string, ReadonlyMap<number, ProjectRevision>>;
-  /** Sorted by key. */
+  /** The records that cannot be parsed, sorted by key. */
   readonly corrupt: readonly CorruptRecord[];
 }
 
@@ -110,8 +110,8 @@ export interface ClusterView {
    */
   snapshot(): ClusterSnapshot;
   /**
-   * Returns when etcd last answered, in ms since the epoch, if that is more than a few seconds ago.
-   * Snapshots show nothing newer then. null while etcd answers.
+   * Returns when etcd last responded, in ms since the epoch, if that is more than a few seconds
+   * ago. Snapshots are stale from that time on. Returns null while etcd responds.
    */
   silentSince(): number | null;
   /**
@@ -135,7 +135,7 @@ export interface ClusterView {
 
 /** Records that may have been created, changed or removed. */
 export interface ChangedRecords {
-  /** true: any record may have changed, and the sets below say nothing. */
+  /** If true, any record may have changed, and the other fields are meaningless. */
   readonly isAll: boolean;
   /** Names of units whose `Unit`, `Placement`, `Home` or `Runs` may have changed. */
   readonly units: ReadonlySet<string>;
@@ -145,12 +145,12 @@ export interface ChangedRecords {
   readonly addresses: ReadonlySet<string>;
   /** Names of templates and units whose `Change` may have changed. */
   readonly changes: ReadonlySet<string>;
-  /** Names of credentials. */
+  /** Names of credentials that may have changed. */
   readonly credentials: ReadonlySet<string>;
-  /** Hashes of unit files. */
+  /** Hashes of unit files that may have changed. */
   readonly files: ReadonlySet<string>;
-  /** unit → machines */
+  /** For each unit, the machines whose `Assignment` may have changed. */
   readonly assignments: ReadonlyMap<string, ReadonlySet<string>>;
-  /** unit → machines whose `UnitState` or `Release` may have changed */
+  /** For each unit, the machines whose `UnitState` or `Release` may have changed. */
   readonly states: ReadonlyMap<string, ReadonlySet<string>>;
 }

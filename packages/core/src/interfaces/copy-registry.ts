@@ -6,7 +6,7 @@ export interface TreeRecords {
   /** The ids of the keepers. */
   readonly keepers: readonly string[];
   readonly trees: ReadonlyMap<Digest, Tree>;
-  /** One of these records cannot be parsed. The other fields have what was last read of it. */
+  /** One of these records is corrupt. The other fields then contain its last readable version. */
   readonly hasUnreadable: boolean;
 }
 
@@ -14,7 +14,7 @@ export interface TreeRecords {
 export interface TreeSource {
   readonly machine: string;
   readonly apiUrl: string;
-  /** It has a `copy/` key. A keeper may have the tree a moment before that. */
+  /** The machine has announced the tree under `copy/`. A keeper may have it slightly earlier. */
   readonly hasCopy: boolean;
 }
 
@@ -24,30 +24,31 @@ export interface TreeSource {
  * {StoreUnavailableError} and {StoreUntrustedError}.
  */
 export interface CopyRegistry {
-  /** Returns what the watch has seen, also during an outage. */
+  /** Returns the cached records, even during an outage of etcd. */
   snapshot(): TreeRecords;
   /** Calls back when the snapshot, the trust in etcd or this machine's lease has changed. */
   onChange(listener: () => void): Unsubscribe;
   isRegistered(): boolean;
-  /** Returns the other keepers, also those without a copy. */
+  /** Returns the keepers other than this machine, including those that lack the tree. */
   keepers(digest: Digest): Promise<readonly TreeSource[]>;
   /**
-   * Yields the other machines that have a copy, from a few dozen machines at a time, so that the
-   * cost of a step does not grow with the cluster.
-   * @param from - the search goes once around all ids, and begins at this text
+   * Yields the other machines that have the tree. Each step scans a few dozen machines, so that its
+   * cost does not grow with the cluster.
+   * @param from - the machine id at which the scan starts; it wraps around once
    */
   holders(digest: Digest, from: string): AsyncIterable<readonly TreeSource[]>;
   /**
-   * Makes these the `copy/` keys of this machine, on its lease. Most calls that change nothing make
-   * no request. Without a lease it does nothing. Calls must not overlap with each other or `withdraw`.
+   * Publishes the trees of this machine as `copy/` keys on its lease, or does nothing without a
+   * lease. Most calls that change nothing skip etcd. Calls must not overlap each other or
+   * `withdraw`.
    */
   announce(digests: readonly Digest[]): Promise<void>;
-  /** @throws {ConflictError} if `keepers` cannot be parsed */
+  /** Reads which keepers have a tree. Throws {ConflictError} if `keepers` cannot be parsed. */
   standing(digest: Digest): Promise<TreeStanding>;
   /**
-   * Removes this machine's `copy/` key, unless a record in `standing` has changed. So two machines
-   * cannot each rely on the other's copy.
-   * @returns false: the tree has to stay
+   * Removes this machine's `copy/` key, unless one of the given records has changed. This keeps two
+   * machines from deleting a tree at once, each relying on the other's copy.
+   * @returns false if the tree has to stay
    */
   withdraw(digest: Digest, standing: TreeStanding): Promise<boolean>;
 }

@@ -1,9 +1,9 @@
 import type { EtcdMember } from '../model/update.ts';
 
-/** Tells whether etcd can do without one of its members. */
+/** Probes the members of etcd, so that callers can tell whether one of them may go down. */
 export interface EtcdMembers {
   /**
-   * Lists the members and asks each of them, for two seconds at most.
+   * Lists the members and probes each of them, with a timeout of two seconds.
    * @throws {StoreUnavailableError} when the list cannot be read
    */
   probe(): Promise<readonly EtcdMember[]>;

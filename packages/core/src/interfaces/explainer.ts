@@ -31,11 +31,11 @@ type Verdict = (typeof verdicts)[number];
 
 /** Why a machine cannot take a unit. */
 export interface Refusal {
-  /** One phrase for people. */
+  /** A human-readable explanation of the refusal. */
   readonly reason: string;
   /** The other unit that is in the way. */
   readonly blockedBy?: string;
-  /** The option that wants more of a resource than the other units have left. */
+  /** The resource option that asks for more than the machine has left. */
   readonly scarce?: string;
 }
 
@@ -57,7 +57,7 @@ type PlaceStatus = 'placed' | 'pending' | 'inactive' | 'template' | 'unreadable'
 export interface Explanation {
   readonly unit: string;
   readonly status: PlaceStatus;
-  /** One sentence about the unit, which it calls "it". */
+  /** A one-sentence explanation, which refers to the unit as "it". */
   readonly reason: string;
   /** Further remarks, one sentence each. */
   readonly notes: readonly string[];
@@ -87,10 +87,10 @@ export type PendingCode = (typeof pendingCodes)[number];
 /** A loaded or launched unit that no present machine has. */
 export interface PendingUnit {
   readonly unit: string;
-  /** The absent machine that the unit is assigned to. null: it is assigned to none. */
+  /** The absent machine that the unit is assigned to. Null if the unit is unassigned. */
   readonly machine: string | null;
   readonly code: PendingCode;
-  /** One short phrase. */
+  /** A short human-readable explanation of why the unit is pending. */
   readonly reason: string;
 }
 
@@ -101,20 +101,21 @@ export interface SideEffect {
   readonly leaves: readonly string[];
   /** Machines that would take the unit. Sorted by id. */
   readonly takes: readonly string[];
-  /** One phrase. */
+  /** A human-readable explanation of why the unit would move. */
   readonly reason: string;
 }
 
 /**
+ * The strategies for restarting a unit in a rolling change:
  * - `successor-first`: the old copy runs until the new one is up on another machine.
  * - `in-place`: the unit is down while it is restarted.
  */
 export const restartOrders = ['successor-first', 'in-place'] as const;
 
-/** How a rolling change restarts a unit with a check while no other instance is up. */
+/** How a rolling change restarts a unit with a health check while no other instance is up. */
 export interface RestartWay {
   readonly order: (typeof restartOrders)[number];
-  /** One phrase about the unit, which it calls "it". */
+  /** A human-readable explanation, which refers to the unit as "it". */
   readonly reason: string;
 }
 
@@ -124,9 +125,9 @@ export interface RestartWay {
 export interface Preview {
   /** The requested units, in the order of the request. */
   readonly units: readonly Explanation[];
-  /** Sorted by unit. */
+  /** The other units that would move as a result, sorted by name. */
   readonly others: readonly SideEffect[];
-  /** By unit. Absent: no unit has one. */
+  /** The restart strategy of each unit that needs one. Absent if none does. */
   readonly ways?: ReadonlyMap<string, RestartWay>;
 }
 
@@ -144,45 +145,44 @@ export const departures = ['moves', 'goes', 'waits', 'stays', 'held', 'failed'] 
 export interface UnitDeparture {
   readonly unit: string;
   readonly type: (typeof departures)[number];
-  /** null: it is not known yet, or the unit does not go. */
+  /** The target machine. Null if it is not known yet, or the unit does not move. */
   readonly to: string | null;
   readonly order: MoveOrder | null;
-  /** One phrase. null: there is nothing to explain. */
+  /** A human-readable explanation, or null if there is nothing to explain. */
   readonly reason: string | null;
-  /** Why a unit that stays may not go down with its machine now. Absent: it may. */
+  /** Why a unit that stays on the machine blocks a reboot now. Absent if it does not. */
   readonly rebootRefusal?: string;
-  /** The unit does not leave, is not global, and runs there. */
+  /** The unit is not global, and keeps running on the drained machine. */
   readonly isLeftRunning: boolean;
-  /** It is a finished job without `Once=yes`, so a move or a reboot runs it again. */
+  /** The unit is a finished job without `Once=yes`, so a move or a reboot runs it again. */
   readonly runsAgain?: true;
-  /** A finished job stays in a drain, but this machine takes it over when its own one shuts down. */
+  /** For a finished job that stays in a drain, the machine that takes it over at a shutdown. */
   readonly takenOverBy?: string;
 }
 
 /** A unit that waits for its turn in a rolling change. */
 interface WaitingUnit {
-  /** One phrase. Units that wait for the same thing have the same one. */
+  /** What the unit waits for. Units that wait for the same thing have the same text. */
   readonly reason: string;
-  /** It does not get its turn unless a person does something. */
+  /** The unit will not get its turn without manual intervention. */
   readonly isStuck: boolean;
-  /** It waits only for machines that are absent, or whose musterd was stopped. */
+  /** The unit waits only for machines that are absent, or whose musterd was stopped. */
   readonly isAway?: true;
 }
 
 /**
- * Explains what the leader decides, and why. It works on every machine, from the given snapshot
- * alone. Only the leader knows how long a machine has been absent, so reasons mention that as a
- * condition.
+ * Explains the leader's decisions. It works on any machine, from the given snapshot alone. Only the
+ * leader knows how long a machine has been absent, so such reasons are worded conditionally.
  */
 export interface Explainer {
   /** Returns null if nothing is stored about the unit. */
   explain(snapshot: ClusterSnapshot, unit: string): Explanation | null;
-  /** Returns all pending units, sorted by name. Without any, the call is cheap. */
+  /** Returns all pending units, sorted by name. The call is cheap if there are none. */
   pending(snapshot: ClusterSnapshot): readonly PendingUnit[];
   /**
-   * Returns what would happen if `units` were stored and `destroyed` were removed. Nothing is
-   * written.
-   * @param files - unit files that are not stored yet: hash → text
+   * Predicts what would happen if `units` were stored and `destroyed` were removed. It is a dry
+   * run.
+   * @param files - the texts of unit files that are not stored yet, by hash
    */
   preview(
     snapshot: ClusterSnapshot,
@@ -192,20 +192,20 @@ export interface Explainer {
       readonly destroyed: readonly string[];
       /** Units that would be destroyed only after `units` have been placed. */
       readonly destroyedLater?: readonly string[];
-      /** Homes that would be stored as well. null removes one. */
+      /** The homes that the change would also write. A null value removes a home. */
       readonly homes?: ReadonlyMap<string, HomeContent | null>;
       /** The names in `units` whose new file would come as a rolling change. */
       readonly rolling?: readonly string[];
     },
   ): Preview;
-  /** Says why units wait for their turn in a rolling change. Others are left out. */
+  /** Returns why each unit waits for its turn in a rolling change, omitting units that do not. */
   turns(snapshot: ClusterSnapshot, units: readonly string[]): ReadonlyMap<string, string>;
   /** Like `turns`, and says whether the waiting will end by itself. */
   waiting(snapshot: ClusterSnapshot, units: readonly string[]): ReadonlyMap<string, WaitingUnit>;
   /**
-   * Says what each machine that has to reboot waits for, by its id. `isWaiting`: its drain cannot
-   * begin now.
-   * @param now - the time in ms since the epoch, and etcd's members; null: they are not known
+   * Returns, by machine id, what each pending reboot waits for. `isWaiting` means that the
+   * machine's drain cannot begin yet.
+   * @param now - the time in ms since the epoch, and etcd's members, or null if they are unknown
    */
   reboots(
     snapshot: ClusterSnapshot,
@@ -213,11 +213,11 @@ export interface Explainer {
   ): ReadonlyMap<string, { readonly why: string; readonly isWaiting: boolean }>;
   /** Returns the moves that a rebalance would make now. */
   rebalance(snapshot: ClusterSnapshot): RebalancePlan;
-  /** Returns what becomes of each unit of a machine that is drained, or would be. Sorted. */
+  /** Returns what a drain does, or would do, with each unit of the machine, sorted by unit. */
   drain(snapshot: ClusterSnapshot, machine: string, isForced: boolean): readonly UnitDeparture[];
   /**
-   * Returns the move of a unit and of those that have to go with it. A string is the reason why
-   * they cannot be moved there now.
+   * Plans the move of a unit, and of the units tied to it, to a machine. Returns the reason as a
+   * string if they cannot be moved there now.
    */
   move(
     snapshot: ClusterSnapshot,

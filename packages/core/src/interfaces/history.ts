@@ -15,9 +15,9 @@ import type { Rebalance } from '../model/move.ts';
 import type { Restore } from '../recovery/restore.ts';
 
 /**
- * Says who removed a unit or an assignment, because a removed record cannot say it. Stored under
- * `audit` in the transaction that removes the record, and overwritten by the next one. Earlier
- * entries are in etcd's history. A run has no record, and is noted here too.
+ * Records who removed a unit or an assignment, which the deleted record itself cannot show. It is
+ * stored under `audit` in the same transaction, and overwritten by the next entry, so earlier
+ * entries are in etcd's history. A `musterctl run` has no record, and is logged here too.
  */
 export type AuditEntry =
   | {
@@ -25,7 +25,7 @@ export type AuditEntry =
       readonly id: string;
       readonly unit: string;
       readonly machine: string;
-      /** null: the unit's own command runs. */
+      /** The program that is run, or null for the unit's own command. */
       readonly program: string | null;
       readonly origin: Origin;
     }
@@ -34,20 +34,20 @@ export type AuditEntry =
       readonly type: 'withdrawn';
       readonly unit: string;
       readonly machine: string;
-      /** One phrase for people. */
+      /** A human-readable explanation of why the assignment was withdrawn. */
       readonly reason: string;
-      /** In ms since the epoch. */
+      /** When the assignment was withdrawn, in ms since the epoch. */
       readonly at: number;
       /** The fence of the leader that withdrew the assignment. Absent if it was not recorded. */
       readonly fence?: Revision;
     };
 
-/** `Part` names the parts of the record's key that readers need. */
+/** A record before and after a transaction. `Part` names the key fields that readers need. */
 type Change<Type, T, Part extends string = never> = Readonly<Record<Part, string>> & {
   readonly type: Type;
-  /** null: the transaction created the record. */
+  /** Null if the transaction created the record. */
   readonly before: T | null;
-  /** null: the transaction removed the record. */
+  /** Null if the transaction removed the record. */
   readonly after: T | null;
 };
 
@@ -86,21 +86,21 @@ export type RecordChange = { readonly index: number } & (
  */
 export interface ChangeBatch {
   readonly revision: Revision;
-  /** Sorted by index. */
+  /** The changes, sorted by `index`. */
   readonly changes: readonly RecordChange[];
 }
 
 export interface HistoryQuery {
-  /** Changes after this revision. `oldest`: all that etcd still keeps. `now`: only new ones. */
+  /** Selects changes after this revision: `oldest` all retained ones, `now` only new ones. */
   readonly after: Revision | 'oldest' | 'now';
-  /** false: the batches end with the latest change at the time of the call. */
+  /** If false, the stream ends with the latest change at the time of the call. */
   readonly follow: boolean;
-  /** Ends the batches. */
+  /** Aborting this signal ends the stream of batches. */
   readonly signal: AbortSignal;
 }
 
 export interface HistoryReader {
-  /** The revision that `HistoryQuery.after` stands for. */
+  /** The revision to which `HistoryQuery.after` was resolved. */
   readonly after: Revision;
   /**
    * Can be iterated once. Each change comes exactly once, also when the connection was interrupted.
@@ -116,6 +116,7 @@ export interface HistoryReader {
  */
 export interface History {
   /**
+   * Opens a stream of changes.
    * @throws {HistoryCompactedError}
    * @throws {InvalidInputError} when `after` is a revision that does not exist yet
    * @throws {StoreUnavailableError}

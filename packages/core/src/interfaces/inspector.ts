@@ -1,8 +1,8 @@
 export interface JournalQuery {
-  /** How many of the latest lines to return. null: all. */
+  /** How many of the latest lines to return, or null for all. */
   readonly lines: number | null;
   readonly follow: boolean;
-  /** This and the next three are options of journalctl(1). null: no limit. */
+  /** `since`, `until`, `grep` and `output` are the options of journalctl(1). Null sets no limit. */
   readonly since: string | null;
   readonly until?: string;
   readonly grep?: string;
@@ -10,15 +10,15 @@ export interface JournalQuery {
   /** Only the entries of the run with this invocation id. */
   readonly invocation?: string;
   /**
-   * The entries are part of a merged journal, so they come with long fields and without notices.
-   * `cursor` is the first entry to return, and replaces `since`.
+   * Set if the entries will be merged with other journals. They then include long fields, but no
+   * notices of journalctl. `cursor` is the first entry to return, and replaces `since`.
    */
   readonly forMerge?: { readonly moreUnits: readonly string[]; readonly cursor: string | null };
 }
 
 /**
- * The resources that a unit's processes use, as the kernel accounts them. null: the kernel does not
- * account this resource, or the processes have ended.
+ * The resource usage of a unit's processes. A value is null if the kernel does not account for the
+ * resource, or the processes have ended.
  */
 export interface UnitUse {
   readonly unit: string;
@@ -38,10 +38,10 @@ export interface Inspector {
   /** Returns what these units use now. Units that are not running are left out. */
   use(units: readonly string[]): Promise<readonly UnitUse[]>;
   /**
-   * Returns the output of `journalctl -u` in pieces, oldest entry first, until the journal ends or
-   * `signal` aborts. With `follow` the first piece is empty. It says that journalctl accepted the
-   * query, because the first entry may take long to come.
-   * @throws {InvalidInputError} before the first piece, when journalctl refuses the query
+   * Streams the output of `journalctl -u`, oldest entry first, until the journal ends or `signal`
+   * aborts. With `follow`, an empty first chunk confirms that journalctl accepted the query,
+   * because the first entry may take long to come.
+   * @throws {InvalidInputError} before the first chunk, when journalctl refuses the query
    */
   journal(
     unit: string,

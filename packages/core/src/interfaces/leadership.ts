@@ -20,14 +20,14 @@ import type { CredentialRegistry } from './discovery.ts';
 import type { HomeWrite, UnitWrite } from './unit-registry.ts';
 
 /**
- * A new placement of one unit. It is written completely, or not at all if a record that it was
- * decided from has changed.
+ * A new placement of one unit. It is written atomically, and only if the records that the decision
+ * was based on are unchanged.
  */
 export interface PlacementChange {
   readonly unit: string;
-  /** Mod revision of `unit/<name>` that this was decided from. 0: the unit does not exist. */
+  /** The expected mod revision of `unit/<name>`, or 0 if the unit must not exist. */
   readonly unitRevision: Revision;
-  /** Mod revision of `placement/<unit>` that this was decided from. 0: there is none. */
+  /** The expected mod revision of `placement/<unit>`, or 0 if the record must not exist. */
   readonly placementRevision: Revision;
   /** Assignments to create or to replace. */
   readonly assign: readonly Omit<Assignment, 'modRevision'>[];
@@ -36,13 +36,13 @@ export interface PlacementChange {
   /** Machines that must still be absent when this is written. */
   readonly whileAbsent?: readonly string[];
   /**
-   * Machine → mod revision of `loss/<machine>`. The record must still have it when this is written.
-   * A machine that was started again in between could run the unit.
+   * The expected mod revision of `loss/<machine>` for machines that have shut down. A machine that
+   * was started again in between could be running the unit.
    */
   readonly whileShutDown?: ReadonlyMap<string, Revision>;
   /**
-   * Mod revision of `last-cordon` that this was decided from. It is compared when a machine gets
-   * the unit anew, because that machine may have been cordoned meanwhile.
+   * The expected mod revision of `last-cordon`. It is compared when the unit goes to a new machine,
+   * because that machine may have been cordoned meanwhile.
    */
   readonly lastCordon?: Revision;
   /**
@@ -50,13 +50,13 @@ export interface PlacementChange {
    * late could otherwise give one more copy a file that has failed meanwhile.
    */
   readonly whileChange?: { readonly name: string; readonly modRevision: Revision };
-  /** Mod revision of `home/<unit>` that this was decided from. 0: there is none. */
+  /** The expected mod revision of `home/<unit>`, or 0 if the record must not exist. */
   readonly homeRevision?: Revision;
-  /** The new home. null removes it. Either compares `homeRevision`, which then defaults to 0. */
+  /** The new home, or null to remove it. The write compares `homeRevision`, which defaults to 0. */
   readonly home?: HomeContent | null;
-  /** The new `runs/<unit>`, with the mod revision that it was decided from, or 0. */
+  /** The new `runs/<unit>`. Its `modRevision` is the expected one, or 0 for a new record. */
   readonly runs?: Runs;
-  /** The complete new record. null: it is removed, because the unit is on no machine. */
+  /** The complete new record, or null to remove it because the unit is on no machine. */
   readonly placement: Omit<Placement, 'modRevision'> | null;
 }
 
@@ -68,22 +68,22 @@ export interface AddressChange {
   readonly remove: readonly string[];
 }
 
-/** A step of a reboot. It is written only if none of the records behind it has changed. */
+/** A step of a reboot. It is written only if the records that it was based on are unchanged. */
 export interface TaskChange {
-  /** With the mod revision of the stored record, or 0. Without cordon and task it is removed. */
+  /** The new record, with the expected mod revision. Without cordon and task, it is deleted. */
   readonly record: Maintenance;
   /** Mod revision of `machine/<id>`, which changes when the machine says that it goes down. */
   readonly machineRevision: Revision;
   readonly group: { readonly name: string; readonly modRevision: Revision };
-  /** Each step changes `last-cordon`, so that none is decided without knowing the one before. */
+  /** The expected mod revision of `last-cordon`. Each step bumps it, which serialises the steps. */
   readonly lastCordon: Revision;
 }
 
-/** A write of a rollout. It is made only while the project has the mod revision of `project`. */
+/** One write of a rollout. It succeeds only if the project still has `project.modRevision`. */
 export type RolloutStep = { readonly project: Project } & (
   | { readonly type: 'units'; readonly writes: readonly UnitWrite[] }
   | { readonly type: 'homes'; readonly writes: readonly HomeWrite[] }
-  /** Stores `project`. */
+  /** Stores the rollout's progress in the project record. */
   | { readonly type: 'progress' }
   /** Removes the project with these revisions. */
   | { readonly type: 'end'; readonly revisions: readonly number[] }
@@ -114,33 +114,30 @@ export interface Leadership {
    */
   commit(changes: readonly PlacementChange[]): Promise<readonly CommitResult[]>;
   /**
-   * Writes in the given order, and compares only the fence. Addresses follow from other records, so
-   * the next pass corrects one that is out of date or damaged.
-   * @returns the revision of the last write; 0 without any; null if another machine leads by now
+   * Writes addresses in the given order, comparing only the fence. They are derived from other
+   * records, so the next pass corrects any that are stale or corrupt.
+   * @returns the revision of the last write, 0 without any, or null if leadership was lost
    * @throws {StoreUnavailableError} when it is not known what was written
    */
   writeAddresses(changes: readonly AddressChange[]): Promise<Revision | null>;
-  /** @param expect - mod revision of the record that this was decided from; 0: there is none */
+  /** Writes the brake. `expect` is the record's current mod revision, or 0 if there is none. */
   writeBrake(brake: Omit<Brake, 'modRevision'>, expect: Revision): Promise<CommitResult>;
-  /**
-   * @param rebalance - null removes the record
-   * @param expect - as in `writeBrake`
-   */
+  /** Writes the rebalance, or removes it if null. `expect` is as in `writeBrake`. */
   writeRebalance(
     rebalance: Omit<Rebalance, 'modRevision'> | null,
     expect: Revision,
   ): Promise<CommitResult>;
-  /** @param moves - without any, the record is removed */
+  /** Replaces the list of moves. An empty list removes the record. */
   writeMoves(moves: readonly RequestedMove[], expect: Revision): Promise<CommitResult>;
-  /** @param expect - as in `writeBrake` */
+  /** Writes the list of keepers. `expect` is as in `writeBrake`. */
   writeKeepers(machines: readonly string[], expect: Revision): Promise<CommitResult>;
   /**
-   * Replaces the record if it still has the mod revision of this one, and `notify` has `settings`.
-   * @returns the revision of the write; null if one of them or the leader has changed
+   * Writes the record if its mod revision is unchanged, and that of `notify` equals `settings`.
+   * @returns the revision of the write, or null if either record or the leader has changed
    */
   writeNotified(record: Notified, settings: Revision): Promise<Revision | null>;
   /**
-   * @param record - null removes it, together with the certificate that the leader has got for the host
+   * @param record - null removes the record, together with the host's issued certificate
    * @param expect - as in `writeBrake`
    */
   writeRoute(
@@ -148,14 +145,14 @@ export interface Leadership {
     record: Omit<RouteHost, 'modRevision'> | null,
     expect: Revision,
   ): Promise<CommitResult>;
-  /** Replaces the record of a machine if it still has the mod revision of this one. */
+  /** Replaces a machine's maintenance record if it still has `maintenance.modRevision`. */
   writeMaintenance(maintenance: Maintenance): Promise<CommitResult>;
-  /** After a `conflict`, the records that had none are written nevertheless. */
+  /** Not atomic: after a `conflict`, the records without a conflict have still been written. */
   writeChanges(writes: readonly ChangeWrite[]): Promise<CommitResult>;
-  /** After a `conflict`, the records that had none are written nevertheless. */
+  /** Not atomic: after a `conflict`, the records without a conflict have still been written. */
   writeTimers(writes: readonly TimerWrite[]): Promise<CommitResult>;
   writeTask(change: TaskChange): Promise<CommitResult>;
-  /** After a `conflict`, the units that had none are written nevertheless. */
+  /** Not atomic: after a `conflict`, the units without a conflict have still been written. */
   writeRollout(step: RolloutStep): Promise<CommitResult>;
   /**
    * Removes these records unless they have changed. For a forgotten machine that is still absent,
@@ -163,13 +160,13 @@ export interface Leadership {
    */
   endLosses(losses: readonly Loss[]): Promise<void>;
   /**
-   * Stores the losses, and then `restore` with its hold over. `conflict`: one of the machines is back
-   * or has a loss already, or the record no longer has this mod revision. The hold then goes on.
+   * Stores the losses, and then ends the hold in `restore`. The result is `conflict`, and the hold
+   * goes on, if one of the machines is back or already lost, or if `restore` has changed.
    */
   endHold(restore: Restore, losses: readonly Omit<Loss, 'modRevision'>[]): Promise<CommitResult>;
   /**
-   * Writes releases, and removes others unless they have changed.
-   * @returns as `writeAddresses`
+   * Writes the releases in `add`, and deletes those in `remove` unless they have changed.
+   * @returns the revision of the last write, 0 without any, or null if leadership was lost
    */
   writeReleases(add: readonly ReleaseWrite[], remove: readonly Release[]): Promise<Revision | null>;
   /**
@@ -180,7 +177,7 @@ export interface Leadership {
   removeFiles(files: ReadonlyMap<string, Revision>): Promise<number>;
   /** Does for `tree/<digest>` what `removeFiles` does for unit files. */
   removeTrees(trees: ReadonlyMap<Digest, Revision>): Promise<number>;
-  /** Lets etcd delete its history before this revision. `refused`: etcd's user may not do that. */
+  /** Compacts etcd's history up to this revision. `refused` means that permission was denied. */
   compact(revision: Revision): Promise<'compacted' | 'refused'>;
   /** Sets `Leader.isCompactionRefused`. */
   noteCompaction(isRefused: boolean): Promise<void>;
@@ -197,10 +194,10 @@ export interface Campaign {
   lead(signal: AbortSignal): Promise<Leadership | null>;
 }
 
-/** Says since when etcd has answered this process. */
+/** Reports how long this process has been connected to etcd without an outage. */
 export interface StoreConnectivity {
-  /** Boot-clock ms since when etcd has had no outage. null while it does not answer. */
+  /** Since when etcd has responded without an outage, in boot-clock ms. Null during an outage. */
   unbrokenSince(): number | null;
-  /** Boot-clock ms of the last answer, also of an error. null: there was none in this process. */
+  /** When etcd last responded, even with an error, in boot-clock ms. Null if it never has. */
   answeredAt(): number | null;
 }

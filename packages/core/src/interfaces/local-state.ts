@@ -11,7 +11,7 @@ export interface StoreIdentityStore {
    * Returns null if this machine never joined a cluster, or if an operator accepts another etcd.
    */
   load(): Promise<StoreIdentityRecord | null>;
-  /** Atomic. */
+  /** Writes the record atomically. */
   save(identity: StoreIdentityRecord): Promise<void>;
 }
 
@@ -19,20 +19,20 @@ export interface StoreIdentityRecord {
   readonly clusterId: string;
   /** The highest revision that this machine has seen. It can be some seconds old. */
   readonly revision: Revision;
-  /** Absent if etcd does not tell it, or in a record of an older version. */
+  /** Absent if etcd does not report its raft log, or an older musterd wrote this record. */
   readonly log?: StoreLogRecord;
   /**
-   * The revision at which this machine has accepted the store. Units that it had before are kept if
-   * the store would stop or restart them, and no `MUSTER_EPOCH` is lower. Absent: it never had to.
+   * The revision at which this machine accepted a restored or replaced etcd, if it ever had to.
+   * Units from before then are kept if etcd would stop or restart them. No `MUSTER_EPOCH` is lower.
    */
   readonly acceptedAt?: Revision;
-  /** No unit is kept, as after `--accept-store`. */
+  /** The machine keeps no units from before `acceptedAt`, as after `--accept-store`. */
   readonly keepsNoUnits?: true;
-  /** The restore that has made the store. With it, a store of any other restore is not trusted. */
+  /** The restore that created the trusted etcd. An etcd from any other restore is not trusted. */
   readonly restore?: { readonly id: string; readonly firstRevision: Revision };
   /**
-   * The highest revision that this machine has acted on. Absent if that is `revision`, which it is
-   * not during a hold, nor after the store has lost its trust for good.
+   * The highest revision that this machine has acted on. Absent if it equals `revision`. The two
+   * differ during a hold, and after the machine has stopped trusting etcd for good.
    */
   readonly actedOn?: Revision;
 }
@@ -47,7 +47,7 @@ export interface StoreLogRecord {
 
 /** Keeps this machine's lease on disk, so that a restarted musterd continues with it. */
 export interface LeaseStore {
-  /** Returns null if there is none, or if it cannot be parsed. */
+  /** Returns null if no lease is saved, or the file cannot be parsed. */
   load(): Promise<LeaseRecord | null>;
   /** Rejects if the next musterd would not find the record. */
   save(record: LeaseRecord): Promise<void>;
@@ -62,7 +62,7 @@ export interface LeaseRecord {
    * belongs to this machine, and not to a clone with the same machine-id.
    */
   readonly token: string;
-  /** etcd's raft term when the lease was granted. Absent: an older musterd has written this. */
+  /** etcd's raft term when the lease was granted. Absent if an older musterd wrote the record. */
   readonly raftTerm?: number;
 }
 
@@ -76,16 +76,16 @@ export interface AssignmentStore {
    * cluster or machine. The log says which.
    */
   load(): Promise<CachedAssignments | null>;
-  /** Replaces the file. Atomic. */
+  /** Replaces the file atomically. */
   save(cached: CachedAssignments): Promise<void>;
 }
 
 export interface CachedAssignments {
-  /** Only those with the role `holder`, sorted by unit. */
+  /** The assignments with the role `holder`, sorted by unit. */
   readonly assignments: readonly Assignment[];
-  /** The unit files of these assignments: hash → normalised text. */
+  /** The normalised texts of the assigned unit files, by hash. */
   readonly files: ReadonlyMap<string, string>;
-  /** As in `UnitCheckpoint`, for the units that are started from here. */
+  /** The `UnitCheckpoint.acceptedAt` for the units that are started from this cache. */
   readonly acceptedAt?: Revision;
 }
 
@@ -97,12 +97,12 @@ export interface UnitCheckpoint {
   readonly unit: string;
   /** A checkpoint of another boot is ignored. */
   readonly bootId: string;
-  /** Mod revision of the assignment that the agent has carried out. 0: none yet. */
+  /** The mod revision of the last assignment that the agent carried out, or 0 if none yet. */
   readonly answers: Revision;
   readonly incarnation: Revision;
   /**
-   * Create revision of that assignment. It shows that the unit was taken away and assigned again
-   * while the agent could not see it. Absent if not known.
+   * The create revision of the last assignment, if known. A different one shows that the unit was
+   * withdrawn and assigned again while the agent was not watching.
    */
   readonly stay?: Revision;
   /**
@@ -111,22 +111,23 @@ export interface UnitCheckpoint {
    */
   readonly hash: string;
   /**
-   * Hash of an older unit file with which a loaded unit still runs: its timer or a person started
-   * it before the present file was written. `musterctl start` then restarts it. Absent: the unit is
-   * down, or runs with `hash`. It can be outdated if systemd has restarted the unit since.
+   * The hash of an older unit file with which a loaded unit still runs, because its timer or a user
+   * started it before the current file was written. `musterctl start` then restarts the unit.
+   * Absent if the unit is down or runs with `hash`. It is stale if systemd has restarted the unit
+   * since.
    */
   readonly runsWith?: string;
   readonly desiredState: Exclude<DesiredState, 'inactive'>;
   readonly restarts: number;
   /** Absent means 0. */
   readonly starts?: number;
-  /** Only for a job with `Once=yes`: the `id` of the run in that assignment. */
+  /** Only for a job with `Once=yes`: the id of the run in the last assignment carried out. */
   readonly run?: Revision;
-  /** As in the assignment. */
+  /** The `credentialRevision` of the last assignment that the agent carried out. */
   readonly credentialRevision?: Revision;
   /**
-   * The `credentialRevision` that the values at the unit's last start satisfied. The leader may ask
-   * for it only later, which then needs no restart. Absent if not known.
+   * The `credentialRevision` of the values with which the unit was last started, if known. If the
+   * leader asks for this revision later, no restart is needed.
    */
   readonly providedRevision?: Revision;
   /**
@@ -139,57 +140,58 @@ export interface UnitCheckpoint {
     UnitCheckpoint,
     'hash' | 'restarts' | 'credentialRevision' | 'providedRevision'
   > & {
-    /** For a restart: the invocation id of the run before it. '': there was none. Absent if not known. */
+    /** For a restart, the invocation id of the old run, or '' if none ran. Absent if unknown. */
     readonly after?: string;
   };
-  /** As in the assignment. */
+  /** The `restartOf` of the last assignment that the agent carried out. */
   readonly restartOf?: string;
   /**
-   * The copy is about to be stopped, and is kept out of its names. It waits for its clients until
-   * this time at most, in boot-clock ms.
+   * Set while the copy drains: it is removed from name resolution, and is stopped when its clients
+   * have left or at this deadline, in boot-clock ms.
    */
   readonly leavesUntil?: number;
-  /** The port of `Ports=auto` that the unit has on this machine. Plans need not pass it on. */
+  /** The unit's `Ports=auto` port on this machine. Plans need not copy it to new checkpoints. */
   readonly port?: number;
   /** systemd has accepted a start or restart in this boot. */
   readonly wasStarted: boolean;
-  /** How the last job ended, see `JobEnd`. null: there was none, or it has not ended yet. */
+  /** How the last job ended, see `JobEnd`. Null if there was none, or it has not ended yet. */
   readonly jobResult: string | null;
   /**
-   * `StoreIdentityRecord.acceptedAt` of the store whose orders this answers. With another value, the
-   * unit is from before a restore. Absent on a machine that keeps no units. Plans need not pass it on.
+   * The `StoreIdentityRecord.acceptedAt` of the etcd that issued the assignment. Another value
+   * means that the unit predates a restore. Absent if the machine keeps no units. Plans need not
+   * copy it.
    */
   readonly acceptedAt?: Revision;
-  /** Only in the store: plans neither read it nor pass it on. */
+  /** Only the checkpoint store uses this field. Plans neither read nor copy it. */
   readonly note?: RunNote;
 }
 
 /** The agent's observations of the runs of a service. Times are boot-clock ms. */
 export interface RunNote {
-  /** The run that was active at the last look, unless muster has asked for its end since. */
+  /** The run that was active at the last observation, unless muster has stopped it since. */
   readonly active?:
     | {
         readonly invocationId: string;
         readonly since: number;
-        /** Each path of the store that the run has mounted → its `UnitHost.identityOf` at that time. */
+        /** The `UnitHost.identityOf` of each tree path, when the run mounted it. */
         readonly mounted?: Readonly<Record<string, string>>;
-        /** The same for its mount points on the host. */
+        /** The `UnitHost.identityOf` of each of the run's mount points on the host. */
         readonly destinations?: Readonly<Record<string, string>>;
       }
     | undefined;
-  /** The invocation id of the last run whose end is accounted for. */
+  /** The invocation id of the last run whose end the agent has already processed. */
   readonly ended?: string | undefined;
   readonly crash?: Crash | undefined;
-  /** `key` identifies the check that has probed the run. */
+  /** The health check results of a run. `key` identifies the definition of the check. */
   readonly check?:
     (CheckTally & { readonly invocationId: string; readonly key: string }) | undefined;
 }
 
 export interface CheckTally {
   readonly state: CheckState;
-  /** When the status began. */
+  /** When the current status began, in boot-clock ms. */
   readonly since: number;
-  /** How long a copy that fails, or fails soon, has to pass before it is up again. */
+  /** How long a copy that is failing, or soon fails again, has to pass before it counts as up. */
   readonly holdMs: number;
 }
 

@@ -10,6 +10,6 @@ export interface NotifyRegistry {
   read(): Promise<{ readonly settings: NotifySettings; readonly urls: NotifyUrls } | null>;
   /** Returns null if the stored settings are not at `settings.modRevision` (0: there are none). */
   write(settings: NotifySettings, urls: NotifyUrls): Promise<Revision | null>;
-  /** Removes the settings, the URLs and what the leader has noted, even if they are damaged. */
+  /** Removes the settings, the URLs and the delivery state, even if they are corrupt. */
   remove(): Promise<Revision | null>;
 }

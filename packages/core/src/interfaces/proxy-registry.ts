@@ -4,23 +4,23 @@ import type { WatchedRecords } from './discovery.ts';
 /** One machine's access to the records of routes. Calls throw {StoreUnavailableError}. */
 export interface ProxyRegistry {
   /**
-   * By host. The first use of this or of `acme` opens a watch, so only entry machines use them. It may
-   * be ahead of the addresses and credentials, or behind: `isCompleteTo` tells.
+   * The routed hosts. Using `routes` or `acme` opens a watch, so only entry machines use them. The
+   * watch may be ahead of or behind those of addresses and credentials; see `isCompleteTo`.
    */
   readonly routes: WatchedRecords<RouteHost>;
-  /** It has one record at most. */
+  /** The cluster's ACME account, of which there is at most one. */
   readonly acme: WatchedRecords<AcmeAccount>;
   /**
-   * Makes these the records of this entry machine, on its lease. It writes only what differs, so each
-   * pass may call it. It throws while the machine is not registered, and a new lease gets the records
-   * of the last call at once.
-   * @param report - null: the machine runs no proxy, and all its records are removed
-   * @param ports - machine → its ports to which this proxy sends requests, or has some open
+   * Publishes this entry machine's proxy report and backend ports on its lease. Only differences
+   * are written, so each pass may call it. It throws while the machine is not registered. A new
+   * lease gets the records of the last call at once.
+   * @param report - null if the machine runs no proxy, which removes all its records
+   * @param ports - by machine, the ports to which this proxy sends requests or has some open
    */
   publish(
     report: Omit<ProxyReport, 'machine' | 'modRevision'> | null,
     ports: ReadonlyMap<string, readonly number[]>,
   ): Promise<void>;
-  /** Asks etcd for the ports of this machine that any present proxy uses. */
+  /** Reads from etcd which ports of this machine any present proxy still uses as backends. */
   portsInUse(): Promise<ReadonlySet<number>>;
 }

@@ -7,9 +7,9 @@ export interface WindowSize {
 }
 
 /**
- * `command` runs these words in a copy of the unit, and `own-command` runs the unit's `ExecStart=` in
- * such a copy. `job` starts the unit itself, or the service of a timer. A job has no input, and only
- * `stop` and the time limit end it early.
+ * What `musterctl run` executes. `command` runs `words` in a transient copy of the unit, and
+ * `own-command` runs the unit's `ExecStart=` there. `job` starts the unit itself, or the service of
+ * a timer. A job has no input, and only `stop` and the timeout end it early.
  */
 type RunWork =
   | { readonly type: 'command'; readonly words: readonly string[] }
@@ -17,26 +17,27 @@ type RunWork =
   | { readonly type: 'job' };
 
 export interface RunRequest {
-  /** The caller chooses 8 to 32 random digits of `0-9a-f`. A known id never starts anything. */
+  /** An idempotency key of 8 to 32 random hex digits. A known id never starts anything. */
   readonly id: string;
-  /** The request is valid only in this boot of the machine, as its presence names it. */
+  /** The boot id from the machine's presence. The request is refused in any other boot. */
   readonly bootId: string;
-  /** The machine has to hold this unit. It is not a template. */
+  /** A unit that is assigned to this machine. It must not be a template. */
   readonly unit: string;
   readonly work: RunWork;
   /** With a terminal, all output is `stdout`. `term` is the value of `$TERM`. */
   readonly terminal?: WindowSize & { readonly term?: string };
-  /** The run outlives its caller and musterd. It has no input, and its output goes to the journal. */
+  /** The command outlives its caller and musterd. It has no input, and logs to the journal. */
   readonly nohup?: boolean;
   /** The machine stops the run after this time. */
   readonly timeoutMs?: number;
-  /** The caller has lost a run that had begun. An unknown id is then refused instead of started. */
+  /** The caller is reconnecting to a command, so an unknown id is refused and not started. */
   readonly attachOnly?: boolean;
 }
 
 /**
- * After `other-boot`, `unknown-run` and `attached`, an earlier request with the id may have started
- * the command. `not-runnable` means that this work does not suit the unit.
+ * The error codes of a refused request. After `other-boot`, `unknown-run` and `attached`, an
+ * earlier request with the same id may have started the command. `not-runnable` means that the kind
+ * of work does not suit the unit.
  */
 export type RunRefusal =
   | 'invalid-run'
@@ -49,7 +50,7 @@ export type RunRefusal =
   | 'going-down'
   | 'cannot-start';
 
-/** This request has started nothing. */
+/** A request of `musterctl run` was refused, and has started nothing. */
 export class RunRefusedError extends MusterError {
   readonly code: RunRefusal;
 
@@ -59,7 +60,7 @@ export class RunRefusedError extends MusterError {
   }
 }
 
-/** `stopped` says why muster has ended the command. Each `reason` is a sentence for people. */
+/** How a command ended. `stopped` says why muster ended it. Each `reason` is a full sentence. */
 export type RunResult =
   | {
       readonly type: 'exited';
@@ -74,33 +75,33 @@ export interface RunOutput {
   readonly data: Uint8Array;
 }
 
-/** A handle ties one caller to a run. No member throws or rejects, also after the run has ended. */
+/** Connects one caller to a running command. No member throws or rejects, even after it ends. */
 export interface RunHandle {
-  /** systemd runs the command in this unit: the copy, or the job's own service. */
+  /** The systemd unit that runs the command: the transient copy, or the job's own service. */
   readonly unit: string;
   /** This is false if the id was known, or the job was running already. */
   readonly isNew: boolean;
   /**
-   * The caller reads this once, to its end, and then takes `result`. The command waits while nobody
-   * reads. For a job and with `nohup` it is the journal of the run, from its start if the id is new.
+   * Read this stream once, to its end, and then await `result`. The command blocks while nobody
+   * reads. For a job and with `nohup`, the output is the journal, from the start if the id is new.
    */
   readonly output: AsyncIterable<RunOutput>;
   readonly result: Promise<RunResult>;
-  /** Resolves when more may be written. Input that the command no longer takes is dropped. */
+  /** Writes to stdin, and resolves when more may be written. Input that is not read is dropped. */
   write(data: Uint8Array): Promise<void>;
-  /** Tells the command that its input is complete. */
+  /** Closes the command's stdin. */
   endInput(): void;
   resize(size: WindowSize): void;
   /** Stops the run as `systemctl stop` does. The rest of the output and the result still come. */
   stop(): void;
   /**
-   * Says that the caller has gone, and ends `output`. Each caller does this in the end. A job and a
-   * run with `nohup` go on. Any other run is stopped before its input is closed.
+   * Disconnects the caller and ends `output`. Every caller must call it at the end. A job or a
+   * `nohup` command keeps running. Any other command is stopped before its input is closed.
    */
   detach(): void;
 }
 
-/** The runner runs commands for users on this machine, each at most once. */
+/** Executes the commands of `musterctl run` on this machine, each at most once. */
 export interface Runner {
   /**
    * Starts a run, or attaches to the one with this id. A result is kept for ten minutes.
@@ -108,8 +109,8 @@ export interface Runner {
    */
   open(request: RunRequest): Promise<RunHandle>;
   /**
-   * Stops the runs of a unit, or of all instances of a template, and waits for their end.
-   * @returns the `unit` of each run that was going on
+   * Stops the commands of a unit, or of all instances of a template, and waits until they end.
+   * @returns the `unit` of each command that was running
    */
   stop(unit: string): Promise<readonly string[]>;
 }

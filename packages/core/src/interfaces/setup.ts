@@ -6,7 +6,7 @@
 export interface InitRequest {
   readonly verb: 'init';
   readonly address?: string;
-  /** Endpoints, separated by commas. */
+  /** The endpoints of an external etcd, separated by commas. */
   readonly etcd?: string;
   readonly etcdCa?: string;
   readonly etcdCert?: string;
@@ -16,9 +16,9 @@ export interface InitRequest {
 export interface JoinRequest extends Omit<InitRequest, 'verb' | 'etcd'> {
   readonly verb: 'join';
   readonly servers: readonly string[];
-  /** null: the cluster knows this machine by its certificate. */
+  /** The join token, or null if the machine authenticates with its existing certificate. */
   readonly token: string | null;
-  /** How long to try again while no server answers. */
+  /** How long to retry while no server responds. */
   readonly waitMs: number;
 }
 
@@ -43,18 +43,18 @@ export interface RestoreRequest extends Omit<RecoverRequest, 'verb'> {
   readonly verb: 'restore';
   /** The absolute path of the backup. */
   readonly file: string;
-  /** The absolute paths of files with keys of age. */
+  /** The absolute paths of the age key files that decrypt the backup. */
   readonly identityFiles: readonly string[];
   readonly isDryRun: boolean;
 }
 
-/** Makes this machine's musterd trust its store, and keep its units. */
+/** Makes this machine's musterd trust a restored or replaced etcd, while keeping its units. */
 export interface AcceptStoreRequest {
   readonly verb: 'accept';
   readonly isDryRun: boolean;
 }
 
-/** The first message of musterctl. Each further one is a yes to a question. */
+/** The first message that musterctl sends to `musterd setup`. Later ones confirm a prompt. */
 export type SetupRequest =
   | InitRequest
   | JoinRequest
@@ -64,7 +64,7 @@ export type SetupRequest =
   | SetAddressRequest
   | AcceptStoreRequest;
 
-/** A message of musterd. The last three types are errors, named after their exit statuses. */
+/** A message of `musterd setup`. The last three types are errors, named after exit statuses. */
 export interface SetupMessage {
   readonly type: 'step' | 'say' | 'note' | 'ask' | 'failed' | 'usage' | 'unreachable';
   readonly text: string;

@@ -16,26 +16,26 @@ export interface LoadedUnit {
   readonly job: string | null;
 }
 
-/** How the present or the last run of a unit went. */
+/** The result of a unit's current or last invocation. */
 export interface UnitRun {
   /**
-   * systemd's `Result`. null for unit types that have none, like targets. If a service has reached
+   * systemd's `Result`. Null for unit types that have none, like targets. If a service has reached
    * its start limit this is `start-limit-hit`, even where systemd keeps the result of the last run.
    */
   readonly result: string | null;
-  /** How the process that made a service fail has ended. null if it did not fail, or if there was none. */
+  /** How the process that made the service fail exited. Null if no process made it fail. */
   readonly exit: ProcessExit | null;
-  /** 32 hex digits that identify the run. null if the unit has not run since it was loaded. */
+  /** 32 hex digits that identify the run. Null if the unit has not run since it was loaded. */
   readonly invocationId: string | null;
 }
 
-/** The latest times of a service, in boot-clock ms. null: that has not happened. */
+/** The latest timestamps of a service, in boot-clock ms. Each is null if it has not happened. */
 export interface RunTimes {
-  /** As in `Systemd.restarts`. */
+  /** How often systemd has restarted the service by itself (`NRestarts`). */
   readonly restarts: number;
   /** When the present or the last run started its main process. */
   readonly mainStartedAt: number | null;
-  /** When a run last became active, and when one last ceased to be so. */
+  /** When the service last became active, and when it last stopped being active. */
   readonly activeAt: number | null;
   readonly activeUntil: number | null;
 }
@@ -44,7 +44,7 @@ export interface UnitDetails extends UnitRun {
   /** Path of the unit file. '' if there is none. */
   readonly fragmentPath: string;
   readonly needDaemonReload: boolean;
-  /** 0 if there is none, as for all units but services. */
+  /** The pid of the main process, or 0 if there is none, as for all units but services. */
   readonly mainPid: number;
 }
 
@@ -61,10 +61,7 @@ export interface JobEnd {
 /** The result of a start that an unmet condition has skipped. systemd itself says `done`. */
 export const conditionNotMet = 'condition';
 
-/**
- * `refused`: the machine already has a unit of this name that is not muster's. `reason` is a
- * sentence.
- */
+/** The result of writing a unit file. It is `refused` if the host has its own unit of that name. */
 export type FileWrite =
   { readonly type: 'written' } | { readonly type: 'refused'; readonly reason: string };
 
@@ -79,11 +76,11 @@ export interface Systemd {
   readonly ports: UnitPorts;
   readonly timers: Timers;
   /**
-   * Returns all loaded units, own ones and the host's. As long as nothing seems to have changed,
-   * the result is the same array as before. A change without any sign is found after some seconds.
+   * Returns all loaded units, including the host's. The same cached array is returned while nothing
+   * seems to have changed. A change that leaves no sign is noticed after a few seconds.
    */
   listUnits(): Promise<readonly LoadedUnit[]>;
-  /** Returns those of the units that are loaded. It loads none, and uses no cache. */
+  /** Looks up the given units without the cache. Units that are not loaded are omitted. */
   findUnits(names: readonly string[]): Promise<readonly LoadedUnit[]>;
   /**
    * Returns the runs of units that were just listed. This is cheaper than `details`, and free for
@@ -97,15 +94,15 @@ export interface Systemd {
    * has 0.
    */
   restarts(names: readonly string[]): Promise<ReadonlyMap<string, number>>;
-  /** Only for services that were just listed. */
+  /** Returns the timestamps of services. Call it only for services that were just listed. */
   runTimes(names: readonly string[]): Promise<ReadonlyMap<string, RunTimes>>;
   /**
-   * Looks up in the journal how a run ended that systemd has replaced since. This starts a program.
-   * @param invocationId - null: the last run that has ended
-   * @returns null if the journal does not tell
+   * Reads from the journal how an earlier invocation ended, which spawns a process.
+   * @param invocationId - null for the last invocation that has ended
+   * @returns null if the journal has no record of it
    */
   pastRun(name: string, invocationId: string | null): Promise<UnitRun | null>;
-  /** Only for loaded units. A unit that is no longer loaded is missing from the result. */
+  /** Reads the details of loaded units. A unit that is no longer loaded is omitted. */
   details(names: readonly string[]): Promise<ReadonlyMap<string, UnitDetails>>;
   /**
    * Queues a job in mode `replace`, and resolves when systemd has accepted it. `onJobEnd` reports
@@ -175,22 +172,22 @@ export interface Systemd {
    * identifies the mark: it changes when a unit is fenced again.
    */
   fenced(): Promise<ReadonlyMap<string, number>>;
-  /** @param mark - the mark to remove, as `fenced` returned it; a newer mark stays */
+  /** Removes a unit's fenced mark. If `mark` from `fenced` is given, a newer mark stays. */
   clearFenced(name: string, mark?: number): Promise<void>;
   /**
-   * Returns how far the run of an own job with `Once=yes` has come. null: it has no mark. Whoever
-   * starts such a job, systemd runs it only if it is `permitted`, and moves the mark on by itself. It
-   * skips a job that is done, and refuses any other, so that units that require the job fail.
+   * Returns how far the run of an own job with `Once=yes` has come. Null if it has no mark. Whoever
+   * starts such a job, systemd runs it only if it is `permitted`, and moves the mark on by itself.
+   * It skips a job that is done, and refuses any other, so that units that require the job fail.
    */
   runMark(name: string): Promise<RunMark | null>;
   /**
-   * Replaces the mark of a job. null removes it, as `removeFile` does. A run that has begun is
+   * Replaces the mark of a job. Null removes it, as `removeFile` does. A run that has begun is
    * neither permitted again nor withdrawn: its mark stays.
    */
   setRunMark(name: string, mark: RunMark | null): Promise<void>;
   /**
-   * If few jobs were requested together, the start of a service may last until it is known whether its
-   * program could be executed. `listUnits` shows the job for that long.
+   * If few jobs were requested together, the start of a service may last until it is known whether
+   * its program could be executed. `listUnits` shows the job for that long.
    */
   onJobEnd(listener: (end: JobEnd) => void): Unsubscribe;
   /** Calls back when units may have changed, or when there is a new connection to systemd. */

@@ -3,7 +3,7 @@ import type { Selection } from '../files/selection.ts';
 import type { Digest } from '../model/tree.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 
-/** The contents of selected files, one after the other in the order of the manifest, in one gzip stream. */
+/** The contents of the selected files, concatenated in manifest order as one gzip stream. */
 export interface FileStream {
   readonly selection: Selection;
   readonly chunks: AsyncIterable<Uint8Array>;
@@ -11,24 +11,24 @@ export interface FileStream {
 
 export interface AddOptions {
   readonly signal: AbortSignal;
-  /** Reports how many bytes of the tree are there, those that the store had before included. */
+  /** Reports how many bytes of the tree are on disk, including files that were there before. */
   readonly progress?: (bytes: number) => void;
 }
 
 /** The trees on one machine's disk. It knows nothing of the cluster, and decides nothing. */
 export interface TreeStore {
-  /** Returns the whole trees. The first call clears what a crash has left. It throws if it cannot read. */
+  /** Lists the complete trees, or throws if it cannot. The first call cleans up after a crash. */
   list(): Promise<readonly Digest[]>;
-  /** Calls back when `list` has another answer. */
+  /** Calls back when the result of `list` changes. */
   onChange(listener: () => void): Unsubscribe;
-  /** null: the store does not have the tree. */
+  /** Returns the manifest of a tree, or null if the store does not have the tree. */
   manifest(digest: Digest): Promise<Manifest | null>;
-  /** Returns the files that the store lacks, and of equal files only the first. It stores nothing. */
+  /** Returns the files that the store lacks, listing identical files once. It writes nothing. */
   missing(manifest: Manifest): Promise<Selection>;
   /**
-   * Adds a tree, which is whole and synced when this resolves. Whole files stay after a failure, so
-   * that the next attempt asks for less. A tree that is there already is left as it is.
-   * @param open - is called at most once, and only if files are missing. It may bring more of them.
+   * Adds a tree, and resolves when it is complete and synced to disk. Complete files survive a
+   * failure, so that a retry transfers less. An existing tree is left unchanged.
+   * @param open - is called at most once, and only if files are missing; it may send extra files
    * @throws {FilesNoSpaceError}
    * @throws {FilesMismatchError} also if the stream lacks a file that is missing
    */
@@ -38,8 +38,8 @@ export interface TreeStore {
     options: AddOptions,
   ): Promise<void>;
   /**
-   * Returns the chunks of a `FileStream`, and hashes what it reads. After a mismatch, all trees with
-   * that file count as damaged.
+   * Returns the chunks of a `FileStream`, and hashes what it reads. After a mismatch, all trees
+   * with that file count as damaged.
    * @throws {NotFoundError}
    * @throws {FilesMismatchError}
    */
@@ -51,25 +51,25 @@ export interface TreeStore {
    */
   verify(digest: Digest, signal: AbortSignal): Promise<void>;
   /**
-   * Gives the present time to the files of a tree that take the place of other content, because
-   * programs and browsers renew their caches only for a newer file.
-   * @param replaced - null, or a tree that the store does not have: all files count as changed
+   * Sets the mtime to now for the files of a tree that differ from the tree it replaces, because
+   * programs and browsers refresh their caches only for a newer file.
+   * @param replaced - if this is null or not in the store, all files count as changed
    */
   touchChanged(digest: Digest, replaced: Digest | null): Promise<void>;
   /** Returns the trees in which a file has been found to differ from its manifest. */
   damaged(): Promise<readonly Digest[]>;
   /**
-   * Removes a tree, also a damaged one. No tree is added meanwhile.
-   * @param mayRemove - is asked when nothing else changes the store any more
+   * Removes a tree, even a damaged one. No tree is added meanwhile.
+   * @param mayRemove - a last check, which is called once no other change is in progress
    * @returns whether the tree is gone
    */
   remove(digest: Digest, mayRemove: () => Promise<boolean>): Promise<boolean>;
-  /** Frees the files that have belonged to no tree for this time. */
+  /** Deletes the files that have not been part of any tree for `unusedMs`. */
   prune(unusedMs: number): Promise<void>;
   close(): Promise<void>;
 }
 
-/** The facts of its machine that the agent needs to give units their files. */
+/** The local file system and settings that the agent needs to mount `Files=` into units. */
 export interface UnitHost {
   readonly isUserManager: boolean;
   /** The values of the specifiers that do not depend on the unit, such as `%S`. */
@@ -80,23 +80,23 @@ export interface UnitHost {
   readonly hostsFile: string;
   /** Creates `hostsFile` if it is missing. */
   provideHostsFile(): void;
-  /** Says what is at a path, or whether systemd can create it. `obstacle` is a clause for people. */
+  /** Reports what exists at a path, whether systemd can create it, or why it cannot. */
   look(path: string): Promise<'folder' | 'file' | 'creatable' | { readonly obstacle: string }>;
-  /** Tells a file or folder from a later one at the same path. '': there is none. null: not known. */
+  /** Returns an id that changes when the file is replaced: '' if it is missing, null if unknown. */
   identityOf(path: string): Promise<string | null>;
   /** Whether the path is, or would be, on a file system that is mounted `noexec`. */
   isNoexec(path: string): boolean;
   /** Lets systemd run the programs in a tree of the store, if SELinux would forbid that. */
   allowPrograms?(tree: string): Promise<void>;
-  /** Returns the unit file as muster has written it. null: there is none. */
+  /** Returns the unit file as muster has written it. Null if there is none. */
   writtenText(unit: string): string | null;
-  /** Returns a text that `Systemd.writeFile` accepts with the hash of the stored one. */
+  /** Tags a rewritten unit file so that `Systemd.writeFile` accepts it with the original's hash. */
   markAdapted(text: string, storedHash: string): string;
 }
 
-/** Gets trees for the units of this machine. */
+/** Fetches the trees that the units of this machine need. */
 export interface TreeSupply {
-  /** This machine's, in systemd's names. */
+  /** This machine's CPU architecture, in systemd's spelling. */
   readonly architecture: string;
   /** Returns where the tree's file or folder is, or will be. */
   pathOf(digest: Digest): string;
@@ -112,6 +112,6 @@ export interface TreeSupply {
     signal: AbortSignal,
   ): Promise<Manifest>;
   readonly touchChanged: TreeStore['touchChanged'];
-  /** Calls back when a tree has come or gone, or one that could not be had may now be available. */
+  /** Calls back when a tree is added or removed, or an unavailable one may now be available. */
   onChange(listener: () => void): Unsubscribe;
 }

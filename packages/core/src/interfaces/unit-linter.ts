@@ -5,9 +5,9 @@ import type { SystemdFinding } from '../unit-file/systemd-findings.ts';
  */
 export interface UnitLinter {
   /**
-   * Never rejects. It may take seconds for many files.
-   * @param files - unit → text
-   * @returns unit → what systemd would ignore or refuse; units without findings are missing
+   * Never rejects, but may take seconds for many files.
+   * @param files - the text of each unit file, by unit
+   * @returns what systemd would ignore or refuse, by unit; units without findings are omitted
    */
   lint(files: ReadonlyMap<string, string>): Promise<ReadonlyMap<string, readonly SystemdFinding[]>>;
 }

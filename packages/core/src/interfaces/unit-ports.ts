@@ -1,8 +1,8 @@
-/** The ports of this machine's services with `Ports=auto`. They last until it boots. */
+/** The ports given to this machine's `Ports=auto` services. They last until the next boot. */
 export interface UnitPorts {
-  /** Returns unit → port, also for those that an earlier musterd has set. */
+  /** Returns the port of each unit, including those that an earlier musterd has set. */
   given(): Promise<ReadonlyMap<string, number>>;
-  /** Sets $PORT of a service from its next start on. It cannot start without one. null removes it. */
+  /** Sets $PORT for a service's next start, or removes it if null. It cannot start without one. */
   set(name: string, port: number | null): Promise<void>;
   /** Returns the TCP ports on which any process listens, on any address. */
   listening(): Promise<ReadonlySet<number>>;
@@ -10,8 +10,8 @@ export interface UnitPorts {
 
 /** Keeps on disk which port each unit had last, because proxies may still use it after a boot. */
 export interface PortStore {
-  /** Returns unit → port, in the order in which they were saved. A damaged file counts as empty. */
+  /** Returns each unit's port, in the order of saving. A corrupt file counts as empty. */
   load(): Promise<ReadonlyMap<string, number>>;
-  /** Replaces all entries. Atomic. */
+  /** Replaces all entries atomically. */
   save(ports: ReadonlyMap<string, number>): Promise<void>;
 }

@@ -22,11 +22,11 @@ import type { ClusterView } from './cluster-view.ts';
 export interface UnitDetail {
   readonly revision: Revision;
   readonly unit: Unit;
-  /** Normalised text of the unit file. null if `file/<hash>` is missing in etcd. */
+  /** Normalised text of the unit file. Null if `file/<hash>` is missing in etcd. */
   readonly file: string | null;
-  /** As in `Placement`. null: there are none. */
+  /** The unit's failures, as in `Placement`, or null if there are none. */
   readonly failures: PlacementFailures | null;
-  /** The rolling change of its template, or of the unit itself. null: there is none. */
+  /** The rolling change of the unit or of its template, or null if there is none. */
   readonly change: Change | null;
   readonly assignments: readonly Assignment[];
   readonly states: readonly UnitState[];
@@ -35,9 +35,9 @@ export interface UnitDetail {
 /** Creates, changes or destroys one unit, if nobody else has changed it meanwhile. */
 export interface UnitWrite {
   readonly name: string;
-  /** Mod revision of the record that this was decided from. 0: the record must not exist. */
+  /** The mod revision that the record must have, or 0 if it must not exist. */
   readonly expect: Revision;
-  /** null destroys the unit. */
+  /** Null destroys the unit. */
   readonly set: {
     readonly hash: string;
     /** Normalised text of the unit file. It is written even if `file/<hash>` exists already. */
@@ -51,34 +51,31 @@ export interface UnitWrite {
     readonly origin: Origin;
   } | null;
   /**
-   * The text names trees, and was stored ahead together with their records. If it has been swept
-   * since, as after a long pause of this process, the trees may be gone, and the result is `conflict`.
+   * The file names trees, and was stored in advance with their records. If it has been deleted
+   * since, as after a long pause of this process, the trees may be gone, so the write conflicts.
    */
   readonly needsStoredText?: true;
   /** Who destroys the unit, for the event that users see. */
   readonly destroyedBy?: Origin;
 }
 
-/**
- * `revision` is the one of the transaction. `conflict`: the record is not as expected, and nothing
- * was written.
- */
+/** The revision of the transaction, or `conflict` if the record had changed and was not written. */
 export type UnitWriteResult =
   { readonly type: 'written'; readonly revision: Revision } | { readonly type: 'conflict' };
 
-/** `expect` is as in `UnitWrite`. */
+/** Declares a machine lost, if its loss record still has the mod revision `expect`. */
 export interface LossWrite {
   readonly loss: Omit<Loss, 'modRevision'>;
   readonly expect: Revision;
 }
 
-/** `expect` is as in `UnitWrite`. */
+/** Sets or removes the home of a sticky unit, if the record still has the mod revision `expect`. */
 export interface HomeWrite {
   readonly unit: string;
-  /** null removes the record. */
+  /** Null removes the record. */
   readonly home: HomeContent | null;
   readonly expect: Revision;
-  /** Mod revision that `placement/<unit>` must still have. 0: there is none. */
+  /** The mod revision that `placement/<unit>` must still have, or 0 if it must not exist. */
   readonly placementRevision?: Revision;
 }
 
@@ -93,27 +90,21 @@ export interface UnitRegistry {
   ): Promise<ReadonlyMap<string, { readonly unit: Unit; readonly file: string | null }>>;
   /** Reads the records of the rolling changes that concern these units, by `Change.name`. */
   changes(units: readonly string[]): Promise<ReadonlyMap<string, Change>>;
-  /**
-   * Returns whether this process has a copy of the cluster, and the unit is not in it. The copy may
-   * be out of date.
-   */
+  /** Whether the cached cluster view, which may be stale, lacks the unit. False without a view. */
   seemsAbsent(name: string): boolean;
-  /**
-   * Reads single keys only, which is cheap even in a large cluster. Returns null if there is no
-   * such unit.
-   */
+  /** Reads one unit by single keys, which is cheap in any cluster. Null if it does not exist. */
   detail(name: string): Promise<UnitDetail | null>;
   /** Writes units in as few transactions as possible. Returns one result for each, in order. */
   write(writes: readonly UnitWrite[], claim?: HostClaim): Promise<readonly UnitWriteResult[]>;
-  /** Reads the mod revision of `last-claim` from etcd itself. 0: there has been no claim. */
+  /** Reads the mod revision of `last-claim` from etcd itself. 0 if there has been no claim. */
   lastClaim(): Promise<Revision>;
   machine(id: string): Promise<Machine | null>;
-  /** Replaces the settings. `expect` is as in `UnitWrite`, here and below. */
+  /** Replaces a machine's settings. Here and below, `expect` is the expected mod revision, or 0. */
   writeSettings(
     settings: Omit<MachineSettings, 'modRevision'>,
     expect: Revision,
   ): Promise<UnitWriteResult>;
-  /** @param maintenance - null removes the record */
+  /** Writes the maintenance record of a machine, or removes it if `maintenance` is null. */
   writeMaintenance(
     machine: string,
     maintenance: Omit<Maintenance, 'machine' | 'modRevision'> | null,
@@ -121,7 +112,7 @@ export interface UnitRegistry {
   ): Promise<UnitWriteResult>;
   /** Writes each record independently. `conflict` also means that the machine is present. */
   writeLosses(losses: readonly LossWrite[]): Promise<readonly UnitWriteResult[]>;
-  /** @param group - null removes the record */
+  /** Writes an update group, or removes it if `group` is null. */
   writeUpdateGroup(
     name: string,
     group: Omit<UpdateGroup, 'name' | 'modRevision'> | null,
@@ -130,26 +121,26 @@ export interface UnitRegistry {
   /** Writes up to 60 homes in each transaction, and ends at the first one that has a conflict. */
   writeHomes(homes: readonly HomeWrite[]): Promise<UnitWriteResult>;
   writePolicy(policy: Omit<Policy, 'modRevision'>, expect: Revision): Promise<UnitWriteResult>;
-  /** @param rebalance - null removes the record */
+  /** Writes the rebalance record, or removes it if `rebalance` is null. */
   writeRebalance(
     rebalance: Omit<Rebalance, 'modRevision'> | null,
     expect: Revision,
   ): Promise<UnitWriteResult>;
   writeMoves(moves: readonly RequestedMove[], expect: Revision): Promise<UnitWriteResult>;
-  /** Stores the event of a run that is about to begin. */
+  /** Writes the audit entry for a `musterctl run` that is about to begin. */
   noteRun(entry: Extract<AuditEntry, { readonly type: 'run' }>): Promise<void>;
   writeChange(write: ChangeWrite): Promise<UnitWriteResult>;
   /**
-   * Releases kept copies, so that the cluster's records win. During a hold that takes effect at its
-   * end. It can be repeated.
+   * Releases kept copies, so that the restored records apply to them. During a hold, this takes
+   * effect when the hold ends. The call is idempotent.
    */
   releaseKept(releases: readonly ReleaseWrite[]): Promise<void>;
   /**
-   * Returns the kept copies of these units. That takes a view of the cluster, so there are none
-   * unless a restore is recorded, this machine keeps units, or it has a view anyway.
+   * Returns the kept copies of these units. That needs a cluster view, so the result is empty
+   * unless a restore is recorded, this machine keeps units, or a view is cached anyway.
    */
   kept(names: readonly string[]): Promise<ReadonlyMap<string, readonly KeptCopy[]>>;
-  /** Reads etcd only until it has once found no hold. @throws {RestoreHeldError} */
+  /** Throws {RestoreHeldError} during a hold. After it has seen none, it stops reading etcd. */
   assertNotHeld(): Promise<void>;
   /** Replaces the record, if it still has `restore.modRevision`. */
   writeRestore(restore: Restore): Promise<UnitWriteResult>;
@@ -159,8 +150,8 @@ export interface UnitRegistry {
    */
   cluster(): Promise<ClusterView>;
   /**
-   * Reads the certificate of the internal CA for routes, as PEM. etcd refuses that to a worker.
-   * null: no host has needed that CA yet.
+   * Reads the certificate of the internal CA for routes, as PEM. etcd denies workers this read.
+   * Returns null if no host has needed that CA yet.
    */
   routeCaCertificate(): Promise<string | null>;
   readonly credentials: CredentialRegistry;

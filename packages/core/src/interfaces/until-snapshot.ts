@@ -3,7 +3,7 @@ import type { ClusterSnapshot, ClusterView } from '@muster/core';
 
 type View = Pick<ClusterView, 'snapshot' | 'onChange'>;
 
-/** Waits for a snapshot that fits, without a timer. It also ends when the signal aborts. */
+/** Resolves when a snapshot satisfies `fits`, or when the signal aborts. There is no timeout. */
 export function untilSnapshot(
   view: View,
   fits: (snapshot: ClusterSnapshot) => boolean,
@@ -23,7 +23,7 @@ export function untilSnapshot(
   });
 }
 
-/** Returns null while the view cannot be read. It reports a change when that is over. */
+/** Returns the snapshot, or null while the view is unreadable. `onChange` fires on recovery. */
 export function readableSnapshot(view: View): ClusterSnapshot | null {
   try {
     return view.snapshot();

@@ -8,7 +8,7 @@ import { optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 
-/** Where musterd has its files, unless a machine is configured otherwise. */
+/** The default directories of musterd, which a `Files=` destination must not hide. */
 const ownDirectories = ['/var/lib/muster', '/run/muster', '/etc/muster', '/run/credstore'];
 
 const commandOptions = [
@@ -45,14 +45,14 @@ export function checkFiles(
       ...ofType,
       ...layoutProblems(file, layout, ownDirectories),
     ]),
-    // The template has these warnings, so that they are not repeated for each instance.
+    // Only the template gets these warnings, so that they are not repeated for each instance.
     warnings: type === null && templateOf(name) === null ? few(serviceWarnings(file, layout)) : [],
   };
 }
 
 /**
- * Finds what would hide something, or write into the store. The agent asks again, because it knows
- * the values of specifiers and the directories of its musterd.
+ * Finds mounts that would hide a needed path or write into the tree store. The agent repeats this
+ * check with its real specifier values and musterd directories.
  */
 export function layoutProblems(
   file: UnitFile,

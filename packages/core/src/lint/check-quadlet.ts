@@ -20,8 +20,8 @@ import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
 import type { Requirements } from '../options/requirements.ts';
 
 /**
- * Checks what a cluster asks of a Quadlet file. Its keys are left to podman's generator, because
- * they depend on the version. Other units have no findings.
+ * Checks the rules that muster adds for Quadlet files. The keys themselves depend on podman's
+ * version, so they are left to its generator. Other units have no findings.
  */
 export function checkQuadlet(
   file: UnitFile,
@@ -43,7 +43,7 @@ export function checkQuadlet(
       ...fileProblems(file, fileName),
       ...(requirements.onPartition === 'stop' ? cgroupProblems(file) : []),
     ],
-    // The template has these warnings, so that they are not repeated for each instance.
+    // Only the template gets these warnings, so that they are not repeated for each instance.
     warnings:
       templateOf(name) !== null
         ? []
@@ -94,7 +94,7 @@ function fileProblems(file: UnitFile, fileName: string): string[] {
   const missing = [...followNames(file, (name) => embedded.get(name))]
     .filter(([, part]) => part === undefined)
     .map(([name]) => name);
-  // Most relative paths are sources of files. The others would mean nothing on a machine.
+  // Most relative paths become `Files=` sources. The rest would be meaningless on a machine.
   const sources = new Set(
     hostPaths(file).flatMap(({ path, isRelative }) => (isRelative ? path : [])),
   );

@@ -76,7 +76,7 @@ function contentProblems(file: UnitFile, name: string): string[] {
 
 const typesWithoutFiles: ReadonlySet<string> = new Set(['busname', 'scope', 'snapshot']);
 
-/** Unit type → the section with its own options. The other types have none. */
+/** The type-specific section of each unit type. Types that are not listed have none. */
 const typeSections: ReadonlyMap<string, string> = new Map([
   ['automount', 'Automount'],
   ['mount', 'Mount'],

@@ -19,7 +19,7 @@ export function misreadText(file: UnitFile): string[] {
   ];
 }
 
-/** Options for people, in which every character is fine. */
+/** The free-text options, in which any character is fine. */
 const texts: ReadonlySet<string> = new Set(['Description', 'Documentation']);
 
 /**

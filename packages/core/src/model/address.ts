@@ -9,21 +9,21 @@ export interface ReachablePort {
 }
 
 /**
- * The place where clients find one copy of a unit, stored under `address/<unit>/<machine>`. Only the
- * leader writes it. It is on no lease, so that names outlive an outage.
+ * The network address of one copy of a unit, stored under `address/<unit>/<machine>`. Only the
+ * leader writes it. The record has no lease, so that host names keep resolving during an outage.
  */
 export interface Address {
   readonly unit: string;
   readonly machine: string;
-  /** This and the host name are as the machine reported them. `nameTable` checks them. */
+  /** `ip` and `hostname` are unvalidated reports of the machine. `nameTable` validates them. */
   readonly ip: string;
   readonly hostname: string;
   readonly ports: readonly ReachablePort[];
-  /** A copy that is not up counts only for names that have no copy that is up. */
+  /** A name resolves to a copy that is not up only if none of that name's copies is up. */
   readonly isUp: boolean;
-  /** The routes of the copy's file. While they have no copy that serves, proxies hold requests for it. */
+  /** The routes in the copy's file. While no copy serves a route, proxies queue its requests. */
   readonly routes?: readonly Route[] | undefined;
-  /** Only with routes: the copy runs and has passed its check, but fails it now. */
+  /** The copy passed its health check earlier, but fails it now. Set only if it has routes. */
   readonly isFailing?: true | undefined;
   readonly modRevision: Revision;
 }

@@ -23,7 +23,7 @@ export interface Assignment {
   /** Hash of the unit file that the machine has to use, as in `Unit`. */
   readonly hash: string;
   readonly desiredState: Exclude<DesiredState, 'inactive'>;
-  /** The agent restarts a launched unit, or stops a loaded one, once for each increase it sees. */
+  /** A counter. For each increase, the agent restarts a launched unit or stops a loaded one. */
   readonly restarts: number;
   /** When only this counter grows, the agent starts the unit if it is down. Absent means 0. */
   readonly starts?: number;
@@ -33,8 +33,9 @@ export interface Assignment {
    */
   readonly credentialRevision?: Revision;
   /**
-   * The invocation id of a run that is unhealthy, or whose files were replaced. The agent restarts the
-   * unit if this is its present run. Older agents ignore it. It stays until the copy is up again.
+   * The invocation id of a run that is unhealthy or whose files were replaced. The agent restarts
+   * the unit if that run is still the current one. The field stays until the copy is up again, and
+   * older agents ignore it.
    */
   readonly restartOf?: string;
   /** The create revision of `unit/<name>`. */
@@ -49,9 +50,10 @@ export interface Assignment {
    */
   readonly isLeaving?: true;
   /**
-   * A move or a reboot waits until no job runs here. A timer, path unit or socket has the
-   * `desiredState` `loaded` meanwhile, and a job has to be reported anew. The agent stops the
-   * trigger alone. An older agent lets systemd pass the stop on to units that depend on it.
+   * The unit is paused because a move or reboot waits until no job runs here. A paused timer, path
+   * unit or socket has the `desiredState` `loaded`, and the state of a paused job is reported
+   * again. The agent stops only the trigger, whereas an older agent also stops units that depend on
+   * it.
    */
   readonly isPaused?: true;
   /**
@@ -60,21 +62,21 @@ export interface Assignment {
    */
   readonly wasUp?: true;
   /**
-   * Only for a job with `Once=yes`: the run of its content, as in `runs/<unit>`. null: there is none
-   * yet, and the job must not start.
+   * Only for a job with `Once=yes`: the run for its current content, copied from `runs/<unit>`.
+   * Null if no run exists yet, in which case the job must not start.
    */
   readonly run?: Run | null;
-  /** `TimerHistory.stamp` when this record was written. A later trigger does not change it. */
+  /** A timer's `TimerHistory.stamp` at the time of this write. Later triggers do not update it. */
   readonly stamp?: number;
-  /** The unit file names trees. The record is then stored so that an older musterd leaves it alone. */
+  /** The unit names trees, so the record is encoded in a way that an older musterd skips. */
   readonly hasTrees?: true;
-  /** One phrase for people: why the unit is on this machine. */
+  /** A human-readable explanation of why the unit is on this machine. */
   readonly reason: string;
   /** When the leader wrote this record, in ms since the epoch. Absent if it was not recorded. */
   readonly at?: number;
   /**
-   * Create revision of this record. It tells an agent that the unit was taken away and assigned
-   * again. Absent in records that are not stored yet, and where it is not known.
+   * The create revision of this record, by which an agent notices that the unit was withdrawn and
+   * assigned again. Absent if the record is not stored yet, or the revision is unknown.
    */
   readonly createRevision?: Revision;
   readonly modRevision: Revision;
@@ -86,18 +88,18 @@ export interface Assignment {
  */
 export interface Placement {
   readonly unit: string;
-  /** Sorted by machine. A placement without machines is stored only for one of the next three. */
+  /** Sorted by machine. An empty list is stored only together with `failures`, `hash` or `left`. */
   readonly machines: readonly { readonly machine: string; readonly role: Role }[];
   /** Absent if the leader never moved the unit because it had failed (`Reschedule=on-failure`). */
   readonly failures?: PlacementFailures;
   /**
-   * The unit file that the unit had on its last machine. Stored while it has no machine, and its
-   * turn in a rolling change has not come, or that change is not complete.
+   * The hash of the unit file that the unit had on its last machine. Stored while the unit is
+   * unplaced, if its turn in a rolling change has not come or that change is incomplete.
    */
   readonly hash?: string;
   /**
-   * The last machines that the unit has left, whose journals have lines of it. The latest is last.
-   * `at` is in ms since the epoch. A plan leaves it out, and the write adds it.
+   * The machines that the unit left recently, oldest first, whose journals still have its logs.
+   * `at` is in ms since the epoch. Plans omit this field, and the registry adds it when it writes.
    */
   readonly left?: readonly { readonly machine: string; readonly at?: number }[];
   readonly modRevision: Revision;
@@ -123,7 +125,7 @@ export const onPartitions = ['keep', 'stop'] as const;
 
 export type OnPartition = (typeof onPartitions)[number];
 
-/** With a unit file, another unit there could start a successor that must never run twice. */
+/** Whether to withhold the unit file, lest another unit start a copy that must not run twice. */
 export function getsNoFile({ role, onPartition }: Assignment): boolean {
   return role === 'successor' && onPartition === 'stop';
 }

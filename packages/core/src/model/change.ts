@@ -1,34 +1,34 @@
 import type { Revision } from './unit.ts';
 
 /**
- * The rolling change of a template's instances, or of one unit, stored under `change/<name>`. The
- * leader writes it before the first turn, and removes it when the change is complete. Until then it
- * outlasts newer changes, so that the good files stay through a series of bad ones. If a failure
- * keeps it while other instances complete a change, their good files follow. The API only removes
- * failures, for `rollout retry`.
+ * The rolling change of a template's instances or of one unit, stored under `change/<name>`. The
+ * leader writes it before the first turn, and removes it when the change is complete. Newer changes
+ * reuse the record, so the last good files survive a series of bad ones. If a failure keeps the
+ * record alive while other instances complete a change, their good files are updated. The API only
+ * removes failures, for `rollout retry`.
  */
 export interface Change {
-  /** The template, or the unit if it is no instance. */
+  /** The name of the template, or of the unit if it is not an instance. */
   readonly name: string;
-  /** unit → hash of its last good file. A unit is missing if no instance was up with its old file. */
+  /** The hash of each unit's last good file. Missing if no instance was up with its old file. */
   readonly good: ReadonlyMap<string, string>;
-  /** The requests that have not been carried out completely, or not proven yet. */
+  /** The requests whose units are not all updated and available yet. */
   readonly requests: readonly RollingRequest[];
   /** At most one for each request. */
   readonly failures: readonly ChangeFailure[];
-  /** For a global unit: the machines that have had their turn, and have not proven the change yet. */
+  /** For a global unit, the machines that had their turn but whose copy is not yet available. */
   readonly trials: readonly string[];
-  /** Invocation ids of crashed runs whose failure was lifted. Their states still name them. */
+  /** Invocation ids of crashes to ignore: their failure was cleared, but states still list them. */
   readonly forgiven: readonly string[];
   readonly createRevision: Revision;
   readonly modRevision: Revision;
 }
 
-/** Units that were changed together. */
+/** One request that changed several units together as a rolling change. */
 export interface RollingRequest {
-  /** Their `Unit.rolling.id`. */
+  /** The `Unit.rolling.id` that the units of this request share. */
   readonly id: string;
-  /** They are only restarted, with the file that they had before. */
+  /** The request only restarts the units, and does not change their file. */
   readonly isRestart?: true;
 }
 
@@ -47,27 +47,27 @@ export const changeFailureCodes = [
   'companion',
 ] as const;
 
-/** The first copy that has failed with a change. While this is stored, no further one gets it. */
+/** The first copy that failed in a rolling change. While it is stored, the change is halted. */
 export interface ChangeFailure extends RollingRequest {
-  /** The file with which the copy has failed. */
+  /** The hash of the unit file with which the copy failed. */
   readonly hash: string;
   readonly unit: string;
   readonly machine: string;
-  /** Identifies the failed run in the journal of its machine. null: there is none. */
+  /** Identifies the failed run in the journal of its machine. Null if there is none. */
   readonly invocationId: string | null;
   readonly code: (typeof changeFailureCodes)[number];
-  /** One phrase for people: `GET http://10.0.0.1:8080/up: 500, for 30s (CheckStartSec=)`. */
+  /** A human-readable reason, like `GET http://10.0.0.1:8080/up: 500, for 30s (CheckStartSec=)`. */
   readonly reason: string;
-  /** The copies that go back to their last good file, or have done so. */
+  /** The copies that are being, or have been, rolled back to their last good file. */
   readonly rolledBack: readonly { readonly unit: string; readonly machine: string }[];
 }
 
-/** A write of `change/<name>`. It is made only while the record has the mod revision `expect`. */
+/** A compare-and-swap write of `change/<name>`. */
 export interface ChangeWrite {
   readonly name: string;
-  /** null removes the record. */
+  /** Null removes the record. */
   readonly record: ChangeContent | null;
-  /** 0: there is none. */
+  /** The mod revision that the record must have, or 0 if it must not exist. */
   readonly expect: Revision;
 }
 

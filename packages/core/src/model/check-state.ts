@@ -4,18 +4,19 @@ import { readExit } from './exit-status.ts';
 import type { ProcessExit } from './exit-status.ts';
 
 /**
+ * The statuses of a health check:
  * - `pending`: the run has not passed yet, and `CheckStartSec=` is not over.
  * - `passing`: the copy is up.
  * - `failing`: the copy is unhealthy.
  */
 export const checkStatuses = ['pending', 'passing', 'failing'] as const;
 
-/** The outcome of the check of one run. Readers and workers see it, so it holds no body or output. */
+/** The health check state of one run. Readers and workers see it, so it has no body or output. */
 export interface CheckState {
   readonly status: (typeof checkStatuses)[number];
-  /** The run has passed at some time. */
+  /** The health check has passed at least once during this run. */
   readonly hasPassed: boolean;
-  /** The check has changed, and `status` is still that of the one before. */
+  /** The definition of the check has changed, and `status` is still from the previous one. */
   readonly isOutdated?: true;
   /**
    * The unit has no `Check=`, and this is podman's verdict on its `HealthCmd=`. It is only shown:
@@ -28,31 +29,31 @@ export interface CheckState {
 
 export interface CheckFault {
   /**
-   * The kind of answer: `status`, `redirect`, `timeout`, `refused`, `connection`, `exit`,
-   * `container`, or `no-verdict` if podman has none yet or no probe can be made. A later version
-   * may write others.
+   * The kind of failure: `status`, `redirect`, `timeout`, `refused`, `connection`, `exit`,
+   * `container`, or `no-verdict` if podman has no result yet or the probe could not be made. Later
+   * versions may add other codes.
    */
   readonly code: string;
-  /** For people: `GET http://10.0.0.1:8080/up`. */
+  /** The probe's request, for display: `GET http://10.0.0.1:8080/up`. */
   readonly question: string;
-  /** For people: `500`, or `no answer in 2s`. */
+  /** The probe's response, for display: `500`, or `no answer in 2s`. */
   readonly answer: string;
 }
 
-/** A run that has ended without a request, and that systemd may have replaced since. */
+/** A run of a service that ended unrequested. systemd may have restarted the service since. */
 export interface Crash {
-  /** null: it is not known. */
+  /** systemd's id of the crashed run, or null if it is unknown. */
   readonly invocationId: string | null;
-  /** systemd's `Result` of that run. `unknown`: neither systemd nor its journal tells. */
+  /** systemd's `Result` of the run, or `unknown` if neither systemd nor its journal has it. */
   readonly result: string;
   readonly exit?: ProcessExit;
-  /** The time from its start to its end, in ms. */
+  /** The time from the start of the run to the crash, in ms. */
   readonly ranMs: number;
-  /** The part of `ranMs` in which it was active. 0: its start has failed. */
+  /** The part of `ranMs` during which the unit was active. 0 if the start itself failed. */
   readonly upMs: number;
 }
 
-/** A unit's file and its program have a say in these texts, which end up on terminals. */
+/** Parses a check state. Its texts come from the unit, so they are escaped for terminals. */
 export function readCheckState(f: Fields): CheckState {
   return {
     status: f.oneOf('status', checkStatuses),

@@ -8,7 +8,7 @@ export interface Brake {
   readonly isOn: boolean;
   /** The absent machines whose failover is stopped, or was until the brake went off. Sorted. */
   readonly machines: readonly string[];
-  /** One phrase for people: why failover is stopped, or why it is allowed again. */
+  /** A human-readable explanation of why failover is stopped, or why it is allowed again. */
   readonly reason: string;
   /** When the leader wrote this record, in ms since the epoch. */
   readonly at: number;
@@ -29,7 +29,7 @@ export type Packing = (typeof packings)[number];
  */
 export interface Policy {
   readonly placement: Packing;
-  /** `auto`: the leader starts a rebalance when a machine has joined. Absent: only users do. */
+  /** With `auto`, the leader starts a rebalance when a machine joins. Otherwise only users do. */
   readonly rebalance?: 'auto';
   readonly origin: Origin;
   readonly modRevision: Revision;
@@ -44,14 +44,14 @@ export interface CorruptRecord {
 /** The machine whose musterd places units, stored under `leader`. */
 export interface Leader {
   readonly machine: string;
-  /** URL of the leader's API. null if the API has no TCP listener. */
+  /** URL of the leader's API. Null if the API has no TCP listener. */
   readonly apiUrl: string | null;
   /** The `recordVersion` of its musterd. Absent means 0. */
   readonly recordVersion?: number;
   /** When it was elected, in ms since the epoch. Absent if it was not recorded. */
   readonly at?: number;
-  /** etcd does not allow this leader to compact it, so that it grows until it is full. */
+  /** etcd denies this leader permission to compact, so the database grows until it is full. */
   readonly isCompactionRefused?: true;
-  /** The leader's fence: etcd refuses its writes as soon as the `leader` key has another one. */
+  /** The leader's fence. etcd rejects its writes once the `leader` key has been created anew. */
   readonly createRevision: Revision;
 }

@@ -2,12 +2,12 @@ import type { RouteCertificate } from './route.ts';
 import type { Origin, Revision } from './unit.ts';
 
 /**
- * The public facts of a secret, stored under `credential/<name>`. The API writes the value in the
- * same transaction, outside of the prefix that workers, lists and events read.
+ * The metadata of a secret, stored under `credential/<name>`. The API writes the value in the same
+ * transaction, outside of the prefix that workers, lists and events read.
  */
 export interface Credential {
   readonly name: string;
-  /** In bytes. */
+  /** The size of the value, in bytes. */
   readonly size: number;
   readonly origin: Origin;
   /**
@@ -15,22 +15,22 @@ export interface Credential {
    * after `--no-restart`, and 0 if no value has asked for restarts.
    */
   readonly restartRevision: Revision;
-  /** A musterd that did not supply `ImportCredential=` and `Secret=` has set `restartRevision`. */
+  /** `restartRevision` was set by a musterd too old to supply `ImportCredential=` and `Secret=`. */
   readonly predatesImports?: true;
   /** Only for `route-tls.NAME` and `route-acme.HOST`, whose values are a key with its chain. */
   readonly certificate?: RouteCertificate | undefined;
-  /** Where the value before this one is kept. Absent: there is none, or it was discarded. */
+  /** The storage slot with the previous value. Absent if there is none, or it was discarded. */
   readonly formerSlot?: 'a' | 'b';
-  /** No copy has passed its check with this value yet. If one fails first, the leader rolls back. */
+  /** No copy has passed its health check with this value yet. A failure causes a rollback. */
   readonly isOnTrial?: true;
-  /** Why the leader has brought this value back. The one that failed is now the former value. */
+  /** Why the leader rolled back to this value. The failed value is now the previous one. */
   readonly rollback?: string | undefined;
   readonly modRevision: Revision;
 }
 
 /**
- * Returns the `restartRevision` as it counts for one unit. An upgrade restarts nothing for a value
- * that was set before muster gave it to that unit.
+ * Returns the `restartRevision` that applies to one unit. An upgrade of muster must not restart a
+ * unit for an imported credential that was set before muster supplied imports.
  * @param isImported - as in `NamedCredential`
  */
 export function restartRevisionFor(
@@ -40,22 +40,22 @@ export function restartRevisionFor(
   return isImported && credential?.predatesImports ? 0 : (credential?.restartRevision ?? 0);
 }
 
-/** systemd loads no more for one unit, all its credentials and their names together. */
+/** systemd's limit on the total size of a unit's credentials, including their names. */
 export const maxCredentialBytes = 1024 * 1024;
 
-/** Returns why a credential cannot have this name, or null. The name becomes that of a file. */
+/** Returns why this is not a valid credential name, or null. The name is used as a file name. */
 export function credentialNameProblem(name: string): string | null {
   if (/^\w[\w.@-]{0,199}$/.test(name)) return null;
   return `${JSON.stringify(name.slice(0, 60))} cannot be the name of a credential: use up to 200 letters, digits and "_.@-", and begin with a letter or a digit`;
 }
 
-/** How the names of the credentials begin that only entry machines get. */
+/** The name prefixes of the proxy's credentials, which only entry machines receive. */
 export const proxyCredentials = {
   /** The leader's certificate for a host, from ACME or the internal CA. */
   issued: 'route-acme.',
-  /** An operator's certificate. */
+  /** A certificate that an operator has supplied. */
   own: 'route-tls.',
-  /** An operator's lines for a host, for `global`, or whole `sections`. */
+  /** An operator's HAProxy configuration for a host, for `global`, or for whole `sections`. */
   directives: 'route-haproxy.',
 } as const;
 

@@ -5,7 +5,7 @@ export interface ProcessExit {
   readonly code: (typeof exitCodes)[number];
   /** The exit status if `code` is `exited`, else the number of the signal. */
   readonly status: number;
-  /** The process is not the main one, but that of this option, such as `ExecStartPost`. */
+  /** The unit option that ran the process, such as `ExecStartPost`. Absent for the main process. */
   readonly option?: string;
 }
 
@@ -20,7 +20,7 @@ export function readExit(f: Fields): ProcessExit {
   };
 }
 
-/** @see systemd.exec(5), "Process Exit Codes" */
+/** The names of exit statuses, from "Process Exit Codes" in systemd.exec(5). */
 const statusNames: ReadonlyMap<number, string> = new Map([
   [0, 'SUCCESS'],
   [1, 'FAILURE'],
@@ -62,7 +62,7 @@ function signalName(signal: number): string {
   return signalNames[signal - 1] ?? String(signal);
 }
 
-/** Values of systemd's `Result` that say less than the exit status does. */
+/** Values of systemd's `Result` that add nothing to the exit status, and so are not shown. */
 const plainResults: readonly string[] = ['exit-code', 'signal', 'core-dump'];
 
 /**

@@ -7,13 +7,13 @@ import type { Origin, Revision } from './unit.ts';
 export interface Home {
   readonly unit: string;
   readonly machine: string;
-  /** It is noted here, because an absent machine has no record. */
+  /** The machine's host name, copied here because an absent machine has no record of its own. */
   readonly hostname?: string;
   /** The user who has moved the unit. Absent if the leader chose the machine. */
   readonly origin?: Origin;
   /**
-   * The units whose data this one takes over, as after a rename. It is not placed before they are
-   * destroyed and have ended. Its first assignment removes the field.
+   * The units whose data this unit inherits, as after a rename. The unit is not placed until they
+   * are destroyed and have stopped. Its first assignment removes the field.
    */
   readonly inheritedFrom?: readonly string[];
   readonly modRevision: Revision;

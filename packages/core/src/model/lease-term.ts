@@ -12,9 +12,9 @@ export interface LeaseTerm {
  * When units with `OnPartition=stop` have to end if no further renewal is answered. Boot-clock ms.
  */
 export interface LeaseDeadlines {
-  /** From then on the units are stopped, and none can be started. */
+  /** From this time on, the units are stopped and cannot be started. */
   readonly stopAt: number;
-  /** From then on their remaining processes get SIGKILL. */
+  /** From this time on, the remaining processes of the units get SIGKILL. */
   readonly killAt: number;
 }
 

@@ -1,6 +1,6 @@
 import type { Origin, Revision } from './unit.ts';
 
-/** The ports from `first` to `last`, with both, for every protocol. */
+/** An inclusive range of ports, for every protocol. */
 export interface PortSpan {
   readonly first: number;
   readonly last: number;
@@ -9,26 +9,26 @@ export interface PortSpan {
 /** The limits say what a project may use. A project that has limits is always confined. */
 export interface ProjectLimits {
   readonly project: string;
-  /** The greatest sum of `MemoryMax=`. */
+  /** The quota for the sum of `MemoryMax=` over the project's units. */
   readonly memoryBytes: number;
-  /** The greatest sum of `CPUQuota=`, in thousandths of a CPU. */
+  /** The quota for the sum of `CPUQuota=` over the project's units, in thousandths of a CPU. */
   readonly milliCpus: number;
   readonly units: number;
-  /** Empty: its units cannot listen on a port of their choice. */
+  /** The ports on which the units may listen. If empty, they cannot choose any port. */
   readonly ports: readonly PortSpan[];
   /** The hosts that `Route=` may name. */
   readonly hosts: readonly string[];
-  /** Conditions in the syntax of `MachineMetadata=`. Empty: every machine. */
+  /** The allowed machines, in the syntax of `MachineMetadata=`. An empty list allows all. */
   readonly machines: readonly string[];
-  /** The words of `IPAddressDeny=`. Empty: no address is denied. */
+  /** The values for `IPAddressDeny=`. An empty list denies nothing. */
   readonly denyAddresses: readonly string[];
 }
 
-/** The record `limits/<project>`. It outlasts the project, which can be destroyed and applied again. */
+/** The record `limits/<project>`. It stays if the project is destroyed and applied again. */
 export interface StoredLimits extends ProjectLimits {
   readonly origin: Origin;
   readonly modRevision: Revision;
 }
 
-/** All confined projects. null: the record does not parse. */
+/** The limits of all confined projects, by project. A value is null if its record is corrupt. */
 export type LimitsByProject = ReadonlyMap<string, StoredLimits | null>;

@@ -1,7 +1,7 @@
 /**
- * Returns the host names by which machines can be shown, by id. A machine chooses its name itself,
- * so one is left out if it is not unique, has unusual characters, or looks like an option or an id.
- * Such a machine is shown by its id.
+ * Returns the display name of each machine, by id. Machines choose their own host names, so a name
+ * is omitted if it is not unique, has unusual characters, or looks like an option or an id. Such a
+ * machine is shown by its id.
  * @param machines - the first entry with a host name counts for each id
  */
 export function machineNames(

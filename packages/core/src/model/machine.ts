@@ -16,7 +16,7 @@ export interface Capacity {
   readonly tasks?: number;
   /** Numbers of the CPUs that are online, in the kernel's notation: `0-3,6`. */
   readonly cpuList?: string;
-  /** The part that is reserved for the machine itself. Units get the rest. Absent: nothing. */
+  /** The resources that are reserved for the host itself, if any. Units get the rest. */
   readonly reserved?: {
     readonly cpus: number;
     readonly memoryBytes: number;
@@ -57,42 +57,42 @@ export interface Machine {
    */
   readonly bootId: string;
   readonly hostname: string;
-  /** IP address under which clients reach the machine's services. null if none was found. */
+  /** IP address under which clients reach the machine's services. Null if none was found. */
   readonly address: string | null;
-  /** URL under which other daemons reach its API. null if the API has no TCP listener. */
+  /** URL under which other daemons reach its API. Null if the API has no TCP listener. */
   readonly apiUrl: string | null;
   /** From the machine's configuration. `MachineSettings` can override single keys. */
   readonly metadata: Metadata;
   readonly capacity: Capacity;
   readonly version: string;
-  /** In systemd's names, such as `x86-64`. Absent if its musterd is older. */
+  /** The CPU architecture in systemd's spelling, such as `x86-64`. Absent with an older musterd. */
   readonly architecture?: string | undefined;
-  /** It is a keeper, or was one, and had no room for a tree. */
+  /** The machine is or was a keeper, and had too little disk space for a tree. */
   readonly lacksRoomForTrees?: true | undefined;
-  /** The version of its podman. Absent if it has none, or one without Quadlet. */
+  /** The version of podman on the machine. Absent if podman is missing or has no Quadlet. */
   readonly podman?: string | undefined;
-  /** The version of its HAProxy, such as `2.6.12`. Absent if it has none. */
+  /** The version of HAProxy on the machine, such as `2.6.12`. Absent if it is not installed. */
   readonly haproxy?: string | undefined;
-  /** Its systemd cannot make the sandbox of a confined unit, because it is a user's or too old. */
+  /** The machine cannot sandbox confined units, as its systemd is too old or a user manager. */
   readonly cannotConfine?: true | undefined;
-  /** Its systemd ignores `SocketBindDeny=`, so a confined program can take any free port. */
+  /** The machine's systemd ignores `SocketBindDeny=`, so confined units can bind any free port. */
   readonly lacksPortFilter?: true | undefined;
-  /** One sentence: why musterd cannot keep the names in its hosts file. Absent if it can. */
+  /** The reason why musterd cannot update the hosts file. Absent if it can. */
   readonly hostsProblem?: string | undefined;
   /** Why musterd cannot write to its state or runtime directory. Absent if it can. */
   readonly diskProblem?: string | undefined;
   /**
-   * The address with which it has joined, if it no longer has that. It keeps its units and gets no new
-   * ones, and `address` is one that it has.
+   * The IP address with which the machine joined, if it has lost that address. The machine keeps
+   * its units but gets no new ones, and `address` is then one that it does have.
    */
   readonly lostAddress?: string | undefined;
-  /** Absent if its clock agrees with the leader's, or the two could not be compared. */
+  /** Absent if the machine's clock agrees with the leader's, or could not be compared. */
   readonly clockSkew?: ClockSkew | undefined;
-  /** The `recordVersion` of its musterd. Absent means 0. */
+  /** The `recordVersion` of the machine's musterd. Absent means 0. */
   readonly recordVersion?: number;
   /**
    * When musterd was stopped on purpose, in ms since the epoch. Its units run on, but no agent
-   * watches them, and the machine gets no new ones. null while musterd runs.
+   * watches them, and the machine gets no new ones. Null while musterd runs.
    */
   readonly awaySince: number | null;
   /**
@@ -117,7 +117,7 @@ export interface ClockSkew {
   /** The id of the machine that led when the clocks were compared. */
   readonly leader: string;
   readonly ms: number;
-  /** Absent: the clock is ahead. */
+  /** Set if the machine's clock is behind the leader's. Otherwise it is ahead. */
   readonly isBehind?: true;
 }
 
@@ -127,7 +127,7 @@ export interface ClockSkew {
  */
 export interface MachineSettings {
   readonly machine: string;
-  /** null removes a key that the machine's configuration sets. */
+  /** Null removes a key that the machine's configuration sets. */
   readonly metadata: Readonly<Record<string, string | null>>;
   /** Absent if it was not recorded. */
   readonly origin?: Origin;
@@ -135,12 +135,11 @@ export interface MachineSettings {
 }
 
 /**
- * Says that an absent machine will not be back soon. Its units move to other machines even while
- * the brake stops failover. Stored under `loss/<machine>`.
+ * Declares that an absent machine will not be back soon, so that its units fail over even while the
+ * brake is on. Stored under `loss/<machine>`.
  *
- * The API writes it for an operator, or the machine itself at the end of its shutdown. The machine
- * removes it when it registers again. The leader removes it when nothing is assigned to the
- * machine.
+ * The API writes the record for an operator, and a machine writes its own at the end of a shutdown.
+ * The machine removes it on registering again, and the leader once nothing is assigned there.
  */
 export interface Loss {
   readonly machine: string;

@@ -2,21 +2,21 @@ import type { Origin, Revision } from './unit.ts';
 import type { Period } from './update.ts';
 
 /**
- * The maintenance of a machine by operators, stored under `maintenance/<machine>`. The API writes
- * it, and the leader the task. The record stays when the machine is absent, so that a cordoned
- * machine is still cordoned after a reboot.
+ * The cordon and the drain or reboot of a machine, stored under `maintenance/<machine>`. The API
+ * writes the record, and the leader advances its task. The record stays while the machine is
+ * absent, so that a cordon survives a reboot.
  */
 export interface Maintenance {
   readonly machine: string;
-  /** The machine takes no new units. Those that it has stay there. Absent: it takes new ones. */
+  /** If present, the machine gets no new units, but keeps those that it has. */
   readonly cordon?: Cordon;
-  /** Absent: there is none. A machine whose task has begun takes no new units either. */
+  /** The pending drain or reboot. Once the task has begun, the machine gets no new units. */
   readonly task?: MachineTask;
-  /** An operator has ended its check. It is not rebooted unasked for this boot and version again. */
+  /** An operator ended the post-reboot check. No update reboots this boot and version again. */
   readonly accepted?: Pick<RebootTask, 'bootId' | 'nextVersion'>;
   /**
-   * When the latest updates rebooted the machine without bringing a new version of the system or the
-   * kernel, in ms since the epoch. Absent: none did.
+   * The times of recent automatic reboots that changed neither the OS nor the kernel version, in ms
+   * since the epoch. They reveal a reboot loop. Absent if there were none.
    */
   readonly futileReboots?: readonly number[];
   readonly modRevision: Revision;
@@ -24,14 +24,14 @@ export interface Maintenance {
 
 interface Cordon {
   readonly origin: Origin;
-  /** The words of the operator. Absent if there were none. */
+  /** The reason that the operator gave for the cordon, if any. */
   readonly reason?: string;
 }
 
-/** `drained`: every unit that could go has left the machine. This stays until it is uncordoned. */
+/** `drained` means that all movable units have left. It lasts until the machine is uncordoned. */
 export const drainStates = ['draining', 'drained'] as const;
 
-/** The units of a machine move to other machines, as far as others can take them. */
+/** A drain moves the units of a machine to other machines, as far as those can take them. */
 export interface DrainTask {
   readonly type: 'drain';
   readonly origin: Origin;
@@ -42,33 +42,34 @@ export interface DrainTask {
   readonly since: number;
   /** How many units the machine had when the drain began. */
   readonly units: number;
-  /** Units that did not run on any machine that was tried → why. They are not tried again. */
+  /** The error of each unit that failed on every machine tried. These units are not retried. */
   readonly failed?: Readonly<Record<string, string>>;
 }
 
 /**
- * - `waiting`: somebody has asked for the reboot, and it may not begin yet.
- * - `draining`: the units leave the machine.
- * - `rebooting`: the machine has the permission to end the boot `bootId`.
- * - `checking`: it has booted again, and has to be well for a while.
+ * The stages of a reboot:
+ * - `waiting`: the reboot was requested, but may not begin yet.
+ * - `draining`: the units are leaving the machine.
+ * - `rebooting`: the machine has permission to end the boot `bootId`.
+ * - `checking`: the machine has booted again, and has to stay healthy for a while.
  */
 export const rebootStates = ['waiting', 'draining', 'rebooting', 'checking'] as const;
 
-/** A machine is drained, rebooted and checked. Past `waiting` it takes a slot of its group. */
+/** Drains, reboots and checks a machine. After `waiting`, it occupies a slot of its group. */
 export interface RebootTask extends Omit<DrainTask, 'type' | 'state'> {
   readonly type: 'reboot';
   readonly state: (typeof rebootStates)[number];
-  /** The leader has begun it, because the machine needs a reboot. Absent: a user has asked. */
+  /** The leader started the reboot because the machine needs one. Absent if a user requested it. */
   readonly isUpdate?: true;
-  /** A user has asked for it while the machine was checked after an earlier reboot. */
+  /** A user requested this reboot while the machine was in `checking` after an earlier one. */
   readonly isRepeated?: true;
-  /** Only jobs are left to wait for. Their triggers are stopped until the machine has booted. */
+  /** The drain only waits for jobs now. Their triggers are stopped until the machine has booted. */
   readonly pausesJobs?: true;
-  /** The reboot is one too many of `Maintenance.futileReboots`. Only an operator ends the check. */
+  /** `Maintenance.futileReboots` shows a reboot loop, so only an operator can end `checking`. */
   readonly isLooping?: true;
-  /** The boot that is to end. While the machine is checked: the boot that is checked. */
+  /** The id of the boot that is to end or, during `checking`, of the new boot. */
   readonly bootId: string;
-  /** This and the next three are noted here, because an absent machine has no record. */
+  /** This field and the next three are copied here, because an absent machine has no record. */
   readonly group: string;
   readonly hostname?: string;
   readonly zone?: string;
@@ -77,23 +78,23 @@ export interface RebootTask extends Omit<DrainTask, 'type' | 'state'> {
   readonly version?: string;
   /** The release of the kernel before the reboot. */
   readonly kernel?: string;
-  /** The machine needed the reboot, and must not need it afterwards. */
+  /** The machine reported that it needed a reboot, and must no longer report that afterwards. */
   readonly wasNeeded?: true;
-  /** As `nextVersion` in `MachineSystem`. */
+  /** The OS version that the reboot should bring, as in `MachineSystem`. */
   readonly nextVersion?: string;
-  /** Units of the host and of the cluster that had failed there. Absent: not reported yet. */
+  /** The host and cluster units that had failed before the reboot. Absent until reported. */
   readonly failedBefore?: readonly string[];
-  /** The machine may use the permission only while its own clock is within this period. */
+  /** The machine may reboot only while its own clock is within this period. */
   readonly window?: Period;
-  /** The failure. No other machine of the group is rebooted until this one is through. */
+  /** Why the reboot has failed. No other machine of the group reboots until this one is done. */
   readonly problem?: string;
-  /** Present if `problem` is that the machine did not get well: what was wrong at that time. */
+  /** The health problem at the time of the failure, if the machine did not become healthy. */
   readonly ailment?: string;
 }
 
 export type MachineTask = DrainTask | RebootTask;
 
-/** Whether the record keeps new units away from its machine. */
+/** Whether the machine is cordoned, or has begun a drain or reboot, and so gets no new units. */
 export function takesNoUnits(record: Maintenance | undefined): record is Maintenance {
   return (
     record !== undefined &&
@@ -101,7 +102,7 @@ export function takesNoUnits(record: Maintenance | undefined): record is Mainten
   );
 }
 
-/** Says what ends the problem of a task with `isLooping`. */
+/** Returns the advice that tells an operator how to end a reboot loop (`isLooping`). */
 export function loopRemedy(machine: string): string {
   return `mend what asks for the reboots (updates.needed or /run/reboot-required), then run \`musterctl uncordon ${machine}\``;
 }

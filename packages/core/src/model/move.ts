@@ -10,12 +10,12 @@ export type MoveOrder = (typeof moveOrders)[number];
 
 /** A unit that moves to another machine, with all units that `MachineOf=` ties to it. */
 export interface PlannedMove {
-  /** Sorted. */
+  /** The names of the moving units, sorted. */
   readonly units: readonly string[];
   readonly from: string;
   readonly to: string;
   readonly order: MoveOrder;
-  /** One phrase for people. */
+  /** A human-readable explanation of the move. */
   readonly reason: string;
 }
 
@@ -28,11 +28,11 @@ export interface StartedMove extends PlannedMove {
   readonly revisions: readonly Revision[];
 }
 
-/** The origin of a move that is not part of a rebalance. */
+/** The requester of a move that is not part of a rebalance. */
 export type MoveAsker =
   | { readonly type: 'drain'; readonly machine: string }
   | { readonly type: 'user'; readonly by: string }
-  /** A unit that is not to be down gets its new content on another machine. */
+  /** A rolling change starts the new version on another machine, to avoid downtime. */
   | {
       readonly type: 'rolling';
       /** Mod revision of `unit/<name>` with the new content, or of a newer credential. */
@@ -42,15 +42,15 @@ export type MoveAsker =
 /** A move of a drain, or one that a user asked for. */
 export interface RequestedMove extends StartedMove {
   readonly asker: MoveAsker;
-  /** Machines on which the units did not run in earlier attempts. */
+  /** The machines on which the units failed in earlier attempts of this move. */
   readonly failedOn: readonly string[];
-  /** The units were down before, so that a failure on the new machine says nothing about it. */
+  /** The units were down before the move, so a failure does not count against the new machine. */
   readonly wasDown?: true;
-  /** The units that were not up before the move, as for `Assignment.wasUp`. Absent: all were. */
+  /** The units that were not up before the move (see `Assignment.wasUp`). Absent if all were up. */
   readonly down?: readonly string[];
-  /** Why the units did not run on the new machine. Set until they are back on the old one. */
+  /** Why the units failed on the new machine. Set until they are back on the old machine. */
   readonly failure?: string;
-  /** No other machine is tried. Only a rolling change is kept like this, until it is replaced. */
+  /** The move was given up. Only a rolling change's move is then kept, until it is superseded. */
   readonly isOver?: true;
 }
 
@@ -63,7 +63,7 @@ export interface RequestedMoves {
   readonly modRevision: Revision;
 }
 
-/** Leaves out failed rolling changes, which are only remembered. */
+/** Returns the moves in progress, without the abandoned moves of failed rolling changes. */
 export function movesUnderWay(requested: RequestedMoves | null): readonly RequestedMove[] {
   return (requested?.moves ?? []).filter(({ isOver }) => isOver !== true);
 }
@@ -84,7 +84,7 @@ export const rebalanceEnds = ['stopped', 'failed'] as const;
  */
 export interface Rebalance {
   readonly origin: Origin;
-  /** The rebalance ends after this many moves. null: after all that improve the placement. */
+  /** The maximum number of moves. If null, the rebalance goes on while moves improve placement. */
   readonly limit: number | null;
   /** How many moves may be under way at once, at least 1. */
   readonly atOnce: number;
@@ -95,7 +95,7 @@ export interface Rebalance {
   /** If this is set, the leader begins no more moves, and only completes those under way. */
   readonly end?: {
     readonly type: (typeof rebalanceEnds)[number];
-    /** One phrase for people. */
+    /** A human-readable explanation of why the rebalance ended. */
     readonly reason: string;
   };
   readonly modRevision: Revision;
@@ -103,8 +103,8 @@ export interface Rebalance {
 
 /** The moves that a rebalance would make now. */
 export interface RebalancePlan {
-  /** Why no move can begin now, a sentence without its full stop. null if one can. */
+  /** Why no move can begin now, as a sentence without a full stop. Null if a move can begin. */
   readonly obstacle: string | null;
-  /** In the order in which the leader would make them. `gain` says what the move improves. */
+  /** The moves in execution order. `gain` describes what each move improves. */
   readonly moves: readonly (PlannedMove & { readonly gain: string })[];
 }

@@ -3,14 +3,14 @@ import type { Origin, Revision } from './unit.ts';
 export const notifyFormats = ['json', 'text', 'chat'] as const;
 export const maxNotifyAfterMs = 24 * 3600_000;
 
-/** Says who is told about causes. It is stored under `notify`, without the URLs. */
+/** The settings of alerts about causes, stored under `notify`. The secret URLs are kept apart. */
 export interface NotifySettings {
   readonly hasWebhook: boolean;
-  /** This service is run instead of a webhook. */
+  /** The service that is run for each alert instead of calling a webhook, or null. */
   readonly unit: string | null;
   readonly hasHeartbeat: boolean;
   readonly format: (typeof notifyFormats)[number];
-  /** A cause begins when it has held this long in total. */
+  /** A cause is reported once it has lasted this long in total. */
   readonly afterMs: number;
   readonly origin: Origin;
   readonly modRevision: Revision;
@@ -22,7 +22,7 @@ export interface NotifyUrls {
   readonly heartbeat: string | null;
 }
 
-/** A cause whose beginning is reported. Its key names what it is about, whatever the symptom is. */
+/** An ongoing cause that was reported. Its key identifies the subject, whatever the symptom. */
 export interface OpenCause {
   readonly key: string;
   readonly code: string;
@@ -30,22 +30,22 @@ export interface OpenCause {
 }
 
 export interface CauseChange extends OpenCause {
-  /** The id stays the same if the change is sent again. */
+  /** The id stays the same when the alert is resent, so that receivers can drop duplicates. */
   readonly id: string;
   readonly state: 'began' | 'ended';
   readonly why: string;
-  /** In ms since the epoch. */
+  /** When the cause began or ended, in ms since the epoch. */
   readonly at: number;
 }
 
-/** The leader stores this under `notified` before each call, so that the next leader can go on. */
+/** The delivery state of alerts, stored under `notified` before each send for the next leader. */
 export interface Notified {
   readonly open: readonly OpenCause[];
-  /** The oldest change comes first. */
+  /** The queue of undelivered alerts, oldest first. */
   readonly unsent: readonly CauseChange[];
-  /** So many older changes have found no room in `unsent`. */
+  /** The number of older alerts that were dropped because `unsent` was full. */
   readonly dropped: number;
-  /** Says why the last call has failed, and since when calls fail, in ms since the epoch. */
+  /** The error of the last delivery, and since when deliveries fail, in ms since the epoch. */
   readonly failure?: { readonly why: string; readonly since: number } | undefined;
   readonly modRevision: Revision;
 }

@@ -1,7 +1,7 @@
 import type { Leader } from './cluster.ts';
 import type { Machine } from './machine.ts';
 
-/** The first `recordVersion` with each feature. `moves`: cordons, drains and rolling changes. */
+/** The first `recordVersion` of each feature. `moves` has cordons, drains and rolling changes. */
 const firstVersions = {
   moves: 1,
   projects: 2,
@@ -25,7 +25,7 @@ const firstVersions = {
 
 export type Feature = keyof typeof firstVersions;
 
-/** Whether the musterd of a machine, or of the leader, knows the records of a feature. */
+/** Whether the musterd of a machine, or of the leader, is new enough to support a feature. */
 export function knowsFeature(
   { recordVersion = 0 }: { readonly recordVersion?: number },
   feature: Feature,
@@ -34,8 +34,8 @@ export function knowsFeature(
 }
 
 /**
- * Returns the ids of machines whose musterd does not know the records of a feature, and would
- * ignore them as the leader. The leader has no presence record if its agent is disabled.
+ * Returns the ids of the machines whose musterd is too old for a feature, and would ignore its
+ * records as the leader. The leader is checked separately, as it has no presence without an agent.
  */
 export function olderMachines(
   {

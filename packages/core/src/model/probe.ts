@@ -1,19 +1,19 @@
-/** A TCP port of the unit's own machine. */
+/** The TCP port that a probe connects to, on the unit's own machine. */
 export interface Listener {
-  /** `autoPort` for `Ports=auto`, and in a template whose instances have different ports. */
+  /** Equals `autoPort` for `Ports=auto`, or in a template whose ports depend on the instance. */
   readonly port: number;
-  /** The only address on which the unit listens. null: the one on which clients reach the machine. */
+  /** The address that the unit binds. If null, the probe uses the machine's address for clients. */
   readonly address: string | null;
 }
 
-/** The question that `Check=` asks a copy. */
+/** The health probe that `Check=` configures. */
 export type Probe =
   | ({
       readonly type: 'http';
       readonly isTls: boolean;
-      /** The Host header. It never says where the probe connects to. */
+      /** The value of the Host header. It has no effect on where the probe connects. */
       readonly host: string | null;
-      /** With its query, and ready to be sent. */
+      /** The request path with its query string, already URL-encoded. */
       readonly path: string;
     } & Listener)
   | ({ readonly type: 'tcp' } & Listener)

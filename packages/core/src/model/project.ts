@@ -6,23 +6,23 @@ export const projectNamePattern = /^[a-z0-9-]{1,63}$/;
 export const maxProjectUnits = 10_000;
 
 /**
- * The units that one directory of unit files owns, stored under `project/<name>`. The API points it
- * to a new revision, and the leader notes how far it has carried that out. The revisions of a
- * project count from 1, and have nothing to do with those of etcd.
+ * A project is the set of units that one directory of unit files owns. It is stored under
+ * `project/<name>`. The API points it to a new revision, and the leader records the progress of the
+ * rollout. Project revisions count from 1, and are unrelated to etcd revisions.
  */
 export interface Project {
   readonly name: string;
-  /** The revision that is wanted. */
+  /** The number of the revision that is to be rolled out. */
   readonly revision: number;
-  /** The last revision whose units the leader has written, except `unwritten`. 0: none. */
+  /** The last revision whose units the leader has written, apart from `unwritten`. 0 if none. */
   readonly written: number;
-  /** Units of that revision that wait for others (`After=`), or whose name is taken. */
+  /** The units of revision `written` that still wait for others (`After=`) or for a taken name. */
   readonly unwritten: readonly string[];
   /** The stored revisions whose rollout was completed, in ascending order. */
   readonly done: readonly number[];
-  /** When the last of them was completed, in ms since the epoch. */
+  /** When the latest rollout was completed, in ms since the epoch. */
   readonly doneAt?: number;
-  /** The hash of the units that `musterctl sync` brought last. An undo does not change it. */
+  /** The hash of the units that `musterctl sync` applied last. An undo does not change it. */
   readonly synced?: string;
   readonly modRevision: Revision;
 }
@@ -31,14 +31,14 @@ export interface Project {
 export interface WantedUnit {
   readonly hash: string;
   readonly desiredState: DesiredState;
-  /** A template for which the directory says which instances there are. */
+  /** The unit is a template whose instances the directory lists or counts. */
   readonly isCounted?: true;
 }
 
 export interface ProjectUnit extends WantedUnit {
-  /** The revision that last asked for the unit to be made like this. */
+  /** The revision that last changed this unit, or asked for it to be reset. */
   readonly since: number;
-  /** A template without a number that had launched instances then. One has to prove its file. */
+  /** An uncounted template that had launched instances. One must come up with the new file. */
   readonly hasInstances?: true;
 }
 
@@ -51,12 +51,12 @@ export interface ProjectUnit extends WantedUnit {
 export const removals = ['never', 'last', 'first'] as const;
 export type Removal = (typeof removals)[number];
 
-/** Old units that have to end so that new ones have a place. */
+/** One step of a handover: the old units in `ends` stop to make room for those in `starts`. */
 export interface HandoverStep {
   readonly ends: readonly string[];
-  /** Other instances of their templates may take the places. Empty: `ends` have no machine. */
+  /** Other instances of the same templates may take the room. Empty if `ends` are unplaced. */
   readonly starts: readonly string[];
-  /** Where the places are. Absent: on several machines, or it is not known. */
+  /** The machine on which room is freed. Absent if there are several, or it is unknown. */
   readonly machine?: string;
 }
 
@@ -70,32 +70,32 @@ export interface Handover {
 
 /** The units of a revision. */
 export interface RevisionContent {
-  /** All units of the directory. Empty: the project is being destroyed. */
+  /** All units of the directory. An empty map means that the project is being destroyed. */
   readonly units: ReadonlyMap<string, ProjectUnit>;
-  /** Units of the project that the directory does not have. */
+  /** The project's units that are no longer in the directory, each with its removal policy. */
   readonly dropped: ReadonlyMap<string, Removal>;
-  /** Units that the project takes over from others → their incarnation. */
+  /** The existing units that the project takes over from other owners, with their incarnations. */
   readonly adopted: ReadonlyMap<string, Revision>;
 }
 
-/** One state of a directory, stored under `revision/<project>/<number>`. It never changes. */
+/** An immutable snapshot of a project's directory, stored under `revision/<project>/<number>`. */
 export interface ProjectRevision extends RevisionContent {
   readonly project: string;
   readonly number: number;
   readonly origin: Origin;
-  /** The first line of the commit's message. */
+  /** The first line of the message of the git commit. */
   readonly subject?: string;
   /** For an undo: the revision whose units it brings back. */
   readonly restores?: number;
-  /** The units for which others are destroyed `first`. */
+  /** The new units that cannot be placed until units with the removal `first` are destroyed. */
   readonly needRoom: readonly string[];
-  /** The order in which that is done. An older leader destroys all those units at once. */
+  /** The order in which old units make room. An older leader destroys them all at once. */
   readonly handovers?: readonly Handover[];
   /**
-   * Unit → the machine that the plan has named for it. Until the rollout is complete, the leader
-   * prefers that machine. Otherwise the choice would depend on the order in which units come up.
+   * The machine that the dry run predicted for each unit. The leader prefers it until the rollout
+   * is complete, since the choice would otherwise depend on the order in which units come up.
    */
   readonly planned?: ReadonlyMap<string, string>;
-  /** A unit that was created later than this is not the one that `dropped` means. */
+  /** A unit created after this etcd revision is a new one, to which `dropped` does not apply. */
   readonly createRevision: Revision;
 }

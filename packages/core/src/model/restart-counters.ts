@@ -25,8 +25,8 @@ export function hasCountersOf(unit: UnitCounts, assignment: Assignment): boolean
 }
 
 /**
- * Requests a restart on all machines. The new count is greater than the one of any machine, so the
- * counters of single machines can be dropped.
+ * Returns the counters after a restart on all machines. The new count exceeds that of every
+ * machine, so the per-machine counters are dropped.
  */
 export function countRestart({ restarts, perMachine }: UnitCounts): UnitCounts {
   const highest = Math.max(0, ...Object.values(perMachine ?? {}).map((own) => own.restarts));
@@ -34,8 +34,8 @@ export function countRestart({ restarts, perMachine }: UnitCounts): UnitCounts {
 }
 
 /**
- * Requests a restart or a start on some machines.
- * @param kept - machines that have the unit; the counters of all others are dropped
+ * Returns the counters after a restart or start on the given machines.
+ * @param kept - the machines that have the unit; the counters of all others are dropped
  */
 export function countOnMachines(
   counter: keyof MachineCounts,
@@ -62,7 +62,7 @@ function ownCounts(perMachine: UnitCounts['perMachine'], machine: string): Machi
   return perMachine[machine] ?? none;
 }
 
-/** Returns the request to run a job with `Once=yes` again, if it outlasts this change of the unit. */
+/** Carries over a request to rerun a `Once=yes` job, unless the unit is stopped or changed. */
 export function keptRerun(
   before: Unit | null | undefined,
   { hash, desiredState }: Pick<Unit, 'hash' | 'desiredState'>,

@@ -1,17 +1,17 @@
 import type { Revision } from './unit.ts';
 
-/** Stands for the port of `Ports=auto` until the copy's machine has reported it. */
+/** A placeholder for the port of `Ports=auto`, until the copy's machine reports the real one. */
 export const autoPort = 0;
 
-/** The ports of `Ports=auto` are below those that Linux takes for outgoing connections. */
+/** The range for `Ports=auto`, which lies below the ephemeral ports of Linux. */
 export const autoPorts = { first: 20_000, last: 29_999 } as const;
 
 export interface RoutePath {
-  /** `/`, or segments without a slash at the end: `/api/v1`. */
+  /** The path prefix: `/`, or segments without a trailing slash, like `/api/v1`. */
   readonly path: string;
   /** The route has `http://`, so port 80 serves it instead of redirecting to HTTPS. */
   readonly isPlain: boolean;
-  /** Only in `RouteHost`: the path was plain before, and stays so while its host has no certificate. */
+  /** Only in `RouteHost`: the path was plain HTTP, and stays so while it has no certificate. */
   readonly wasPlain?: true;
 }
 
@@ -23,60 +23,60 @@ export interface Route extends RoutePath {
 }
 
 /**
- * A host name that proxies serve, stored under `route/<host>`. The API claims it together with the
- * units or the revision that name it, and the leader writes the rest.
+ * A host name that proxies serve, stored under `route/<host>`. The API claims the host in the same
+ * transaction as the units or the revision that name it. The leader writes the other fields.
  */
 export interface RouteHost {
   readonly host: string;
-  /** The project that owns it. null: the units outside of projects do. */
+  /** The project that owns the host. Null if units outside of projects own it. */
   readonly project: string | null;
-  /** Sorted. Without any, no unit names the host now, and proxies do not serve it. */
+  /** The routed paths, sorted. If empty, no unit names the host, and proxies do not serve it. */
   readonly paths: readonly RoutePath[];
-  /** Absent: no certificate was asked for since the last one was stored. */
+  /** The pending certificate order. Absent if none was made since the last certificate. */
   readonly order?: CertificateOrder | undefined;
   readonly modRevision: Revision;
 }
 
-/** Goes with each write that gives units routes or `Proxy=`. */
+/** The claim of host names that accompanies each write of units with `Route=` or `Proxy=`. */
 export interface HostClaim {
-  /** The mod revision of `last-claim` that this was decided from. Any later claim makes a conflict. */
+  /** The expected mod revision of `last-claim`. Any later claim causes a conflict. */
   readonly lastClaim: Revision;
-  /** Host → `RouteHost.project`, for the records that have to be written. */
+  /** The new `RouteHost.project` of each host whose record has to be written. */
   readonly owners: ReadonlyMap<string, string | null>;
 }
 
 export interface CertificateOrder {
-  /** The CA is not asked before this time, in ms since the epoch. */
+  /** The earliest time of the next request to the CA, in ms since the epoch. */
   readonly nextAt: number;
   readonly attempts: number;
   /** The CA that was asked, as in `RouteCertificate`. */
   readonly source?: string | undefined;
-  /** The CA has asked for the pause, so nothing shortens it. */
+  /** The CA has imposed a rate limit, so `nextAt` must not be brought forward. */
   readonly isLimited?: true | undefined;
   /**
-   * `broken`: the leader could not fetch a challenge from the host at the last attempt. `mended`:
-   * it could since, and has brought `nextAt` forward.
+   * `broken` means that the leader could not fetch a test challenge from the host in the last
+   * attempt. `mended` means that it has succeeded since, and has brought `nextAt` forward.
    */
   readonly challengePath?: 'broken' | 'mended' | undefined;
-  /** One sentence: why the last attempt has failed. */
+  /** The error of the last attempt, as one sentence. */
   readonly problem?: string | undefined;
 }
 
 /** The public part of the cluster's account at a CA, stored under `acme`. The leader writes it. */
 export interface AcmeAccount {
   readonly directory: string;
-  /** Of the account's key, as in RFC 7638. Proxies answer challenges with it. */
+  /** The RFC 7638 thumbprint of the account key, with which proxies answer ACME challenges. */
   readonly thumbprint: string;
   readonly modRevision: Revision;
 }
 
-/** The public facts of a key with its chain. Times are in ms since the epoch. */
+/** The metadata of a TLS certificate for routes. Times are in ms since the epoch. */
 export interface RouteCertificate {
-  /** Its DNS names in lower case. They may begin with `*.`. */
+  /** The certificate's DNS names, in lower case. They may begin with `*.`. */
   readonly hosts: readonly string[];
   readonly notBefore: number;
   readonly notAfter: number;
-  /** `own` for an operator's, `internal`, or the URL of the ACME directory that has issued it. */
+  /** The issuer: `own` if an operator supplied it, `internal`, or the URL of an ACME directory. */
   readonly source: string;
 }
 
@@ -86,20 +86,20 @@ export interface RouteCertificate {
  */
 export interface ProxyReport {
   readonly machine: string;
-  /** Identifies the running configuration without its tables. null: HAProxy does not answer. */
+  /** A hash of HAProxy's running configuration without the tables. Null if it does not respond. */
   readonly hash: string | null;
   /**
-   * Each `RouteHost` and each credential of the proxy with a mod revision up to this one is loaded,
-   * or else is in `refused`.
+   * The proxy has loaded each `RouteHost` and each of its credentials up to this mod revision,
+   * apart from those in `refused`.
    */
   readonly revision: Revision;
-  /** As in `AcmeAccount`. Absent: it answers no challenges. */
+  /** As in `AcmeAccount`. Absent if the proxy does not answer ACME challenges. */
   readonly thumbprint?: string | undefined;
   /** Credentials whose present values HAProxy has refused. Their last good values stay in use. */
   readonly refused: readonly { readonly credential: string; readonly message: string }[];
-  /** Copies in its tables to which this machine cannot connect. Absent: there are none. */
+  /** The backend copies to which this machine cannot connect. Absent if there are none. */
   readonly unreachable?: readonly UnreachableCopy[] | undefined;
-  /** One sentence: why musterd cannot keep the proxy current. */
+  /** The reason why musterd cannot keep the proxy up to date, as one sentence. */
   readonly problem?: string | undefined;
   readonly modRevision: Revision;
 }
@@ -110,7 +110,7 @@ export interface UnreachableCopy {
   readonly port: number;
 }
 
-/** A host is part of the names of credentials, which have up to 200 characters. */
+/** A host name becomes part of credential names, which are limited to 200 characters. */
 const maxHostLength = 180;
 const maxPathLength = 200;
 
@@ -126,7 +126,7 @@ export function routeHostProblem(host: string): string | null {
   return isName ? null : 'needs a DNS name in lower-case ASCII, such as shop.example.com';
 }
 
-/** Returns why the text cannot be `RoutePath.path`, as a phrase, or null. */
+/** Returns why the text is not a valid route path, as a phrase, or null. */
 export function routePathProblem(path: string): string | null {
   if (path.length > maxPathLength) return `has a path of more than ${maxPathLength} characters`;
   return /^(?:\/|(?:\/(?!\.(?:\/|$))[\w.~-]+)+)$/.test(path) && !path.includes('..')

@@ -1,21 +1,21 @@
 import type { Revision } from './unit.ts';
 
 /**
- * The known state of a run of a job with `Once=yes`:
- * - `open`: one machine may begin it, in one boot. It may have begun.
- * - `succeeded`, `failed`: the machine has reported this.
- * - `skipped`: a condition of the job's own file was not met, which finishes it as well.
- * - `lost`: the machine can no longer be asked. This counts as failed, until it reports after all.
+ * The outcomes of a run of a job with `Once=yes`:
+ * - `open`: one machine may begin the run, in one boot, and may have done so.
+ * - `succeeded`, `failed`: the machine has reported this result.
+ * - `skipped`: a condition in the job's own file was not met, which also finishes the job.
+ * - `lost`: the machine is gone. This counts as failed, unless it reports a result after all.
  */
 export const runOutcomes = ['open', 'succeeded', 'skipped', 'failed', 'lost'] as const;
 
 /** One run of a job with `Once=yes`. The leader stores it before the machine may begin it. */
 export interface Run {
-  /** The revision of etcd from which the leader has decided the run. */
+  /** The etcd revision of the snapshot from which the leader decided to start the run. */
   readonly id: Revision;
-  /** Identifies the part of the unit file that says what the job does. See `UnitFacts.jobContent`. */
+  /** A hash of the options that define what the job does. See `UnitFacts.jobContent`. */
   readonly content: string;
-  /** The `Unit.rerun` that the run answers. 0: there was none. */
+  /** The `Unit.rerun` request that caused this run, or 0 if there was none. */
   readonly rerun: Revision;
   readonly machine: string;
   readonly bootId: string;
@@ -30,14 +30,14 @@ export interface Run {
  */
 export interface Runs {
   readonly unit: string;
-  /** Oldest first. The last run of a content counts. Earlier ones stay while it is open or lost. */
+  /** Oldest first. A content's last run counts. While that is open or lost, earlier ones stay. */
   readonly runs: readonly Run[];
   readonly modRevision: Revision;
 }
 
 /**
- * How far a run has come on a machine. The agent sets `permitted`, and systemd goes on from there.
- * `withdrawn`: the agent has taken the permission back, so it is certain that the run never began.
+ * The progress of a `Once=yes` run on its machine. The agent sets `permitted`, and systemd advances
+ * the stage. `withdrawn` means that the agent revoked the permission, so the run never began.
  */
 export const runStages = [
   'permitted',
@@ -51,7 +51,7 @@ export const runStages = [
 export type RunStage = (typeof runStages)[number];
 
 export interface RunMark {
-  /** The `id` of the run. */
+  /** The id of the run, as stored in `runs/<unit>`. */
   readonly run: Revision;
   readonly stage: RunStage;
 }

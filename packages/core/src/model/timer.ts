@@ -1,45 +1,45 @@
 import type { ProcessExit } from './exit-status.ts';
 import type { Revision } from './unit.ts';
 
-/** The latest run of the unit that a timer starts, whoever has started it. */
+/** The latest run of a timer's job, whether the timer or someone else started it. */
 export interface TimerRun {
-  /** When it began, in ms since the epoch. */
+  /** When the run began, in ms since the epoch. */
   readonly at: number;
   /** systemd's `Result`, or `running`, `dependency`, `condition` or `unknown`. */
   readonly result: string;
   readonly exit?: ProcessExit | undefined;
 }
 
-/** What one machine knows of a timer. Times are in ms since the epoch, by that machine's clock. */
+/** A timer's state on one machine. Times are in ms since the epoch, by that machine's clock. */
 export interface TimerState {
-  /** The time of systemd's stamp file for `Persistent=`: the last trigger, or else the first start. */
+  /** The time of systemd's `Persistent=` stamp file: the last trigger, or else the first start. */
   readonly stamp?: number | undefined;
   readonly last?: number | undefined;
   readonly next?: number | undefined;
   readonly run?: TimerRun | undefined;
 }
 
-/** The latest that any machine has reported of a timer. */
+/** The latest trigger and run of a timer, merged from the reports of all machines. */
 export interface TimerHistory extends Pick<TimerState, 'stamp' | 'last'> {
   /** The create revision of `unit/<name>`. */
   readonly incarnation: Revision;
   readonly run?: (TimerRun & { readonly machine: string; readonly bootId: string }) | undefined;
 }
 
-/** The leader stores this under `timer/<unit>` until the unit is destroyed. Global timers have none. */
+/** The record `timer/<unit>`, kept until the unit is destroyed. Global timers have none. */
 export interface TimerRecord extends TimerHistory {
   readonly modRevision: Revision;
 }
 
 export interface TimerWrite {
   readonly unit: string;
-  /** null removes it. */
+  /** Null removes the record. */
   readonly record: TimerHistory | null;
-  /** Mod revision of the record that this was decided from. 0: there is none. */
+  /** The mod revision that the record must have, or 0 if it must not exist. */
   readonly expect: Revision;
 }
 
-/** A timer's time that is further in the future comes from a wrong clock. */
+/** A timer's timestamp that lies further in the future is ignored as coming from a wrong clock. */
 export const maxTimerSkewMs = 5 * 60_000;
 
 export function hasRunFailed({ result }: Pick<TimerRun, 'result'>): boolean {

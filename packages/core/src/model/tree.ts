@@ -1,22 +1,22 @@
 import type { Revision } from './unit.ts';
 
-/** The SHA-256 of a tree's manifest, as 64 hex digits. A tree is the content of one source of files. */
+/** The hex SHA-256 of a tree's manifest. A tree is the content of one `Files=` source. */
 export type Digest = string;
 
 export interface TreeSize {
-  /** The sum of the sizes of its files. */
+  /** The total size of the tree's files. */
   readonly bytes: number;
-  /** The number of its regular files. */
+  /** The number of regular files in the tree. */
   readonly files: number;
 }
 
 /**
- * Says that the cluster has a tree, stored under `tree/<digest>`. The API writes it, and writes it
- * again with each text that names the tree. The leader removes it.
+ * Records that the cluster has a tree, stored under `tree/<digest>`. The API writes the record, and
+ * rewrites it with each unit file that names the tree. The leader removes it.
  */
 export interface Tree extends TreeSize {
   readonly digest: Digest;
-  /** Two keepers have had it, or the only one that was present. A text may name only such trees. */
+  /** Two keepers, or the only present one, have stored the tree. Units may name only safe trees. */
   readonly isSafe: boolean;
   /** The `downloadKey` of each URL that gave this tree, so that it is not downloaded again. */
   readonly downloads: readonly string[];
@@ -25,7 +25,7 @@ export interface Tree extends TreeSize {
 
 /** The machines that hold every tree, stored under `keepers`. The leader writes it. */
 export interface Keepers {
-  /** Their ids, sorted. */
+  /** The machine ids of the keepers, sorted. */
   readonly machines: readonly string[];
   readonly modRevision: Revision;
 }

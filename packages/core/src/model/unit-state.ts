@@ -12,7 +12,7 @@ import type { DesiredState, Revision } from './unit.ts';
 export interface UnitState {
   readonly unit: string;
   readonly machine: string;
-  /** This and the next two are spelled as in org.freedesktop.systemd1(5). */
+  /** The three state fields have systemd's values, as in org.freedesktop.systemd1(5). */
   readonly loadState: string;
   readonly activeState: string;
   readonly subState: string;
@@ -45,76 +45,76 @@ export interface UnitState {
    * set it.
    */
   readonly crash?: Crash;
-  /** Only while it is stopped: a proxy still used the copy when its wait for clients ran out. */
+  /** Set while the copy stops, if a proxy was still using it when the drain timeout expired. */
   readonly cutsRequests?: true;
   /** The port that the machine has given the copy for `Ports=auto`. */
   readonly port?: number;
-  /** Only for a job with `Once=yes`: how far its latest run has come on this machine. */
+  /** Only for a job with `Once=yes`: the progress of its latest run on this machine. */
   readonly mark?: RunMark;
-  /** Every timer has this, unless its agent is an older one. */
+  /** Present for every timer unit, unless an older agent reports the state. */
   readonly timer?: TimerState;
-  /** Absent if the unit is not kept. A kept unit may have no assignment on this machine. */
+  /** Present if the copy is kept from before a restore. It may then have no assignment here. */
   readonly kept?: Kept;
   /** The image that has to be pulled before the agent carries out the assignment. */
   readonly pulling?: string;
   /**
-   * The files that have to be fetched before that. `path` is their destination, or a relative host
-   * path. The numbers may be a few seconds old.
+   * The files that have to be fetched before the agent carries out the assignment. `path` is their
+   * destination, or a relative host path. The byte counts may be a few seconds old.
    */
   readonly fetching?: {
     readonly path: string;
     readonly bytes: number;
     readonly totalBytes: number;
   };
-  /** One sentence: why muster refused or failed to carry out the assignment. null if it did not. */
+  /** Why the agent refused or failed to carry out the assignment, as one sentence, or null. */
   readonly problem: string | null;
-  /** Absent if there is no problem, or it has no code. */
+  /** The machine-readable form of `problem`. Absent if there is no problem, or it has no code. */
   readonly problemDetails?: ProblemDetails;
   /** When the agent first saw the present active state, in ms since the epoch. */
   readonly since: number;
   readonly bootId: string;
-  /** 32 hex digits that identify the last run in this boot. null if none is known. */
+  /** 32 hex digits that identify the last run in this boot. Null if none is known. */
   readonly invocationId: string | null;
   /** Hash of the unit file that this state is about, as in `Unit`. */
   readonly hash: string;
   /**
-   * Mod revision of the latest assignment that the agent has carried out. A state that answers an
-   * older assignment says nothing about the present one. 0: none, or musterd has started while the
-   * unit had a job.
+   * The mod revision of the latest assignment that the agent has carried out. A state for an older
+   * assignment says nothing about the current one. It is 0 if there was none, or if musterd started
+   * while the unit had a job.
    */
   readonly answers: Revision;
   readonly modRevision: Revision;
 }
 
 /**
- * The machine has a kept unit from before a restore, and the restored assignments would
- * stop or restart it. The agent leaves it alone instead.
+ * Marks a unit that the machine had before a restore, and that the restored assignments would stop
+ * or restart. The agent leaves such a unit alone.
  */
 export interface Kept {
-  /** The last order that the agent has carried out. */
+  /** The desired state in the last assignment that the agent carried out. */
   readonly desiredState: Exclude<DesiredState, 'inactive'>;
-  /** The revision of that order. Of two copies of a unit, the later launched has the higher one. */
+  /** The revision of that assignment. It tells which of two copies was launched later. */
   readonly orderedAt: Revision;
-  /** As in `StoreIdentityRecord`. Records that are newer were written after the restore. */
+  /** When the machine accepted the restored etcd. Newer records were written after the restore. */
   readonly acceptedAt: Revision;
-  /** The options of its unit file that name ports, routes and resources, `Sticky=` and `Confined=`. Absent: it has none. */
+  /** The unit file's options for ports, routes, resources, `Sticky=` and `Confined=`, if any. */
   readonly excerpt?: string;
 }
 
 /**
- * An agent's problem in the form that programs read. Only the problems that a program has to tell
- * apart have a code. `credential-not-set`: the unit is not started until `credential` is set.
- * `files-unavailable`: no machine gave its files. `files-no-space`: they do not fit on the disk.
- * `files-replaced`: the present run has mounted files that were deleted, and a restart gets new ones.
+ * The machine-readable form of an agent's problem, for those that programs have to distinguish:
+ * - `credential-not-set`: the unit is not started until `credential` is set.
+ * - `files-unavailable`, `files-no-space`: no machine sent its files, or they do not fit.
+ * - `files-replaced`: the current run has mounted files that were deleted. A restart fixes that.
  */
 export type ProblemDetails =
   | { readonly code: 'credential-not-set'; readonly credential: string }
   | { readonly code: 'files-unavailable' | 'files-no-space' | 'files-replaced' };
 
-/** The download that a unit waits for, if any. At most one field is there. */
+/** The image pull or file fetch that a unit waits for. At most one field is present. */
 export type Download = Pick<UnitState, 'pulling' | 'fetching'>;
 
-/** Returns `pulling IMAGE` or `fetching /opt/shop (12M of 31M)`. null: the unit waits for neither. */
+/** Returns `pulling IMAGE` or `fetching /opt/shop (12M of 31M)`, or null without a download. */
 export function downloadPhrase(state: Download | null | undefined): string | null {
   if (state?.pulling !== undefined) return `pulling ${state.pulling}`;
   if (state?.fetching === undefined) return null;
@@ -128,7 +128,7 @@ export function downloadPhrase(state: Download | null | undefined): string | nul
  */
 export const drainingSubState = 'draining';
 
-/** Returns whether a service in this sub-state has ended and waits for systemd to start it again. */
+/** Whether a service in this sub-state has ended, and waits for systemd to restart it. */
 export function waitsForRestart(subState: string): boolean {
   return subState.startsWith('auto-restart');
 }

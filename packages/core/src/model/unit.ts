@@ -28,13 +28,13 @@ export interface Origin {
 export interface MachineCounts {
   /** Restarts in addition to `Unit.restarts`, which counts for all machines. */
   readonly restarts: number;
-  /** Requests to start the unit because it was down there. A restart sets the counter to 0. */
+  /** Counts requests to start the unit while it was down on this machine. A restart resets it. */
   readonly starts: number;
 }
 
 /**
- * The desired state of a unit, stored under `unit/<name>`. The API writes it, and the leader when it
- * carries out a revision of a project.
+ * The desired state of a unit, stored under `unit/<name>`. The API writes it, and the leader when
+ * it carries out a revision of a project.
  */
 export interface Unit {
   readonly name: string;
@@ -48,17 +48,17 @@ export interface Unit {
    */
   readonly restarts: number;
   /**
-   * A user has asked a job with `Once=yes` to run again. `restarts` cannot say that, because it also
-   * counts stops. This is the mod revision of the record that the request has replaced, so it grows
-   * even if the unit is destroyed in between. A stop or another file removes it.
+   * Set when a user asks a job with `Once=yes` to run again. `restarts` cannot express that, as it
+   * also counts stops. The value is the mod revision of the replaced record, so it grows even if
+   * the unit is destroyed in between. A stop or a new file removes the field.
    */
   readonly rerun?: Revision;
-  /** By machine id. Absent if no request named single machines. */
+  /** Additional counters by machine id. Absent if no request named single machines. */
   readonly perMachine?: Readonly<Record<string, MachineCounts>>;
   /**
-   * The latest change reaches the machines one after the other: each copy keeps what it has until
-   * the leader gives it its turn. Units that were changed with one request have the same id. Absent:
-   * the change is for all machines at once.
+   * Present if the latest change is a rolling change, in which each copy stays as it is until the
+   * leader gives it its turn. Units that were changed in one request share the id. If absent, the
+   * change applies to all machines at once.
    */
   readonly rolling?: {
     readonly id: string;
@@ -68,7 +68,7 @@ export interface Unit {
      */
     readonly isFileOnly?: true;
   };
-  /** The project that owns the unit, and its last revision that was carried out on this unit. */
+  /** The project that owns the unit, and the last project revision that was applied to the unit. */
   readonly project?: { readonly name: string; readonly revision: number };
   readonly origin: Origin;
   /** The unit's incarnation: it changes when the unit is destroyed and created again. */

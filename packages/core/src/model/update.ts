@@ -1,6 +1,6 @@
 import type { Origin, Revision } from './unit.ts';
 
-/** `unknown`: the machine has not looked twice yet, or cannot tell. It never counts as `yes`. */
+/** Whether a reboot is needed. `unknown`, as before the second poll, never counts as `yes`. */
 export const rebootNeeds = ['yes', 'no', 'unknown'] as const;
 
 /** A machine's report about its operating system, as a part of its presence. */
@@ -10,15 +10,15 @@ export interface MachineSystem {
   /** The release of the kernel that runs, as `uname -r` prints it. Absent with an older musterd. */
   readonly kernel?: string;
   readonly rebootNeed: (typeof rebootNeeds)[number];
-  /** With `yes`: who says so, such as `/run/reboot-required`. With `unknown`: what has failed. */
+  /** For `yes`, what demands the reboot, like `/run/reboot-required`. For `unknown`, the error. */
   readonly source?: string;
   /** Since when a reboot is needed, or else when the machine booted, in ms since the epoch. */
   readonly since?: number;
   /** The version that a reboot brings, or `anyOtherVersion`. Absent if it is not known. */
   readonly nextVersion?: string;
-  /** The machine uses its permission to reboot, which can no longer be withdrawn. */
+  /** The machine has begun to reboot, so the leader can no longer withdraw its permission. */
   readonly goesDown?: true;
-  /** Why the machine does not use its permission, as one phrase. */
+  /** Why the machine does not reboot although it has permission, as one phrase. */
   readonly staysUp?: string;
   /** Ids of the members of etcd that run here. Absent if that is not known. */
   readonly etcdMembers?: readonly string[];
@@ -26,28 +26,28 @@ export interface MachineSystem {
   readonly failedUnits?: readonly string[];
 }
 
-/** update_engine's name for a version that it has installed, but does not remember. */
+/** The placeholder that update_engine reports for an installed version that it has forgotten. */
 export const anyOtherVersion = '0.0.0';
 
-/** The key of a machine's metadata that names its group. */
+/** The machine metadata key that names the machine's update group. */
 export const updateGroupKey = 'update-group';
 export const defaultUpdateGroup = 'default';
 
 /**
- * How the machines of a group are rebooted, stored under `updates/<group>`. Only the API writes it.
- * Without the record, no machine of the group is rebooted unasked.
+ * The reboot policy of a group of machines, stored under `updates/<group>`. Only the API writes it.
+ * Without the record, the machines of the group are never rebooted automatically.
  */
 export interface UpdateGroup {
   readonly name: string;
   /** How many machines may be out of service at once. */
   readonly slots: number;
-  /** A key of metadata. Machines that are out of service together have the same value. */
+  /** A metadata key. Only machines with the same value may be out of service together. */
   readonly zone?: string;
-  /** When updates may reboot machines, such as `Sat 02:00/4h Europe/Berlin`. Absent: always. */
+  /** The window for automatic reboots, like `Sat 02:00/4h Europe/Berlin`. Absent means always. */
   readonly window?: string;
-  /** How long a machine has to be well after its reboot. */
+  /** How long a machine has to stay healthy after its reboot. */
   readonly settleMs: number;
-  /** The origin of the pause. Absent: updates are not paused. */
+  /** Who paused the updates, and when. Absent if updates are not paused. */
   readonly paused?: Origin;
   readonly origin: Origin;
   readonly modRevision: Revision;
@@ -55,7 +55,7 @@ export interface UpdateGroup {
 
 export const defaultUpdateSettings = { slots: 1, settleMs: 60_000 } as const;
 
-/** From `start` until before `end`, in ms since the epoch. */
+/** A time interval that includes `start` and excludes `end`, in ms since the epoch. */
 export interface Period {
   readonly start: number;
   readonly end: number;
@@ -66,6 +66,6 @@ export interface EtcdMember {
   readonly name: string;
   /** A learner has a copy of the data, but no vote. */
   readonly isLearner: boolean;
-  /** It has just answered, and follows a leader. */
+  /** The member responded to the latest probe, and has an etcd leader. */
   readonly answers: boolean;
 }

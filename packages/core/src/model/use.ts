@@ -1,21 +1,21 @@
-/** What the kernel has counted for a unit. null: it is not measured, or the unit has no cgroup now. */
+/** A unit's cgroup counters. A value is null if it is not measured, or the unit has no cgroup. */
 export interface UnitCounters {
   readonly unit: string;
-  /** This and the counters of bytes begin at 0 when the unit gets a new cgroup. */
+  /** The CPU and I/O counters restart at 0 when the unit gets a new cgroup. */
   readonly cpuSeconds: number | null;
   readonly memoryBytes: number | null;
-  /** It is also null if the unit has no limit of its own. */
+  /** Also null if the unit has no memory limit of its own. */
   readonly memoryMaxBytes: number | null;
   readonly tasks: number | null;
   readonly readBytes: number | null;
   readonly writtenBytes: number | null;
-  /** It counts since the boot of the machine. */
+  /** The number of out-of-memory kills in the unit since the machine booted. */
   readonly oomKills: number | null;
 }
 
-/** One reading of a machine's units. It is never stored. */
+/** One sample of the resource usage of a machine's units. It is never stored. */
 export interface UseSample {
-  /** The time is in ms on that machine's boot clock. */
+  /** When the sample was taken, in ms on the machine's boot clock. */
   readonly at: number;
   readonly units: readonly UnitCounters[];
 }
@@ -24,18 +24,18 @@ type Round = readonly (UseSample & { readonly machine: string })[];
 
 export interface CopyUse extends UnitCounters {
   readonly machine: string;
-  /** One busy CPU counts as 1. */
+  /** The CPU usage, where 1 means one fully busy CPU. */
   readonly cpus: number | null;
   readonly readBytesPerSecond: number | null;
   readonly writtenBytesPerSecond: number | null;
 }
 
-/** A machine answers with the same sample for so long after it has taken one. */
+/** How long a machine caches a usage sample. */
 export const sampleKeptMs = 1000;
 
 /**
- * Returns the copies of the later round that have a cgroup or were killed for lack of memory. A rate
- * is null unless both rounds have its counter.
+ * Computes usage rates between two rounds of samples, for the copies in the later round that have a
+ * cgroup or had an out-of-memory kill. A rate is null unless both rounds have its counter.
  */
 export function useBetween(before: Round, after: Round): CopyUse[] {
   const samples = new Map(before.map((sample) => [sample.machine, sample]));

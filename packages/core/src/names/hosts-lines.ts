@@ -4,12 +4,12 @@ import { nameTable } from './name-table.ts';
 
 /** musl reads only the first 511 bytes of a line. */
 const maxLineBytes = 500;
-/** The limit of Linux. */
+/** Linux limits a host name to this length. */
 const maxHostnameBytes = 64;
 
 /**
- * Returns the lines for hosts(5), without line ends. Their order does not depend on that of the
- * records. Each line begins with the machine, so that a lookup of the address gives the machine.
+ * Returns the lines for hosts(5), without line ends and in a stable order. The first name in each
+ * line is the machine's, so that a reverse lookup of the address gives the machine.
  */
 export function hostsLines(addresses: Iterable<Address>): string[] {
   const machines = new Map<string, { readonly address: Address; readonly names: Set<string> }>();
@@ -24,7 +24,7 @@ export function hostsLines(addresses: Iterable<Address>): string[] {
     .flatMap(([, { address, names }]) => wrap(`${address.ip} ${machineName(address)}`, names));
 }
 
-/** A machine can report any text as its host name. Its id stands in for one that is not valid. */
+/** Returns the machine's name in `.muster`, using its id if the reported host name is invalid. */
 function machineName({ hostname, machine }: Address): string {
   const name = [hostname.toLowerCase(), machine.slice(0, 8)].find(
     (each) => each.length <= maxHostnameBytes && each.split('.').every(isLabel),

@@ -5,7 +5,7 @@ import { isIpAddress } from '../options/ports.ts';
 /** One copy of a unit under one of its names. */
 export interface NameEntry {
   readonly name: string;
-  /** The name is that of all instances of a template, and the copy has one of its own as well. */
+  /** The name covers all instances of a template. The copy also has a name of its own. */
   readonly isGroup: boolean;
   readonly address: Address;
 }

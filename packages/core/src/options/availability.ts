@@ -5,7 +5,7 @@ export interface Availability {
   readonly maxUnavailable: MaxUnavailable;
   /** `MinReadySec=`: a new copy has to be up for this long before the old one may end. */
   readonly minReadyMs: number;
-  /** `minReadyMs` without the time that its default adds for the clients of a name. */
+  /** Like `minReadyMs`, but without the extra default time for clients to re-resolve a name. */
   readonly warmUpMs: number;
 }
 
@@ -13,7 +13,7 @@ export interface Availability {
 export interface MaxUnavailable {
   readonly amount: number;
   readonly isPercent: boolean;
-  /** The unit file does not say it. A reboot may then take down all that stay on its machine. */
+  /** The file does not set the option, so a reboot may take down all units that cannot move. */
   readonly isDefault?: true;
 }
 
@@ -21,18 +21,18 @@ export const availabilityOptions = ['MaxUnavailable', 'MinReadySec'] as const;
 
 export const defaultAvailability: Availability = {
   maxUnavailable: { amount: 1, isPercent: false, isDefault: true },
-  // Most units that fail do so at once.
+  // Most broken units fail right after their start, so a short wait is enough.
   minReadyMs: 2_000,
   warmUpMs: 2_000,
 };
 
-/** Clients need this long to follow a name: Go programs read the hosts file every 5 s. */
+/** The time that clients need to notice a new address. Go programs reread hosts every 5 s. */
 const namedReadyMs = 6_000;
 
-/** A move waits for this long. A larger value would rather be a mistake. */
+/** The limit of `MinReadySec=`. Moves wait this long, so a larger value is probably a mistake. */
 const maxReadyMs = 3_600_000;
 
-/** @param valueOf - returns the last value of an option, or null without the option */
+/** Parses `MaxUnavailable=` and `MinReadySec=`. `valueOf` returns an option's last value. */
 export function readAvailability(
   valueOf: (option: string) => string | null,
   hasNetworkName = false,
@@ -66,8 +66,8 @@ export function readAvailability(
 }
 
 /**
- * Warns if a unit with `MaxUnavailable=0` can only be stopped. Nothing but a request that names it
- * can then change or move it.
+ * Warns if a unit with `MaxUnavailable=0` has to stop before another copy starts. Only a request
+ * that names the unit can then change or move it.
  */
 export function availabilityWarnings(
   { maxUnavailable }: Availability,
@@ -79,7 +79,7 @@ export function availabilityWarnings(
   ];
 }
 
-/** How many of so many units may be down at once. Of a percentage, it is at least one unit. */
+/** Returns how many of `units` may be down at once. A nonzero percentage allows at least one. */
 export function unitsThatMayBeDown({ amount, isPercent }: MaxUnavailable, units: number): number {
   if (!isPercent || amount === 0) return amount;
   return Math.max(1, Math.floor((units * amount) / 100));

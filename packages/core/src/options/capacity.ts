@@ -1,13 +1,10 @@
 import type { Capacity } from '../model/machine.ts';
 import type { Need, ResourceKind } from './resources.ts';
 
-/**
- * Amounts in bytes, thousandths of a CPU, and tasks. They are whole numbers, so that sums stay
- * exact.
- */
+/** Resources in bytes, thousandths of a CPU, and tasks. Whole numbers keep the sums exact. */
 export type Amounts = Readonly<Record<ResourceKind, number>>;
 
-/** Returns everything that a machine has. Infinity means that it is not known. */
+/** Returns the total resources of a machine. Infinity stands for an unknown amount. */
 export function capacityOf({ cpus, memoryBytes, diskBytes, tasks }: Capacity): Amounts {
   return {
     memory: memoryBytes,

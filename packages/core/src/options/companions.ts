@@ -10,7 +10,7 @@ import { expandSpecifiers, parseUnitName, templateOf } from '../unit-file/unit-n
 /** Another unit that is in the cluster, or that is checked in the same command. */
 export interface KnownUnit {
   readonly file: UnitFile;
-  /** It is loaded or launched, so that its file is on a machine. */
+  /** The unit is loaded or launched, so its file is on a machine. */
   readonly isWanted: boolean;
 }
 
@@ -19,11 +19,11 @@ export interface KnownUnit {
  * OnFailure=. systemd finds it only if it is on the same machine.
  */
 export interface Companion {
-  /** null if systemd chooses the name, as for each connection to a socket with Accept=yes. */
+  /** Null if systemd chooses the name, as for each connection to a socket with Accept=yes. */
   readonly unit: string | null;
   /** The template, if the companion is an instance. */
   readonly template: string | null;
-  /** `trigger`: the other unit exists only to start this one, like a timer. */
+  /** `trigger` if a timer, path or socket starts the companion, and `handler` as for OnFailure=. */
   readonly kind: 'trigger' | 'handler';
   /** The line of the unit file that names the companion. */
   readonly option: string;
@@ -61,14 +61,14 @@ export function companionWarnings(
   return firstFewSentences(missing, (each) => (isGlobal ? handlerWarning(each) : warningFor(each)));
 }
 
-/** Returns the unit that a timer, path or socket starts. null: this is none of them. */
+/** Returns the unit that a timer, path unit or socket starts, or null for other unit types. */
 export function triggeredUnit(file: UnitFile, name: string): string | null {
   const started = triggeredBy(file, name);
   return started === null ? null : (started.unit ?? started.template);
 }
 
 /**
- * Finds what this unit asks of a job with `Once=yes` that such a job cannot give.
+ * Finds triggers of, and dependencies on, a `Once=yes` job that cannot work with such a job.
  * @param isOnce - returns null if the unit is not known
  */
 export function onceMisuses(

@@ -13,16 +13,16 @@ import type { PortClaim } from './ports.ts';
 import { readResources } from './resources.ts';
 import { isOneshot } from './service-type.ts';
 
-/** `Check=` with its times. */
+/** A health check: the probe of `Check=`, with its intervals and timeouts. */
 export interface Check {
   readonly probe: Probe;
   readonly intervalMs: number;
-  /** The file has `CheckIntervalSec=`, so a failed probe is not repeated sooner either. */
+  /** The file sets `CheckIntervalSec=`, so even a failed probe is not retried sooner. */
   readonly isIntervalGiven?: true;
   readonly timeoutMs: number;
-  /** How long an active copy may take to pass. */
+  /** How long a copy may take to pass its first probe after becoming active. */
   readonly startMs: number;
-  /** How long a copy is unhealthy before the leader restarts it. null: it never does. */
+  /** How long a copy may be unhealthy before the leader restarts it. Null means never. */
   readonly restartMs: number | null;
 }
 
@@ -35,12 +35,12 @@ const timeOptions = [
 
 export const checkOptions = ['Check', ...timeOptions] as const;
 
-/** A longer time would rather be a mistake. */
+/** The limit of the time spans. A longer one is probably a mistake. */
 const maxSpanMs = 3_600_000;
 
 /**
- * Returns a reader of the time spans in `[X-Fleet]`. It answers null if an option is absent or
- * invalid, and adds the reason to `problems`.
+ * Returns a parser for the time spans in `[X-Fleet]`. The parser returns null if an option is
+ * absent or invalid, and adds the reason to `problems`.
  */
 export function spanReader(valueOf: (option: string) => string | null, problems: string[]) {
   return (option: string, leastMs = 0): number | null => {
@@ -62,11 +62,11 @@ interface Source {
   readonly file: UnitFile;
   readonly name: string;
   readonly ports: readonly PortClaim[];
-  /** The check of a file without `Check=`. */
+  /** The default value of `Check=`, which a route implies. */
   readonly implied?: string | undefined;
 }
 
-/** @param valueOf - returns the last value of an option, or null without the option */
+/** Parses `Check=` and its time options. `valueOf` returns an option's last value, or null. */
 export function readCheck(
   source: Source,
   valueOf: (option: string) => string | null,
@@ -101,14 +101,14 @@ export function readCheck(
   return { check: { probe, ...times }, problems, warnings };
 }
 
-/** Whether the unit has clients by its name and could have a check, but its file neither mentions nor implies one. */
+/** Whether the unit has a network name and could have a health check, but has none configured. */
 export function lacksCheck(file: UnitFile, name: string): boolean {
   const ports = reachablePorts(name, readResources(file, name).resources);
   const isSilent = ['Check', 'Route'].every((option) => lastFleetLine(file, option) === null);
   return ports.length > 0 && isSilent && typeProblem(file, name) === null;
 }
 
-/** Whether this is a template that names ports which only its instances can tell. */
+/** Whether the unit is a template whose ports depend on the instance (`%i`). */
 export function portsDependOnInstance({ options }: UnitFile, name: string): boolean {
   return (
     options.some(
@@ -117,7 +117,7 @@ export function portsDependOnInstance({ options }: UnitFile, name: string): bool
   );
 }
 
-/** Returns null for a unit that is no container of a pod. */
+/** Returns the ports that a container's pod publishes, or null if the unit is not in a pod. */
 export function portsOfPod(file: UnitFile, name: string): readonly PortClaim[] | null {
   const pod = splitFiles(file).embedded.get(containerOption(file, 'Pod'));
   return pod === undefined ? null : (readResources(pod, name).resources?.ports ?? []);
@@ -126,7 +126,7 @@ export function portsOfPod(file: UnitFile, name: string): readonly PortClaim[] |
 const examples =
   'Check=/up, Check=http://:8080/up, Check=tcp, Check=exec pg_isready -q, Check=container or Check=none';
 
-/** @returns a text: what is wrong, as a phrase with an example */
+/** Parses the value of `Check=`. On error, returns the problem as a phrase with an example. */
 function readProbe(text: string, source: Source): Probe | string {
   const { file, name } = source;
   const unfit = typeProblem(file, name);
@@ -138,7 +138,7 @@ function readProbe(text: string, source: Source): Probe | string {
       return 'would run outside the container: write HealthCmd= in [Container], and Check=container';
     return commandProblem(command) ?? { type: 'exec', command };
   }
-  // A template is never probed. Its check is read like that of an instance, to find mistakes early.
+  // A template is never probed, but is parsed like an instance to report mistakes early.
   const instance = parseUnitName(name).isTemplate ? name.replace('@.', '@1.') : name;
   return readNetworkProbe(expandSpecifiers(text, instance), source);
 }
@@ -170,7 +170,7 @@ function containerOption(file: UnitFile, option: string): string {
   return unquote(lastOption(file, 'Container', option) ?? '');
 }
 
-/** Without `HealthCmd=`, podman runs the command of the image, which only the machine knows. */
+/** Validates `Check=container`. Without `HealthCmd=`, the image may still define a command. */
 function containerProblem(file: UnitFile): string | null {
   if (quadletTypeIn(file) === null)
     return 'is only for a .container file; a service takes, for example, Check=/up';
@@ -239,7 +239,7 @@ function readNetworkProbe(text: string, source: Source): Probe | string {
   return { type: 'http', isTls, host: host === '' ? null : host, path, ...listener };
 }
 
-/** @param digits - undefined: the check names no port, and takes the unit's first one */
+/** Finds the port to probe. If `digits` is undefined, that is the unit's first TCP port. */
 function readListener(
   digits: string | undefined,
   { file, name, ports }: Source,
@@ -265,7 +265,7 @@ function readListener(
     return `has no port from 1 to 65535 after its colon; an example is ${usual}`;
   const claim = claims.find((each) => each.port === port);
   if (claim !== undefined) return listenerOf(claim);
-  // With the container's inner port, the answer of another unit could pass the check.
+  // A probe of the container's inner port could reach another unit, and pass by mistake.
   const publishes =
     claims.some(({ option }) => option.startsWith('PublishPort=')) ||
     (isAuto && containerOption(file, 'PublishPort') !== '');

@@ -8,14 +8,14 @@ export type MetadataTest =
 
 type Comparison = '<' | '<=' | '>' | '>=';
 
-/** The keys that a machine can have. */
+/** The syntax of a metadata key. */
 const keyForm = '[A-Za-z0-9_.-]+';
 const listForm = new RegExp(`^(${keyForm})\\s+(not\\s+)?in\\s*\\(([^()]*)\\)$`);
 const operatorForm = new RegExp(`^(${keyForm})\\s*(!=|<=|>=|<|>)\\s*(.+)$`);
 const presenceForm = new RegExp(`^(!?)(${keyForm})$`);
 const numberForm = /^[+-]?\d+(?:\.\d+)?$/;
 
-/** Parses `key!=value`, `key<8`, `key<=8`, `key>8` and `key>=8`. Else null. */
+/** Parses `key!=value`, `key<8`, `key<=8`, `key>8` and `key>=8`, or returns null. */
 export function parseComparison(text: string): MetadataTest | null {
   const [, key = '', operator = '', operand = ''] = operatorForm.exec(text) ?? [];
   if (operand === '' || /["=]/.test(operand)) return null;
@@ -24,7 +24,7 @@ export function parseComparison(text: string): MetadataTest | null {
   return { type: operator, key, limit: Number(operand) };
 }
 
-/** Parses `key in (a, b)` and `key not in (a, b)`. Else null. */
+/** Parses `key in (a, b)` and `key not in (a, b)`, or returns null. */
 export function parseMembership(text: string): MetadataTest | null {
   const [, key = '', not, list = ''] = listForm.exec(text) ?? [];
   const values = list.split(',').map((value) => value.trim());
@@ -32,7 +32,7 @@ export function parseMembership(text: string): MetadataTest | null {
   return { type: not === undefined ? 'in' : 'not-in', key, values: [...new Set(values)] };
 }
 
-/** Parses `key` and `!key`. Else null. */
+/** Parses `key` and `!key`, or returns null. */
 export function parsePresence(text: string): MetadataTest | null {
   const [, not, key = ''] = presenceForm.exec(text) ?? [];
   if (key === '') return null;
@@ -107,14 +107,14 @@ export function formatMetadataTest(test: MetadataTest): string {
 
 /** All conditions of `MachineMetadata=`. A machine has to meet each of them. */
 export interface MetadataConditions {
-  /** Plain `key=value`: key → its allowed values. */
+  /** The allowed values of each key, from plain `key=value` conditions. */
   readonly metadata: ReadonlyMap<string, readonly string[]>;
   /** Conditions with an operator. */
   readonly metadataTests: readonly MetadataTest[];
 }
 
 /**
- * Returns the first condition that the metadata does not meet, as a phrase. null if it meets all.
+ * Returns the first condition that the metadata does not meet, as a phrase. Null if it meets all.
  */
 export function metadataMismatch(
   { metadata: conditions, metadataTests }: MetadataConditions,
@@ -136,7 +136,7 @@ export function metadataMismatch(
   return `${asker} wants ${formatMetadataTest(missed)}, the machine has ${has}`;
 }
 
-/** Returns the value of a key. Keys like `constructor`, which every object has, do not count. */
+/** Returns the value of a metadata key, ignoring inherited properties such as `constructor`. */
 export function metadataValue(metadata: Metadata, key: string): string | undefined {
   return Object.hasOwn(metadata, key) ? metadata[key] : undefined;
 }

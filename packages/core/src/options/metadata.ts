@@ -54,16 +54,15 @@ function readConditions(value: string): { text: string; condition: Condition | n
   const several = splitWords(value);
   const whole = areConditions(several) ? null : (readCondition(value) ?? parsePresence(value));
   const words = whole === null ? several : [];
-  // A single word without an operator is not read as a key here: it is more likely a part of a
-  // value.
+  // A bare word is not taken as a key here, because it is more likely a part of a value.
   const read = words.map((text) => ({ text, condition: readCondition(text) }));
   const isList = read.some(({ condition }) => condition !== null) && !/\sin\s*\(/.test(value);
   return isList ? read : [{ text: value, condition: whole }];
 }
 
 /**
- * Returns whether each word is a condition, as in `zone=a cpus>4`. As a whole this would be a value
- * with a space: `a cpus>4`.
+ * Whether each word is a condition, as in `zone=a cpus>4`. Read as a whole, that text would give
+ * `zone` the value `a cpus>4`.
  */
 function areConditions([first = '', ...more]: readonly string[]): boolean {
   return (
@@ -77,10 +76,7 @@ function readCondition(text: string): Condition | null {
   return parseComparison(text) ?? readPair(text) ?? parseMembership(text);
 }
 
-/**
- * Parses `key=value`. null if there is not exactly one `=`, if a side is empty, or if there are
- * quotes.
- */
+/** Parses `key=value`. Null unless there is exactly one `=`, no empty side and no quote. */
 function readPair(text: string): { key: string; value: string } | null {
   const [key = '', value = '', ...more] = text.split('=');
   if (text.includes('"')) return null;

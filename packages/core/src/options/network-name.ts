@@ -7,11 +7,11 @@ import type { Resources } from './resources.ts';
 export interface NetworkNames {
   /** `db.muster` for `db.service`, and `1.web.muster` for `web@1.service`. */
   readonly own: string;
-  /** The name of all instances of its template: `web.muster`. null if it is no instance. */
+  /** The name that all instances share, like `web.muster`. Null if the unit is not an instance. */
   readonly group: string | null;
 }
 
-/** Returns the names that a unit has if it names a port. null: its name gives no host name. */
+/** Returns the `.muster` host names for a unit with ports. Null if its name is no DNS label. */
 export function networkNames(unit: string): NetworkNames | null {
   const { prefix, instance } = parseUnitName(unit);
   if (!isLabel(prefix) || prefix === 'machine') return null;
@@ -20,12 +20,12 @@ export function networkNames(unit: string): NetworkNames | null {
   return isLabel(instance) ? { own: `${instance}.${name}`, group: name } : null;
 }
 
-/** Whether the text can stand between the dots of a host name. */
+/** Whether the text is a valid DNS label, in lower case. */
 export function isLabel(text: string): boolean {
   return /^(?!-)[a-z0-9-]{1,63}(?<!-)$/.test(text);
 }
 
-/** Returns the ports behind the name of a unit, sorted. A unit without any has no name. */
+/** Returns the ports that other machines reach under a unit's host name, sorted. */
 export function reachablePorts(unit: string, resources: Resources | null): ReachablePort[] {
   if (resources === null || (resources.ports.length === 0 && !resources.hasAutoPort)) return [];
   if (networkNames(unit) === null) return [];

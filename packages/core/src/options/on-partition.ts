@@ -16,7 +16,7 @@ export interface ReadOnPartition {
   readonly warnings: readonly string[];
 }
 
-/** @param value - the value of `OnPartition=`, or null without the option */
+/** Parses `OnPartition=`. `value` is null if the unit does not have the option. */
 export function readOnPartition(value: string | null, unit: string): ReadOnPartition {
   const onPartition = onPartitions.find((known) => known === value) ?? 'keep';
   const { type } = parseUnitName(unit);

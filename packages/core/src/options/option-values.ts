@@ -23,7 +23,7 @@ export function lastFleetValue(file: UnitFile, name: string, option: string): st
   return fleetValues(file, name, option).at(-1) ?? null;
 }
 
-/** Returns the last line of an option, without quotes around all of it. Specifiers stay. */
+/** Returns the last value of an `[X-Fleet]` option, unquoted but with specifiers unexpanded. */
 export function lastFleetLine(file: UnitFile, option: string): string | null {
   const line = lastOption(file, fleetSection, option)?.replace(/^"([^"]*)"$/, '$1') ?? '';
   return line === '' ? null : line;
@@ -90,7 +90,7 @@ export function isMisspelt(section: string): boolean {
   return /^x-?muster$/i.test(section) || closestWithin(section, [fleetSection], 2) !== null;
 }
 
-/** A line that is appended to a file easily ends up in another section. */
+/** Warns of `[X-Fleet]` options in other sections, where an appended line easily ends up. */
 export function misplacedOptions({ options }: UnitFile): string[] {
   const misplaced = options.filter(
     ({ section, name, value }) =>

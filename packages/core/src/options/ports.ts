@@ -6,12 +6,9 @@ const maxPort = 65_535;
 /** A port that a unit listens on. */
 export interface PortClaim {
   readonly protocol: Protocol;
-  /** 1 to 65535. */
+  /** The port number, from 1 to 65535. */
   readonly port: number;
-  /**
-   * In canonical form. null: all addresses. `0.0.0.0`: all IPv4 addresses. `::`: all IPv6
-   * addresses.
-   */
+  /** The canonical bind address. Null means all, `0.0.0.0` all IPv4 and `::` all IPv6 addresses. */
   readonly address: string | null;
   /** Sockets with `ReusePort=yes` can share a port with each other. */
   readonly isShared: boolean;
@@ -30,13 +27,13 @@ function includesAddress(all: string, one: string): boolean {
   return all === '0.0.0.0' ? !one.includes(':') : all === '::' && one.includes(':');
 }
 
-/** All ports from `port` to `last`. */
+/** An inclusive range of ports, from `port` to `last`. */
 export interface PortRange extends Omit<PortClaim, 'option' | 'isShared'> {
   /** Equal to `port` for a single port. */
   readonly last: number;
 }
 
-/** Parses `80`, `80/tcp`, `8000-8010`, `127.0.0.1:80` or `[::1]:53-54/udp`. null if invalid. */
+/** Parses `80`, `80/tcp`, `8000-8010`, `127.0.0.1:80` or `[::1]:53-54/udp`. Null if invalid. */
 export function parsePorts(text: string): PortRange | null {
   const slash = text.lastIndexOf('/');
   const name = slash === -1 ? 'tcp' : text.slice(slash + 1);
@@ -49,10 +46,7 @@ export function parsePorts(text: string): PortRange | null {
   return last < place.port || last > maxPort ? null : { protocol, ...place, last };
 }
 
-/**
- * Parses an address of systemd.socket(5): `80`, `127.0.0.1:80`, `[::1]:80` or `[fe80::1]:80%eth0`.
- * Else null.
- */
+/** Parses a systemd.socket(5) address like `80`, `127.0.0.1:80` or `[fe80::1]:80%eth0`, or null. */
 export function parseListenAddress(text: string): Pick<PortClaim, 'port' | 'address'> | null {
   const match = /^(?:(?:\[([^\]]+)\]|(\d+\.\d+\.\d+\.\d+)):)?(\d{1,5})(?:%(\S+))?$/.exec(text);
   if (match === null) return null;
@@ -64,7 +58,7 @@ export function parseListenAddress(text: string): Pick<PortClaim, 'port' | 'addr
   if (ipv4 !== undefined) return isIpv4(ipv4) ? { port, address: ipv4 } : null;
   const address = canonicalIpv6(ipv6 ?? '', scope);
   if (address === null) return null;
-  // Such a socket also accepts IPv4 connections, unless it is configured otherwise.
+  // A socket on `::` also accepts IPv4 connections, unless it is configured otherwise.
   return address === '::' ? allAddresses(port) : { port, address };
 }
 

@@ -37,13 +37,13 @@ export const preferenceOptions = [
 ] as const;
 
 export interface ReadPreferences {
-  /** null if there are none, or if they have no effect. */
+  /** Null if the unit has no preferences, or if they have no effect. */
   readonly preferences: Preferences | null;
   readonly problems: readonly string[];
   readonly warnings: readonly string[];
 }
 
-/** @param isFixed - the unit is global or has MachineID=, so that there is no machine to choose */
+/** Parses the placement preferences. `isFixed` means that the unit has no choice of machine. */
 export function readPreferences(file: UnitFile, name: string, isFixed: boolean): ReadPreferences {
   const given = preferenceOptions.filter((option) => isGiven(file, option));
   const implied = impliedAvoidance(file, name);
@@ -79,7 +79,7 @@ export function readPreferences(file: UnitFile, name: string, isFixed: boolean):
   return { preferences: isIdle ? null : preferences, problems, warnings };
 }
 
-/** A fixed port keeps instances apart. With `Ports=auto` they share a machine only if they have to. */
+/** Instances with `Ports=auto` prefer separate machines, as a fixed port would force them to. */
 function impliedAvoidance(file: UnitFile, name: string): string[] {
   if (!name.includes('@') || !hasAutoPort(file)) return [];
   return [`${escapeGlob(parseUnitName(name).prefix)}@*.service`];
@@ -102,7 +102,7 @@ function isEmpty({ prefer, avoid, avoidUnits, spread }: Preferences): boolean {
   return prefer.length + avoid.length + avoidUnits.length === 0 && spread === null;
 }
 
-/** The scheduler compares each pattern with many unit names. */
+/** The lists are limited, because the scheduler matches each pattern against many unit names. */
 const maxPatterns = 16;
 
 function tooManyPatterns(lists: Readonly<Record<string, readonly string[]>>): string[] {

@@ -1,22 +1,23 @@
 import { formatTimeSpan } from '../text/time-span.ts';
 import { spanReader } from './health-check.ts';
 
-/** How the copies of a unit are stopped, and what becomes of one that fails with a new file. */
+/** How the copies of a unit are drained, and whether one that fails a change is rolled back. */
 export interface Replacement {
-  /** `DrainSec=`: the longest wait for clients before a stop. null: a stop does not wait. */
+  /** `DrainSec=`: the longest wait for clients before a stop. Null if a stop does not wait. */
   readonly drainMs: number | null;
-  /** `CanarySec=`: how long the first instance of a change has to be up. Never below `MinReadySec=`. */
+  /** `CanarySec=`: how long a change's first instance must be up. At least `MinReadySec=`. */
   readonly canaryMs: number;
   /**
    * Whether an instance that has run with this file may get its last good file again:
    * - `at-once`: it is rolled back when it fails.
-   * - `elsewhere`: it keeps the file on its machine, but a failover or a move gives it the good one.
+   * - `elsewhere`: it keeps the file on its machine, but a failover or a move gives it the good
+   *   one.
    * - `never`: the new version may have converted its data, or it is a job that would run again.
    */
   readonly goesBack: 'at-once' | 'elsewhere' | 'never';
-  /** The file says `Rollback=no`, so that its failure does not bring a credential back either. */
+  /** The file has `Rollback=no`, so the unit's failure does not roll back a credential either. */
   readonly refusesRollback?: true;
-  /** The first of `Check` and these options in the file. Older versions ignore all of them. */
+  /** The first of `Check` and `replacementOptions` in the file. Older versions ignore them all. */
   readonly newerOption?: string;
 }
 
@@ -24,20 +25,20 @@ export const replacementOptions = ['DrainSec', 'Rollback', 'CanarySec'] as const
 
 interface Traits {
   readonly hasCheck: boolean;
-  /** It has `Route=` or `Proxy=`, so that a stop waits even without a check. */
+  /** The unit has `Route=` or `Proxy=`, so a stop waits for clients even without a health check. */
   readonly isRouted: boolean;
-  /** It has `Sticky=yes` or `OnPartition=stop`. */
+  /** The unit has `Sticky=yes` or `OnPartition=stop`. */
   readonly ownsData: boolean;
-  /** It is a service that is no oneshot. */
+  /** The unit is a service, and not a oneshot. */
   readonly isService: boolean;
   readonly isOneshot: boolean;
   readonly endsWhenDone: boolean;
-  /** It has a name in `.muster`, or it is a template whose instances may have one. */
+  /** The unit has a name in `.muster`, or is a template whose instances may have one. */
   readonly mayHaveName: boolean;
   readonly minReadyMs: number;
 }
 
-/** @param valueOf - returns the last value of an option, or null without the option */
+/** Parses `DrainSec=`, `Rollback=` and `CanarySec=`. `valueOf` returns an option's last value. */
 export function readReplacement(
   valueOf: (option: string) => string | null,
   traits: Traits,

@@ -45,9 +45,9 @@ import { joinedUnits, quadletTypeIn } from '../quadlet/stored-text.ts';
 
 /** What a unit file says about the machines that can run the unit. Specifiers are expanded. */
 export interface Requirements extends PodmanNeeds, FileNeeds, Routing {
-  /** `MachineID=`: a machine-id, or its first 8 digits. null: any machine. */
+  /** `MachineID=`: a machine-id, or its first 8 digits. Null allows any machine. */
   readonly machineId: string | null;
-  /** See `MetadataConditions`. */
+  /** The plain `key=value` conditions of `MachineMetadata=`. See `MetadataConditions`. */
   readonly metadata: ReadonlyMap<string, readonly string[]>;
   readonly metadataTests: readonly MetadataTest[];
   /**
@@ -67,15 +67,15 @@ export interface Requirements extends PodmanNeeds, FileNeeds, Routing {
   readonly isSticky: boolean;
   /** `Once=`: the unit is a job that runs once in the cluster for each content. */
   readonly isOnce: boolean;
-  /** null: a failed unit stays on its machine. Always null if it can run on no other machine. */
+  /** Null if a failed unit stays on its machine, as it always does if no other is allowed. */
   readonly reschedule: Reschedule | null;
   readonly onPartition: OnPartition;
   readonly availability: Availability;
-  /** null: muster knows only whether the unit is active. */
+  /** The health check. Without one, muster knows only whether the unit is active. */
   readonly check: Check | null;
   readonly replacement: Replacement;
   readonly preferences: Preferences | null;
-  /** null: the unit reserves nothing. */
+  /** Null if the unit reserves nothing. */
   readonly resources: Resources | null;
 }
 
@@ -84,9 +84,8 @@ export interface ParsedRequirements {
   /** Reasons to refuse the unit, one sentence each. */
   readonly problems: readonly string[];
   /**
-   * The part of `problems` that does not keep a stored unit from being placed. An older version,
-   * which did not know the option, may have accepted the unit. The scheduler then ignores the
-   * invalid value.
+   * The `problems` that do not keep a stored unit from being placed. An older version may have
+   * accepted the unit without knowing the option, so the scheduler ignores the invalid value.
    */
   readonly disregarded: readonly string[];
   readonly warnings: readonly string[];
@@ -244,9 +243,7 @@ const legacyOptions: readonly string[] = [
   'X-Conflicts',
 ];
 
-// ------------------------------------------------------------------------------------- reading
-
-/** Returns the values of the newest of these spellings. The caller uses the first one. */
+/** Returns the values of `MachineID=`, or else of its legacy names. Only the first one counts. */
 function readMachineIds(file: UnitFile, name: string): string[] {
   for (const option of ['MachineID', 'X-ConditionMachineID', 'X-ConditionMachineBootID']) {
     const values = fleetValues(file, name, option);
@@ -259,12 +256,10 @@ function isTruthy(value: string | null): boolean {
   return value !== null && /^(?:true|yes|1|on|t)$/i.test(value);
 }
 
-// ------------------------------------------------------------------------------------- problems
-
 /** Finds contradictions in the same order as fleet, so that the first message is the same. */
 function contradictions(required: Requirements): string[] {
   const { machineId, conflicts, replaces, isGlobal } = required;
-  // `tooManyNames` refuses longer lists.
+  // The list is truncated to bound the cost. `tooManyNames` refuses longer lists anyway.
   const machineOf = required.machineOf.slice(0, maxNames);
   const problems: string[] = [];
   for (const [kind, patterns] of [
@@ -293,7 +288,7 @@ function contradictions(required: Requirements): string[] {
   return problems;
 }
 
-/** The scheduler compares these names with the units of each machine. */
+/** The lists are limited, because the scheduler compares them with the units of each machine. */
 const maxNames = 256;
 
 function tooManyNames({ machineOf, conflicts, replaces }: Requirements): string[] {
@@ -314,9 +309,7 @@ const exclusive = [
   ['Conflicts', 'Replaces'],
 ] as const;
 
-// ------------------------------------------------------------------------------------- warnings
-
-/** Warns of unknown options in `[X-Fleet]`, of a misspelt section, and of its options outside of it. */
+/** Warns of unknown options in `[X-Fleet]`, a misspelt section name, and misplaced options. */
 export function unknownFleetOptions(file: UnitFile): string[] {
   const names = file.options.filter((o) => o.section === fleetSection).map((o) => o.name);
   const unknown = unique(names)

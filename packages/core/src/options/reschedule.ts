@@ -1,6 +1,6 @@
 import { formatTimeSpan, parseTimeSpan } from '../text/time-span.ts';
 
-/** When a unit that systemd no longer restarts moves to another machine. */
+/** The retry policy for moving a failed unit to another machine once systemd has given up. */
 export interface Reschedule {
   /** The delay after the first failure. It doubles with each further one, up to `maxDelayMs`. */
   readonly delayMs: number;
@@ -18,9 +18,7 @@ const defaults: Reschedule = {
   resetMs: 10 * 60_000,
 };
 
-/**
- * With a shorter delay, a unit that always fails would make the leader write to etcd all the time.
- */
+/** With a shorter delay, a unit that always fails would make the leader write constantly. */
 const minSpanMs = 1_000;
 
 const spans = {
@@ -35,9 +33,9 @@ export const rescheduleOptions = [
   'RescheduleLimit',
 ] as const;
 
-/** @param valueOf - returns the last value of an option, or null without the option */
+/** Parses the `Reschedule…=` options. `valueOf` returns an option's last value, or null. */
 export function readReschedule(valueOf: (option: string) => string | null): {
-  /** null: a failed unit stays on its machine. */
+  /** Null if a failed unit stays on its machine. */
   readonly reschedule: Reschedule | null;
   readonly problems: readonly string[];
   readonly warnings: readonly string[];

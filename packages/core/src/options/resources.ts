@@ -31,17 +31,17 @@ export interface Need {
 export interface Resources {
   /** At most one for each kind, without zeros. */
   readonly needs: readonly Need[];
-  /** CPUs that the machine must have. null: any. */
+  /** The CPUs of `AllowedCPUs=`, which the machine must have. Null if any will do. */
   readonly allowedCpus: { readonly numbers: readonly number[]; readonly option: string } | null;
   readonly ports: readonly PortClaim[];
-  /** `Ports=auto`: the machine chooses one more TCP port. It is not in `ports`, and counts as the first. */
+  /** With `Ports=auto`, the machine picks a TCP port. It is not in `ports`, but counts as first. */
   readonly hasAutoPort?: true;
-  /** For a socket: the service that it starts. Both can name the same port. Else null. */
+  /** The service that a socket starts, which may name the same port. Null for other units. */
   readonly starts: string | null;
 }
 
 export interface ReadResources {
-  /** null: the unit uses none of these resources. */
+  /** Null if the unit uses none of these resources. */
   readonly resources: Resources | null;
   readonly problems: readonly string[];
   readonly warnings: readonly string[];
@@ -59,9 +59,8 @@ export const resourceOptions = [
 ] as const;
 
 /**
- * Limits that systemd enforces. Without a reservation, the unit reserves its limit. If a unit has
- * several limits of one kind, the first in this list counts. One with `besides` counts if it is
- * lower.
+ * The limits that systemd enforces. Without a reservation, a unit reserves its limit. Of several
+ * limits of one kind, the first in this list counts, unless one with `besides` is lower.
  */
 const limits: readonly {
   readonly kind: ResourceKind;
@@ -147,8 +146,7 @@ function readReservations(
 }
 
 /**
- * Returns null if the option is missing, or if it contains the instance of a template, which has
- * none.
+ * Expands a value. Null if it is missing, or if it needs an instance and the unit is a template.
  */
 function expanded(text: string | null, name: string): string | null {
   const value = text === null ? null : expandSpecifiers(text, name);
@@ -182,7 +180,7 @@ function readLimits(file: UnitFile, name: string, warnings: string[]): Need[] {
   return [...found.values()];
 }
 
-/** A percentage and a number are not compared: that depends on the size of the machine. */
+/** A percentage and an absolute amount are not comparable without knowing the machine's size. */
 function isLess({ amount: a }: Need, { amount: b }: Need): boolean {
   return a.type === b.type && amountIn(a) < amountIn(b);
 }
@@ -255,7 +253,7 @@ function readPorts(file: UnitFile, name: string, problems: string[]): PortClaim[
   return [...claims.values()];
 }
 
-/** A port that cannot be counted gets only a warning, because podman may accept it. */
+/** Reads `PublishPort=`. An unparsable value is only a warning, because podman may accept it. */
 function readPublished(file: UnitFile, name: string, warnings: string[]): PortClaim[] {
   const claims: PortClaim[] = [];
   const uncounted: string[] = [];
@@ -283,8 +281,7 @@ function keyOf({ protocol, port, address }: PortClaim): string {
 function readListens(file: UnitFile, name: string, warnings: string[]): PortClaim[] {
   if (parseUnitName(name).type !== 'socket') return [];
   const socketSays = (option: string): string | null => lastOption(file, 'Socket', option);
-  // These sockets only conflict with others of the same device, and muster does not know the
-  // devices.
+  // Sockets bound to a device conflict only on that device, and muster does not know devices.
   if (socketSays('BindToDevice') !== null) return [];
   // Sockets in other network namespaces do not conflict.
   if (isTrue(socketSays('PrivateNetwork')) || socketSays('NetworkNamespacePath') !== null)
@@ -344,7 +341,7 @@ function listensOf(file: UnitFile): { option: 'ListenStream' | 'ListenDatagram';
   return found;
 }
 
-/** @see systemd.socket(5), Service= */
+/** Returns the service that a socket starts. See Service= in systemd.socket(5). */
 function serviceOf(file: UnitFile, name: string): string | null {
   const { stem, type } = parseUnitName(name);
   if (type !== 'socket') return null;

@@ -14,14 +14,14 @@ export interface RouteSource {
   readonly resources: Resources | null;
 }
 
-/** The address of each copy repeats all routes of its unit. */
+/** Routes are limited, because the address record of each copy repeats all of them. */
 const maxRoutes = 100;
 
-/** A template is read like this instance, to find mistakes early. It can be a whole host. */
+/** A stand-in instance for validating templates. It has a dot, so `%i` can be a whole host. */
 const anyInstance = 'i0.i0';
 
 /**
- * Reads the values of `Route=`. A problem begins with its line as it is written, which locates it.
+ * Parses the values of `Route=`. Each problem begins with its line, so that users can find it.
  * @returns `routes` is null if no line is valid
  */
 export function readRouteLines(
@@ -56,7 +56,7 @@ function repetition(earlier: Route, route: Route): string {
     : 'is there with and without http://, which decides whether port 80 redirects: remove one of the lines';
 }
 
-/** @returns a text: what is wrong, as a phrase */
+/** Parses one route. On error, returns the problem as a phrase. */
 function readRoute(words: readonly string[], source: RouteSource): Route | string {
   const { name } = source;
   const { isTemplate } = parseUnitName(name);
@@ -105,7 +105,7 @@ function pathProblem(path: string): string | null {
   return `is in ${own}, which the proxy answers itself: choose another path`;
 }
 
-/** @param word - undefined: the route names no port, and takes the unit's first one */
+/** Finds the backend port of a route. If `word` is undefined, that is the unit's first port. */
 function readPort(word: string | undefined, source: RouteSource): number | string {
   const { file, name, resources } = source;
   const isAuto = resources?.hasAutoPort === true;
@@ -117,7 +117,7 @@ function readPort(word: string | undefined, source: RouteSource): number | strin
   return namedPort(word === undefined ? null : Number(word), source);
 }
 
-/** A port that the unit does not name may be that of another unit, which would get its requests. */
+/** The unit must declare the port, since another unit could otherwise get its requests. */
 function namedPort(wanted: number | null, { file, name, resources }: RouteSource): number | string {
   const ofPod = portsOfPod(file, name);
   const claims = [...(resources?.ports ?? []), ...(ofPod ?? [])].filter(

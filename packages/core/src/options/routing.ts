@@ -10,17 +10,17 @@ import type { RouteSource } from './route-lines.ts';
 export const routingOptions = ['Route', 'Proxy', 'Certificates'] as const;
 
 export interface Routing {
-  /** Absent without `Route=`. A template lacks those whose host or path depends on the instance. */
+  /** Absent without `Route=`. For a template, routes that depend on the instance are omitted. */
   readonly routes?: readonly Route[];
-  /** `Proxy=haproxy`. `certificates` is `internal` or the URL of an ACME directory. */
+  /** Set for `Proxy=haproxy`. `certificates` is `internal` or the URL of an ACME directory. */
   readonly proxy?: { readonly certificates: string };
-  /** The first of `Route=`, `Proxy=` and `Ports=auto` that the file has. Older versions know none. */
+  /** The first of `Route=`, `Proxy=` and `Ports=auto` in the file. Older versions know none. */
   readonly routingOption?: string;
 }
 
 const letsEncrypt = 'https://acme-v02.api.letsencrypt.org/directory';
 
-/** An invalid `Route=` or `Proxy=` has no effect, because an older version may have stored it. */
+/** Reads the routing options. Invalid ones are ignored, as older versions accepted them. */
 export function readRouting(
   source: RouteSource,
   isGlobal: boolean,
@@ -95,7 +95,7 @@ function autoPortWarnings({ file }: RouteSource): string[] {
     .map((value) => `Environment=${value} does not set $PORT, because Ports=auto overrides it`);
 }
 
-/** @returns a text: what is wrong, as a sentence */
+/** Parses `Proxy=` and `Certificates=`. On error, returns the problem as a sentence. */
 function readProxy(source: RouteSource, isGlobal: boolean): Routing['proxy'] | string {
   const { file, name } = source;
   const kind = lastFleetLine(file, 'Proxy');

@@ -29,7 +29,7 @@ export function endsWhenDone(file: UnitFile): boolean {
   return !remainsAfterExit(file) || yes.test(lastOption(file, fleetSection, 'Once') ?? '');
 }
 
-/** As `endsWhenDone`, but also for a timer that becomes inactive when it has elapsed for the last time. */
+/** Like `endsWhenDone`, but also true for a timer that goes inactive after its last trigger. */
 export function mayEnd(file: UnitFile): boolean {
   const remains = lastOption(file, 'Timer', 'RemainAfterElapse') ?? '';
   return endsWhenDone(file) || no.test(remains);
@@ -57,7 +57,7 @@ export function readOnce(
   const roots = ['RootDirectory', 'RootImage'].filter(
     (option) => lastOption(file, 'Service', option) !== null,
   );
-  // systemd opens the file anew for each command, also for those that note the end of the run.
+  // systemd reopens the output file for each command, including those that muster appends.
   const truncated = ['StandardOutput', 'StandardError'].filter(
     (option) => lastOption(file, 'Service', option)?.startsWith('truncate:') === true,
   );

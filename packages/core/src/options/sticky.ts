@@ -22,7 +22,7 @@ export function readSticky(
   };
 }
 
-/** Paths that every machine has for itself, or whose content a unit can do without. */
+/** Paths that hold no unit data: they belong to the system, or their content is disposable. */
 const withoutData = [
   /^\/$/,
   /^\/(?:boot|dev|lib|lib64|proc|run|sys|tmp|usr\/(?:bin|lib|lib64|sbin|share))(?:\/|$)/,
@@ -66,8 +66,8 @@ function normalised(source: string, name: string): string {
 }
 
 /**
- * Warns of data if the unit can move, and its file does not say what is to become of them. The
- * template has these warnings, so that they are not repeated for each instance.
+ * Warns if a movable unit keeps local data and its file does not set `Sticky=`. Only the template
+ * gets the warning, so that it is not repeated for each instance.
  */
 export function dataWarnings(
   file: UnitFile,

@@ -4,10 +4,10 @@ import type { DesiredState, Unit } from '../model/unit.ts';
 import { isOfHold } from '../recovery/restore.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 
-/** A unit whose record a revision still has to write. */
+/** A unit that a rollout still has to create or update in etcd. */
 export interface DueUnit {
   readonly name: string;
-  /** null: it does not exist. */
+  /** The stored unit, or null if it does not exist yet. */
   readonly current: Unit | null;
   readonly hash: string;
   readonly desiredState: DesiredState;
@@ -15,7 +15,7 @@ export interface DueUnit {
 
 export interface DueUnits {
   readonly due: readonly DueUnit[];
-  /** Units that would be due but must not be written → why, as a phrase that follows the name. */
+  /** The due units that must not be written, with the reason as a phrase to follow the name. */
   readonly blocked: ReadonlyMap<string, string>;
 }
 
@@ -23,8 +23,8 @@ type Records = Pick<ClusterSnapshot, 'units' | 'files' | 'corrupt' | 'restore' |
 type Progress = Omit<Project, 'done' | 'modRevision'>;
 
 /**
- * Finds what is left to write of a revision. It compares revisions and not contents, so that each
- * unit is written once, whoever leads, and what people change afterwards stays.
+ * Finds the units that a rollout still has to write. It compares revisions, not contents, so that
+ * each unit is written once under any leader, and later manual changes are not overwritten.
  */
 export function dueUnits(
   records: Records,
@@ -66,7 +66,7 @@ export function dueUnits(
   return { due, blocked };
 }
 
-/** Whether a person has destroyed the unit during the hold after a restore, and the revision is older. */
+/** Whether a user destroyed the unit during the hold after a restore, later than the revision. */
 function isDestroyedAfter(
   { restore, releases }: Records,
   name: string,
@@ -83,19 +83,19 @@ function storeProblem({ files, corrupt }: Records, { name, hash }: DueUnit): str
   return isCorrupt ? 'has a record in the store that does not parse' : null;
 }
 
-/** Says whose a unit is, as a phrase that follows its name. */
+/** Describes the owner of a unit, as a phrase to follow its name. */
 export function ownerPhrase({ project, origin }: Unit): string {
   if (project !== undefined) return `belongs to project ${project.name}`;
   return `was submitted by ${origin.by}`;
 }
 
-/** Whether the revision has dropped this very unit, and not an earlier one of the same name. */
+/** Whether the revision dropped this unit, rather than an earlier unit of the same name. */
 export function isDropped(revision: ProjectRevision, unit: Unit): boolean {
   if (unit.project?.name !== revision.project) return false;
   return revision.dropped.has(unit.name) && unit.createRevision < revision.createRevision;
 }
 
-/** Returns the revision that a project points to. null: its record cannot be read. */
+/** Returns the revision that a project points to. Null if its record cannot be read. */
 export function wantedRevision(
   { projectRevisions }: Pick<ClusterSnapshot, 'projectRevisions'>,
   { name, revision }: Project,

@@ -13,19 +13,19 @@ import { heirsOf } from './heirs.ts';
 import type { RolloutScope } from './rollout-scope.ts';
 import { heirPreparation, presentProgress, unitProgress } from './unit-progress.ts';
 
-/** The decision about the units that a rollout destroys before the others are up. */
+/** Which dropped units a rollout destroys before the new units are up. */
 export interface EarlyEnds {
   /** The units to destroy now. */
   readonly going: ReadonlySet<string>;
-  /** Units that have no place yet → why nothing is destroyed for them now. */
+  /** For each new unit that has no room yet, the reason why nothing is destroyed for it now. */
   readonly waiting: ReadonlyMap<string, string>;
-  /** Global units that have not arrived on a machine that was cleared for them → that machine. */
+  /** For each global unit, a machine that was cleared for it but does not have it yet. */
   readonly awaited: ReadonlyMap<string, string>;
 }
 
 /**
- * Finds the units that are destroyed before the others are up: one of those needs their place or
- * their data, or they are instances that are down and would use up `MaxUnavailable=` for ever.
+ * Finds the dropped units to destroy before the new ones are up: those whose room or data a new
+ * unit needs, and instances that are down and would use up `MaxUnavailable=` forever.
  * @param unproven - the units of the rollout that have not been up for `MinReadySec=`
  */
 export function earlyEnds(
@@ -66,12 +66,12 @@ class Decision implements EarlyEnds {
     this.#doomed = new Map(scope.toDestroy.map((unit) => [unit.name, unit]));
   }
 
-  /** Makes as many steps as the budget allows. Those whose old units do not serve come first. */
+  /** Takes as many handover steps as `MaxUnavailable=` allows, first those without downtime. */
   advance({ steps }: Handover): void {
     const open = steps.filter(({ ends }) => ends.some((name) => this.#doomed.has(name)));
     const { homeless, down, failed } = this.#successorsOf(steps, open);
     if (homeless.length === 0 && down.length === 0) return;
-    // These have no place either, and would take the one that is freed.
+    // These old units are unplaced too, and would take the room that is freed, so they go first.
     for (const { ends } of open.filter(({ starts }) => starts.length === 0)) this.#end(ends);
     const ranked = open
       .filter(({ starts }) => starts.length > 0 && homeless.length > 0)
@@ -94,7 +94,7 @@ class Decision implements EarlyEnds {
     for (const name of homeless) this.waiting.set(name, obstacle ?? 'its place is being freed');
   }
 
-  /** Decides about a unit that is no part of a handover. */
+  /** Decides whether to destroy a dropped unit early that is not part of a handover. */
   consider(unit: Unit): void {
     const { name } = unit;
     const heirs = heirsOf(this.#snapshot, name).filter((heir) => this.#revision.units.has(heir));
@@ -104,8 +104,8 @@ class Decision implements EarlyEnds {
   }
 
   /**
-   * Sorts the new units of a handover. Any instance may take a free place, so they are counted:
-   * those without a place are `homeless` as far as open steps will free one, and otherwise `down`.
+   * Classifies the new units of a handover. Any instance may take freed room, so they are counted:
+   * an unplaced one is `homeless` if an open step will free room for it, and `down` otherwise.
    */
   #successorsOf(
     steps: readonly HandoverStep[],
@@ -113,7 +113,7 @@ class Decision implements EarlyEnds {
   ): { homeless: string[]; down: string[]; failed: string | undefined } {
     const [snapshot, { units: wanted }] = [this.#snapshot, this.#revision];
     const groups = new Set(steps.flatMap(({ starts }) => starts.map(groupNameOf)));
-    // A unit that is not written waits for another one, which can still fail.
+    // An unwritten unit waits for another unit, which may still fail, so it needs no room yet.
     const isMember = (name: string): boolean =>
       groups.has(groupNameOf(name)) && !this.#unwritten.has(name);
     const later = open.flatMap(({ starts }) => starts).filter(isMember);
@@ -138,7 +138,7 @@ class Decision implements EarlyEnds {
         if (isLater.has(name)) found.homeless.push(name);
         if (this.#isArriving(unit, freed)) found.down.unshift(name);
       } else if (state === 'waiting') {
-        // It runs on with its old file, until its turn comes.
+        // The unit keeps running with its old file until its turn comes.
         if (isLater.has(name)) found.homeless.push(name);
         else if (freed.length > 0) found.down.unshift(name);
       } else if (state === 'unplaced' && places.get(groupNameOf(name))?.pop() !== undefined) {
@@ -148,7 +148,7 @@ class Decision implements EarlyEnds {
     return { ...found, failed };
   }
 
-  /** Whether a global unit has an unproven copy, or lacks one on a machine that was cleared for it. */
+  /** Whether a global unit has a copy that is not yet available, or none on a cleared machine. */
   #isArriving(unit: Unit, freed: readonly HandoverStep[]): boolean {
     const { assignments, machines } = this.#snapshot;
     const copies = assignments.get(unit.name);
@@ -157,12 +157,12 @@ class Decision implements EarlyEnds {
     );
     if (missing?.machine !== undefined) this.awaited.set(unit.name, missing.machine);
     if (missing !== undefined || unit.desiredState === 'inactive') return true;
-    // The copy on a machine that has vanished may be the cause.
+    // The new copy may be what made the machine vanish, so the handover waits.
     if (freed.some(({ machine }) => machine !== undefined && !machines.has(machine))) return true;
     return copies !== undefined && this.#unproven.has(unit.name);
   }
 
-  /** If an old unit runs without the cluster having its credential, the machines have that. */
+  /** Reports a credential that a new unit lacks, unless an old unit already runs without it. */
   #unsetCredential({ ends, starts }: HandoverStep): string | null {
     const { credentials, units } = this.#snapshot;
     const namedBy = (unit: string): readonly NamedCredential[] =>
@@ -178,13 +178,13 @@ class Decision implements EarlyEnds {
     return null;
   }
 
-  /** `heldUnits` lets the heirs of a template come one after the other. */
+  /** Destroys an old unit once its renamed units are prepared. `heldUnits` staggers instances. */
   #bequeath(name: string, heirs: readonly string[]): void {
     const snapshot = this.#snapshot;
     const ready = heirs
       .flatMap((heir) => snapshot.units.get(heir) ?? [])
       .filter(({ desiredState }) => desiredState !== 'inactive');
-    // Nothing is stopped for an heir whose image or credential cannot be had.
+    // The old unit keeps running until the renamed units have their images and credentials.
     if (ready.length === 0 || ready.some((heir) => heirPreparation(snapshot, heir) !== null))
       return;
     const step = { ends: [name], starts: ready.map((heir) => heir.name) };
@@ -211,7 +211,7 @@ class Decision implements EarlyEnds {
     if (state !== 'failed' && state !== 'unplaced') return false;
     const copies = [...(snapshot.states.get(name)?.values() ?? [])];
     if (!copies.some(({ check }) => check?.status === 'failing')) return true;
-    // An unhealthy instance may recover. If none is up, it even has clients.
+    // An unhealthy instance may recover, and even gets requests if no other instance is up.
     const isSibling = (other: string): boolean => templateOf(other) === template;
     const kept = [...this.#revision.units.keys()].filter(isSibling);
     if (this.#serves(name) || !kept.some((other) => this.#serves(other))) return false;
@@ -241,7 +241,7 @@ class Decision implements EarlyEnds {
   }
 }
 
-/** Says why a step has to wait while these units are down; null: it need not. */
+/** Says why a step has to wait while these units are down, or null if it need not. */
 function budgetObstacle({ cost, allowed }: StepBudget, down: readonly string[]): string | null {
   if ((down.length + 1) * Math.max(1, cost) <= Math.max(1, allowed)) return null;
   return `${down[0]} has to be up first (MaxUnavailable=)`;

@@ -6,14 +6,14 @@ import { isServing } from '../status/condition.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 
-/** Returns the name of the units that share a `MaxUnavailable=`: their template, or the one unit. */
+/** Returns the template of an instance, or else the unit's own name. */
 export function groupNameOf(unit: string): string {
   return templateOf(unit) ?? unit;
 }
 
 /**
- * Divides the exchange of units on one machine into as many steps as each template has instances
- * for. Old units are rounded up and new ones down, so that each step frees enough.
+ * Splits the handover on one machine into as many steps as the smallest template has instances. Old
+ * units are rounded up and new ones down, so that each step frees enough room.
  */
 export function splitStep(whole: HandoverStep): HandoverStep[] {
   const groupsIn = (names: readonly string[]): string[][] => [
@@ -32,7 +32,7 @@ export function splitStep(whole: HandoverStep): HandoverStep[] {
   }));
 }
 
-/** An older musterd stores a revision without handovers. Its units are then paired by their names. */
+/** Returns a revision's handovers. If an older musterd stored none, units are paired by name. */
 export function handoversOf({
   handovers,
   dropped,
@@ -43,15 +43,15 @@ export function handoversOf({
   return [{ steps: splitStep({ ends, starts: needRoom }) }];
 }
 
-/** The cost of a step, and what it may cost. */
+/** The downtime that a handover step causes, and what `MaxUnavailable=` allows. */
 export interface StepBudget {
   /** How many copies of one template or unit stop serving. */
   readonly cost: number;
-  /** How many may be down. As in a rolling change, the new files say that. */
+  /** How many copies may be down. As in a rolling change, the new unit files decide that. */
   readonly allowed: number;
 }
 
-/** @param wanted - the units of the revision, and their files */
+/** Computes a step's downtime budget. `wanted` has the units of the revision and their files. */
 export function stepBudget(
   snapshot: Pick<ClusterSnapshot, 'states' | 'units' | 'files'>,
   wanted: Pick<ProjectRevision, 'units'> & Pick<ClusterSnapshot, 'files'>,
@@ -74,12 +74,12 @@ export function stepBudget(
     const facts = storedFacts(snapshot, name, snapshot.units.get(name)?.hash ?? '');
     return unitsThatMayBeDown(facts.requirements.availability.maxUnavailable, cost) >= cost;
   };
-  // An undo cannot change the files that it brings back, so the old ones may allow the step too.
+  // An undo cannot edit the files that it restores, so the outgoing files may allow the step too.
   const isAllowed = allowed > 0 && allowed < cost && ends.every(mayEndAtOnce);
   return { cost, allowed: isAllowed ? cost : allowed };
 }
 
-/** Returns a function that counts the instances of a unit's template, or the copies of a global unit. */
+/** Returns a function that counts the instances of a template, or the copies of a global unit. */
 export function groupSizes(
   { machines }: Pick<ClusterSnapshot, 'machines'>,
   wanted: Pick<ProjectRevision, 'units'> & Pick<ClusterSnapshot, 'files'>,
@@ -92,7 +92,7 @@ export function groupSizes(
       : (groups.get(groupNameOf(unit))?.length ?? 1);
 }
 
-/** Says why a step cannot be made however long one waits; null: it can. */
+/** Explains why a step exceeds `MaxUnavailable=` on its own, so waiting cannot help, or null. */
 export function excessPhrase(
   { ends, starts }: HandoverStep,
   { cost, allowed }: StepBudget,

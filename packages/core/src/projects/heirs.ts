@@ -7,12 +7,12 @@ import { storedFacts } from '../unit-facts/unit-facts.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
 import type { DueUnit } from './due-units.ts';
 
-/** The work that a revision has left. */
+/** The work that a rollout still has to do. */
 interface Change extends Pick<RevisionContent, 'units'> {
   readonly due: readonly DueUnit[];
-  /** The texts of `units`. */
+  /** The unit file texts of `units`, by hash. */
   readonly files: ClusterSnapshot['files'];
-  /** The units that the revision does not want any more, whether or not it destroys them. */
+  /** The units that the revision no longer wants, whether or not it destroys them. */
   readonly dropped: readonly Unit[];
 }
 
@@ -24,9 +24,9 @@ interface Predecessor {
 }
 
 /**
- * Finds the heirs of a revision: new sticky units that use a directory or volume of a dropped unit,
- * as after a rename. Pure, and the same for the plan and for each step of the leader.
- * @returns heir → its home. null: the revision wants its predecessor again, so it is no heir any more.
+ * Detects renamed units in a revision: new sticky units that use a directory or volume of a dropped
+ * unit. The function is pure, so a dry run and each step of the leader get the same result.
+ * @returns the home of each renamed unit, or null if the revision wants its predecessor back
  */
 export function inheritedHomes(
   snapshot: ClusterSnapshot,
@@ -41,7 +41,7 @@ export function inheritedHomes(
     const candidates = sharing(index, data).filter((each) => mayPrecede(snapshot, each, name));
     return { name, candidates, namesake: candidates.find((each) => isSameInstance(each, name)) };
   });
-  // Each instance of a template gets the data of another unit.
+  // No two instances of a template may inherit the data of the same old unit.
   const taken = new Set<string>();
   const keyOf = (heir: string, { unit }: Predecessor): string =>
     `${templateOf(heir) ?? heir} ${unit.name}`;
@@ -58,7 +58,7 @@ export function inheritedHomes(
   return homes;
 }
 
-/** Returns the units that have to end before this one may have their data. */
+/** Returns the old units that have to stop before this unit may take over their data. */
 export function predecessorsOf(
   { homes }: Pick<ClusterSnapshot, 'homes'>,
   name: string,
@@ -66,7 +66,7 @@ export function predecessorsOf(
   return homes.get(name)?.inheritedFrom ?? [];
 }
 
-/** Returns the units that wait for the data of this one. They may not be created yet. */
+/** Returns the renamed units that wait to take over this unit's data. They may not exist yet. */
 export function heirsOf({ homes }: Pick<ClusterSnapshot, 'homes'>, name: string): string[] {
   const heirs: string[] = [];
   for (const { unit, inheritedFrom } of homes.values())
@@ -74,7 +74,7 @@ export function heirsOf({ homes }: Pick<ClusterSnapshot, 'homes'>, name: string)
   return heirs;
 }
 
-/** Returns the data of units that are still to be created, or wait as heirs. Sorted by name. */
+/** Returns the data paths of the sticky units that are new or wait to inherit, sorted by unit. */
 function newStickyUnits(snapshot: ClusterSnapshot, change: Change): Map<string, readonly string[]> {
   const created = change.due.filter(({ current }) => current === null).map(({ name }) => name);
   const waiting = [...snapshot.homes.keys()].filter(
@@ -89,7 +89,7 @@ function newStickyUnits(snapshot: ClusterSnapshot, change: Change): Map<string, 
   return found;
 }
 
-/** A unit that is not sticky has its data where it runs. null: no single machine has any. */
+/** Locates a unit's data: at its home, or else where it runs. Null if global or unplaced. */
 function predecessorOf(snapshot: ClusterSnapshot, unit: Unit): Predecessor | null {
   const { name, hash } = unit;
   const copies = [...(snapshot.assignments.get(name)?.values() ?? [])];
@@ -99,7 +99,7 @@ function predecessorOf(snapshot: ClusterSnapshot, unit: Unit): Predecessor | nul
   return { unit, machine, data };
 }
 
-/** An heir keeps to its choice: a unit that was passed over then does not count later. */
+/** The choice of predecessors is stable: a unit that was passed over once is not chosen later. */
 function mayPrecede({ homes }: ClusterSnapshot, { unit }: Predecessor, heir: string): boolean {
   const home = homes.get(heir);
   if (home?.inheritedFrom === undefined) return true;
@@ -111,7 +111,7 @@ function isSameInstance({ unit }: Predecessor, heir: string): boolean {
   return instance !== null && parseUnitName(unit.name).instance === instance;
 }
 
-/** The heir waits for all that share its data there, also for those that these still wait for. */
+/** Builds a home that waits for all old units with the same data there, and their predecessors. */
 function homeFrom(
   snapshot: ClusterSnapshot,
   heir: string,
@@ -127,7 +127,7 @@ function homeFrom(
   return { machine, ...(hostname === undefined ? {} : { hostname }), inheritedFrom };
 }
 
-/** `PATH` → the units that use it, and `PATH/` → those that use something below it. */
+/** Maps `PATH` to the units that use that path, and `PATH/` to those that use a path below it. */
 type DataIndex = ReadonlyMap<string, ReadonlySet<Predecessor>>;
 
 function indexByData(predecessors: readonly Predecessor[]): DataIndex {
@@ -140,7 +140,7 @@ function indexByData(predecessors: readonly Predecessor[]): DataIndex {
   return index;
 }
 
-/** Returns the units with these data. Those with the very same, and with the rarest, come first. */
+/** Returns the units that use these data paths. Exact matches and rarely used paths come first. */
 function sharing(index: DataIndex, data: readonly string[]): Predecessor[] {
   const usersOf = (keys: readonly string[]): Predecessor[] =>
     keys
@@ -151,7 +151,7 @@ function sharing(index: DataIndex, data: readonly string[]): Predecessor[] {
   return [...new Set([...usersOf(data), ...usersOf(nested)])];
 }
 
-/** No real path is deeper, and the cost of a deeper one would grow with its square. */
+/** Real paths are not deeper than this, and the cost grows with the square of the depth. */
 const maxDepth = 32;
 
 function parentsOf(path: string): string[] {

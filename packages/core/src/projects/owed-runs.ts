@@ -13,11 +13,11 @@ import { lastCompleted } from './rollout-scope.ts';
 import type { RolloutScope } from './rollout-scope.ts';
 import { unitProgress } from './unit-progress.ts';
 
-/** Why a rollout waits for a unit, although that unit may have nothing left to do. */
+/** Why a unit blocks the completion of a rollout, although it may have nothing left to do. */
 export interface OwedRun {
-  /** One phrase for people. */
+  /** A human-readable explanation of what the rollout waits for. */
   readonly reason: string;
-  /** The run that has failed. Absent: none is known. */
+  /** The run that has failed. Absent if none is known. */
   readonly failed?: Pick<ChangeFailure, 'machine' | 'invocationId'>;
 }
 
@@ -35,8 +35,8 @@ interface Basis {
 type Owed = readonly [unit: string, run: OwedRun];
 
 /**
- * A rollout passes over a unit that was stopped or destroyed by hand, or that no agent has. This
- * finds those for which it has to wait nevertheless, because a failure that disappears is no success.
+ * A rollout skips units that were stopped or destroyed by hand, or that no agent has. This finds
+ * those that block it nevertheless, because a failure that disappears is not a success.
  */
 export function owedRuns(
   snapshot: ClusterSnapshot,
@@ -61,7 +61,7 @@ export function owedRuns(
   );
 }
 
-/** A new file has to be proven by one instance at least, or an undo would lead to it. */
+/** At least one instance has to come up with each new file, or an undo could restore a bad one. */
 function unprovenFiles({ snapshot, project, scope, known, written }: Basis): Owed[] {
   const keyOf = (name: string, hash: string): string => `${groupNameOf(name)} ${hash}`;
   const proven = new Set(
@@ -69,7 +69,7 @@ function unprovenFiles({ snapshot, project, scope, known, written }: Basis): Owe
       .filter(([, unit]) => unit.desiredState === 'launched' || unit.hasInstances === true)
       .map(([name, { hash }]) => keyOf(name, hash)),
   );
-  // A template without a number may have got its instances after the last completed revision.
+  // An uncounted template may have got its instances after the last completed revision.
   const isBack = (name: string, { hash, hasInstances }: ProjectUnit): boolean =>
     hasInstances === true && known.get(name)?.hash === hash;
   const open = written.filter(
@@ -79,7 +79,7 @@ function unprovenFiles({ snapshot, project, scope, known, written }: Basis): Owe
     scope.changed.filter(({ name }) => !parseUnitName(name).isTemplate),
     ({ name, hash }) => keyOf(name, hash),
   );
-  // The rollout waits for a unit that it does not pass over, so that one will prove the file.
+  // A unit that is not skipped will test the file, because the rollout waits for it anyway.
   const willProve = (unit: Unit): boolean => whyPassedOver(snapshot, unit.name)?.isFree !== false;
   const groups = groupBy(open, ([name, { hash }]) => keyOf(name, hash));
   return [...groups].flatMap(([key, listed]) => {
@@ -97,8 +97,8 @@ function unprovenFiles({ snapshot, project, scope, known, written }: Basis): Owe
 }
 
 /**
- * Finds the oneshots that others come after, such as a migration, and the new units that may be
- * successors of one that is to be destroyed.
+ * Finds skipped units that have to run first: oneshots that others are ordered after, such as a
+ * migration, and new units that may replace one that is to be destroyed.
  */
 function neededUnits({ snapshot, revision, scope, known, written }: Basis): Owed[] {
   const [doomed] = scope.toDestroy;
@@ -118,9 +118,9 @@ function neededUnits({ snapshot, revision, scope, known, written }: Basis): Owed
 }
 
 /**
- * A new unit has no rolling change that would store its crash. One within `MinReadySec=` does not
- * count, because many programs end until their database is up. A later one counts if the unit has
- * a check, or if others are to be destroyed.
+ * Finds crashes of new units, which have no rolling change to record them. A crash within
+ * `MinReadySec=` is ignored, because many programs exit until their database is up. A later one
+ * counts if the unit has a health check, or if other units are to be destroyed.
  */
 function lateCrashes({ snapshot, revision, scope, known }: Basis): Owed[] {
   return scope.changed.flatMap(({ name, hash, desiredState }) => {
@@ -140,7 +140,7 @@ function lateCrashes({ snapshot, revision, scope, known }: Basis): Owed[] {
   });
 }
 
-/** A stored failure holds the rollout, whatever has become of the instance that has failed. */
+/** A stored failure blocks the rollout, whatever has happened to the failed instance since. */
 function storedFailures({ snapshot, scope, written }: Basis): Owed[] {
   if (snapshot.changes.size === 0) return [];
   const launched = scope.changed.filter(({ desiredState }) => desiredState === 'launched');
@@ -160,7 +160,7 @@ function storedFailures({ snapshot, scope, written }: Basis): Owed[] {
 interface PassedOver {
   readonly why: string;
   readonly remedy: string;
-  /** Nothing has become of the unit: it is global, and waits for a machine that matches it. */
+  /** Nobody stopped the unit: it is global, and merely has no matching machine. */
   readonly isFree: boolean;
 }
 

@@ -14,15 +14,15 @@ import { isPeer, readPeer } from '../options/machine-of.ts';
 export interface Rollout extends DueUnits {
   readonly project: Project;
   readonly revision: ProjectRevision;
-  /** Units that this rollout has written, and that have not proven themselves yet. */
+  /** The units that this rollout has written, and that have not been up for `MinReadySec=` yet. */
   readonly unproven: ReadonlySet<string>;
 }
 
 /**
  * Finds the due units that have to wait, because `After=` or `Before=` puts another changed unit of
- * the project first. As in systemd, an order that is a cycle is ignored. Instances that inherit
- * data wait for each other as well.
- * @returns unit → the unit that it waits for
+ * the project first. As in systemd, an ordering cycle is ignored. Instances that inherit data wait
+ * for each other as well.
+ * @returns for each waiting unit, the unit that it waits for
  */
 export function heldUnits(
   snapshot: ClusterSnapshot,
@@ -34,7 +34,7 @@ export function heldUnits(
   const facts = factsByName(snapshot, rollout);
   const earlier = earlierUnits(facts, changing);
   const held = new Map<string, string>();
-  /** Unit → those that are written together with it. */
+  /** For each unit, the units that have to be written together with it. */
   const companions = new Map<string, string[]>();
   for (const [name, unit] of changing) {
     for (const other of earlier.get(name) ?? []) {
@@ -43,12 +43,12 @@ export function heldUnits(
       // A migration with `MachineOf=web` has no machine until a new `web` has one.
       const needsPlace =
         follows(first, name) && (unit.current?.desiredState ?? 'inactive') === 'inactive';
-      // A sidekick is restarted together with its server.
+      // A sidecar that `MachineOf=` ties to a service is restarted together with that service.
       const isTied = !first.isOneshot && (follows(own, other) || follows(first, name));
       const isOpen =
         changing.has(other) || rollout.blocked.has(other) || rollout.unproven.has(other);
       if (changing.has(other) && (needsPlace || isTied)) {
-        // Both are on one machine, whose systemd orders them.
+        // Both units are on one machine, so its systemd enforces their order.
         companions.set(other, [...(companions.get(other) ?? []), name]);
       } else if (!needsPlace && isOpen) {
         held.set(name, other);
@@ -65,9 +65,9 @@ export function heldUnits(
 }
 
 /**
- * An heir ends its predecessor, so the instances of a renamed template are created one after the
- * other. Additional ones come last, because they could take the machine of an heir. The same holds
- * for instances that drive dropped units away with `Replaces=`.
+ * A renamed unit ends its predecessor, so the instances of a renamed template are created one at a
+ * time. Additional instances come last, because they could take the machine of a renamed one. The
+ * same applies to instances that evict dropped units with `Replaces=`.
  */
 function holdHeirs(
   snapshot: ClusterSnapshot,
@@ -97,12 +97,12 @@ function holdHeirs(
   }
 }
 
-/** Whether `MachineOf=` names the unit. */
+/** Whether the `MachineOf=` in these facts matches `unit`. */
 function follows({ requirements }: UnitFacts, unit: string): boolean {
   return requirements.machineOf.some((peer) => isPeer(readPeer(peer), unit));
 }
 
-/** The way back to what has worked is never held up. */
+/** Whether a unit waits for `After=`. A return to the last completed revision's file never does. */
 function hasToBeOrdered(
   { projectRevisions }: ClusterSnapshot,
   { project, revision }: Rollout,
@@ -114,7 +114,7 @@ function hasToBeOrdered(
   return unit.current.hash !== unit.hash && before?.hash !== unit.hash;
 }
 
-/** Of all units that have changed since the last completed revision. */
+/** Returns the facts of all units that have changed since the last completed revision. */
 function factsByName(
   snapshot: ClusterSnapshot,
   { project, revision, due, unproven }: Rollout,
@@ -128,7 +128,7 @@ function factsByName(
   return new Map(all.map((unit) => [unit.name, storedFacts(snapshot, unit.name, unit.hash)]));
 }
 
-/** For each changing unit, those that come before it. */
+/** Returns the units that `After=` and `Before=` order ahead of each changing unit. */
 function earlierUnits(
   facts: ReadonlyMap<string, UnitFacts>,
   changing: ReadonlyMap<string, DueUnit>,

@@ -6,11 +6,11 @@ import { isDropped } from './due-units.ts';
 
 /** The units that decide whether a rollout is complete. */
 export interface RolloutScope {
-  /** Written since the last completed revision, so also by rollouts that this one took over. */
+  /** The units written since the last completed revision, including by superseded rollouts. */
   readonly changed: readonly Unit[];
-  /** Still to be destroyed. */
+  /** The dropped units that still have to be destroyed. */
   readonly toDestroy: readonly Unit[];
-  /** Destroyed, but perhaps still running. */
+  /** The dropped units that are destroyed, but may still be running. */
   readonly destroyed: readonly string[];
 }
 
@@ -37,7 +37,7 @@ export function rolloutScope(
   return { changed, toDestroy, destroyed };
 }
 
-/** The last completed revision before this one. 0: there is none. */
+/** Returns the number of the last completed revision before this one, or 0 if there is none. */
 export function lastCompleted({ done }: Project, revision: ProjectRevision): number {
   return done.findLast((number) => number < revision.number) ?? 0;
 }

@@ -13,24 +13,24 @@ import { failedChangePhrase } from '../status/failure-phrases.ts';
 import { predecessorsOf } from './heirs.ts';
 import { isHolder } from '../model/assignment.ts';
 
-/** How far the machines have carried out the record of a unit. */
+/** How far the machines are in bringing a unit to its desired state. */
 export interface UnitProgress {
   /**
-   * `skipped`: no agent is there to act. `waiting`: its turn in a rolling change has not come.
-   * `unplaced`: no machine has it.
+   * `skipped` means that no agent is there to act, `waiting` that the unit's turn in a rolling
+   * change has not come, and `unplaced` that no machine has the unit.
    */
   readonly state: 'done' | 'skipped' | 'changing' | 'waiting' | 'failed' | 'unplaced';
   readonly machines: readonly string[];
-  /** One phrase for people. */
+  /** A human-readable explanation of the state, or null. */
   readonly reason: string | null;
 }
 
-/** A launched unit that a stored failure names has failed, also if it is up again. */
+/** Returns a unit's progress. A stored failure of a launched unit counts even if it is up again. */
 export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgress {
   const failure = unit.desiredState === 'launched' ? holdingFailure(snapshot, unit) : null;
   const copy = failure && [failure, ...failure.rolledBack].find((each) => each.unit === unit.name);
   if (failure === null || copy == null) return presentProgress(snapshot, unit);
-  // The leader lifts this failure by itself when the copy is up again, which may take a boot's time.
+  // The leader clears this failure once the copy is up again, which may take as long as a boot.
   if (
     failure.code === 'vanished' &&
     failure.rolledBack.length === 0 &&
@@ -44,7 +44,7 @@ export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgres
   return progress('failed', [copy.machine], reason);
 }
 
-/** Like `unitProgress`, but judges only what the machines report now. */
+/** Like `unitProgress`, but ignores stored failures and uses only the machines' current reports. */
 export function presentProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgress {
   if (unit.desiredState === 'inactive') return removalProgress(snapshot, unit.name);
   if (predecessorsOf(snapshot, unit.name).length > 0)
@@ -73,7 +73,7 @@ export function presentProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProg
   return progress('done', copies.map(({ machine }) => machine).sort());
 }
 
-/** Says what keeps the home of an heir from having its files, images and credentials. null: it has them. */
+/** Returns how far a renamed unit's files, images and credentials are fetched. Null if done. */
 export function heirPreparation(snapshot: ClusterSnapshot, unit: Unit): UnitProgress | null {
   const home = snapshot.homes.get(unit.name)?.machine ?? '';
   const copy = snapshot.assignments.get(unit.name)?.get(home);
@@ -90,7 +90,7 @@ export function heirPreparation(snapshot: ClusterSnapshot, unit: Unit): UnitProg
   return state.problem === null ? null : progress('failed', [home], state.problem);
 }
 
-/** Says how a copy fares with the file that it is assigned, such as after a rollback. */
+/** Returns the progress of a copy with its assigned file, which may be a rolled-back one. */
 export function assignedProgress(snapshot: ClusterSnapshot, copy: Assignment): UnitProgress {
   const here = [copy.machine];
   const state = snapshot.states.get(copy.unit)?.get(copy.machine);
@@ -122,7 +122,7 @@ function isAnswer(
   return state.answers >= modRevision && state.bootId === machines.get(machine)?.bootId;
 }
 
-/** A job with `Once=yes` needs no agent to tell how it has fared. null: it is none, or has no run. */
+/** Derives the progress of a `Once=yes` job from its stored run. Null if there is no such run. */
 function progressOfRun(unit: Unit, stored: readonly Assignment[]): UnitProgress | null {
   const copy = stored.find((each) => isHolder(each) && each.hash === unit.hash);
   const run = unit.desiredState === 'launched' ? copy?.run : null;
@@ -133,7 +133,7 @@ function progressOfRun(unit: Unit, stored: readonly Assignment[]): UnitProgress 
   return progress('changing', here, 'its machine has not reported the end of its run');
 }
 
-/** For a unit that has to leave all machines. */
+/** Returns the progress of a unit that has to leave all machines. */
 export function removalProgress(snapshot: ClusterSnapshot, name: string): UnitProgress {
   const all = [snapshot.assignments, snapshot.states].flatMap((records) => [
     ...(records.get(name)?.keys() ?? []),
@@ -165,7 +165,7 @@ function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
   return progress('changing', here, workPhrase(snapshot.states.get(unit.name)?.get(copy.machine)));
 }
 
-/** Says what a machine does that has not carried out an assignment yet. */
+/** Describes what a machine is doing that has not carried out an assignment yet. */
 function workPhrase(state: UnitState | undefined): string {
   const isDraining = state?.subState === drainingSubState;
   return (

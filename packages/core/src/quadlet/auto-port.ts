@@ -3,7 +3,7 @@ import { optionValues } from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { unquote } from './stored-text.ts';
 
-/** Whether a value of `PublishPort=` has the port of `Ports=auto` as the machine's port. */
+/** Whether a `PublishPort=` value uses `${PORT}`, from `Ports=auto`, as its host port. */
 export function publishesAutoPort(value: string): boolean {
   return /(?:^|:)\$\{PORT\}:[^:\s]+$/.test(unquote(value));
 }
@@ -18,15 +18,15 @@ export function hasHostNetwork(file: UnitFile): boolean {
 }
 
 /**
- * Returns the options of a container, as the generator needs them for `Ports=auto`. Its older
- * versions take only digits in `PublishPort=`, but all pass `PodmanArgs=` on.
+ * Rewrites a container's `PublishPort=${PORT}:…` as `PodmanArgs=`, because older versions of
+ * podman's generator accept only digits in `PublishPort=`.
  */
 export function withAutoPort(file: UnitFile): readonly UnitOption[] {
   if (!hasAutoPort(file)) return file.options;
   const published = optionValues(file, 'Container', 'PublishPort')
     .filter(publishesAutoPort)
     .map(unquote);
-  // With `${PORT}:80`, a program that follows $PORT would listen where nothing is published.
+  // $PORT is passed in only if the inner port is the same, or the program would bind a wrong one.
   const isSameInside =
     hasHostNetwork(file) || published.some((value) => value.includes('${PORT}:${PORT}'));
   const args = [

@@ -22,7 +22,7 @@ export function quadletTypeOf(fileName: string): QuadletType | null {
   return Object.hasOwn(quadletSections, type) ? (type as QuadletType) : null;
 }
 
-/** Returns the service that podman makes of a file: `shop-pod.service` for `shop.pod`. */
+/** Returns the service name that podman gives a Quadlet file: `shop-pod.service` for `shop.pod`. */
 export function quadletServiceName(fileName: string): string | null {
   const type = quadletTypeOf(fileName);
   return type === null ? null : `${parseUnitName(fileName).stem}${suffixOf(type)}`;
@@ -34,7 +34,7 @@ export function quadletUnitName(fileName: string): string | null {
   return isUnit ? quadletServiceName(fileName) : null;
 }
 
-/** The reverse of `quadletUnitName`. null: no file of this type gives this unit. */
+/** The reverse of `quadletUnitName`. Null if no file of this type gives this unit. */
 export function quadletFileName(unit: string, type: QuadletUnitType): string | null {
   const suffix = suffixOf(type);
   return unit.endsWith(suffix) ? `${unit.slice(0, -suffix.length)}.${type}` : null;
@@ -51,7 +51,7 @@ const replacements: ReadonlyMap<string, string> = new Map([
   ['quadlets', 'write each part into a file of its own'],
 ]);
 
-/** Returns a sentence for the types of Quadlet files that muster does not run. Else null. */
+/** Returns an error message if muster does not support this type of Quadlet file, else null. */
 export function unsupportedQuadlet(fileName: string): string | null {
   const { type } = parseUnitName(fileName);
   const advice = replacements.get(type);

@@ -4,14 +4,14 @@ import { withAutoPort } from './auto-port.ts';
 import { quadletFileName, quadletServiceName } from './file-names.ts';
 import { followNames, quadletTypeIn, splitFiles, unquote } from './stored-text.ts';
 
-/** Returns where podman's generator can be. As for systemd, the first one that exists counts. */
+/** Returns the possible paths of podman's generator. As in systemd, the first existing one wins. */
 export function generatorPaths(manager: 'system' | 'user'): string[] {
   return ['/run', '/etc', '/usr/local/lib', '/usr/lib'].map(
     (root) => `${root}/systemd/${manager}-generators/podman-${manager}-generator`,
   );
 }
 
-/** Returns the files for the generator: name → text. None if the unit is not of a Quadlet file. */
+/** Returns the generator's input files by name. The map is empty unless the unit is a Quadlet. */
 export function generatorInput(file: UnitFile, unit: string): Map<string, string> {
   const type = quadletTypeIn(file);
   const ownName = type === null ? null : quadletFileName(unit, type);
@@ -29,8 +29,8 @@ export function generatorInput(file: UnitFile, unit: string): Map<string, string
 }
 
 /**
- * Gives an instance the name that it has from podman 5.2 on. Earlier versions make names that they
- * refuse themselves, with `@` or `/`. An escape such as `\x2d` is left to them: 5.0 and 5.1 undo it.
+ * Names an instance's container as podman 5.2 does. Earlier versions generate names with `@` or
+ * `/`, and then refuse them. Names with an escape like `\x2d` are skipped, as 5.0 and 5.1 undo it.
  */
 function instanceName(file: UnitFile, unit: string): UnitOption[] {
   const isNamed = lastOption(file, 'Container', 'ContainerName') !== null;
@@ -57,8 +57,8 @@ function addedOptions(file: UnitFile): UnitOption[] {
 }
 
 /**
- * Makes `After=db.service` of `After=db.container`. The generator cannot, because it does not get
- * the files of other units.
+ * Rewrites `After=db.container` as `After=db.service`. The generator cannot do that, because it
+ * does not get the files of other units.
  */
 export function withServiceNames(text: string): string {
   return text.replace(
@@ -69,8 +69,8 @@ export function withServiceNames(text: string): string {
 }
 
 /**
- * Returns the generator's own sentence about the first file that it refused. null: there is none.
- * @param directory - where its input was; the path means nothing to users
+ * Extracts the generator's error message for the first file that it refused, or returns null.
+ * @param directory - the input directory, which is removed from the message
  */
 export function generatorRefusal(errorOutput: string, directory: string): string | null {
   const line = errorOutput

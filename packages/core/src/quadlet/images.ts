@@ -5,13 +5,13 @@ import { followNames, quadletTypeIn, splitFiles, unquote } from './stored-text.t
 
 /** An image that has to be on the machine before a unit starts. */
 export interface NeededImage {
-  /** The image that is pulled. */
+  /** The image reference to pull. */
   readonly source: string;
-  /** Its name on the machine. */
+  /** The name under which the image is stored on the machine. */
   readonly name: string;
   /** As in `Pull=`: `missing`, `always`, `newer` or `never`. */
   readonly policy: string;
-  /** Arguments of podman before its verb. */
+  /** The arguments that go before podman's subcommand. */
   readonly globalArgs: readonly string[];
   /** Options of `podman image pull`. */
   readonly pullArgs: readonly string[];
@@ -34,9 +34,9 @@ const pullOptions = {
 };
 
 /**
- * Returns the images of a unit. Left out are those whose names only systemd can expand, and those
- * of another user. podman pulls them when the container starts.
- * @param specifiers - values for those that depend on the machine, such as `%h`
+ * Returns the images to pull before a unit starts. It omits those whose names only systemd can
+ * expand and those of another user, which podman pulls when the container starts.
+ * @param specifiers - the values of machine-dependent specifiers, such as `%h`
  */
 export function neededImages(
   file: UnitFile,
@@ -48,7 +48,7 @@ export function neededImages(
     text.replace(/%./g, (each) => specifiers[each] ?? expandSpecifiers(each, unit));
   const { own, embedded } = splitFiles(file);
   const ownImage = readImage(own, expand);
-  // A pod or another container is a unit that gets its images itself.
+  // An embedded pod or container is a unit of its own, which pulls its own images.
   const named = followNames(own, (name) =>
     /\.(?:image|volume)$/.test(name) ? embedded.get(name) : undefined,
   );
@@ -91,7 +91,7 @@ function readImage(file: UnitFile, expand: (text: string) => string): NeededImag
   };
 }
 
-/** @param args - of `podman run` */
+/** Picks those arguments of `podman run` that also apply to `podman image pull`. */
 function pullArgumentsAmong(args: readonly string[]): string[] {
   return [...Object.values(pullOptions), '--platform'].flatMap((flag) => {
     const value = argumentValue(args, flag);

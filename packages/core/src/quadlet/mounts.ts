@@ -3,7 +3,7 @@ import type { UnitFile } from '../unit-file/parser.ts';
 import { splitArguments } from './images.ts';
 import { splitFiles, unquote } from './stored-text.ts';
 
-/** Something of the machine that a container writes to, and that outlasts the container. */
+/** A host path or volume that a container writes to, and that outlasts the container. */
 export interface WritableMount {
   /** The option or argument that mounts it, up to the source: `Volume=dbdata`. */
   readonly option: string;
@@ -15,8 +15,8 @@ export interface WritableMount {
 const notLocal = /^(?:tmpfs|ramfs|nfs4?|cifs|smb3|ceph|glusterfs)$/;
 
 /**
- * Returns the writable mounts of a Quadlet file. An anonymous volume is none, because podman removes
- * it with the container. The volumes of a pod belong to the pod's own unit.
+ * Returns the writable mounts of a Quadlet file. Anonymous volumes do not count, because podman
+ * removes them with the container. The volumes of a pod belong to the pod's own unit.
  */
 export function quadletMounts(file: UnitFile): WritableMount[] {
   const { own, embedded } = splitFiles(file);
@@ -89,12 +89,12 @@ function rootMount(file: UnitFile): WritableMount[] {
   return [{ option: `Rootfs=${source}`, source }];
 }
 
-/** Returns where a `.volume` file has its data. null: not on the disk of the machine. */
+/** Returns the path or volume name of a `.volume` file. Null unless it is local and writable. */
 function volumeSource(name: string, volume: UnitFile): string | null {
   const last = (option: string): string => unquote(lastOption(volume, 'Volume', option) ?? '');
   if (notLocal.test(last('Type')) || last('Device') === 'tmpfs') return null;
   if (last('Options').split(',').includes('ro')) return null;
-  // A block device is no path of the kind that is left out as belonging to the system.
+  // A block device falls back to the volume name, since /dev paths are dropped as system paths.
   if (/^\/(?!dev\/)/.test(last('Device'))) return last('Device');
   return last('VolumeName') || `systemd-${name.replace(/\.volume$/, '')}`;
 }

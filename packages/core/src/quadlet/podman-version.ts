@@ -3,7 +3,7 @@ import { followNames, quadletTypeIn, splitFiles } from './stored-text.ts';
 
 export const noQuadlet = 'has no Quadlet (podman 4.4 or later)';
 
-/** The types of files that came after Quadlet itself, the newest first. */
+/** The first podman version for each file type that was added to Quadlet later, newest first. */
 const laterTypes = [
   { type: 'pod', major: 5, minor: 0 },
   { type: 'image', major: 4, minor: 8 },
@@ -11,11 +11,11 @@ const laterTypes = [
 
 export type LaterQuadletType = (typeof laterTypes)[number]['type'];
 
-/** The demands of a unit on the podman of its machine. */
+/** The requirements that a unit places on its machine's podman. */
 export interface PodmanNeeds {
   /** The unit was written as a Quadlet file, so its machine needs podman's generator. */
   readonly needsQuadlet: boolean;
-  /** The newest type among its files. Absent: every version of Quadlet knows them. */
+  /** The newest Quadlet file type that the unit uses. Absent if all versions support its types. */
   readonly laterQuadletType?: LaterQuadletType;
 }
 
@@ -29,8 +29,8 @@ export function laterQuadletType(file: UnitFile): LaterQuadletType | undefined {
 }
 
 /**
- * Says why a machine's podman cannot run the unit. null: it can, or its version is not known.
- * @param podman - as in `Machine`
+ * Explains why a machine's podman cannot run the unit. Null if it can, or may be able to.
+ * @param podman - the machine's podman version, or undefined if it has no Quadlet
  */
 export function podmanMismatch(needs: PodmanNeeds, podman: string | undefined): string | null {
   if (!needs.needsQuadlet) return null;

@@ -4,10 +4,10 @@ import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { unquote } from './stored-text.ts';
 
-/** `DefaultTimeoutStartSec=`, unless a machine changes it. */
+/** systemd's default for `DefaultTimeoutStartSec=`. */
 const defaultTimeoutMs = 90_000;
 
-/** Warns of settings with which podman accepts a container that then fails in its start. */
+/** Warns of settings that podman accepts, but that make the container fail at its start. */
 export function startWarnings(file: UnitFile): string[] {
   return [...timeoutWarnings(file), ...unreadableCredentials(file)];
 }
@@ -17,7 +17,7 @@ function timeoutWarnings(file: UnitFile): string[] {
   const periodMs = parseTimeSpan(period) ?? 0;
   const notify = containerOption(file, 'Notify');
   const args = optionValues(file, 'Container', 'PodmanArgs').join(' ');
-  // Otherwise the start is over as soon as the container exists, however long it takes to be ready.
+  // Without such a setting, the start job ends once the container exists, and cannot time out.
   const waitsUntilReady =
     /^(?:healthy|true|yes|on|1)$/i.test(notify) || /--sdnotify[= ](?:healthy|container)/.test(args);
   if (!waitsUntilReady || lastOption(file, 'Service', 'Type') === 'oneshot') return [];

@@ -15,7 +15,7 @@ import type { QuadletType, QuadletUnitType } from './file-names.ts';
  */
 export const embeddedPrefix = 'X-File ';
 
-/** A quick test that saves parsing the text of other units. */
+/** Whether a unit file may be a Quadlet file. This quick test avoids parsing it. */
 export function mayBeQuadlet(text: string): boolean {
   return /^[ \t]*\[(?:Container|Pod|Image)\]/m.test(text);
 }
@@ -28,8 +28,8 @@ export function declaredTypes({ options }: UnitFile): QuadletUnitType[] {
 }
 
 /**
- * Returns null for an ordinary unit. That includes a service with such a section and a command of
- * its own, which older versions accepted.
+ * Returns the Quadlet type of a file, or null for an ordinary unit. A service with a Quadlet
+ * section and its own `ExecStart=`, which older versions accepted, counts as ordinary.
  */
 export function quadletTypeIn(file: UnitFile): QuadletUnitType | null {
   const [type] = declaredTypes(file);
@@ -50,7 +50,7 @@ export function mountSources(file: UnitFile): string[] {
   ];
 }
 
-/** Returns the Quadlet files that the file names itself, also those of unsupported types. */
+/** Returns the Quadlet files that this file references directly, including unsupported types. */
 export function namedFiles(file: UnitFile): string[] {
   const names = [
     ...valuesOf(file, 'Image')
@@ -64,7 +64,7 @@ export function namedFiles(file: UnitFile): string[] {
       .filter((name) => /\.(?:network|container)$/.test(name)),
     ...mountSources(file).filter((name) => /\.(?:volume|image|artifact)$/.test(name)),
   ];
-  // These names become paths on the machines.
+  // These names become paths on the machines, so unsafe ones are dropped.
   return [...new Set(names)].filter((name) => /^[\w@%-][\w@%.:-]*$/.test(name));
 }
 
@@ -103,7 +103,7 @@ export function splitFiles(file: UnitFile): { own: UnitFile; embedded: Map<strin
 }
 
 /**
- * Follows the names in a file, and in the files that it names.
+ * Follows the references to other Quadlet files transitively.
  * @returns each name once, with the result of `read`
  */
 export function followNames<T extends UnitFile>(
@@ -137,7 +137,7 @@ export function embeddedOptions<T extends UnitOption>(
   );
 }
 
-/** A change of the other options must not restart the units that name the file. */
+/** Whether to embed an option. Editing the omitted ones must not restart the referring units. */
 function isEmbedded({ section, name }: UnitOption): boolean {
   if (section === 'Unit') return name !== 'Description' && name !== 'Documentation';
   return section !== 'Install' && !section.startsWith('X-');

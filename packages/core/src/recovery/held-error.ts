@@ -1,6 +1,6 @@
 import { MusterError } from '../runtime/errors.ts';
 
-/** A change of units was refused, because the hold after a restore lasts. Nothing was written. */
+/** A change of units was refused during the hold after a restore. Nothing was written. */
 export class RestoreHeldError extends MusterError {
   readonly code = 'restore-held';
 

@@ -11,40 +11,40 @@ export interface Release {
   readonly unit: string;
   readonly machine: string;
   readonly origin: Origin;
-  /** A record that is not newer than `Kept.acceptedAt` comes from the backup, and does not count. */
+  /** A record no newer than `Kept.acceptedAt` comes from the backup, and is ignored. */
   readonly modRevision: Revision;
 }
 
 export type ReleaseWrite = Omit<Release, 'modRevision'>;
 
-/** The state of a kept copy. */
+/** The state of a copy that its machine keeps from before a restore. */
 export type KeptCopy = UnitState & { readonly kept: Kept };
 
-/** The file of a unit that this machine has kept. */
+/** The unit file of a unit that this machine keeps from before a restore. */
 export interface KeptFile {
   readonly hash: string;
-  /** Normalised, as it was stored in etcd. */
+  /** The normalised text, as it was stored in etcd. */
   readonly text: string;
 }
 
-/** Keeps on disk the files of kept units, which the restored etcd may lack. */
+/** Saves the files of kept units on disk, because the restored etcd may lack them. */
 export interface KeptFileStore {
-  /** By unit. An entry outlives the kept unit, because it may be the last copy of its text. */
+  /** Returns the files by unit. An entry outlives its unit, as it may be the text's only copy. */
   load(): Promise<ReadonlyMap<string, KeptFile>>;
-  /** Replaces all entries. Atomic. */
+  /** Replaces all entries atomically. */
   save(files: ReadonlyMap<string, KeptFile>): Promise<void>;
 }
 
 const reserving =
   /^(?:Memory|CPU|Disk|Tasks|Allowed|Ports|Listen|PublishPort|SocketProtocol|Sticky)/;
-/** These count only in a file with `Route=` or `Proxy=`. */
+/** These options are part of the excerpt only if the file has `Route=` or `Proxy=`. */
 const routing = /^(?:Proxy|Certificates|Global|Pod)$/;
-/** States are written in batches, which have to fit into a transaction of etcd. */
+/** The excerpt is limited because states are written in batches, in one etcd transaction each. */
 const maxExcerptLength = 2_000;
 /** This is enough for as many routes as a unit can have, each with the longest host and path. */
 const maxLengthWithRoutes = 45_000;
 
-/** Returns `Kept.excerpt` for the text of a unit file. */
+/** Extracts from a unit file the options that a kept unit reports as `Kept.excerpt`. */
 export function keptExcerpt(text: string): string | undefined {
   const file = parseIfValid(text) ?? { options: [] };
   const routes = optionValues(file, 'X-Fleet', 'Route');
@@ -57,6 +57,6 @@ export function keptExcerpt(text: string): string | undefined {
   if (routes.length === 0) return excerpt;
   const lines = routes.map((value) => ({ section: 'X-Fleet', name: 'Route', value }));
   const withRoutes = serializeUnitFile({ options: [...options, ...lines] });
-  // An older version stored any number of such lines. They must not cost the unit its reservations.
+  // An older version stored any number of routes. If too many, keep at least the reservations.
   return withRoutes.length > maxLengthWithRoutes ? excerpt : withRoutes;
 }

@@ -2,21 +2,21 @@ import type { Revision } from '../model/unit.ts';
 import type { Restore } from './restore.ts';
 import type { ServerHealth } from './server-health.ts';
 
-/** Tells the stores of one cluster apart: each restore begins another. */
+/** Identifies a restore, and with it the etcd that the restore created for the cluster. */
 export type RestoreMark = Pick<Restore, 'id' | 'firstRevision'>;
 
-/** Tells a machine where its cluster is, after a restore or a change of address. */
+/** Tells a machine where its cluster's servers are, after a restore or a change of address. */
 export interface Notice {
   /** The id of the cluster, which a restore keeps. */
   readonly cluster: string;
-  /** null: muster has never restored this cluster. */
+  /** Null if muster has never restored this cluster. */
   readonly restore: (RestoreMark & Pick<Restore, 'server' | 'isForced'>) | null;
   readonly isHeld: boolean;
   /** The IP addresses of the servers. */
   readonly servers: readonly string[];
-  /** The revision of the store when the notice was made. It orders the notices of one store. */
+  /** The etcd revision when the notice was created. It orders the notices about one etcd. */
   readonly revision: Revision;
-  /** When it was made, in ms since the epoch. */
+  /** When the notice was created, in ms since the epoch. */
   readonly at: number;
 }
 
@@ -27,33 +27,33 @@ export interface SignedNotice {
 }
 
 /**
- * `works`: a majority of the trusted store has answered just now. `lost`: it has not for longer than
- * a hiccup, or the store is not trusted. `unsure`: neither can be said yet.
+ * The health of a machine's etcd. `works` means that a majority has just responded. `lost` means a
+ * longer outage, or an untrusted etcd. `unsure` means that it is too early to tell.
  */
 export type StoreState = 'works' | 'unsure' | 'lost';
 
-/** The answer of `GET /v1/local/store`. */
+/** The response of `GET /v1/local/store`. */
 export interface StoreReport {
-  /** null: the machine has never read a store. */
+  /** The cluster id, or null if the machine has never read from etcd. */
   readonly cluster: string | null;
-  /** The restore that has made the store which the machine trusts. null: there was none. */
+  /** The restore that created the etcd which the machine trusts, or null if there was none. */
   readonly restore: RestoreMark | null;
   /** The newest notice that the machine has followed. */
   readonly notice: SignedNotice | null;
-  /** The highest revision that it has acted on. Those that it saw in a hold do not count. */
+  /** The highest revision that the machine has acted on, not counting those seen during a hold. */
   readonly revision: Revision;
   readonly isStoreWorking: boolean;
-  /** The IP addresses of the servers that it uses. */
+  /** The IP addresses of the servers that the machine uses. */
   readonly servers: readonly string[];
-  /** The machines that it last knew of. Some may be newer than a backup. */
+  /** The cluster's machines as this machine last knew them. Some may be newer than a backup. */
   readonly machines: readonly { readonly id: string; readonly address: string }[];
-  /** null on a worker. */
+  /** The server's health report, or null on a worker. */
   readonly health: ServerHealth | null;
-  /** How new the data of its member of etcd is. null: it has none, or that does not answer. */
+  /** The log position of the local etcd member. Null if there is none, or it does not respond. */
   readonly data: MemberData | null;
 }
 
-/** Of two members of one store, the one with the higher `raftIndex` has the newer data. */
+/** The log position of an etcd member. Within one etcd, a higher `raftIndex` means newer data. */
 export interface MemberData {
   readonly revision: Revision;
   readonly raftTerm: number;
@@ -61,14 +61,15 @@ export interface MemberData {
 }
 
 /**
- * What a machine does with a notice. Only the first three change anything.
- * - `follow`: a worker takes the servers, and trusts the restored store.
+ * What a machine does with a restore notice. Only the first three outcomes change anything.
+ * - `follow`: a worker switches to the notice's servers, and trusts the restored etcd.
  * - `step-down`: a server stops its etcd, and waits for `musterctl join`.
- * - `update`: it keeps the notice, which is about its own store. Without a store it takes the servers.
- * - `outdated`: it knows better.
- * - `unsure`: it cannot tell yet whether its store works.
- * - `two-clusters`: its own store works.
- * - `ahead`: it has acted on a higher revision than that of the restore.
+ * - `update`: the notice is about the machine's own etcd, and is saved. A machine that has lost
+ *   contact also switches to the notice's servers.
+ * - `outdated`: the machine has newer information.
+ * - `unsure`: the machine cannot tell yet whether its own etcd works.
+ * - `two-clusters`: the machine's own etcd still works.
+ * - `ahead`: the machine has acted on a higher revision than that of the restore.
  */
 export const noticeOutcomes = [
   'follow',
@@ -81,13 +82,13 @@ export const noticeOutcomes = [
 ] as const;
 export type NoticeOutcome = (typeof noticeOutcomes)[number];
 
-/** What a machine knows when it gets a notice. */
+/** What a machine knows about itself when it receives a restore notice. */
 export interface Follower extends Pick<StoreReport, 'cluster' | 'restore' | 'revision'> {
   readonly role: 'server' | 'worker';
   readonly store: StoreState;
-  /** The newest notice that it has followed. */
+  /** The newest notice that the machine has followed. */
   readonly notice: Notice | null;
-  /** A restore that it had followed before an operator gave it another store. */
+  /** A restore that the machine had followed before an operator moved it to another etcd. */
   readonly left: RestoreMark | null;
 }
 
@@ -95,16 +96,16 @@ export function isSameStore(a: RestoreMark | null, b: RestoreMark | null): boole
   return a?.id === b?.id;
 }
 
-/** Decides what a machine does with a notice whose signature is right. Pure. */
+/** Decides what a machine does with a restore notice whose signature has been verified. */
 export function judgeNotice(notice: Notice, machine: Follower): NoticeOutcome {
   const { restore } = notice;
   const { store, notice: followed } = machine;
   // A machine that has never read a store will trust the first one that answers.
   if (machine.cluster !== notice.cluster) return 'outdated';
-  // A server that has stepped down still has its old store, but stands by the notice.
+  // A server that has stepped down still has its old etcd, so the notice it followed counts.
   const own = followed?.restore ?? machine.restore;
   if (isSameStore(restore, own)) {
-    // With a store that works, the notice is only kept for others.
+    // A machine whose etcd works only saves the notice, to pass it on to other machines.
     const seen = Math.max(followed?.revision ?? 0, store === 'works' ? 0 : machine.revision);
     return notice.revision > seen ? 'update' : 'outdated';
   }
@@ -115,8 +116,8 @@ export function judgeNotice(notice: Notice, machine: Follower): NoticeOutcome {
   }
   if (restore === null || restore.id === machine.left?.id) return 'outdated';
   if (machine.revision >= restore.firstRevision) return 'ahead';
-  // Of two restores, the operators may give up the later one while it is held. The earlier one then
-  // still makes new notices, which tells it from one that is long gone.
+  // Operators may abandon the later of two restores during its hold. The earlier restore then still
+  // issues new notices, which distinguishes it from one that is long gone.
   const isOpen = followed !== null && followed.isHeld && followed.restore?.isForced !== true;
   const outlives = isOpen && notice.at > followed.at;
   const servesLater = machine.role === 'server' && isSameStore(machine.restore, own);

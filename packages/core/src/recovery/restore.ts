@@ -2,9 +2,11 @@ import type { MachineRole } from '../model/access.ts';
 import type { Origin, Revision } from '../model/unit.ts';
 
 /**
- * `held`: machines register and report, but no unit is placed, started or stopped. `accepted`: an
- * operator has confirmed `musterctl accept`, and the leader moves the assignments to where the units
- * run. The hold lasts until it has done so. `over`: the cluster works as usual.
+ * The stages of the hold after a restore:
+ * - `held`: machines register and report, but no unit is placed, started or stopped.
+ * - `accepted`: an operator has confirmed `musterctl accept`. The hold lasts until the leader has
+ *   moved the assignments to where the units run.
+ * - `over`: the cluster works as usual.
  */
 export const holdStates = ['held', 'accepted', 'over'] as const;
 export type HoldState = (typeof holdStates)[number];
@@ -14,7 +16,7 @@ export interface KnownMachine {
   readonly id: string;
   readonly hostname: string;
   readonly role: MachineRole;
-  /** The IP address of its API. null if the backup does not have it. */
+  /** The IP address of the machine's API. Null if the backup does not have it. */
   readonly address: string | null;
 }
 
@@ -23,25 +25,25 @@ export interface KnownMachine {
  * musterd sees the data. It stays until the next restore, because a machine may return weeks later.
  */
 export interface Restore {
-  /** Random, so that two restores of one file differ. */
+  /** A random id, so that two restores of the same file differ. */
   readonly id: string;
-  /** SHA-256 of the backup file, in hex. null: `recover` has used the server's own data. */
+  /** SHA-256 of the backup file, in hex. Null if `recover` has used the server's own data. */
   readonly fileHash: string | null;
-  /** Records with a lower mod revision come from the backup. A later restore has a higher one. */
+  /** Records with a lower mod revision come from the backup. Each restore has a higher value. */
   readonly firstRevision: Revision;
   /** When the data was saved, and when it was restored, in ms since the epoch. */
   readonly savedAt: number;
   readonly at: number;
   /** The machine that was made the only server. */
   readonly server: string;
-  /** The other machines. The leader sends them notices until they are back. */
+  /** The other machines in the backup. The leader sends them restore notices until they return. */
   readonly machines: readonly KnownMachine[];
-  /** The operator has used `--force`, so that machines follow although their store works. */
+  /** The operator used `--force`, so machines switch to the restored etcd even if theirs works. */
   readonly isForced: boolean;
   readonly hold: HoldState;
-  /** Who has confirmed `musterctl accept`. Absent before that. */
+  /** Who confirmed `musterctl accept`. Absent until the restore is accepted. */
   readonly acceptedBy?: Origin;
-  /** The machines that were not back when the hold ended. Absent before that. */
+  /** The machines that had not returned when the hold ended. Absent until it ends. */
   readonly late?: readonly string[];
   readonly modRevision: Revision;
 }
@@ -51,7 +53,7 @@ export function isHeld(restore: Restore | null): boolean {
   return restore !== null && restore.hold !== 'over';
 }
 
-/** Whether the write with this revision was made during the hold. */
+/** Whether the write with this etcd revision was made during the hold after the restore. */
 export function isOfHold(restore: Restore | null, revision: number): boolean {
   if (restore === null || revision <= restore.firstRevision) return false;
   return isHeld(restore) || revision < restore.modRevision;

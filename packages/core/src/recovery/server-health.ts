@@ -1,18 +1,18 @@
 /**
- * A server's report about itself, stored under `roster/health/<machine>` on a lease. Sizes are
- * written again only when they have changed by a tenth. Times are ms since the epoch.
+ * A server's health report, stored under `roster/health/<machine>` on a lease. Sizes are rewritten
+ * only when they have changed by a tenth. Times are in ms since the epoch.
  */
 export interface ServerHealth extends ReportedHealth {
   readonly machine: string;
   readonly hostname: string;
   readonly address: string;
-  /** The version of its musterd. */
+  /** The version of the server's musterd. */
   readonly version: string;
-  /** null: its member of etcd does not answer, or it runs none. */
+  /** Null if the server's etcd member does not respond, or the server runs none. */
   readonly member: MemberHealth | null;
-  /** The free space on the file system of the state directory. null if it is not known. */
+  /** The free space on the file system of the state directory. Null if it is not known. */
   readonly freeBytes: number | null;
-  /** The end of the certificate that expires first. null if it is not known. */
+  /** When the first of the server's certificates expires, or null if that is unknown. */
   readonly certificateExpiresAt: number | null;
 }
 
@@ -26,23 +26,23 @@ export interface MemberHealth {
   readonly quotaBytes: number;
 }
 
-/** The parts of a server's health that other loops of musterd find out. */
+/** The parts of a server's health report that other components of musterd contribute. */
 export interface ReportedHealth {
   /** The machine no longer has `address`, so that its etcd cannot start. */
   readonly lacksAddress?: true | undefined;
   /** Absent if hourly backups are off. */
   readonly backup?: BackupHealth | undefined;
-  /** Absent if its member needs no maintenance. */
+  /** The pending restart or defragmentation of the server's etcd member, if any. */
   readonly due?: DueMaintenance | undefined;
-  /** The first few machines that it has found to stray. Absent if there are none. */
+  /** The first few machines that the server found not to follow a restore. Absent if none. */
   readonly strays?: readonly Stray[] | undefined;
 }
 
 /**
- * Why a machine of this cluster answers, but does not follow a notice.
- * - `two-clusters`: it works with another store.
+ * The reasons why a reachable machine of this cluster does not follow a restore notice:
+ * - `two-clusters`: the machine works with another etcd.
  * - `ahead`: it has acted on a higher revision than that of the restore.
- * - `older`: its musterd takes no notices.
+ * - `older`: its musterd is too old for restore notices.
  * - `unknown`: its certificate is newer than the backup.
  */
 export const strayReasons = ['two-clusters', 'ahead', 'older', 'unknown'] as const;
@@ -53,17 +53,17 @@ export interface Stray {
 }
 
 export interface BackupHealth {
-  /** When the newest backup was last known to hold the present data. null: there is none. */
+  /** When the newest backup was last known to be up to date. Null if there is no backup. */
   readonly savedAt: number | null;
-  /** One sentence: why the last attempt has failed. Absent if it has not. */
+  /** The error of the last backup attempt. Absent if it succeeded. */
   readonly problem?: string | undefined;
 }
 
 export interface DueMaintenance {
   readonly work: 'restart' | 'defragment';
-  /** One sentence: why the work has failed, or why it cannot be done. Absent: it only waits for its turn. */
+  /** Why the maintenance failed or is impossible. Absent if it only waits for its turn. */
   readonly problem?: string | undefined;
-  /** The work frees a full etcd, which needs no turn. The report outlives the alarm by a moment. */
+  /** The work frees a full etcd, so it needs no turn. The flag briefly outlives etcd's alarm. */
   readonly isForAlarm?: true;
 }
 
@@ -84,7 +84,7 @@ export function isDiskLow({
   return member !== null && freeBytes !== null && freeBytes < 3 * member.databaseBytes;
 }
 
-/** Whether the certificate ends within 30 days. */
+/** Whether the server's certificate expires within 30 days. */
 export function isCertificateExpiring(
   { certificateExpiresAt: end }: ServerHealth,
   now: number,

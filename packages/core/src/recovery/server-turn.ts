@@ -2,8 +2,9 @@ import type { Revision } from '../model/unit.ts';
 import type { DueMaintenance } from './server-health.ts';
 
 /**
- * The permission for one server to take its member of etcd out for maintenance, stored under
- * `roster/turn`. It has no lease, because a member may be down for as long as its server is silent.
+ * The lock that lets one server take its etcd member down for maintenance, stored under
+ * `roster/turn`. It has no lease, because the member may stay down while its server is
+ * unresponsive.
  */
 export interface ServerTurn {
   readonly machine: string;
@@ -11,14 +12,14 @@ export interface ServerTurn {
   /** An operator has accepted that units with `OnPartition=stop` may stop. */
   readonly isConfirmed: boolean;
   /**
-   * One sentence: why the work has failed. The server has then stopped acting, so the record holds
-   * up no reboot. It only keeps the other servers from making the same mistake.
+   * Why the maintenance failed. The server has then stopped acting, so the record no longer blocks
+   * reboots. It only keeps the other servers from repeating the failure.
    */
   readonly problem?: string | undefined;
   readonly modRevision: Revision;
 }
 
-/** Returns the server that may be working on its member now. null: there is none. */
+/** Returns the server that may be maintaining its etcd member now, or null. */
 export function turnHolder(turn: ServerTurn | null | undefined): string | null {
   return turn == null || turn.problem !== undefined ? null : turn.machine;
 }

@@ -1,44 +1,44 @@
 import type { ServerHealth } from './server-health.ts';
 
-/** The roster, the servers' reports and etcd's members, as one musterd has just seen them. */
+/** The servers, their health reports and etcd's members, as one musterd has just observed them. */
 export interface ServerSurvey {
-  /** Sorted by name. */
+  /** The servers, sorted by name. */
   readonly servers: readonly SeenServer[];
 }
 
 /** A server, or a member of an etcd that the operator runs. */
 export interface SeenServer {
-  /** null: a member of etcd whose server is not known, or that belongs to none. */
+  /** The machine id. Null for an etcd member whose server is unknown, or that has no server. */
   readonly machine: string | null;
   /** The host name of the server, or else the name or the address of the member. */
   readonly name: string;
   readonly address: string;
-  /** null: the server has no member of etcd, because enough others have one or it is still new. */
+  /** Null if the server has no etcd member, because enough others have one or it is still new. */
   readonly member: SeenMember | null;
-  /** null: its musterd does not run, cannot write, or is too old to report. */
+  /** Null if the server's musterd does not run, cannot write to etcd, or is too old to report. */
   readonly health: ServerHealth | null;
-  /** Why it need not answer now. Reboots are not among the reasons, because they have records. */
+  /** A planned reason why the server may be unresponsive. Reboots are recorded elsewhere. */
   readonly busy?: (typeof serverOccupations)[number];
 }
 
 export const serverOccupations = ['joining', 'leaving', 'maintenance'] as const;
 
 export interface SeenMember {
-  /** In hex, as etcdctl writes it. null: no member has listed it since musterd started. */
+  /** The member id in hex, as in etcdctl. Null if no member has listed it since musterd started. */
   readonly id: string | null;
   readonly isLearner: boolean;
-  /** It has just answered, whether or not it follows a leader. */
+  /** The member responded to the latest probe, whether or not it has an etcd leader. */
   readonly answers: boolean;
   readonly hasLeader: boolean;
-  /** Both are null if it does not answer, or does not tell this machine. */
+  /** The version and the size are null if the member does not respond, or withholds them. */
   readonly version: string | null;
   readonly databaseBytes: number | null;
 }
 
-/** How far etcd is from losing its majority. */
+/** The counts that show how close etcd is to losing its quorum. */
 export interface Votes {
   readonly voters: number;
-  /** The voters that are not down. */
+  /** The number of voting members that are not down. */
   readonly answering: number;
   readonly hasLeader: boolean;
 }
@@ -55,7 +55,7 @@ export function hasStoppedMember({ member, health }: SeenServer): boolean {
   return member?.answers === false && health?.member === null && health.lacksAddress !== true;
 }
 
-/** A member that answers is of no use either if it lacks the leader that others have. */
+/** Whether an etcd member is unresponsive, or is cut off from the leader that others have. */
 export function isMemberDown(member: SeenMember, servers: readonly SeenServer[]): boolean {
   return !member.answers || (!member.hasLeader && hasLeader(servers));
 }
@@ -70,7 +70,7 @@ export function countVotes({ servers }: ServerSurvey): Votes {
   return { voters: voters.length, answering, hasLeader: hasLeader(servers) };
 }
 
-/** How many more voters may fail. It is negative if too few answer. */
+/** Returns how many more voting members may fail. It is negative if the quorum is lost. */
 export function spareVotes({ voters, answering }: Votes): number {
   return answering - (Math.floor(voters / 2) + 1);
 }

@@ -3,23 +3,24 @@ import type { Route } from '../model/route.ts';
 import { factsOf, storedFacts } from '../unit-facts/unit-facts.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
 
-/** One line `Route=` in one of a unit's files. Each use keeps other owners from the host. */
+/** One `Route=` line in one of a unit's files. It reserves the host against other owners. */
 export interface HostUse extends Route {
   readonly unit: string;
-  /** null: the unit is outside of projects. undefined: it is not stored, and only a copy is left. */
+  /** The unit's project. Null outside of projects, undefined if only a copy of the unit is left. */
   readonly project: string | null | undefined;
   /**
+   * The kind of file that contains the route:
    * - `unit`: the stored file of a unit, which may be stopped.
-   * - `template`: that of a template, which serves nothing itself.
+   * - `template`: the file of a template, which serves nothing itself.
    * - `copy`: another file, which a machine runs, keeps since a restore, or is about to get.
    * - `rollback`: the last good file of a change that is not complete.
-   * - `revision`: a file in the wanted revision of a project that the project's unit does not have.
+   * - `revision`: a file in a project's wanted revision that the stored unit does not have yet.
    */
   readonly source: 'unit' | 'template' | 'copy' | 'rollback' | 'revision';
 }
 
 /**
- * Returns host → its uses.
+ * Returns the `Route=` lines that name each host, by host.
  * @param names - the units to look at, besides those of revisions; all by default
  */
 export function hostUses(
@@ -36,7 +37,7 @@ export function hostUses(
   return byHost;
 }
 
-/** Returns the uses of one unit, except those in revisions. */
+/** Returns the routes in all files of one unit, except the files in project revisions. */
 export function hostUsesOf(snapshot: ClusterSnapshot, name: string): HostUse[] {
   const unit = snapshot.units.get(name);
   const project = unit && (unit.project?.name ?? null);

@@ -7,8 +7,8 @@ export { isProxyCredential, proxyCredentials };
 export type CertificateCredential = Credential & { readonly certificate: RouteCertificate };
 
 /**
- * Returns a function that finds the certificate with which a host is served. An operator's own wins,
- * unless it has expired and the leader has got one. Of several own ones, the last to expire wins.
+ * Returns a function that finds the certificate for a host. An operator's certificate wins, unless
+ * it has expired and the leader has obtained one. Among several, the last to expire wins.
  * @param now - in ms since the epoch
  */
 export function certificateFinder(

@@ -6,9 +6,9 @@ import { storedFacts } from '../unit-facts/unit-facts.ts';
 
 export interface ProxyUnit {
   readonly unit: Unit;
-  /** As in `Routing.proxy`. */
+  /** The certificate issuer: `internal`, or the URL of an ACME directory. */
   readonly certificates: string;
-  /** The machines that have to run it, also absent ones; sorted. */
+  /** The machines that are assigned to run the proxy, including absent ones. Sorted. */
   readonly entryMachines: readonly string[];
 }
 
@@ -35,8 +35,8 @@ export function findProxy(
 }
 
 /**
- * Says why a machine cannot run the unit with `Proxy=`. null: it can, or the unit is another one.
- * @param haproxy - as in `Machine`
+ * Explains why a machine's HAProxy cannot run the unit with `Proxy=`. Returns null otherwise.
+ * @param haproxy - the machine's HAProxy version, or undefined if it has none
  */
 export function haproxyMismatch(
   { proxy }: Pick<Routing, 'proxy'>,

@@ -12,7 +12,7 @@ export function routeKey({ host, path }: Pick<Route, 'host' | 'path'>): string {
   return host + path;
 }
 
-/** Returns `routeKey` → its copies, also those that are not up. A stopped unit has none. */
+/** Groups copies by `routeKey`, including those that are not up. A stopped unit has none. */
 export function copiesByRoute(
   addresses: Iterable<Address>,
 ): ReadonlyMap<string, readonly RouteCopy[]> {
@@ -29,7 +29,7 @@ export function copiesByRoute(
 
 /** Returns the copies that get a route's requests: those that are up, or else the failing ones. */
 export function tableOf(copies: readonly RouteCopy[]): RouteCopy[] {
-  // Machines report addresses and ports themselves, and these become part of HAProxy's file.
+  // Machines report these values themselves, and they go into HAProxy's configuration file.
   const usable = copies.filter(
     ({ ip, port }) => isIpAddress(ip) && port !== autoPort && port <= 65_535,
   );

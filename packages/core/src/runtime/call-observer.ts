@@ -1,16 +1,16 @@
 /**
- * How a call to etcd, systemd or another daemon ended. `refused`: the answer was an error.
- * `unanswered`: there was no answer, and it is not known whether the call had an effect.
+ * The result of a call to etcd, systemd or another daemon. `refused` is an error response.
+ * `unanswered` means that no response came, so the call may or may not have had an effect.
  */
 export type CallResult = 'ok' | 'refused' | 'unanswered';
 
 /**
- * Counts and times calls, for metrics. It is called when a call begins. The function that it
- * returns is called once, when the call has ended. Neither may throw.
+ * Counts and times calls for metrics. Call the observer when a call begins, and the returned
+ * function once when the call has ended. Neither may throw.
  */
 export type CallObserver = (operation: string) => (result: CallResult) => void;
 
-/** The end of one pass of a `ReconcileLoop`. */
+/** The duration and the result of one pass of a `ReconcileLoop`, for metrics. */
 export interface PassEnd {
   /** How long the pass took, without the pause after it. */
   readonly ms: number;

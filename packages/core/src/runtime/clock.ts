@@ -1,6 +1,6 @@
 /** Tells the time. Tests replace it, so that they do not have to wait. */
 export interface Clock {
-  /** The wall clock, in ms since the epoch. Only for times that people see: it can be set. */
+  /** The wall clock, in ms since the epoch. It can jump, so do not use it for timeouts. */
   now(): number;
   /**
    * The boot clock (`CLOCK_BOOTTIME`), in ms, for timeouts and leases. It includes time spent

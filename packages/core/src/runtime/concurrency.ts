@@ -1,4 +1,4 @@
-/** Runs tasks one at a time, in the order of the calls. A task that fails does not affect the next. */
+/** Runs tasks one at a time, in call order. A failed task does not affect the next one. */
 export class Mutex {
   #last: Promise<unknown> = Promise.resolve();
 

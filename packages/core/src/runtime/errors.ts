@@ -1,4 +1,4 @@
-/** `transient`: the same call can succeed later. `terminal`: it will fail again. */
+/** A retry can succeed after a `transient` error, but fails again after a `terminal` one. */
 export type Retry = 'transient' | 'terminal';
 
 /**
@@ -6,10 +6,10 @@ export type Retry = 'transient' | 'terminal';
  * from Node.js. `message` is one sentence for people.
  */
 export abstract class MusterError extends Error {
-  /** For programs. It does not change between versions. */
+  /** A machine-readable error code, which is stable across versions. */
   abstract readonly code: string;
   readonly retry: Retry = 'terminal';
-  /** The same for all classes, because the bundler shortens the names of classes. */
+  /** All subclasses share this name, because the bundler minifies class names. */
   override readonly name = 'MusterError';
 }
 

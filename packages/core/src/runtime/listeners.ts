@@ -6,7 +6,7 @@ export class Listeners<T = void> {
   readonly #log: Log | undefined;
   readonly #listeners = new Set<(value: T) => void>();
 
-  /** @param log - gets the error of a listener, and the others are still called. Absent: it is thrown. */
+  /** @param log - logs the errors of listeners; without a log, `call` throws the first error */
   constructor(log?: Log) {
     this.#log = log;
   }
@@ -23,7 +23,7 @@ export class Listeners<T = void> {
     return this.#listeners.size;
   }
 
-  /** A listener that another one adds is called only the next time. */
+  /** Calls all listeners. A listener that is added during the call is not called until the next. */
   call(value: T): void {
     for (const listener of Array.from(this.#listeners)) {
       try {

@@ -11,16 +11,16 @@ export interface ReconcileLoopOptions {
   /** The longest pause between two passes, even if nothing happens. */
   readonly resyncMs: number;
   /**
-   * Returns the shortest pause after a pass that took `passMs`. It limits the CPU time that the
-   * loop uses when events come all the time. Absent: there is no such pause.
+   * Returns the minimum pause after a pass that took `passMs`, which limits the CPU time of the
+   * loop when events arrive constantly. By default there is no pause.
    */
   readonly restMs?: (passMs: number) => number;
   /**
-   * Time in which the loop had nothing to do counts towards later pauses, up to this much. The few
-   * passes for a single request then follow each other at once. Absent means 0.
+   * Idle time is credited against later `restMs` pauses, up to this limit, so that the few passes
+   * for a single request run back to back. The default is 0.
    */
   readonly savedRestMs?: number;
-  /** The longest delay after failures. */
+  /** The upper limit of the backoff after failed passes. */
   readonly maxBackoffMs?: number;
   readonly onFailure: (error: unknown, failures: number) => void;
   /** Called after each pass, except for one that was aborted. Must not throw. */
@@ -48,7 +48,7 @@ export class ReconcileLoop {
     this.#savedMs = options.savedRestMs ?? 0;
   }
 
-  /** Changes `resyncMs`. */
+  /** Changes `resyncMs`, and triggers a pass if the value differs. */
   setResync(ms: number): void {
     if (ms === this.#resyncMs) return;
     this.#resyncMs = ms;
@@ -89,7 +89,7 @@ export class ReconcileLoop {
     const { clock, restMs, savedRestMs = 0 } = this.#options;
     if (restMs !== undefined) {
       const ms = restMs(passMs);
-      // Each pass uses up something, so that a loop that kicks itself lets other work run.
+      // Each pass costs at least 1 ms of credit, so a loop that kicks itself eventually yields.
       const cost = Math.max(1, ms);
       if (cost <= this.#savedMs) this.#savedMs -= cost;
       else await clock.sleep(ms, signal);
@@ -103,7 +103,7 @@ export class ReconcileLoop {
   async #sleepUntilKicked(ms: number, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return;
     const awake = new AbortController();
-    // Without a reason, Node would create an exception with a stack trace.
+    // Without an abort reason, Node would create an exception with a costly stack trace.
     const wake = (): void => awake.abort('kicked');
     this.#wake = wake;
     signal.addEventListener('abort', wake, { once: true });

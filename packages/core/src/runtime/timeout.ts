@@ -11,7 +11,7 @@ export async function withTimeout<T>(
   signal?: AbortSignal,
 ): Promise<T | null> {
   const timer = new AbortController();
-  // Without a reason, Node would create an exception with a stack trace.
+  // Without an abort reason, Node would create an exception with a costly stack trace.
   const cancelTimer = (): void => timer.abort('canceled');
   if (signal?.aborted === true) cancelTimer();
   signal?.addEventListener('abort', cancelTimer);
@@ -33,7 +33,7 @@ export const realTimer: Pick<Clock, 'sleep'> = {
         signal.removeEventListener('abort', wake);
         resolve();
       };
-      // setTimeout takes a longer delay for 1 ms. Here such a sleep ends after 24 days.
+      // setTimeout would fire at once for a longer delay, so the delay is capped at 24 days.
       const timer = setTimeout(wake, Math.min(ms, 2 ** 31 - 1));
       signal.addEventListener('abort', wake);
     }),

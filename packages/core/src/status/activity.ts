@@ -17,7 +17,7 @@ export type Activity =
 
 export type SystemdState = Pick<UnitState, 'activeState' | 'subState'>;
 
-/** @see org.freedesktop.systemd1(5), `ActiveState` */
+/** Maps systemd's `ActiveState` (see org.freedesktop.systemd1(5)) to an `Activity`. */
 export function activityOf({ activeState, subState }: SystemdState): Activity {
   switch (activeState) {
     case 'active':
@@ -36,13 +36,13 @@ export function activityOf({ activeState, subState }: SystemdState): Activity {
   }
 }
 
-/** Whether `systemctl is-active` would succeed. Without a state, this is not known to be so. */
+/** Whether `systemctl is-active` would succeed for the unit. False if there is no state. */
 export function isActive(state: SystemdState | null | undefined): boolean {
   const activity = state && activityOf(state);
   return activity === 'running' || activity === 'exited';
 }
 
-/** Whether the unit has no processes and gets none by itself. Without a state, this is not known. */
+/** Whether the unit has no processes and will not restart by itself. False without a state. */
 export function isDown(state: SystemdState | null | undefined): boolean {
   const activity = state && activityOf(state);
   return activity === 'stopped' || activity === 'failed';

@@ -9,9 +9,9 @@ import { isServing } from './condition.ts';
 import { holdingFailure } from './failed-change.ts';
 
 /**
- * Says whether a stop of the failed instance lets its change go on. That is so only without a check,
- * and a version that is up nowhere never gets the last instances that are.
- * @returns null: the change stays stopped. Otherwise the instances that wait for their turn, sorted.
+ * Predicts whether stopping the failed instance lets its rolling change continue. That requires a
+ * unit without a health check, and a version that is up nowhere never replaces the last good ones.
+ * @returns the instances that wait for their turn, sorted, or null if the change stays halted
  */
 export function nextAfterStop(snapshot: ClusterSnapshot, failure: ChangeFailure): string[] | null {
   const { units, assignments, states } = snapshot;

@@ -32,7 +32,7 @@ import { copiesThat, skippedAfterBeingUp, unitsWithoutMachine } from './unit-cau
 export const compactionRemedy =
   "Give musterd's user of etcd the role root. Or start etcd with --auto-compaction-retention=1h, and set etcd.compact to off.";
 
-/** All causes by their code, in the order in which they are shown. A code never changes. */
+/** The finder for each cause code, in display order. Codes are stable across versions. */
 const finders = {
   'etcd-silent': ({ silentSince: since }) =>
     since === null
@@ -154,7 +154,7 @@ const finders = {
 
 export const causeCodes: readonly string[] = Object.keys(finders);
 
-/** During the hold after a restore, these only say that the leader waits, or what the backup says. */
+/** These causes are hidden during the hold after a restore, when they are expected or stale. */
 const hiddenInHold: ReadonlySet<string> = new Set<keyof typeof finders>([
   'brake-on',
   'update-stopped',
@@ -178,7 +178,7 @@ interface Cause extends Omit<Finding, 'subject' | 'causedBy'> {
   readonly key: string;
 }
 
-/** Lists what is wrong: with the whole cluster, with machines, with units, and with changes. */
+/** Lists the current problems of the cluster, its machines, its units and its rollouts. */
 export function causesOf(evidence: Evidence): Cause[] {
   const causes: Cause[] = [];
   for (const [code, find] of Object.entries<Finder>(finders)) {
@@ -193,7 +193,7 @@ export function causesOf(evidence: Evidence): Cause[] {
   return causes;
 }
 
-/** A failed unit and the rollout that it stops are one cause. */
+/** Merges a consequence into its cause, such as a stuck rollout into the unit that has failed. */
 function withConsequence(cause: Cause, { title, remedy, project }: Finding): Cause {
   return {
     ...cause,

@@ -1,29 +1,29 @@
 import type { CertificateOrder, RouteCertificate, RouteHost } from '../model/route.ts';
 import type { CertificateCredential } from '../routes/proxy-credentials.ts';
 
-/** `expiring`: less than a sixth of its lifetime is left. The leader renews at a third. */
+/** `expiring` means that under a sixth of the lifetime is left. The leader renews at a third. */
 export const certificateStates = ['valid', 'expiring', 'expired', 'missing'] as const;
 
-/** The certificate with which a host is served. The nulls are those of a missing one. */
+/** The status of a host's TLS certificate. The nullable fields are null if it is missing. */
 export interface CertificateStatus {
   readonly state: (typeof certificateStates)[number];
   readonly credential: string | null;
   /** As in `RouteCertificate`. */
   readonly source: string | null;
   readonly notAfter: number | null;
-  /** null: the leader is not trying to get one. */
+  /** The pending order, or null if the leader is not trying to get a certificate. */
   readonly order:
     (Pick<CertificateOrder, 'attempts' | 'nextAt'> & { readonly problem: string | null }) | null;
-  /** For people: `acme, 89 days left`. */
+  /** A short text for display, like `acme, 89 days left`. */
   readonly summary: string;
-  /** Sentences for people: why it is missing, or is not renewed. null: all is well. */
+  /** Explains why the certificate is missing or not being renewed. Null if there is no problem. */
   readonly note: string | null;
 }
 
 interface Circumstances {
-  /** In ms since the epoch. */
+  /** The current time, in ms since the epoch. */
   readonly now: number;
-  /** A sentence: why the leader may not have asked the CA. */
+  /** The explanation to show if the leader has not ordered a certificate. */
   readonly whyNoOrder: string;
 }
 

@@ -9,14 +9,14 @@ export function changeFailurePhrase({ unit, machine, reason }: ChangeFailure): s
   return `${unit} failed on ${machine}: ${reason}`;
 }
 
-/** Names the copies that a failure has sent back; null: there are none. */
+/** Describes the copies that were rolled back after a failure. Null if there are none. */
 export function rollbackPhrase(copies: ChangeFailure['rolledBack']): string | null {
   const units = [...new Set(copies.map(({ unit }) => unit))];
   return units.length === 0 ? null : `rolled back to the last good file: ${some(units)}`;
 }
 
 /**
- * Says which file a copy has while a stored failure holds its unit back, and why; null: none does.
+ * Explains which file a copy runs while its rolling change is halted by a failure, else null.
  * @param change - the record of the unit's template, or of the unit itself
  */
 export function heldBackNote(
@@ -36,7 +36,7 @@ export function heldBackNote(
   return `it runs ${which}, ${hash.slice(0, 7)}, because the new one has failed: ${why}`;
 }
 
-/** Finds the stored failures of changes. A rollout that is stuck already tells of its own. */
+/** Finds failed rolling changes, except those that are already reported as a stuck rollout. */
 export const failedChanges: Finder = ({ snapshot: { changes, units }, stuckRollouts }) =>
   [...changes.values()].flatMap(({ name, failures }) =>
     failures.flatMap((failure) => {

@@ -47,7 +47,7 @@ export interface ReportedState
 }
 
 interface Ending {
-  /** Whether the unit is finished when it has ended successfully. */
+  /** Whether a successful exit means that the unit is finished, as for a oneshot. */
   readonly endsWhenDone: boolean;
 }
 
@@ -56,8 +56,9 @@ const checkedConditions = { pending: 'starting', passing: 'up', failing: 'unheal
 const skipResults: readonly string[] = ['skipped', 'condition', 'exec-condition'];
 
 /**
- * @param desiredState - of the assignment that the state answers; null: it answers none
- * @param facts - read only if the unit has ended successfully
+ * Derives the condition of a copy from its reported state.
+ * @param desiredState - that of the assignment which the state answers, or null if there is none
+ * @param facts - is read only if the unit has ended successfully
  */
 export function conditionOf(
   state: ReportedState,
@@ -89,8 +90,8 @@ export function conditionOf(
 }
 
 /**
- * Whether a copy is active and passes its check, so that clients may be sent to it. Unlike `up`, this
- * also holds for one that flaps, or runs on after a refused change.
+ * Whether a copy is active and passes its check, so that clients may be sent to it. Unlike `up`,
+ * this also holds for one that flaps, or runs on after a refused change.
  */
 export function isServing(
   state: (SystemdState & Pick<ReportedState, 'check'>) | null | undefined,
@@ -101,24 +102,24 @@ export function isServing(
   );
 }
 
-/** Whether a copy is active and fails its check, which it has passed before in this run. */
+/** Whether an active copy fails its health check, after passing it earlier in the same run. */
 export function hasLapsed(state: UnitState | null): boolean {
   return isActive(state) && state?.check?.status === 'failing' && state.check.hasPassed;
 }
 
-/** Whether a copy in this condition needs the attention of a person. */
+/** Whether this condition counts as a failure, which needs an operator's attention. */
 export function isWrong(condition: Condition): boolean {
   return outcomes[condition] === 'failed';
 }
 
-/** Returns why muster or systemd refuses the unit on this machine; null: neither does. */
+/** Returns why muster or systemd refuses the unit on this machine, or null if neither does. */
 export function refusalOf({ problem, loadState }: ReportedState): string | null {
   if (problem !== null) return problem;
   const isBad = loadState === 'error' || loadState === 'bad-setting' || loadState === 'masked';
   return isBad ? `systemd says of its file: ${loadState}` : null;
 }
 
-/** `open`: the copy is on its way, and may still be done or fail. */
+/** The outcome of changing a copy. `open` means that it is still in progress. */
 export type Outcome = 'done' | 'open' | 'failed';
 
 const outcomes: Readonly<Record<Condition, Outcome>> = {
@@ -137,7 +138,7 @@ const outcomes: Readonly<Record<Condition, Outcome>> = {
 };
 
 /**
- * Judges a change of a copy. Rollouts, rolling changes, moves and reboots all go by this.
+ * Evaluates the change of a copy, for rollouts, rolling changes, moves and reboots alike.
  * @param state - has to answer the assignment
  */
 export function outcomeOf(
@@ -146,7 +147,7 @@ export function outcomeOf(
   facts?: Ending,
 ): Outcome {
   if (desiredState === 'loaded') {
-    // Its timer or its socket may run the unit. How those runs end says nothing about the change.
+    // A timer or socket may run a loaded unit, but those runs do not affect the outcome.
     if (refusalOf(state) !== null) return 'failed';
     return activityOf(state) === 'stopping' ? 'open' : 'done';
   }
@@ -154,6 +155,6 @@ export function outcomeOf(
   const isJudged = check != null && check.isAdvisory !== true && check.isOutdated !== true;
   const condition = conditionOf(isJudged ? state : { ...state, check: null }, desiredState, facts);
   if (condition === 'up' && check?.isOutdated === true) return 'open';
-  // A mistake in a condition would otherwise take down one instance after the other.
+  // Otherwise a wrong `Condition…=` line would take down one instance after the other.
   return condition === 'skipped' && wasUp === true ? 'failed' : outcomes[condition];
 }

@@ -2,7 +2,7 @@ import type { ProcessExit } from '../model/exit-status.ts';
 import { isWrong, refusalOf } from './condition.ts';
 import type { Condition, ReportedState } from './condition.ts';
 
-/** A state with its condition and its `failurePhrase`, as the API sends it. */
+/** A unit state with its derived condition and failure text, as the API sends it. */
 export interface JudgedState extends ReportedState {
   readonly condition: Condition;
   readonly failure: string | null;
@@ -14,7 +14,7 @@ export function needsAttention({ condition, result, exit }: Omit<JudgedState, 'f
   return exit != null || (result !== null && result !== 'success');
 }
 
-/** Returns the `failure` of a state, followed by its meaning in words. null: there is none. */
+/** Returns the `failure` of a state, followed by its meaning in words. Null if there is none. */
 export function explainedFailure(state: JudgedState): string | null {
   const { condition, failure, result, exit } = state;
   if (condition === 'ended') return 'it has ended without an error, but it should stay up';
@@ -33,7 +33,7 @@ function exitMeaning({ code, status }: ProcessExit, result: string | null): stri
   return result === 'signal' && crashSignals.includes(status) ? 'its program crashed' : undefined;
 }
 
-/** @see systemd.exec(5), "Process Exit Codes" */
+/** Explanations of exit statuses. See "Process Exit Codes" in systemd.exec(5). */
 const statusMeanings: ReadonlyMap<number, string> = new Map([
   [127, 'a command was not found'],
   [200, 'its working directory cannot be entered'],

@@ -6,14 +6,14 @@ import { templateOf } from '../unit-file/unit-name.ts';
 
 type Records = Pick<ClusterSnapshot, 'changes' | 'units'>;
 
-/** Returns the record of the rolling change that concerns a unit or template; null: there is none. */
+/** Returns the rolling change of a unit or its template, or null if there is none. */
 export function changeOf({ changes }: Pick<Records, 'changes'>, name: string): Change | null {
   return changes.size === 0 ? null : (changes.get(templateOf(name) ?? name) ?? null);
 }
 
 /**
- * Returns the stored failure that holds the unit back; null: none does. A later request with the
- * same failed file does not get past it, but one that is not rolling does.
+ * Returns the stored failure that blocks the unit's rolling change, or null. It also blocks a later
+ * request with the same failed file, unless that request is not rolling.
  */
 export function holdingFailure(
   records: Pick<Records, 'changes'>,
@@ -32,7 +32,7 @@ export function failureAmong(
   return failures.find(({ id }) => id === rolling.id) ?? failureOfFile({ failures }, hash);
 }
 
-/** Returns the failure of a new file. That of a restart with the same file does not count. */
+/** Returns the failure recorded for this new file, or null. Failed restarts do not count. */
 export function failureOfFile(
   { failures }: Pick<Change, 'failures'>,
   hash: string,
@@ -41,9 +41,9 @@ export function failureOfFile(
 }
 
 /**
- * Returns the hash of the unit's last good file; null: it has none. An added instance has that of
- * an older one that is to get the same file, unless its project is confined: that file was neither
- * checked for its name nor counted for it in the quota.
+ * Returns the hash of the unit's last good file, or null. A newly added instance borrows that of an
+ * older instance with the same target file. In a confined project it does not, because that file
+ * was neither checked for the new name nor counted in the quota.
  */
 export function lastGoodFile(
   records: Records & Pick<ClusterSnapshot, 'limits'>,
@@ -59,8 +59,8 @@ export function lastGoodFile(
 }
 
 /**
- * Whether the unit is part of a rolling change that is not complete, so that it may still fail. A
- * record can outlast that for the failure of other instances, which an undo has left with their file.
+ * Whether the unit is part of an incomplete rolling change, which may still fail. The record alone
+ * does not show this: it may remain for the failure of other instances that an undo left alone.
  */
 export function isInOpenChange(records: Pick<Records, 'changes'>, unit: Unit): boolean {
   const isRolling = unit.rolling !== undefined && unit.desiredState === 'launched';

@@ -20,7 +20,7 @@ export function failureStatus(state: Omit<UnitState, 'machine' | 'modRevision'>)
 }
 
 /**
- * Returns why a launched unit is down because of a failure. null: the unit is up or starting, it
+ * Returns why a launched unit is down because of a failure. Null if the unit is up or starting, it
  * has ended successfully, or its result is not known yet.
  */
 export function failureOf(state: UnitState): string | null {
@@ -32,8 +32,7 @@ export function failureOf(state: UnitState): string | null {
 }
 
 /**
- * Describes everything that is wrong with the unit on this machine, in one phrase; null: nothing
- * is.
+ * Describes all problems of the unit on this machine in one phrase, or returns null.
  * @param failures - the unit's failures on all machines
  */
 export function failurePhrase(state: UnitState, failures: Attempts | null): string | null {
@@ -49,14 +48,14 @@ export function failurePhrase(state: UnitState, failures: Attempts | null): stri
   return phrases.length === 0 ? null : phrases.join('; ');
 }
 
-/** Returns the question and the answer of a failing check; null: the copy is not unhealthy. */
+/** Describes the request and response of a failing health check. Null unless it is failing. */
 function checkPhrase({ check }: Pick<UnitState, 'check'>): string | null {
   if (check?.status !== 'failing') return null;
   const { fault } = check;
   return fault === undefined ? 'its check fails' : `${fault.question}: ${fault.answer}`;
 }
 
-/** Says that a copy is unhealthy or has not passed its check yet; null: neither is the case. */
+/** Describes a health check that is failing or still pending. Returns null otherwise. */
 export function checkNote({ check }: Pick<UnitState, 'check'>): string | null {
   if (check === undefined || check.status === 'passing') return null;
   if (check.status === 'failing') return `unhealthy: ${checkPhrase({ check })}`;
@@ -74,8 +73,8 @@ export function flapsPhrase({ flapping }: UnitState): string | null {
 }
 
 /**
- * Says why `outcomeOf` calls the change of a copy failed.
- * @param startMs - its `CheckStartSec=`
+ * Explains why `outcomeOf` returned `failed` for a copy.
+ * @param startMs - the unit's `CheckStartSec=`
  */
 export function failedChangePhrase(state: UnitState, startMs?: number): string {
   const { unit, machine, subState, result, exit = null, flapping } = state;
@@ -89,7 +88,7 @@ export function failedChangePhrase(state: UnitState, startMs?: number): string {
   if (condition === 'unknown')
     return `it ended while musterd was not running, so its result is not known; musterctl start ${unit} runs it again`;
   if (condition === 'skipped') {
-    // musterctl would turn a full id into a label, which is no argument.
+    // The id is shortened, as musterctl would replace a full id by a label that it cannot parse.
     return `it was up before, and an unmet condition skips it now; if you meant that, run \`musterctl restart --machine ${machine.slice(0, 8)} ${unit}\``;
   }
   if (condition === 'flapping') {

@@ -7,20 +7,20 @@ import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
 import { isRecent } from './finding.ts';
 import type { Evidence, Finder } from './finding.ts';
 
-/** A machine that has just registered has this long to say which trees it has. */
+/** The grace period in which a newly registered machine announces its trees. */
 const announcingMs = 10_000;
 
-/** A keeper has this long to fetch a tree, and more for a large one. */
+/** The grace period in which a keeper fetches a tree. It grows with the size of the tree. */
 const fetchingMs = (bytes: number): number => 60_000 + bytes / 2000;
 
 /**
- * A tree that a unit has, or that one of its copies still runs with. Trees of earlier revisions are
- * no causes: nobody could repair them.
+ * A tree that a unit names, or that one of its copies still runs with. Trees of earlier revisions
+ * are not reported, because nobody could repair them.
  */
 interface UsedTree {
   readonly digest: Digest;
   readonly units: Set<string>;
-  /** Such as `web@.service:/opt/shop`. */
+  /** Where the tree is mounted, such as `web@.service:/opt/shop`. */
   readonly places: Set<string>;
   /** When the oldest of these units or assignments was written, in ms since the epoch. */
   since: number;
@@ -48,7 +48,7 @@ export const lostFiles: Finder = (evidence) => {
   ];
 };
 
-/** The finding names no `units`, because they run, and their failures have other causes. */
+/** Finds under-replicated trees. It lists no `units`, so it is not blamed for their failures. */
 export const fewCopiesOfFiles: Finder = (evidence) => {
   const { keepers, treeCopies, trees, machines } = evidence.snapshot;
   const used = usedTrees(evidence.snapshot).filter((tree) => hasCopy(evidence, tree));
@@ -95,7 +95,7 @@ function reasonOf({ machines }: ClusterSnapshot, id: string): { why: string; rem
   return { why: 'has not yet fetched', remedy };
 }
 
-/** Whether a machine may have trees that it does not announce, for a short time and as planned. */
+/** Whether a machine may have unannounced trees, as it is rebooting or has just registered. */
 function mayHaveMore(evidence: Evidence, id: string): boolean {
   const task = evidence.snapshot.maintenance.get(id)?.task;
   if (task?.type === 'reboot' && task.state === 'rebooting') return task.problem === undefined;

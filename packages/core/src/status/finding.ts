@@ -6,21 +6,21 @@ import type { JudgedState } from './explained-failure.ts';
 
 export type Copy = JudgedState & Pick<UnitState, 'unit' | 'machine' | 'since' | 'check'>;
 
-/** All that is known about the cluster, from which its causes are found. */
+/** Everything that is known about the cluster, as the input of the cause finders. */
 export interface Evidence {
   readonly snapshot: ClusterSnapshot;
-  /** In ms since the epoch. */
+  /** The current time, in ms since the epoch. */
   readonly now: number;
-  /** As `ClusterView.silentSince`. */
+  /** When etcd last responded, if it is unresponsive now. See `ClusterView.silentSince`. */
   readonly silentSince: number | null;
-  /** Sorted by unit. Copies that are up can be left out. */
+  /** The states of copies, sorted by unit. Copies that are up may be omitted. */
   readonly copies: readonly Copy[];
   readonly pending: readonly PendingUnit[];
   readonly absent: readonly { readonly id: string; readonly isHeldBack: boolean }[];
   readonly stuckRollouts: readonly (StuckChange & { project: string; number: number })[];
   /** Rolling changes outside a rollout. `group` is a template, or a unit that is no instance. */
   readonly stuckRollingChanges: readonly (StuckChange & { group: string })[];
-  /** Absent: nothing is known about the servers and etcd's members. */
+  /** Absent if nothing is known about the servers and etcd's members. */
   readonly survey?: ServerSurvey | undefined;
 }
 
@@ -31,30 +31,30 @@ interface StuckChange {
 }
 
 /**
- * One thing that is wrong. Its texts are for people, and can have several lines. They contain full
- * unit names and machine ids, which the page turns into links.
+ * One problem of the cluster. Its texts are human-readable, and can have several lines. They
+ * contain full unit names and machine ids, which the web page turns into links.
  */
 export interface Finding {
   /** Tells findings with the same code apart, and stays the same as long as the finding exists. */
   readonly subject?: string;
   readonly title: string;
   readonly why: string;
-  /** Says what a person can do about it. */
+  /** Advice on how an operator can fix the problem. */
   readonly remedy?: string;
   readonly units?: readonly string[];
   readonly machines?: readonly string[];
   readonly project?: string;
-  /** In ms since the epoch. */
+  /** When the problem began, in ms since the epoch. */
   readonly since?: number | null;
-  /** A copy whose journal can say more. */
+  /** One affected copy, whose journal may have details. */
   readonly example?: Pick<Copy, 'unit' | 'machine' | 'since'>;
-  /** If an earlier finding has this unit, this one is only its consequence and is added to it. */
+  /** If an earlier finding lists this unit, this finding is merged into it as a consequence. */
   readonly causedBy?: string | null;
 }
 
 export type Finder = (evidence: Evidence) => readonly Finding[];
 
-/** The time is from another clock. One that is far ahead must not hide a cause for long. */
+/** Whether `at` is within `ms` of now. It comes from another clock, which may be far ahead. */
 export function isRecent({ now }: Evidence, at: number | undefined, ms: number): boolean {
   return at !== undefined && Math.abs(now - at) < ms;
 }

@@ -5,18 +5,18 @@ import type { Unit as StoredUnit } from '../model/unit.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
 import { changeOf, holdingFailure, lastGoodFile } from './failed-change.ts';
 
-/** The API also asks about a unit that it has not written yet. */
+/** Only these fields are used, because the API also passes units that are not stored yet. */
 type Unit = Pick<StoredUnit, 'name' | 'hash' | 'rolling' | 'desiredState'>;
 
-/** Returns the stored failure that keeps the unit's new file from further copies; null: none does. */
+/** Returns the stored failure that keeps the unit's new file from further copies, or null. */
 export function failureOfNewFile(snapshot: ClusterSnapshot, unit: Unit): ChangeFailure | null {
   const failure = holdingFailure(snapshot, unit);
   return failure?.isRestart === true ? null : failure;
 }
 
 /**
- * Returns the file for a copy that is started while a failure is stored.
- * @param had - the file with which the instance may have run. null: it has never run.
+ * Chooses the file with which a copy starts while its rolling change is halted by a failure.
+ * @param had - the file with which the instance may have run, or null if it has never run
  */
 function fileForStart(snapshot: ClusterSnapshot, unit: Unit, had: string | null): string {
   const { replacement } = storedFacts(snapshot, unit.name, had ?? unit.hash).requirements;
@@ -24,15 +24,15 @@ function fileForStart(snapshot: ClusterSnapshot, unit: Unit, had: string | null)
   return goodFileOf(snapshot, unit) ?? had ?? unit.hash;
 }
 
-/** Like `lastGoodFile`, but also null if the text is gone, as after an older leader has swept it. */
+/** Like `lastGoodFile`, but also null if the text is gone, as when an older leader deleted it. */
 export function goodFileOf(snapshot: ClusterSnapshot, unit: Unit): string | null {
   const good = lastGoodFile(snapshot, unit);
   return good !== null && snapshot.files.has(good) ? good : null;
 }
 
 /**
- * Returns the file of a copy while a failure is stored.
- * @param stored - its assignment; undefined: the machine gets the unit anew
+ * Chooses the unit file for a copy while its rolling change is halted by a failure.
+ * @param stored - the copy's assignment, or undefined if the unit is new on the machine
  * @param present - the file that the unit has on other machines
  * @param isRestarted - whether a user has asked to start or restart the copy
  */
@@ -63,7 +63,7 @@ export function heldFile(
   return isUntried ? fileForStart(snapshot, unit, stored.hash) : stored.hash;
 }
 
-/** Returns the file with which a unit that has no copy starts while a failure is stored. */
+/** Chooses the file for an unplaced unit while its rolling change is halted by a failure. */
 export function fileWithoutCopy(snapshot: ClusterSnapshot, unit: Unit): string {
   const { name, hash } = unit;
   const change = changeOf(snapshot, name);

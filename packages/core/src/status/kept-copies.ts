@@ -4,7 +4,7 @@ import type { KeptCopy } from '../recovery/kept.ts';
 
 type Records = Pick<ClusterSnapshot, 'states' | 'machines'>;
 
-/** Returns the copies of a unit that present machines keep. A reboot has ended any other. */
+/** Returns the kept copies of a unit on present machines that have not rebooted since. */
 export function keptCopiesOf({ states, machines }: Records, unit: string): KeptCopy[] {
   return [...(states.get(unit)?.values() ?? [])].filter(
     (state): state is KeptCopy =>
@@ -18,7 +18,7 @@ export function keptCopies(snapshot: Records): KeptCopy[] {
   return copies.sort((a, b) => a.unit.localeCompare(b.unit) || (a.machine < b.machine ? -1 : 1));
 }
 
-/** Whether the machine may stop keeping the copy, and has only not reported that yet. */
+/** Whether the kept copy has been released, although its machine still reports it as kept. */
 export function isReleased(
   { releases }: Pick<ClusterSnapshot, 'releases'>,
   { unit, machine, kept }: KeptCopy,
@@ -26,7 +26,7 @@ export function isReleased(
   return (releases.get(unit)?.get(machine)?.modRevision ?? 0) > kept.acceptedAt;
 }
 
-/** Whether a unit is kept, and the order to destroy it comes from the backup and so has to wait. */
+/** Whether a kept copy postpones an order to destroy the unit that comes from the backup. */
 export function outlivesOrder(
   snapshot: Records & Pick<ClusterSnapshot, 'releases'>,
   unit: string,
@@ -38,7 +38,7 @@ export function outlivesOrder(
 }
 
 /**
- * Returns how the cluster's record of a unit differs from a kept copy. null: it does not.
+ * Returns how the cluster's record of a unit differs from a kept copy. Null if it does not.
  * - `unknown`: the cluster has no such unit.
  * - `other-text`: it has another unit file.
  * - `stopped`: it has the unit stopped, or on no machine.

@@ -7,7 +7,7 @@ import { formatTimeSpan } from '../text/time-span.ts';
 import type { Evidence, Finder, Finding } from './finding.ts';
 import { awaitedMachine } from './unit-causes.ts';
 
-/** A machine is left out if it reboots as planned, or belongs to the cause of a brake or update. */
+/** Finds absent machines, unless they reboot as planned or a brake or update cause has them. */
 export const absentMachines: Finder = (evidence) => {
   const { snapshot, absent } = evidence;
   const waiting = waitingUnits(evidence);
@@ -47,7 +47,7 @@ export const unwritableDisks: Finder = ({ snapshot }) =>
     };
   });
 
-/** If most machines find that the leader's clock is off in one direction, the leader is named. */
+/** Finds skewed clocks. If most machines are off in one direction, it blames the leader's clock. */
 export const skewedClocks: Finder = ({ snapshot: { machines, leader } }) => {
   const skewed = [...machines.values()].flatMap(({ id, clockSkew }) =>
     clockSkew !== undefined && clockSkew.leader === leader?.machine ? { id, ...clockSkew } : [],

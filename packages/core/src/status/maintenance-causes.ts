@@ -3,7 +3,7 @@ import { planTurn } from './plan-turn.ts';
 
 const nouns = { restart: 'restart', defragment: 'defragmentation' } as const;
 
-/** Finds maintenance of etcd that does not go on without an operator. */
+/** Finds etcd maintenance that is stuck until an operator intervenes. */
 export function waitingMaintenance({ snapshot, survey }: Evidence): Finding[] {
   if (survey === undefined) return [];
   const { servers } = survey;

@@ -8,7 +8,7 @@ import { countVotes, isMemberDown } from '../recovery/servers.ts';
 import type { SeenServer } from '../recovery/servers.ts';
 import { isDown } from './activity.ts';
 
-/** A member blocks for up to 22 ms per MB in use while it defragments, so this takes about 1 s. */
+/** Defragmenting blocks an etcd member for up to 22 ms per MB in use, so this size takes 1 s. */
 const briefDefragmentationBytes = 50e6;
 
 export interface TurnFacts {
@@ -17,7 +17,7 @@ export interface TurnFacts {
     'machines' | 'leader' | 'maintenance' | 'restore' | 'serverTurn' | 'assignments' | 'states'
   >;
   readonly servers: readonly SeenServer[];
-  /** The machines that are leaving the cluster, with their step. `remove`: it is being taken out. */
+  /** The current step of each machine that is leaving the cluster. `remove` is the last step. */
   readonly leaving: ReadonlyMap<string, 'drain' | 'stop' | 'remove'>;
 }
 
@@ -25,14 +25,14 @@ type Work = Pick<ServerTurn, 'machine' | 'work'>;
 
 export type TurnPlan =
   | { readonly type: 'rest' }
-  /** `give`: this server is next. `busy`: it has the turn. `end`: it has the turn, but is gone. */
+  /** `give` grants this server the turn, `busy` leaves it there, and `end` revokes a stale one. */
   | ({ readonly type: 'give' | 'busy' | 'end' } & Work)
-  /** `unconfirmed` waits for an operator. `blocked` ends with the obstacle that `why` names. */
+  /** `unconfirmed` waits for an operator, and `blocked` until the blocker in `why` is gone. */
   | ({ readonly type: 'unconfirmed' | 'blocked' | 'failed'; readonly why: string } & Work);
 
 /**
- * Decides which server maintains its member of etcd next.
- * @param isConfirmed - an operator asks for it, which also repeats a turn that has failed
+ * Decides which server restarts or defragments its etcd member next.
+ * @param isConfirmed - an operator has asked for it, which also retries a failed turn
  */
 export function planTurn(facts: TurnFacts, isConfirmed: boolean): TurnPlan {
   const { snapshot, servers, leaving } = facts;
@@ -45,7 +45,7 @@ export function planTurn(facts: TurnFacts, isConfirmed: boolean): TurnPlan {
     if (isGone || olderMachines(snapshot, 'recovery').includes(machine))
       return { type: 'end', machine, work };
     if (problem === undefined) {
-      // While etcd has no leader, the reports cannot be read.
+      // While etcd has no leader, health reports are unreadable, so a missing one means nothing.
       if (holder.health !== null || !countVotes({ servers }).hasLeader)
         return { type: 'busy', machine, work };
       const why = `${holder.name} has the turn, but does not report; start musterd there, or forget that machine`;
@@ -54,7 +54,7 @@ export function planTurn(facts: TurnFacts, isConfirmed: boolean): TurnPlan {
     if (!isConfirmed) return { type: 'failed', machine, work, why: problem };
     return judgeTurn(facts, turn, true);
   }
-  // A learner goes first, because a new etcd that does not start costs no vote there.
+  // Learners go first, because an upgraded etcd that fails to start costs no vote there.
   const plans = servers
     .toSorted((a, b) => Number(isVoter(a)) - Number(isVoter(b)))
     .flatMap(({ machine, health }): TurnPlan[] => {
@@ -66,7 +66,7 @@ export function planTurn(facts: TurnFacts, isConfirmed: boolean): TurnPlan {
   return plans.find(({ type }) => type === 'give') ?? plans[0] ?? { type: 'rest' };
 }
 
-/** Decides whether a server may do this work now. The server asks again before it begins. */
+/** Decides whether a server may maintain its etcd now. The server rechecks before it begins. */
 export function judgeTurn(
   facts: TurnFacts,
   { machine, work }: Work,
@@ -83,7 +83,7 @@ export function judgeTurn(
   return { type: 'unconfirmed', machine, work, why };
 }
 
-/** Says what this work could stop if etcd has no majority meanwhile. null: nothing. */
+/** Warns of a unit that would stop if this maintenance cost etcd its majority, or returns null. */
 export function pauseRisk(
   snapshot: Pick<ClusterSnapshot, 'assignments' | 'states'>,
   work: DueMaintenance['work'],
@@ -94,7 +94,7 @@ export function pauseRisk(
   return unit === null ? null : `etcd would pause, which can stop ${unit} (OnPartition=stop)`;
 }
 
-/** Returns a unit that an outage of etcd would stop. null: there is none. */
+/** Returns a unit that an outage of etcd would stop. Null if there is none. */
 export function leaseBoundUnit(
   { assignments, states }: Pick<ClusterSnapshot, 'assignments' | 'states'>,
   counts: (copy: Assignment) => boolean = () => true,

@@ -4,24 +4,24 @@ import { some } from '../text/first-few.ts';
 import { isServing } from './condition.ts';
 
 /**
- * How the proxy of an entry machine is:
- * - `up`: its unit is up, and HAProxy answers musterd.
- * - `down`: one of the two is not so.
- * - `away`: musterd is stopped there. HAProxy may serve on, but learns of no change.
- * - `absent`: the machine is absent, or shuts down.
+ * The states of an entry machine's proxy:
+ * - `up`: its unit is up, and HAProxy responds to musterd.
+ * - `down`: its unit is not up, or HAProxy does not respond.
+ * - `away`: musterd is stopped there. HAProxy may keep serving, but gets no updates.
+ * - `absent`: the machine is absent, or is shutting down.
  */
 export const proxyStates = ['up', 'down', 'away', 'absent'] as const;
 
 export interface ProxyStatus extends Pick<ProxyReport, 'machine' | 'refused'> {
-  /** Only those copies that are still up. Absent: there are none. */
+  /** The copies that are up, but that the proxy cannot connect to. Absent if there are none. */
   readonly unreachable?: readonly UnreachableCopy[];
   readonly state: (typeof proxyStates)[number];
   readonly problem: string | null;
-  /** Sentences for people: why it is not up, or not current. */
+  /** Human-readable sentences on why the proxy is not up, or not up to date. */
   readonly notes: readonly string[];
 }
 
-/** @param unit - the name of the unit with `Proxy=` */
+/** Returns the status of the proxy on one machine. `unit` is the unit with `Proxy=`. */
 export function proxyStatus(snapshot: ClusterSnapshot, unit: string, machine: string): ProxyStatus {
   const { problem = null, refused = [] } = snapshot.proxies.get(machine) ?? {};
   const { state, why } = judge(snapshot, unit, machine);

@@ -8,14 +8,14 @@ import { routesStatus } from './route-status.ts';
 import type { RoutesStatus, RouteStatus } from './route-status.ts';
 
 /*
- * These findings name no `units`, because those run. A rollout that is stuck at one of them has
- * another cause.
+ * The findings about routes list no `units`, because those units are running. A rollout that is
+ * stuck at one of them must not be merged into these findings.
  */
 
-/** A proxy has this long to start, and musterd to restart. */
+/** The grace period for a proxy to start, and for musterd to restart. */
 const startingMs = 30_000;
 
-/** The first certificate of a host may take this long, unless an attempt has failed. */
+/** The grace period for a host's first certificate, unless an attempt has already failed. */
 const orderingMs = 120_000;
 
 const maxNotes = 5;
@@ -86,7 +86,7 @@ export const refusedCredentials: Finder = (evidence) => {
   }));
 };
 
-/** Without a proxy no certificate can be had, and that has a cause of its own. */
+/** Finds hosts without a certificate. If there is no proxy, only that is reported. */
 export const missingCertificates: Finder = (evidence) => {
   if (!hasProxy(evidence)) return [];
   const { units } = evidence.snapshot;
@@ -147,7 +147,7 @@ function isProxyNew(evidence: Evidence, ms: number): boolean {
 
 const statuses = new WeakMap<Evidence, RoutesStatus>();
 
-/** Leaves out the routes without copies, for which nobody waits. All finders share one result. */
+/** Returns the status of the routes that have copies. It is computed once for all finders. */
 function statusOf(evidence: Evidence): RoutesStatus {
   const { snapshot, now } = evidence;
   if (snapshot.routes.size === 0 && snapshot.proxies.size === 0)

@@ -18,12 +18,12 @@ import { proxyStatus } from './proxy-status.ts';
 import type { ProxyStatus } from './proxy-status.ts';
 
 export interface RouteStatus extends RoutePath, Pick<RouteHost, 'host' | 'project'> {
-  /** As in `Route=`, without the port. */
+  /** The route as written in `Route=`, without the port. */
   readonly name: string;
-  /** A template stands for its instances. */
+  /** The units that serve the route. Instances are listed as their template. */
   readonly units: readonly string[];
   readonly up: number;
-  /** The number of its copies, and of launched units that have none yet. */
+  /** The number of the route's copies, plus its launched units that are not placed yet. */
   readonly wanted: number;
   readonly copies: readonly (Pick<RouteCopy, 'unit' | 'machine' | 'isUp'> & {
     readonly address: string;
@@ -32,23 +32,23 @@ export interface RouteStatus extends RoutePath, Pick<RouteHost, 'host' | 'projec
   })[];
   /** The entry machines whose proxy is up, and has loaded the host and its certificate. */
   readonly servedBy: readonly string[];
-  /** null: the route is plain. */
+  /** Null if the route is plain HTTP. */
   readonly certificate: CertificateStatus | null;
 }
 
 export interface RoutesStatus {
   readonly routes: readonly RouteStatus[];
   readonly proxyUnit: string | null;
-  /** As in `Routing.proxy`. Absent: there is no such unit. */
+  /** The certificate issuer, as in `Routing.proxy`. Absent if there is no proxy unit. */
   readonly certificates?: string;
   /** One for each entry machine. */
   readonly proxies: readonly ProxyStatus[];
-  /** For people: why there is no entry machine, with the remedy. null: there is one. */
+  /** Explains why there is no entry machine, and how to fix that. Null if there is one. */
   readonly note: string | null;
 }
 
 /**
- * Says how all routes and proxies are, for the API, the causes and the metrics.
+ * Computes the status of all routes and proxies, for the API, the causes and the metrics.
  * @param now - in ms since the epoch
  */
 export function routesStatus(snapshot: ClusterSnapshot, now: number): RoutesStatus {
@@ -92,7 +92,7 @@ export function routesStatus(snapshot: ClusterSnapshot, now: number): RoutesStat
   };
 }
 
-/** Returns the units that may have routes or be the proxy. It reads each file once, not each unit's. */
+/** Returns the units that may have routes or be the proxy. A shared file is scanned only once. */
 function candidatesIn({ files, units }: ClusterSnapshot): string[] {
   const hashes = new Set(
     [...files].flatMap(([hash, file]) => (/^(?:Route|Proxy)=/m.test(file) ? hash : [])),
@@ -142,7 +142,7 @@ function hasLoaded(
   );
 }
 
-/** Adds a note to a proxy that is behind without a known reason, as it is before each reload. */
+/** Adds a note to a proxy that lags for no known reason, which is normal before each reload. */
 function withLag(proxy: ProxyStatus, routes: readonly RouteStatus[]): ProxyStatus {
   const lacked = routes.filter(({ servedBy }) => !servedBy.includes(proxy.machine));
   if (lacked.length === 0 || proxy.notes.length > 0) return proxy;

@@ -21,7 +21,7 @@ export function rebootsAsPlanned({ maintenance }: ClusterSnapshot, machine: stri
   return task.state === 'rebooting' || task.state === 'checking';
 }
 
-/** A server is left out if it is down as planned, or if `server-address` has the reason. */
+/** Finds servers that are down, unless that is planned or reported as `server-address`. */
 export const downServers: Finder = (evidence) => {
   const { survey, snapshot } = evidence;
   if (survey === undefined) return [];
@@ -41,7 +41,7 @@ export const downServers: Finder = (evidence) => {
   });
 };
 
-/** A server without a report is not down for that, because an older musterd writes none. */
+/** Explains why a server is down. A missing report is no proof, as an older musterd writes none. */
 function whyDown(server: SeenServer, { survey, snapshot }: Evidence): string | null {
   const { member, address } = server;
   if (member === null) return runs(server, snapshot) ? null : 'Its musterd does not report.';
@@ -58,7 +58,7 @@ function remedyOf(server: SeenServer, snapshot: ClusterSnapshot, hasLeader: bool
   const { machine, member, health } = server;
   if (!hasLeader && !hasStoppedMember(server)) return noMajorityRemedy;
   if (health?.member === null) return stoppedMemberRemedy;
-  // A report proves nothing here, because it outlasts its server by up to 30 s.
+  // A health report does not prove that the server runs, as it outlasts it by up to 30 s.
   if (member?.answers === true || snapshot.machines.has(machine ?? '')) {
     return 'Check that muster-etcd runs there, and that the machines reach its ports 7451 and 7452.';
   }

@@ -2,7 +2,7 @@ import type { ServerHealth, Stray } from '../recovery/server-health.ts';
 import { some } from '../text/first-few.ts';
 import type { Evidence, Finder } from './finding.ts';
 
-/** Returns the addresses of the machines that the servers have found to stray for this reason. */
+/** Returns the addresses of the machines that, for this reason, do not follow a restore. */
 export function strayAddresses(
   reports: Iterable<ServerHealth | null>,
   reason: Stray['reason'],
@@ -12,7 +12,7 @@ export function strayAddresses(
   return [...new Set(found)].sort();
 }
 
-/** @param own - the address of a server of the cluster that says this */
+/** Returns the advice for a cluster that runs twice. `own` is a server address of this cluster. */
 export function twoClustersRemedy(own: string): string {
   return `Decide which one stays. To keep this one, run on each server of the other: musterctl join ${own}`;
 }

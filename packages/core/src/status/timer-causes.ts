@@ -7,7 +7,7 @@ import { needsAttention } from './explained-failure.ts';
 import type { Finder } from './finding.ts';
 import { timerHistory } from './timer-history.ts';
 
-/** Finds the bad runs of timers' jobs that no state shows, as after a move or a reboot. */
+/** Finds failed runs of timer jobs that no unit state shows any more, as after a move or reboot. */
 export const failedJobs: Finder = ({ snapshot, copies, now }) => {
   if (snapshot.timers.size === 0) return [];
   const shown = new Set(copies.filter(needsAttention).map(({ unit }) => unit));
@@ -17,7 +17,7 @@ export const failedJobs: Finder = ({ snapshot, copies, now }) => {
     if (unit?.desiredState !== 'launched' || run === undefined || !hasRunFailed(run)) return [];
     const { triggered, isDelay } = storedFacts(snapshot, timer, unit.hash);
     const job = triggered ?? timer;
-    // A timer that only delays a start makes it again on the next machine.
+    // A timer that only delays a start fires again on the next machine, so no run is lost.
     return shown.has(job) || (isDelay && run.result === 'unknown') ? [] : [{ ...run, job }];
   });
   return [...groupBy(failed, ({ job }) => templateOf(job) ?? job)].map(([subject, group]) => {

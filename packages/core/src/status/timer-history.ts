@@ -5,7 +5,7 @@ import type { UnitState } from '../model/unit-state.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
 
 /**
- * Adds the present reports of a timer's machines to what was known. null: there is nothing to keep.
+ * Merges the machines' reports of a timer into its stored history. Null if there is none.
  * @param now - in ms since the epoch
  */
 export function timerHistory(
@@ -22,7 +22,7 @@ export function timerHistory(
   const states = [...(snapshot.states.get(name)?.values() ?? [])].filter(
     ({ machine, kept }) => kept !== undefined || copies?.get(machine)?.incarnation === incarnation,
   );
-  // An older musterd reports no triggers, and an outdated stamp would repeat the last of them.
+  // An older musterd reports no triggers, and a stale stamp would make the last one repeat.
   if (states.some(({ timer, machine }) => !timer && copies?.get(machine)?.role === 'holder'))
     return null;
   const before = known?.incarnation === incarnation ? known : undefined;

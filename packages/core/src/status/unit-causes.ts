@@ -10,8 +10,8 @@ import type { Copy, Finder } from './finding.ts';
 import { failedChangePhrase } from './failure-phrases.ts';
 
 /**
- * Creates a finder for the copies in one condition. Instances that fail alike are one finding.
- * @param verbs - for one unit, and for several
+ * Creates a finder for the copies in one condition. Instances that fail alike share a finding.
+ * @param verbs - the verb of the title, in the singular and the plural
  * @param isRefused - whether to take the copies that muster refuses, instead of all others
  */
 export function copiesThat(condition: Condition, verbs: Verbs, { isRefused = false } = {}): Finder {
@@ -23,8 +23,8 @@ export function copiesThat(condition: Condition, verbs: Verbs, { isRefused = fal
       const { unit, machine } = first;
       const units = [...new Set(group.map((copy) => copy.unit))];
       const machines = [...new Set(group.map((copy) => copy.machine))];
-      // A copy that is restarted gets a new state each time, so that the begin is not known.
-      // Nor does a state say since when its check fails.
+      // The start of the problem is unknown for these conditions: each restart resets `since`, and
+      // a state does not record when its health check began to fail.
       const isUndated = ['flapping', 'restarting', 'unhealthy'].includes(condition);
       return {
         subject,
@@ -57,7 +57,7 @@ export const skippedAfterBeingUp: Finder = ({ snapshot: { assignments, states },
     return { subject: `${unit} ${machine}`, title, why, units: [unit], machines: [machine], since };
   });
 
-/** Units that wait for an absent machine, or for a leader, belong to that cause instead. */
+/** Finds unplaced units. Those that wait for an absent machine or a leader are reported there. */
 export const unitsWithoutMachine: Finder = ({ snapshot, pending }) => {
   if (snapshot.leader === null) return [];
   const refused = pending.filter(
@@ -71,7 +71,7 @@ export const unitsWithoutMachine: Finder = ({ snapshot, pending }) => {
   }));
 };
 
-/** Returns the absent machine that has a pending unit or its data; null: there is none. */
+/** Returns the absent machine that has a pending unit or its data, or null if there is none. */
 export function awaitedMachine({ homes }: ClusterSnapshot, pending: PendingUnit): string | null {
   const home = pending.code === 'data-absent' ? homes.get(pending.unit) : undefined;
   return home?.machine ?? pending.machine;

@@ -22,8 +22,8 @@ export function decodeText(bytes: Uint8Array): string {
 }
 
 /**
- * Like `decodeText`, but replaces invalid bytes by U+FFFD. For formats in which they are harmless,
- * because they can only be in comments.
+ * Like `decodeText`, but replaces invalid bytes by U+FFFD. Use it for formats in which such bytes
+ * can only be in comments.
  */
 export function decodeLeniently(bytes: Uint8Array): string {
   return new TextDecoder(markedEncoding(bytes)).decode(bytes);
@@ -36,7 +36,7 @@ function markedEncoding([first, second]: Uint8Array): Encoding {
   return first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
 }
 
-/** Assumes that the first character is ASCII, so that one of its two bytes is 0. */
+/** Detects UTF-16 without a byte-order mark, assuming that the first character is ASCII. */
 function isUnmarkedUtf16({ length, 0: first, 1: second }: Uint8Array): boolean {
   return length > 2 && (first === 0) !== (second === 0);
 }
@@ -46,7 +46,7 @@ function decodeStrictly(bytes: Uint8Array, encoding: Encoding): string | null {
   try {
     return new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch (error) {
-    // Not `instanceof`: jest runs tests in another realm, with another TypeError.
+    // `instanceof` would fail under jest, which runs tests in a realm with another TypeError.
     if ((error as { code?: unknown }).code === 'ERR_ENCODING_INVALID_ENCODED_DATA') return null;
     throw error;
   }
@@ -80,7 +80,7 @@ function undecodable(bytes: Uint8Array, encoding: Encoding): TextEncodingError {
 
 /** Returns the first byte that is not part of a valid character. */
 function wrongByte(line: Uint8Array): number | null {
-  // The valid text before it, encoded again, is as long as it was. That is the byte's index.
+  // The byte's index equals the encoded length of the valid text before it.
   const [valid = ''] = new TextDecoder('utf-8', { ignoreBOM: true }).decode(line).split('\uFFFD');
   return line[new TextEncoder().encode(valid).length] ?? null;
 }

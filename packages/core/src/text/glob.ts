@@ -1,9 +1,7 @@
 /** A compiled glob, for matching against many names. */
 export interface Glob {
   readonly pattern: string;
-  /**
-   * The only name that matches, if the pattern has no wildcards. null if it has, or is malformed.
-   */
+  /** The only name that matches a pattern without wildcards. Null for any other pattern. */
   readonly literal: string | null;
   readonly isMalformed: boolean;
   matches(name: string): boolean;
@@ -54,10 +52,7 @@ export function escapeGlob(name: string): string {
   return name.replace(/[*?[\]\\]/g, '\\$&');
 }
 
-/**
- * Returns null if the pattern is malformed. Only the first chunk does not follow a star. It can be
- * empty.
- */
+/** Splits a pattern at its stars, or returns null if it is malformed. A chunk can be empty. */
 function parseGlob(pattern: string): Chunk[] | null {
   let atoms: Atom[] = [];
   const chunks: Chunk[] = [{ afterStar: false, atoms }];

@@ -4,12 +4,12 @@ import { groupBy } from '../runtime/group-by.ts';
 export interface ReasonGroup<T> {
   /** The reason of the first item. */
   readonly reason: string;
-  /** true: not all items have exactly this reason. */
+  /** True if the reasons of the items differ in their numbers or machine ids. */
   readonly isMixed: boolean;
   readonly items: readonly T[];
 }
 
-/** Sorts the groups by size, largest first, then by reason. */
+/** Groups items by reason, and sorts the groups by descending size and then by reason. */
 export function groupReasons<T extends { readonly reason: string }>(
   items: readonly T[],
 ): ReasonGroup<T>[] {

@@ -1,11 +1,11 @@
-/** Says what is wrong with a record. Only `parseRecord` catches it. */
+/** A validation error in a JSON record. Only `parseRecord` catches it. */
 class Malformed extends Error {}
 
 export type Parsed<T> =
   | { readonly type: 'parsed'; readonly record: T }
   | { readonly type: 'malformed'; readonly problem: string };
 
-/** Optional fields, to be spread into a record. undefined: none is there, which spreads faster. */
+/** Optional fields to spread into a record. It is undefined if empty, which spreads faster. */
 type Some<Name extends string, T> = { [Key in Name]?: T } | undefined;
 
 /** Parses a record. Anything that `read` refuses becomes a result of type `malformed`. */
@@ -32,7 +32,8 @@ function isObject(value: unknown): value is Record<string, unknown> {
 
 /**
  * Reads the fields of one JSON object and checks their types. Every method throws {Malformed}. A
- * schema library is not faster: 40,000 records, as many as a large cluster has, take 0.2 s to 0.3 s.
+ * schema library is not faster: 40,000 records, as many as a large cluster has, take 0.2 s to 0.3
+ * s.
  */
 export class Fields {
   readonly #values: Record<string, unknown>;
@@ -58,7 +59,7 @@ export class Fields {
     return this.#values[name] === undefined ? undefined : this.text(name);
   }
 
-  /** Returns those of the fields that are there. */
+  /** Reads optional string fields, and returns those that are present. */
   optionalTexts<Name extends string>(...names: Name[]): Some<Name, string> {
     return this.#optional(names, (name) => this.text(name));
   }
@@ -67,7 +68,7 @@ export class Fields {
     return this.#optional(names, (name) => this.count(name));
   }
 
-  /** Returns the field if it is there, as `read` makes it of the object in it. */
+  /** Reads an optional nested object with `read`, and returns it under the same name. */
   optionalPart<Name extends string, T>(name: Name, read: (f: Fields) => T): Some<Name, T> {
     if (this.#values[name] === undefined) return undefined;
     return this.#optional([name], () => read(this.object(name)));
@@ -77,7 +78,7 @@ export class Fields {
     return this.#optional(names, (name) => this.listOfTexts(name));
   }
 
-  /** As `isMarked`, for several fields. */
+  /** Reads flags that are either true or absent, and returns those that are present. */
   marks<Name extends string>(...names: Name[]): Some<Name, true> {
     return this.#optional(
       names.filter((name) => this.isMarked(name)),
@@ -96,7 +97,7 @@ export class Fields {
     return found;
   }
 
-  /** A field that is either true or absent. */
+  /** Reads a flag that is either true or absent. */
   isMarked(name: string): boolean {
     const value = this.#values[name];
     if (value === undefined || value === true) return value === true;
@@ -109,7 +110,7 @@ export class Fields {
     return value;
   }
 
-  /** A number that is not negative. */
+  /** Reads a number that is not negative. */
   amount(name: string): number {
     const value = this.#values[name];
     if (typeof value !== 'number' || !(value >= 0)) throw this.#wrong(name, 'a number');
@@ -175,7 +176,7 @@ export class Fields {
     return value;
   }
 
-  /** An object whose values are objects, each of which is given to `read`. */
+  /** Reads an object of objects into a map, converting each value with `read`. */
   map<T>(name: string, read: (fields: Fields) => T): ReadonlyMap<string, T> {
     return new Map(this.object(name).each(read));
   }

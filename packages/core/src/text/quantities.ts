@@ -1,13 +1,13 @@
 /** An absolute amount of a resource, or a share of what the machine has. */
 export type Amount =
   | { readonly type: 'count'; readonly count: number }
-  /** In ten-thousandths of the whole. */
+  /** A share of the machine's total, in ten-thousandths. */
   | { readonly type: 'share'; readonly permyriad: number };
 
-/** Powers of 1024. @see systemd.resource-control(5), MemoryMax= */
+/** The suffixes for powers of 1024, as for MemoryMax= in systemd.resource-control(5). */
 const suffixes = ['B', 'K', 'M', 'G', 'T', 'P', 'E'] as const;
 
-/** Parses bytes in systemd's notation: `1048576`, `512M`, `1.5G`, `1G 512M`. null if invalid. */
+/** Parses bytes in systemd's notation: `1048576`, `512M`, `1.5G`, `1G 512M`. Null if invalid. */
 export function parseBytes(text: string): number | null {
   const part = /\s*(\d+(?:\.\d+)?)\s*([BKMGTPE]?)\s*/y;
   let total = 0;
@@ -39,7 +39,7 @@ export function formatBytes(bytes: number, round: 'up' | 'down' | 'nearest' = 'n
 
 /**
  * Parses `12%`, `12.55%`, `125.5‰` and `1255‱` into ten-thousandths. The result can be more than
- * the whole. null if invalid.
+ * the whole. Null if invalid.
  */
 export function parsePermyriad(text: string): number | null {
   const [, whole = '', decimals = '', sign = ''] =
@@ -49,7 +49,7 @@ export function parsePermyriad(text: string): number | null {
   return Number(whole) * 10 ** places + Number(decimals.padEnd(places, '0'));
 }
 
-/** Parses bytes, or a percentage up to 100. null if invalid. */
+/** Parses bytes, or a percentage up to 100. Null if invalid. */
 export function parseByteAmount(text: string): Amount | null {
   const permyriad = parsePermyriad(text);
   if (permyriad !== null) return permyriad <= 10_000 ? { type: 'share', permyriad } : null;
@@ -57,19 +57,19 @@ export function parseByteAmount(text: string): Amount | null {
   return count === null ? null : { type: 'count', count };
 }
 
-/** Parses a whole number, or a percentage up to 100. null if invalid. */
+/** Parses a whole number, or a percentage up to 100. Null if invalid. */
 export function parseCountAmount(text: string): Amount | null {
   return /[%‰‱]$|^\d{1,15}$/.test(text) ? parseByteAmount(text) : null;
 }
 
-/** Parses a number of CPUs, `0.5` or `50%`, into thousandths of a CPU. null if invalid. */
+/** Parses a number of CPUs, `0.5` or `50%`, into thousandths of a CPU. Null if invalid. */
 export function parseMilliCpus(text: string): number | null {
   const permyriad = parsePermyriad(text);
   if (permyriad !== null) return Math.ceil(permyriad / 10);
   return /^\d{1,7}(?:\.\d{1,3})?$/.test(text) ? Math.round(Number(text) * 1000) : null;
 }
 
-/** Parses a list of CPU numbers like `0-3 6,8`. Sorted, without duplicates. null if invalid. */
+/** Parses a list of CPU numbers like `0-3 6,8`. Sorted, without duplicates. Null if invalid. */
 export function parseCpuNumbers(text: string): readonly number[] | null {
   const numbers = new Set<number>();
   for (const word of text.split(/[\s,]+/).filter((each) => each !== '')) {
@@ -80,5 +80,5 @@ export function parseCpuNumbers(text: string): readonly number[] | null {
   return [...numbers].sort((a, b) => a - b);
 }
 
-/** Linux supports 8192 CPUs at most. */
+/** The highest CPU number, since Linux supports at most 8192 CPUs. */
 const maxCpu = 8_191;

@@ -1,4 +1,4 @@
-/** Unit → milliseconds. @see systemd.time(7), "Parsing Time Spans" */
+/** The milliseconds in each time unit. See "Parsing Time Spans" in systemd.time(7). */
 const unitMs: ReadonlyMap<string, number> = new Map(
   (
     [
@@ -17,7 +17,7 @@ const unitMs: ReadonlyMap<string, number> = new Map(
 
 /**
  * Parses a time span in systemd's notation into milliseconds: `90` (seconds), `1min 30s`, `1.5h`,
- * `infinity`. null if invalid.
+ * `infinity`. Null if invalid.
  */
 export function parseTimeSpan(text: string): number | null {
   if (text.trim() === 'infinity') return Infinity;

@@ -1,11 +1,11 @@
-/** The parts of the library `yaml` that read a text. musterctl loads it only on demand. */
+/** The parsing API of the `yaml` library. It is passed in, as musterctl loads it lazily. */
 interface YamlReader {
   readonly Lexer: new () => { lex(text: string): Iterable<string> };
   readonly Parser: new () => { next(token: string): Iterable<unknown>; stack: readonly unknown[] };
   readonly CST: { tokenType(token: string): string | null };
 }
 
-/** The parts of the library `yaml` that walk through a document. */
+/** The parts of the `yaml` library that traverse a document. */
 interface YamlWalker<Document, Node> {
   visit(document: Document, visitor: { Node: (key: unknown, node: Node) => void }): void;
   isAlias(node: unknown): node is { readonly source: string };
@@ -15,12 +15,12 @@ const maxLines = 500_000;
 const maxDepth = 100;
 const maxMebibytes = 4;
 
-/** Tokens that are no content. The last three are marks of the lexer, and not in the text. */
+/** Token types that are not content. The last three are markers that the lexer inserts. */
 const uncounted = new Set(['space', 'comment', 'newline', 'scalar', 'doc-mode', 'flow-error-end']);
 
 /**
- * Returns why a text is too much for the YAML library, which needs up to a kilobyte of memory for
- * each word, and a stack frame for each level. It stops reading at the first limit.
+ * Returns why a text is too large for the YAML library, or null. The library needs up to a kilobyte
+ * of memory for each word, and a stack frame for each level. Reading stops at the first limit.
  * @param maxWords - how many keys, values and signs such as `:` and `,` the text may have
  */
 export function yamlExcess(yaml: YamlReader, text: string, maxWords: number): string | null {
@@ -35,14 +35,14 @@ export function yamlExcess(yaml: YamlReader, text: string, maxWords: number): st
     if (words > maxWords) return `it has more than ${maxWords} keys, values and signs`;
     if (size > maxMebibytes * 1024 ** 2)
       return `its keys and values have more than ${maxMebibytes} MiB`;
-    // The parser works only while its results are taken.
+    // The parser is a generator, so it advances only when its results are consumed.
     Array.from(parser.next(token));
     if (parser.stack.length > maxDepth) return `it is nested more than ${maxDepth} levels deep`;
   }
   return null;
 }
 
-/** Returns the node that each alias stands for. The library would search the document for each. */
+/** Resolves all YAML aliases in one pass. The library would search the document for each one. */
 export function aliasTargets<Document, Node extends { readonly anchor?: string }>(
   yaml: YamlWalker<Document, Node>,
   document: Document,

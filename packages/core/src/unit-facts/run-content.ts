@@ -6,8 +6,8 @@ import type { UnitFacts } from './unit-facts.ts';
 type Records = Pick<ClusterSnapshot, 'runs' | 'files' | 'projectRevisions'>;
 
 /**
- * Returns the `Run.content` that belongs to a job's file. A confined job that has run with another
- * sandbox keeps the content of that run, so that new limits do not repeat it.
+ * Returns the `Run.content` for a job's file. A confined job that has run with another sandbox
+ * keeps the content of that run, so that a change of its project's limits does not rerun it.
  */
 export function runContentOf(records: Records, unit: string, facts: UnitFacts): string | null {
   const { jobContent, ownContent } = facts;

@@ -18,7 +18,7 @@ import type { NamedCredential } from '../unit-file/named-credentials.ts';
 import { optionValues, parseIfValid } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
 
-/** The facts for which a file has to be parsed. */
+/** The properties of a unit file that can only be had by parsing it. */
 interface Reading {
   readonly requirements: Requirements;
   readonly credentials: readonly NamedCredential[];
@@ -36,7 +36,7 @@ interface Reading {
   readonly isDelay: boolean;
 }
 
-/** By hash and unit. It is emptied when it is full. */
+/** Parsed facts by hash and unit name. The cache is cleared when it is full. */
 type Cache = Map<string, Reading>;
 const maxCached = 100_000;
 
@@ -52,7 +52,7 @@ export function factsOf(name: string, text: string | null | undefined): UnitFact
   return new UnitFacts(name, { text: text ?? '', hash: '', cache: new Map() });
 }
 
-/** Like `factsOf` for a file of the cluster, which is parsed only once for each unit. */
+/** Like `factsOf`, for a file in the snapshot. The parsed result is cached for each unit. */
 export function storedFacts(
   { files }: Pick<ClusterSnapshot, 'files'>,
   name: string,
@@ -65,7 +65,7 @@ export function storedFacts(
   return new UnitFacts(name, { text, hash, cache });
 }
 
-/** Frees the memory of `storedFacts`, as after a rollout, which has read the files of all its units. */
+/** Frees the cache of `storedFacts`, as after a rollout has read the files of all its units. */
 export function forgetFacts({ files }: Pick<ClusterSnapshot, 'files'>): void {
   caches.delete(files);
 }
@@ -76,7 +76,7 @@ interface Source {
   readonly cache: Cache;
 }
 
-/** Lists ask about every unit. So a search of the text saves parsing most files at all. */
+/** Lazily parsed properties of a unit file. Most getters search the text first, to skip parsing. */
 export class UnitFacts {
   readonly #name: string;
   readonly #source: Source;
@@ -114,12 +114,12 @@ export class UnitFacts {
     return this.#source.text.includes('\nSticky=') && !this.isSticky ? [] : this.data;
   }
 
-  /** Whether it is a oneshot that is not global, and whose file does not say if it may run again. */
+  /** Whether the unit is a non-global oneshot without `Once=`, which a move would run again. */
   get mayRunAgainUnasked(): boolean {
     return this.isOneshot && !this.isGlobal && !this.#source.text.includes('\nOnce=');
   }
 
-  /** `Replacement.newerOption`. */
+  /** The first of `Check=`, `DrainSec=`, `Rollback=` and `CanarySec=` in the file, if any. */
   get checksOption(): string | undefined {
     const mayHave = /^(?:Check|DrainSec|Rollback|CanarySec)=/m.test(this.#source.text);
     return mayHave ? this.requirements.replacement.newerOption : undefined;
@@ -130,7 +130,7 @@ export class UnitFacts {
     return mayHave ? this.requirements : {};
   }
 
-  /** Whether it is a service that gets $PORT from its machine. */
+  /** Whether the unit is a service with `Ports=auto`, which gets $PORT from its machine. */
   get hasAutoPort(): boolean {
     const mayHave =
       /^Ports=.*(?:auto|\\$)/m.test(this.#source.text) && this.#name.endsWith('.service');
@@ -142,14 +142,14 @@ export class UnitFacts {
   }
 
   /**
-   * Identifies what a oneshot does. It changes with every option whose change needs a restart, but
-   * not with `[X-Fleet]`. null: the unit is no oneshot.
+   * A hash of what a oneshot does, or null for other units. It changes with every option whose
+   * change needs a restart, but not with `[X-Fleet]`.
    */
   get jobContent(): string | null {
     return this.#read().jobContent;
   }
 
-  /** Like `jobContent`, without the lines of the sandbox. null: the unit is no confined oneshot. */
+  /** Like `jobContent`, without the sandbox lines. Null unless the unit is a confined oneshot. */
   get ownContent(): string | null {
     return this.#read().ownContent;
   }
@@ -158,7 +158,7 @@ export class UnitFacts {
   get needs(): readonly Need[] {
     const { text } = this.#source;
     if (!/^(?:Memory|CPU|Disk|Tasks)\w+=/m.test(text)) return [];
-    // Instances share a reading, unless an amount has a specifier or goes on in the next line.
+    // Instances share a cache entry, unless an amount has a specifier or a continuation line.
     const differs = /^[\w-]*(?:Memory|CPU|Disk|Tasks)\w*=.*(?:%[a-z]|\\$)/im.test(text);
     const name = differs ? this.#name : this.#name.replace(/@.+\./, '@.');
     return this.#read(name).requirements.resources?.needs ?? [];
@@ -168,7 +168,7 @@ export class UnitFacts {
     return mayNameCredentials(this.#source.text) ? this.#read().credentials : [];
   }
 
-  /** The sources of its files, for all architectures. */
+  /** The unit's `Files=` sources with their trees, for all architectures. */
   get trees(): readonly BoundSource[] {
     if (!mayHaveTrees(this.#source.text)) return [];
     return this.#read(this.#name.replace(/@.+\./, '@.')).trees;
@@ -183,24 +183,24 @@ export class UnitFacts {
     return this.#read().endsWhenDone;
   }
 
-  /** The units of `After=` and of `Before=`. */
+  /** The units named in `After=` and in `Before=`. */
   get order(): Pick<Reading, 'after' | 'before'> {
     return this.#read();
   }
 
-  /** The unit that a timer, path unit or socket starts. null: none that could be of the cluster. */
+  /** The unit that this timer, path unit or socket starts. Null if none, or it is a host unit. */
   get triggered(): string | null {
     return this.#read().triggered;
   }
 
-  /** Whether this is a timer that only delays a start, as `OnBootSec=` does, and never repeats it. */
+  /** Whether the unit is a timer that fires only once, after a delay such as `OnBootSec=`. */
   get isDelay(): boolean {
     return this.#read().isDelay;
   }
 
   /**
-   * The units whose stop systemd passes on to this one, those to which it passes this one's, and
-   * those of `BindsTo=`.
+   * How systemd propagates stops: `stoppedBy` lists the units whose stop also stops this unit,
+   * `stops` those that stop with it, and `boundTo` those of `BindsTo=`.
    */
   get stopping(): Pick<Reading, 'stoppedBy' | 'stops' | 'boundTo'> {
     return this.#read();

@@ -6,9 +6,9 @@ import type { UnitFile, UnitOption } from './parser.ts';
 export interface ChangedOption {
   readonly section: string;
   readonly name: string;
-  /** The values as they are written, with empty ones. None: the file does not have the option. */
+  /** The old values as written, including empty ones. Empty if the old file lacks the option. */
   readonly before: string[];
-  /** The same as `before` if the option has only changed its place in the section. */
+  /** The new values. They equal `before` if the option has only moved within its section. */
   readonly after: string[];
   readonly needsRestart: boolean;
 }
@@ -26,7 +26,7 @@ export function needsRestart(before: UnitFile, after: UnitFile): boolean {
   return runtimeHash(before) !== runtimeHash(after);
 }
 
-/** It gives the program $PORT. The other words of `Ports=` only count for placement. */
+/** `Ports=auto` sets $PORT, so it needs a restart. Other `Ports=` values only affect placement. */
 const autoOption = { section: 'X-Fleet', name: 'Ports', value: 'auto' };
 
 /** Returns a hash that changes exactly if the change of the file needs a restart. */
@@ -68,7 +68,7 @@ function keyOf({ section, name }: UnitOption): string {
   return `[${section}]${name}`;
 }
 
-/** Sorted by section. Options of one section keep their order. */
+/** Returns the options that affect the running unit, stably sorted by section. */
 function runtimeOptions({ options }: UnitFile): UnitOption[] {
   return options
     .filter(isForRuntime)

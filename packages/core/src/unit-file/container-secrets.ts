@@ -3,8 +3,8 @@ import type { UnitFile } from './parser.ts';
 import { expandSpecifiers } from './unit-name.ts';
 
 /**
- * Returns the names in a container's `Secret=` that muster has to look after. Left out are secrets
- * that the unit creates itself, and all of a unit whose podman has another store than root's.
+ * Returns the names in a container's `Secret=` that muster has to supply. It omits secrets that the
+ * unit creates itself, and returns none if the unit's podman does not use root's storage.
  */
 export function containerSecrets(file: UnitFile, unit: string): string[] {
   const values = optionValues(file, 'Container', 'Secret');
@@ -20,7 +20,7 @@ export function containerSecrets(file: UnitFile, unit: string): string[] {
   return [...new Set(names)].filter((name) => name !== '' && !created.has(name));
 }
 
-/** @param secret - as for `podman run --secret`: `NAME,type=env` or `source=NAME,type=env` */
+/** Extracts the name from a `Secret=` value: `NAME,type=env` or `source=NAME,type=env`. */
 function sourceOf(secret: string): string {
   const parts = secret.split(',');
   const [first = ''] = parts;

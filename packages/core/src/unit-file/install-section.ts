@@ -7,19 +7,16 @@ import { checkUnitName, parseUnitName } from './unit-name.ts';
 
 /** A symbolic link that enables a unit, like the ones of `systemctl enable`. */
 export interface InstallLink {
-  /** Relative to the directory of the unit file: `multi-user.target.wants/web.service`. */
+  /** The link's path within the unit directory: `multi-user.target.wants/web.service`. */
   readonly path: string;
   /** The path that the link contains: `../web.service`. */
   readonly target: string;
-  /** The alias that the link creates. null for `WantedBy=` and `RequiredBy=`. */
+  /** The alias that the link creates. Null for `WantedBy=` and `RequiredBy=`. */
   readonly alias: string | null;
 }
 
 export interface InstallSection {
-  /**
-   * Sorted by path. Without links whose specifiers need a machine or an instance that is not known
-   * yet.
-   */
+  /** The links, sorted by path, without those that need a machine or instance not yet known. */
   readonly links: readonly InstallLink[];
   /** Reasons to refuse the unit, one sentence each. */
   readonly problems: readonly string[];
@@ -69,7 +66,7 @@ export function readInstallSection(
 }
 
 const section = 'Install';
-/** Each word becomes a link on the machine's disk. */
+/** The list is limited, because each word becomes a symlink on the machine's disk. */
 const maxWords = 256;
 const known = ['Alias', 'WantedBy', 'RequiredBy', 'Also', 'DefaultInstance'] as const;
 type LinkOption = 'Alias' | 'WantedBy' | 'RequiredBy';
@@ -133,7 +130,7 @@ function expand(word: string, name: string, machine: MachineNames | null): Expan
   return isKnown ? { type: 'known', text } : { type: 'unknown' };
 }
 
-/** Returns a string that says why the link is impossible, or null if no link is needed. */
+/** Returns the link to create, an error message as a string, or null if no link is needed. */
 function linkFor(option: LinkOption, given: string, name: string): InstallLink | string | null {
   if (option === 'Alias') return aliasLink(given, name);
   const kind = option === 'WantedBy' ? 'wants' : 'requires';

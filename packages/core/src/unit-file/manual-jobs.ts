@@ -3,10 +3,7 @@ import type { UnitFile } from './parser.ts';
 
 const refusals = ['RefuseManualStart', 'RefuseManualStop'] as const;
 
-/**
- * Returns options of this file that make systemd refuse jobs which a user requests. systemd counts
- * muster as a user.
- */
+/** Returns the `RefuseManual…=` options that are set. They also block muster's starts and stops. */
 export function refusedManualJobs(file: UnitFile): readonly string[] {
   return refusals.filter((option) => isSet(file, option));
 }

@@ -9,31 +9,31 @@ export interface NamedCredential {
   readonly name: string;
   /** The unit can start without it, as with `SetCredential=` or `EnvironmentFile=-`. */
   readonly isOptional: boolean;
-  /** It has to be in /run/credstore. false: systemd searches the host's directories as well. */
+  /** The unit reads it from /run/credstore. If false, systemd also searches other directories. */
   readonly isPath: boolean;
   /**
    * Only `ImportCredential=` or `Secret=` names it. It then counts as optional: systemd starts the
    * unit without it, and podman may have a secret of its own.
    */
   readonly isImported?: true;
-  /** `Secret=` names it, perhaps among other options. */
+  /** A container's `Secret=` names the credential, and other options may do so too. */
   readonly isSecret?: true;
 }
 
 interface Mention extends NamedCredential {
-  /** The name of its file in `$CREDENTIALS_DIRECTORY`. Absent: systemd does not put it there. */
+  /** The credential's file name in `$CREDENTIALS_DIRECTORY`, if systemd puts it there. */
   readonly id?: string;
 }
 
-/** A quick test that saves parsing the text of other units. */
+/** Whether a unit file may name credentials. This quick test avoids parsing it. */
 export function mayNameCredentials(text: string): boolean {
   return /(?:Load|Import)Credential|\/credstore\/|^[ \t]*Secret[ \t]*=/m.test(text);
 }
 
 /**
  * Returns the credentials in `LoadCredential=` without an absolute path, in `ImportCredential=`
- * without a wildcard and in a container's `Secret=`, and those whose path below /run/credstore is in
- * any option. Each comes once, sorted by name. Those of the proxy are left out, so that no unit
+ * without a wildcard and in a container's `Secret=`, and those whose path below /run/credstore is
+ * in any option. Each comes once, sorted by name. Those of the proxy are left out, so that no unit
  * brings its keys to a machine.
  */
 export function namedCredentials(file: UnitFile, unit: string): NamedCredential[] {
@@ -52,9 +52,9 @@ function strictness({ isOptional, isPath, isImported }: NamedCredential): number
   return isImported ? -1 : (isOptional ? 0 : 2) + (isPath ? 1 : 0);
 }
 
-/** Returns the files that systemd puts into `$CREDENTIALS_DIRECTORY`: file → its credential. */
+/** Returns the credential behind each file that systemd puts into `$CREDENTIALS_DIRECTORY`. */
 export function loadedCredentials(file: UnitFile, unit: string): Map<string, string> {
-  // An import does not replace a file of `LoadCredential=`, so it has to be entered first.
+  // Imports are entered first, so that `LoadCredential=` overrides them, as it does in systemd.
   const mentions = mentionsIn(file, unit).sort(
     (a, b) => (a.isImported ? 0 : 1) - (b.isImported ? 0 : 1),
   );
@@ -81,10 +81,10 @@ export function credentialWarnings(file: UnitFile, unit: string): string[] {
 }
 
 const execSections: readonly string[] = ['Service', 'Socket', 'Mount', 'Swap'];
-/** The path begins a word or follows a short flag. The target of a mount does not count. */
+/** Matches a /run/credstore path at the start of a word or after a flag, but no mount target. */
 const pathPattern =
   /(?<=^|[\s"'=<,(|!@]|file:|file:\/\/)(?<!,(?:dst|destination|target)=)(-[a-zA-Z]?)?(?:\/run|%t)\/credstore\/([^\s"'`:,;|&<>()\\]+)/g;
-/** These options test for the file, may create or remove it, or mean a path in a container. */
+/** A path in these options may be missing: they test, create or remove it, or use a container. */
 const tolerantOptions = /^(?:Condition|Path|Exec$|ExecCondition$|ExecStartPre$|ExecStop)/;
 
 const namingOptions: readonly string[] = ['LoadCredential', 'ImportCredential', 'Secret'];
@@ -134,7 +134,7 @@ function effectiveOptions(file: UnitFile, unit: string): UnitOption[] {
   return [...lists.values()].flat();
 }
 
-/** An embedded pod or container is a unit of its own, which gets its credentials itself. */
+/** Whether an option can name a credential. Embedded pods and containers fetch their own. */
 function hasEffect({ section, name }: UnitOption): boolean {
   if (section.startsWith('X-')) return /^X-File \S+\.(?:image|volume|network) /.test(section);
   return !/^(?:Description$|Documentation$|InaccessiblePaths$|X-)/.test(name);

@@ -19,7 +19,7 @@ export interface UnitFile {
 }
 
 interface LogicalLine {
-  /** The number of its first line, from 1. */
+  /** The number of the first physical line, counted from 1. */
   readonly line: number;
   readonly lastLine: number;
   readonly text: string;
@@ -62,7 +62,7 @@ export function* locateOptions(text: string): Generator<UnitOption & { readonly 
   }
 }
 
-/** A file that is only somewhat too large is read, so that `checkUnitFile` can name its size. */
+/** Stops parsing at twice the limit. Below that, `checkUnitFile` can report the actual size. */
 function refuseFarTooLarge(size: number, line: number): void {
   if (size <= 2 * maxUnitFileBytes) return;
   throw new UnitFileSyntaxError(
@@ -100,7 +100,7 @@ export function optionValues(file: UnitFile, section: string, name: string): str
   return values;
 }
 
-/** Returns the value of an option that can have only one: the last. null if there is none. */
+/** Returns the value of an option that can have only one: the last. Null if there is none. */
 export function lastOption(file: UnitFile, section: string, name: string): string | null {
   return optionValues(file, section, name).at(-1) ?? null;
 }
@@ -167,12 +167,11 @@ function* logicalLines(text: string): Generator<LogicalLine> {
   if (parts.length > 0) yield* logicalLine([...parts, ''], first, last);
 }
 
-/** Yields nothing for a blank line. */
+/** Joins continued lines into one logical line. Yields nothing for a blank line. */
 function* logicalLine(parts: readonly string[], line: number, lastLine: number) {
   const text = trimLogical(parts.join('\n'));
   if (text === '') return;
-  // In the normalised text the white space is gone, and the next line would become a part of this
-  // one.
+  // Normalising removes the trailing white space, so the next line would join this one.
   if (endsInBackslash(text)) {
     throw new UnitFileSyntaxError(lastLine, 'there is white space after the backslash at its end');
   }
@@ -238,7 +237,7 @@ function endsInBackslash(line: string): boolean {
   return (line.length - at) % 2 === 1;
 }
 
-/** Also removes a trailing backslash if no further line follows. */
+/** Trims blanks, and removes a trailing continuation backslash if no further line follows. */
 function trimLogical(text: string): string {
   let end = endBeforeBlanks(text, text.length);
   while (end > 0 && text[end - 1] === '\n') end = endBeforeBlanks(text, end - 2);
@@ -250,8 +249,7 @@ function trimBlanks(text: string): string {
   return text.slice(Math.min(firstNonBlank(text), end), end);
 }
 
-// Only spaces and tabs are removed, as in systemd. JavaScript's trim() removes many more
-// characters.
+// As in systemd, only spaces and tabs are blanks. JavaScript's trim() removes many more.
 function firstNonBlank(text: string): number {
   let at = 0;
   while (text[at] === ' ' || text[at] === '\t') at += 1;
@@ -268,7 +266,7 @@ function excerpt(text: string): string {
   return JSON.stringify(text.length > 60 ? `${text.slice(0, 57)}...` : text);
 }
 
-/** Parses a stored file. null: it is missing or has a syntax error, which is reported elsewhere. */
+/** Parses a stored file. Null if it is missing or has a syntax error, which others report. */
 export function parseIfValid(text: string | null | undefined): UnitFile | null {
   try {
     return text == null ? null : parseUnitFile(text);

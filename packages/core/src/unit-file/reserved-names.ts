@@ -24,7 +24,7 @@ const reservedPrefixes: readonly (readonly [prefix: string, owner: string])[] = 
   ['musterd-', 'muster'],
 ];
 
-/** Names that belong to the host with any type. For instances: the part up to the `@`. */
+/** Reserved names and their owners, for any unit type. Instances match up to the `@`. */
 const reservedStems: ReadonlyMap<string, string> = new Map([
   ['dbus', 'D-Bus'],
   ['dbus-broker', 'D-Bus'],
@@ -47,7 +47,7 @@ const reservedStems: ReadonlyMap<string, string> = new Map([
 const systemdSlices = /^(?:system|user|machine|init)(?:-.*)?$/s;
 
 /**
- * Returns why a unit must not have this name: each machine needs its own unit of that name. null if
+ * Returns why a unit must not have this name: each machine needs its own unit of that name. Null if
  * the name is free. Names that only some machines use, like `ssh.service`, are refused by those
  * machines.
  */

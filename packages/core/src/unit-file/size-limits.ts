@@ -9,13 +9,13 @@ interface Assignment {
  */
 export const maxUnitFileBytes = 512 * 1024;
 
-/** The limit of the units in a request, and so of those that musterctl reads. */
+/** The maximum number of units in one request, which also limits how many musterctl reads. */
 export const maxUnitsAtOnce = 100_000;
 
 const totals = {
-  /** Parsed options stay in memory until all files are read. */
+  /** This limit bounds memory, as parsed options stay in memory until all files are read. */
   files: { options: 1_000_000, mebibytes: 128, subject: 'the unit files have' },
-  /** Each instance of a template is checked on its own, which takes time. */
+  /** This limit bounds time, as each instance of a template is checked separately. */
   units: {
     options: 5_000_000,
     mebibytes: 256,
@@ -23,12 +23,12 @@ const totals = {
   },
 } as const;
 
-/** Returns about how many bytes an option has in the normalised text, and never more. */
+/** Returns a close lower bound of an option's size in the normalised text, in bytes. */
 export function optionSize({ name, value }: Assignment): number {
   return name.length + value.length + 2;
 }
 
-/** Adds up the options that one command or request brings. */
+/** Enforces a limit on the total number and size of the options in one command or request. */
 export class OptionTotal {
   readonly #limits: (typeof totals)[keyof typeof totals];
   #options = 0;
@@ -38,7 +38,7 @@ export class OptionTotal {
     this.#limits = totals[of];
   }
 
-  /** Returns a sentence once the total is beyond its limit, and null until then. */
+  /** Counts more options. Returns an error message once the limit is exceeded, else null. */
   add(more: readonly Assignment[]): string | null {
     const { options, mebibytes, subject } = this.#limits;
     this.#options += more.length;

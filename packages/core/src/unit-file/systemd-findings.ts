@@ -2,11 +2,11 @@ import { templateOf } from './unit-name.ts';
 
 /** A warning or an error of systemd about a unit file. */
 export interface SystemdFinding {
-  /** From 1. null if it is about the whole unit. */
+  /** The line number, counted from 1. Null if the finding is about the whole unit. */
   readonly line: number | null;
   /** One sentence without full stop. systemd's wording differs between versions. */
   readonly message: string;
-  /** It says that systemd does not load the unit. A unit has one such finding at most. */
+  /** The finding means that systemd will not load the unit. A unit has at most one of these. */
   readonly isRefusal?: true;
 }
 
@@ -57,7 +57,7 @@ function readLine(text: string): (SystemdFinding & { readonly unit: string }) | 
   return { unit, line: null, message: `${message}, refusing` };
 }
 
-/** `checkUnitFile` reports unknown sections. Other machines' systemd may support more options. */
+/** Ignored findings: `checkUnitFile` reports unknown sections, and builds of systemd differ. */
 const isKnownOtherwise = /^Unknown section|compile|compiled/i;
 
 function withoutStop(sentence: string): string {

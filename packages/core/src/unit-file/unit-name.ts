@@ -20,18 +20,18 @@ const templateTypes: readonly string[] = ['path', 'service', 'socket', 'target',
 
 export interface UnitName {
   readonly name: string;
-  /** Without the type: `web@1` of `web@1.service`. */
+  /** The name without the type: `web@1` of `web@1.service`. */
   readonly stem: string;
   /** The part after the last dot. '' if there is no dot. */
   readonly type: string;
   /** The part before the first `@`: `web` of `web@1.service`. Without `@`: the stem. */
   readonly prefix: string;
-  /** The part after the first `@`. '' for a template. null if the name has no `@`. */
+  /** The part after the first `@`. '' for a template. Null if the name has no `@`. */
   readonly instance: string | null;
   readonly isTemplate: boolean;
 }
 
-/** Returns why this is not a valid unit name, in fleet's wording. null if it is valid. */
+/** Returns why this is not a valid unit name, in fleet's wording. Null if it is valid. */
 export function checkUnitName(name: string): string | null {
   if (name === '') return 'unit name cannot be empty';
   const bytes = Buffer.byteLength(name);
@@ -64,7 +64,7 @@ export function parseUnitName(name: string): UnitName {
   return { name, stem, type, prefix, instance, isTemplate: instance === '' };
 }
 
-/** Returns the template of an instance: `web@.service` for `web@1.service`. Else null. */
+/** Returns the template of an instance, like `web@.service` for `web@1.service`, or else null. */
 export function templateOf(name: string): string | null {
   const { prefix, instance, type } = parseUnitName(name);
   return instance === null || instance === '' ? null : `${prefix}@.${type}`;

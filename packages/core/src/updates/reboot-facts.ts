@@ -5,7 +5,7 @@ import { defaultUpdateGroup, updateGroupKey } from '../model/update.ts';
 
 type Records = Pick<ClusterSnapshot, 'settings' | 'updateGroups'>;
 
-/** The part of a reboot's task that is copied from the machine's record. */
+/** The fields of a reboot task that are copied from the machine's record. */
 export type RebootFacts = Pick<
   RebootTask,
   | 'bootId'

@@ -3,16 +3,16 @@ import { localTime, parseWindow, periodAt } from './window.ts';
 
 export interface WindowState {
   readonly isOpen: boolean;
-  /** The present period, or else the next one. null: the group has no window that can be read. */
+  /** The current period, or else the next one. Null if the group has no valid window. */
   readonly period: Period | null;
-  /** Such as `open until Sat 06:00 (Europe/Berlin)`. */
+  /** A description such as `open until Sat 06:00 (Europe/Berlin)`. */
   readonly text: string;
 }
 
-/** Time zones are slow to compute, and the leader asks in each pass. */
+/** A cache, because time zones are slow to compute and the leader asks in each pass. */
 const known = new WeakMap<UpdateGroup, Period & { readonly state: WindowState }>();
 
-/** A window that cannot be read, as with an older database of time zones, is closed. */
+/** Evaluates a group's reboot window. One that cannot be parsed, as with old tzdata, is closed. */
 export function windowState(group: UpdateGroup, at: number): WindowState {
   if (group.window === undefined) return { isOpen: true, period: null, text: 'always open' };
   const last = known.get(group);

@@ -3,11 +3,11 @@ import { parseTimeSpan } from '../text/time-span.ts';
 
 /** A time of the week or of the day in which updates may reboot machines. */
 export interface UpdateWindow {
-  /** 0 is Sunday. */
+  /** The weekdays on which the window opens, where 0 is Sunday. */
   readonly days: ReadonlySet<number>;
-  /** The local time at which it opens, in ms after midnight. */
+  /** The local time at which the window opens, in ms after midnight. */
   readonly opensMs: number;
-  /** Elapsed time, whatever the local clocks do meanwhile. */
+  /** The duration of the window in elapsed time, regardless of daylight saving changes. */
   readonly lengthMs: number;
   readonly timeZone: string;
   /** Returns how far the local time is ahead of UTC at a moment, in ms. */
@@ -61,8 +61,8 @@ export function localTime({ offsetAt, timeZone }: UpdateWindow, at: number): str
 }
 
 /**
- * Finds the first moment at which local clocks show this time or a later one. That settles both a
- * time that they skip and one that they show twice.
+ * Converts a local time to the first moment at which local clocks show it or a later time. That
+ * handles times that daylight saving skips or repeats.
  */
 function momentOf({ offsetAt }: UpdateWindow, local: number): number {
   let at = local - Math.max(offsetAt(local - dayMs), offsetAt(local + dayMs));
@@ -82,7 +82,7 @@ function parseDays(list: string): Set<number> | null {
   return days;
 }
 
-/** null: there is no such time zone. */
+/** Returns a function for the time zone's UTC offset, or null if the zone is unknown. */
 function offsetsOf(timeZone: string): UpdateWindow['offsetAt'] | null {
   if (timeZone === 'UTC') return () => 0;
   try {
