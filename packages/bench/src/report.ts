@@ -52,7 +52,6 @@ export function report(rows: readonly Row[], subject: string, options: Arguments
     ...(options.shape === 'installed' ? [] : ['--shape', options.shape]),
   ];
   saveTable(name, flags, `${about}\n\n${table}`);
-  writeFileSync(`bench/results/${name}.json`, `${JSON.stringify({ about, rows }, null, 2)}\n`);
 }
 
 /** @param flags - those of the run, for the heading */

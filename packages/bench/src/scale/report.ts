@@ -19,14 +19,12 @@ export function describeRun(startedAt: Date, loadBefore: number): string {
   return `${startedAt.toISOString()}, Node ${process.version}, ${cpus().length} x ${cpu?.model ?? 'unknown CPU'}, ${load}`;
 }
 
-/** Writes `scale.md`, `scale.json` and, if there are several sizes, `scale.svg`. */
+/** Writes `scale.md` and, if there are several sizes, `scale.svg`. */
 export function writeResults(directory: string, about: string, { rows, growth }: Results): void {
   mkdirSync(directory, { recursive: true });
   const hasPlot = growth.length > 1;
   const plot = hasPlot ? '\n![how the figures grow with the cluster](scale.svg)\n' : '';
   const text = `# npm run bench:scale\n\n${about}\n\n${renderTable(rows)}\n${plot}`;
   writeFileSync(join(directory, 'scale.md'), text);
-  const data = { about, rows, growth };
-  writeFileSync(join(directory, 'scale.json'), `${JSON.stringify(data, null, 2)}\n`);
   if (hasPlot) writeFileSync(join(directory, 'scale.svg'), renderGrowth(growth));
 }
