@@ -138,9 +138,10 @@ class Decision implements EarlyEnds {
         if (isLater.has(name)) found.homeless.push(name);
         if (this.#isArriving(unit, freed)) found.down.unshift(name);
       } else if (state === 'waiting') {
-        // It runs on with its old file, until its turn comes.
+        // The unit keeps its old file until its turn comes, and that file may have failed too.
         if (isLater.has(name)) found.homeless.push(name);
-        else if (freed.length > 0) found.down.unshift(name);
+        else if (freed.length > 0 || (unit?.desiredState === 'launched' && !this.#serves(name)))
+          found.down.unshift(name);
       } else if (state === 'unplaced' && places.get(groupNameOf(name))?.pop() !== undefined) {
         found.homeless.push(name);
       } else if (this.#unproven.has(name)) found.down.unshift(name);

@@ -133,6 +133,18 @@ describe('the instances of a renamed template with a port', () => {
   });
 });
 
+test('a second bad file of a renamed template with a port for each instance ends no more old ones', async () => {
+  const ports = 'Ports=900%i\nMachineID=m1\n[Service]\nExecStop=/bin/sleep 1';
+  const www = (program: string, more = ''): ProjectRequest =>
+    pruning(template('www', 3, program, `${ports}\n${more}\n[X-Fleet]\nMaxUnavailable=2`));
+  await cluster.apply({ units: template('web', 3, 'v1', ports) });
+  expect(await fewestDuring(www('missing'))).toBe(1);
+  await fewestDuring(www('missing', 'Environment=TRY=2'));
+  expect(await copies()).toEqual(['web@3']);
+  expect(await fewestDuring(www('v2'))).toBeGreaterThanOrEqual(1);
+  expect(await copies()).toEqual(['www@1', 'www@2', 'www@3']);
+});
+
 test('a free machine is tried before anything is ended', async () => {
   await cluster.apply({ units: template('web', 2, 'v1', port) });
   expect(await fewestDuring(pruning(template('www', 2, 'missing', port)))).toBe(2);
