@@ -80,7 +80,14 @@ export class FailureChecker {
     const spec = world.specOf(unit, hash);
     // A request that is not rolling forces its file.
     if (failure === null || spec === null || !isRolling) return;
-    const keepsIt = had === hash && (before?.role === 'holder' || wayBackOf(spec) === 'never');
+    // The leader cannot tell which file an instance had before it was destroyed and created again.
+    const isCreatedAgain =
+      had === undefined &&
+      world.changes.records.get(changeNameOf(unit))?.good.some(({ units }) => units.includes(unit));
+    const keepsIt =
+      wayBackOf(spec) === 'never'
+        ? had === hash || isCreatedAgain === true
+        : had === hash && before?.role === 'holder';
     this.#checker.check('C3', keepsIt || !this.#hasGoodFile(unit, hash), [unit], () => {
       return `${unit} gets release ${spec.release} on ${machine}, with which ${failure.unit} has failed`;
     });
