@@ -7,7 +7,6 @@ import type { ApiClient } from '@muster/client';
 import type { UnitRequest } from '@muster/protocol';
 import { PlacedCluster } from '../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../scheduler/src/explain/explainer.ts';
-import { createForwarder } from './http/forwarder.ts';
 import { createApiServer } from './server.ts';
 import type { ApiServer } from './server.ts';
 
@@ -38,7 +37,6 @@ beforeEach(async () => {
       sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms).unref()),
     },
     log: silent,
-    forward: createForwarder(null),
   });
   const endpoint = `unix:${path.join(dir, 'muster.sock')}`;
   await server.listen([endpoint]);

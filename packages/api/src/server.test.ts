@@ -11,7 +11,6 @@ import type { WaitLine } from '@muster/protocol';
 import { realClock } from '../../registry/src/store/real-clock.ts';
 import { PlacedCluster } from '../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../scheduler/src/explain/explainer.ts';
-import { createForwarder } from './http/forwarder.ts';
 import { createApiServer } from './server.ts';
 import type { ApiServer } from './server.ts';
 
@@ -51,7 +50,6 @@ const open: ApiServer[] = [];
 function serverFor(machineId: string): ApiServer {
   const self = { machineId, hostname: 'box', version: '0.1.0' };
   const inspector = inspectorOf(machineId.slice(0, 1));
-  const forward = createForwarder(null);
   const created = createApiServer({
     units: cluster.units,
     inspector,
@@ -59,7 +57,6 @@ function serverFor(machineId: string): ApiServer {
     self,
     clock,
     log,
-    forward,
   });
   open.push(created);
   return created;

@@ -5,31 +5,37 @@ import type { Log, RunResult } from '@muster/core';
 import { fingerprintOf } from '@muster/trust';
 import { DeployerGate } from './access/deployer-scopes.ts';
 import { Gate } from './access/gate.ts';
-import { fleetPermission } from './fleet/permissions.ts';
-import { AuditLog } from './http/audit.ts';
-import { callerOf } from './http/caller.ts';
-import { isChange } from './http/permission.ts';
-import type { Permission } from './http/permission.ts';
-import { sendError, statusOf } from './http/exchange.ts';
 import { sendFleetError } from './fleet/errors.ts';
 import { FleetApi } from './fleet/fleet-api.ts';
 import { fleetRoute, resolveFleetPath } from './fleet/paths.ts';
-import { ListenerSet } from './listen/listener-set.ts';
-import type { ListenOptions } from './listen/listener-set.ts';
+import { fleetPermission } from './fleet/permissions.ts';
+import { AuditLog } from './http/audit.ts';
+import { callerOf } from './http/caller.ts';
+import { sendError, statusOf } from './http/exchange.ts';
+import type { Forwarder } from './http/forwarder.ts';
 import { HttpError } from './http/http-error.ts';
+import { createPeers } from './http/peers.ts';
+import type { Peers } from './http/peers.ts';
+import { isChange } from './http/permission.ts';
+import type { Permission } from './http/permission.ts';
+import { BodyMemoryLimit } from './http/request-body.ts';
 import { observe } from './http/request-observer.ts';
 import type { ApiObserver } from './http/request-observer.ts';
-import { BodyMemoryLimit } from './http/request-body.ts';
 import { splitTarget } from './http/request-target.ts';
 import { matchRoute, patternOf } from './http/router.ts';
+import { ListenerSet } from './listen/listener-set.ts';
+import type { ListenOptions } from './listen/listener-set.ts';
 import { operations } from './operations.ts';
-import type { Operations } from './v1/openapi.ts';
-import { runOwnCommand } from './runs/run-own-command.ts';
-import type { OwnCommand } from './runs/run-own-command.ts';
 import { createRoutes } from './routes.ts';
 import type { RoutesOptions } from './routes.ts';
+import { runOwnCommand } from './runs/run-own-command.ts';
+import type { OwnCommand } from './runs/run-own-command.ts';
+import type { Operations } from './v1/openapi.ts';
 
-export interface ApiServerOptions extends RoutesOptions {
+export interface ApiServerOptions extends Omit<RoutesOptions, 'peers'> {
+  /** If absent, other machines are called over plain HTTP. */
+  readonly peers?: Peers;
+  readonly forward?: Forwarder;
   readonly log: Log;
   /** Number of rows on a page of a list in fleet's API, 1 to 65,535. Default: 100. */
   readonly fleetTokenLimit?: number;
@@ -85,7 +91,8 @@ const defaults: ListenOptions = {
 const localPaths: ReadonlySet<string> = new Set(['/v1/version', '/v1/servers', '/metrics']);
 
 /** @throws {InvalidInputError} when `fleetTokenLimit` is out of range */
-export function createApiServer(options: ApiServerOptions): ApiServer {
+export function createApiServer(given: ApiServerOptions): ApiServer {
+  const options = { peers: createPeers(null), ...given };
   const { log, self, clock, access = null, fleetTokenLimit: tokenLimit = 100 } = options;
   const routes = createRoutes(options);
   const bodies = new BodyMemoryLimit();

@@ -3,11 +3,11 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createApiClient } from '@muster/client';
+import type { Dialer } from '../../client/src/stream-agent.ts';
 import { PlacedCluster } from '../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../scheduler/src/explain/explainer.ts';
-import type { Dialer } from '../../client/src/stream-agent.ts';
-import { createForwarder } from './http/forwarder.ts';
-import type { TlsMaterial } from './http/forwarder.ts';
+import { createPeers, getFromPeer } from './http/peers.ts';
+import type { TlsMaterial } from './http/peers.ts';
 import { createApiServer } from './server.ts';
 import type { ApiServer } from './server.ts';
 import { makeTls } from './testing/make-tls.ts';
@@ -37,7 +37,7 @@ beforeAll(async () => {
     self: { machineId, hostname: 'box', version: '1' },
     clock: { now: () => 0, monotonic: () => 0, sleep: async () => {} },
     log: quiet,
-    forward: createForwarder(ours),
+    peers: createPeers(ours),
   });
   const [bound = ''] = await server.listen(['tcp:127.0.0.1:0'], { tls: ours });
   endpoint = bound.replace('tcp:', 'https://');
@@ -73,10 +73,14 @@ test('TLS also works on the stream of a dialer', async () => {
 });
 
 test('daemons present their certificates to each other', async () => {
-  const answer = await createForwarder(ours)(
-    endpoint,
-    '/v1/local/units/a.service/status',
-    new AbortController().signal,
+  const answer = await getFromPeer(
+    { peers: createPeers(ours) },
+    {
+      machine: machineId,
+      apiUrl: endpoint,
+      path: '/v1/local/units/a.service/status',
+      signal: new AbortController().signal,
+    },
   );
   let text = '';
   for await (const piece of answer.body) text += Buffer.from(piece).toString();

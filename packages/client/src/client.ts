@@ -21,24 +21,24 @@ import { accessClient } from './access-client.ts';
 import { ApiError } from './api-error.ts';
 import { backupClient } from './backup-client.ts';
 import type { Calls } from './calls.ts';
-import { eventsSearch, readEvents } from './read-events.ts';
-import type { EventsQuery } from './read-events.ts';
+import { discoveryClient } from './discovery-client.ts';
+import { UnreachableError } from './endpoint.ts';
 import { journalClient } from './journal-client.ts';
 import { listClient } from './list-client.ts';
-import { relayOver } from './relay.ts';
 import { maintenanceClient } from './maintenance-client.ts';
 import { notifyClient } from './notify-client.ts';
-import { projectClient } from './project-client.ts';
-import { restoreClient } from './restore-client.ts';
-import { UnreachableError } from './endpoint.ts';
 import { sendGuarded, sendToAnyVersion } from './older-daemon.ts';
+import { projectClient } from './project-client.ts';
 import { readError, readJson, readSilentSince } from './read-answer.ts';
+import { eventsSearch, readEvents } from './read-events.ts';
+import type { EventsQuery } from './read-events.ts';
 import { streamOf } from './receive-answer.ts';
-import { createTransport, readLocally } from './transport.ts';
-import type { ApiClientOptions, Call, TransportOptions } from './transport.ts';
-import { discoveryClient } from './discovery-client.ts';
+import { relayOver } from './relay.ts';
+import { restoreClient } from './restore-client.ts';
 import { runClient } from './run-client.ts';
 import { storeClient } from './store-client.ts';
+import { send, createTransport, readLocally } from './transport.ts';
+import type { ApiClientOptions, Call, TransportOptions } from './transport.ts';
 import { treeClient } from './tree-client.ts';
 
 export interface JournalOptions {
@@ -138,6 +138,9 @@ function clientOver(
       return since;
     },
     relay: relayOver(transport, timeoutMs),
+    /** Sends a GET request and returns the raw response, also if it has an error status. */
+    rawGet: (call: Pick<Call, 'path' | 'signal' | 'usesPool'>) =>
+      send(transport, { ...call, method: 'GET', silenceMs: null, deadlineMs: timeoutMs }),
     version: () => json<VersionBody>('GET', '/v1/version'),
     causes: () => json<CausesBody>('GET', '/v1/causes'),
     servers: () => json<ServersBody>('GET', '/v1/servers'),

@@ -1,4 +1,4 @@
-export { ApiError, nullFor } from './api-error.ts';
+export { ApiError, isTooOld, nullFor } from './api-error.ts';
 export { createApiClient } from './client.ts';
 export type { ApiClient, JournalOptions } from './client.ts';
 export { BadEndpointError, unreachable, UnreachableError } from './endpoint.ts';

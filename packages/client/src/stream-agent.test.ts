@@ -3,14 +3,13 @@ import { connect } from 'node:net';
 import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { createApiServer } from '../../api/src/server.ts';
+import type { ApiServer } from '../../api/src/server.ts';
 import { PlacedCluster } from '../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../scheduler/src/explain/explainer.ts';
 import { createApiClient } from './client.ts';
 import type { ApiClient } from './client.ts';
 import type { Dialer } from './stream-agent.ts';
-import { createForwarder } from '../../api/src/http/forwarder.ts';
-import { createApiServer } from '../../api/src/server.ts';
-import type { ApiServer } from '../../api/src/server.ts';
 
 const machineId = 'a'.repeat(32);
 
@@ -54,7 +53,6 @@ beforeEach(async () => {
     self: { machineId, hostname: 'box', version: '1' },
     clock: { now: () => 0, monotonic: () => 0, sleep: async () => {} },
     log: { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} },
-    forward: createForwarder(null),
   });
   await server.listen([`unix:${socketPath}`]);
   client = createApiClient({ endpoint: `unix:${socketPath}`, dialer });

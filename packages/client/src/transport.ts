@@ -1,13 +1,13 @@
 import { request as httpRequest } from 'node:http';
-import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
+import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
 import { DeployerCheck } from './deployer-check.ts';
 import { unreachable, UnreachableError } from './endpoint.ts';
 import type { Endpoint } from './endpoint.ts';
+import { isPlain, noAnswer, socketGet } from './socket-get.ts';
 import { StreamAgent } from './stream-agent.ts';
 import type { Dialer } from './stream-agent.ts';
 import { parseEndpoints } from './target.ts';
 import type { ClientTls, Target } from './target.ts';
-import { isPlain, noAnswer, socketGet } from './socket-get.ts';
 import { uploadHeaders, writeUpload } from './upload.ts';
 import type { Upload } from './upload.ts';
 
@@ -27,6 +27,8 @@ export interface ApiClientOptions extends Target {
   readonly dialer?: Dialer;
   /** The caller is a machine, and asks for the files of that musterd only. */
   readonly isPeer?: boolean;
+  /** An agent with keep-alive connections, for the calls that set `usesPool`. */
+  readonly pool?: Agent;
 }
 
 /** Where requests go at present. `send` changes it, so that a client stays with what answers. */
@@ -47,6 +49,7 @@ interface Destination {
 type Fallback = (cluster: string) => Target | null;
 
 export interface TransportOptions extends Destination {
+  readonly pool?: Agent | undefined;
   readonly fallback: Fallback | undefined;
   /** Sent in the header `Muster-User`; null: the header is omitted. */
   readonly user: string | null;
@@ -72,6 +75,10 @@ export interface Call {
   readonly silenceMs: number | null;
   /** Replaces `silenceMs` until the response begins; absent: `silenceMs` applies from the start. */
   readonly answerMs?: number;
+  /** The total time until the response begins, including the time to connect. */
+  readonly deadlineMs?: number;
+  /** Uses a connection of the pool. Only for reads, because the request may be sent twice. */
+  readonly usesPool?: boolean;
   /** The header `Accept-Encoding`, for a caller that passes the body on without reading it. */
   readonly acceptEncoding?: string | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -79,9 +86,17 @@ export interface Call {
 
 /** @throws {BadEndpointError} */
 export function createTransport(options: ApiClientOptions): TransportOptions {
-  const { user = null, trace = null, fallback, dialer, asDeployer } = options;
+  const { user = null, trace = null, fallback, dialer, asDeployer, pool } = options;
   const limited = asDeployer === undefined ? {} : { deployer: new DeployerCheck(asDeployer) };
-  const direct = { ...destinationOf(options), ...limited, user, trace, fallback, agent: null };
+  const direct = {
+    ...destinationOf(options),
+    ...limited,
+    user,
+    trace,
+    fallback,
+    pool,
+    agent: null,
+  };
   if (dialer === undefined) return direct;
   const endpoint = { ...direct.endpoint, shown: `${direct.endpoint.shown} ${dialer.via}` };
   const agent = createAgent(dialer, endpoint, direct.tls);
@@ -213,6 +228,20 @@ async function sendChecked(
   return sendOnce(options, call, limitMs);
 }
 
+function setTimeouts(request: ClientRequest, endpoint: Endpoint, call: Call): void {
+  const { answerMs, silenceMs, deadlineMs } = call;
+  const timeOut = (ms: number): void => void request.destroy(unreachable(endpoint, noAnswer(ms)));
+  const timer = deadlineMs === undefined ? undefined : setTimeout(timeOut, deadlineMs, deadlineMs);
+  let allowedMs = answerMs ?? silenceMs ?? 0;
+  request.setTimeout(allowedMs).on('timeout', () => timeOut(allowedMs));
+  request.once('close', () => clearTimeout(timer));
+  request.once('response', () => {
+    clearTimeout(timer);
+    allowedMs = silenceMs ?? 0;
+    request.setTimeout(allowedMs);
+  });
+}
+
 /** Calls `then` when the request has its connection, or fails the request after `limitMs`. */
 function whenConnected(request: ClientRequest, limitMs: number, then: () => void): void {
   const timer = setTimeout(() => {
@@ -245,15 +274,16 @@ function sendOnce(
     const request = open(options, requestOptions(options, call, body));
     const { upload } = call;
     let isSent = false;
+    let hasResponse = false;
     const fail = (cause: unknown): void => {
+      // The other machine may have closed a pooled connection, or have rebooted.
+      const isStale = call.usesPool === true && request.reusedSocket && !hasResponse;
+      if (isStale && call.signal?.aborted !== true)
+        return resolve(sendOnce(options, call, limitMs));
       const error = connectionError(options, cause);
       reject(isSent ? error : new NotSentError(error.message, { cause }));
     };
-    let allowedMs = call.answerMs ?? call.silenceMs ?? 0;
-    request.setTimeout(allowedMs);
-    request.on('timeout', () => {
-      request.destroy(unreachable(endpoint, noAnswer(allowedMs)));
-    });
+    setTimeouts(request, endpoint, call);
     request.on('error', fail);
     if (call.upgrade !== undefined) {
       request.once('upgrade', (response, socket, rest) => {
@@ -265,8 +295,7 @@ function sendOnce(
       });
     }
     request.on('response', (response) => {
-      allowedMs = call.silenceMs ?? 0;
-      request.setTimeout(allowedMs);
+      hasResponse = true;
       const ms = Math.round(now() - begun);
       trace?.(`${call.method} ${call.path} ${response.statusCode ?? 0} after ${ms} ms`);
       // After an early answer, the rest of an upload is not sent.
@@ -318,8 +347,8 @@ function open(
 }
 
 function requestOptions(
-  { endpoint, user, tls, agent, deployer }: TransportOptions,
-  { method, path, signal, acceptEncoding, upload, upgrade }: Call,
+  { endpoint, user, tls, agent, pool, deployer }: TransportOptions,
+  { method, path, signal, acceptEncoding, upload, upgrade, usesPool }: Call,
   body: Buffer | null,
 ): RequestOptions & { servername?: string } {
   const target =
@@ -332,7 +361,7 @@ function requestOptions(
     // Otherwise Node derives a server name, which takes 2 ms at the start of musterctl.
     ...(endpoint.type === 'https' ? {} : { servername: '' }),
     method,
-    agent: agent?.http ?? false,
+    agent: agent?.http ?? (usesPool === true ? pool : undefined) ?? false,
     ...(signal === undefined ? {} : { signal }),
     headers: {
       ...callerHeaders(user),

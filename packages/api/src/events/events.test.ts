@@ -1,4 +1,3 @@
-// suite: lab
 import { mkdtempSync, rmSync } from 'node:fs';
 import { request } from 'node:http';
 import type { IncomingMessage } from 'node:http';
@@ -6,19 +5,20 @@ import { connect, createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import fc from 'fast-check';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { Clock } from '@muster/core';
 import { parseSse } from '@muster/protocol';
 import type { ServerSentEvent } from '@muster/protocol';
-import fc from 'fast-check';
+import type { EventsLine, EventsQuery } from '../../../client/src/read-events.ts';
+import { resumeEvents } from '../../../client/src/resume-events.ts';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
-import type { EventsLine, EventsQuery } from '../../../client/src/read-events.ts';
-import { createForwarder } from '../http/forwarder.ts';
 import { createApiServer } from '../server.ts';
 import type { ApiServer } from '../server.ts';
-import { resumeEvents } from '../../../client/src/resume-events.ts';
+
+// suite: lab
 
 const m1 = `1234abcd${'1'.repeat(24)}`;
 const m2 = `5678abcd${'2'.repeat(24)}`;
@@ -83,7 +83,6 @@ async function serve(): Promise<ApiServer> {
     self: { machineId: m1, hostname: 'box', version: '0.1.0' },
     clock,
     log,
-    forward: createForwarder(null),
   });
   await created.listen([endpoint]);
   return created;

@@ -3,9 +3,9 @@ import type { ApiClient } from '@muster/client';
 import { messageOf } from '@muster/core';
 import type { Machine } from '@muster/core';
 import type { TreeStore } from '@muster/core/files';
-import { createPeers } from '../access/cluster-forwarder.ts';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
+import { peerUnreachable } from '../http/peers.ts';
 import { shownMachine } from './holders.ts';
 
 /** The same question for this machine's store, and for another machine. */
@@ -61,14 +61,15 @@ export async function askInTurn<T>(
 }
 
 async function askPeer<T>(
-  { peers = createPeers(null) }: ApiContext,
+  { peers }: ApiContext,
   machine: Machine,
   ask: Question<T>['there'],
 ): Promise<T> {
   const name = `machine ${shownMachine(machine)}`;
   if (machine.apiUrl === null) {
-    const message = `${name} has no TCP address: add one to its api.listen, or run this there`;
-    throw new HttpError(502, 'machine-unreachable', message);
+    throw peerUnreachable(
+      `${name} has no TCP address: add one to its api.listen, or run this there`,
+    );
   }
   const client = await peers(machine.id, machine.apiUrl);
   try {
@@ -78,8 +79,6 @@ async function askPeer<T>(
       throw new HttpError(cause.status, cause.code, cause.message, { cause });
     }
     const what = cause instanceof UnreachableError ? 'does not answer' : 'has failed';
-    throw new HttpError(502, 'machine-unreachable', `${name} ${what}: ${messageOf(cause)}`, {
-      cause,
-    });
+    throw peerUnreachable(`${name} ${what}: ${messageOf(cause)}`, cause);
   }
 }

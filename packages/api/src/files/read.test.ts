@@ -4,7 +4,7 @@ import { gunzipSync } from 'node:zlib';
 import type { ApiClient } from '@muster/client';
 import { selectFiles } from '@muster/core/files';
 import { until } from '../../../registry/src/testing/fixture.ts';
-import { createPeers } from '../access/cluster-forwarder.ts';
+import { createPeers } from '../http/peers.ts';
 import { TestTree } from '../testing/keepers.ts';
 import { first, second, third, useKeepingCluster } from '../testing/keeping-cluster.ts';
 import { firstId, TrustedCluster } from '../testing/trusted-cluster.ts';

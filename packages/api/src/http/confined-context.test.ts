@@ -1,14 +1,20 @@
+import { fakePeers } from '../testing/fake-peers.ts';
 import { confinedContext } from './confined-context.ts';
+import { getFromPeer } from './peers.ts';
 
 const tell = (...words: unknown[]): never => {
   throw new Error(words.filter((word) => typeof word === 'string').join(' '));
 };
-const context = { inspector: { status: tell, use: tell, journal: tell }, forward: tell };
+const context = {
+  inspector: { status: tell, use: tell, journal: tell },
+  peers: fakePeers(async ({ path }) => tell(path)),
+};
 const query = new URLSearchParams('confined=blog');
 
-test("a deployer's project goes to the other machine, whatever its query says", () => {
-  const { forward } = confinedContext(context, { caller: { project: 'shop' }, query });
-  expect(() => forward('url', '/a?lines=1&confined=blog')).toThrow(/a\?lines=1&confined=shop$/);
+test("a deployer's project goes to the other machine, whatever its query says", async () => {
+  const confined = confinedContext(context, { caller: { project: 'shop' }, query });
+  const call = { machine: 'm1', apiUrl: 'url', path: '/a?lines=1&confined=blog' };
+  await expect(getFromPeer(confined, call)).rejects.toThrow(/a\?lines=1&confined=shop$/);
 });
 
 test('that machine asks its host about the project', () => {

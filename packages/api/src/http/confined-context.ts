@@ -1,7 +1,7 @@
 import type { ApiContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 
-type Readers = Pick<ApiContext, 'inspector' | 'forward'>;
+type Readers = Pick<ApiContext, 'inspector' | 'confinedTo'>;
 
 /**
  * Returns the context for reading a status or journal. A deployer's project goes along to the
@@ -16,18 +16,14 @@ export function confinedContext<T extends Readers>(
 ): T {
   const project = caller.project ?? query.get('confined');
   if (project === null) return context;
-  const { inspector, forward } = context;
+  const { inspector } = context;
   const confined: Readers = {
     inspector: {
       use: (units) => inspector.use(units),
       status: (unit) => inspector.status(unit, project),
       journal: (unit, asked, signal) => inspector.journal(unit, asked, signal, project),
     },
-    forward: (apiUrl, path, ...rest) => {
-      const url = new URL(path, 'http://localhost');
-      url.searchParams.set('confined', project);
-      return forward(apiUrl, url.pathname + url.search, ...rest);
-    },
+    confinedTo: project,
   };
   return { ...context, ...confined };
 }

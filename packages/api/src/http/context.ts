@@ -13,8 +13,8 @@ import type {
 import type { TreeStore } from '@muster/core/files';
 import type { KeptFileStore, ServerSurvey, TurnPlan } from '@muster/core/recovery';
 import type { Exchange } from './exchange.ts';
-import type { Forwarder, Peers } from './forwarder.ts';
 import { originOf } from './origin.ts';
+import type { PeerContext } from './peers.ts';
 
 /** Finds out how the servers and the members of etcd are. */
 export interface ServerSource {
@@ -37,7 +37,7 @@ interface EtcdMaintenance {
 }
 
 /** The parts of musterd that the handlers of all features use. */
-export interface ApiContext {
+export interface ApiContext extends PeerContext {
   readonly units: UnitRegistry;
   readonly inspector: Inspector;
   readonly explainer: Explainer;
@@ -59,15 +59,14 @@ export interface ApiContext {
     readonly version: string;
   };
   readonly clock: Clock;
-  readonly forward: Forwarder;
+
   /** Absent: this machine runs no units. */
   readonly runner?: Runner | undefined;
   /** The files on this machine's disk; absent: it keeps none. */
   readonly trees?: TreeStore;
   /** Absent: this machine has kept no unit. */
   readonly keptFiles?: Pick<KeptFileStore, 'load'>;
-  /** Absent: other machines are called over plain HTTP. */
-  readonly peers?: Peers;
+
   /** Returns the status of this musterd in one line. */
   readonly standing?: () => string;
   /** Returns the names of the units that are assigned to this machine; absent: there are none. */

@@ -5,7 +5,7 @@ import type { Inspector } from '@muster/core';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import { createRoutes } from '../routes.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
-import { createForwarder } from './forwarder.ts';
+import { createPeers } from './peers.ts';
 
 const there = 'b'.repeat(32);
 const timeoutMs = 5_000;
@@ -73,12 +73,12 @@ function send(method: string, path: string): Promise<{ status: number; connectio
 function readableRoutes(): string[] {
   const names: Readonly<Record<string, string>> = { name: 'a.service', id: here };
   const routes = createRoutes({
+    peers: createPeers(null),
     units: fixture.cluster.units,
     inspector,
     explainer: createExplainer(),
     self: { machineId: here, hostname: 'box', version: '0.1.0' },
     clock: { now: () => 0, monotonic: () => 0, sleep: async () => undefined },
-    forward: createForwarder(null),
     metrics: { contentType: 'text/plain', render: async () => '' },
   });
   return routes

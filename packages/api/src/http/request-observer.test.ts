@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
-import { createForwarder } from './forwarder.ts';
 import { createApiServer } from '../server.ts';
 import type { ApiServer } from '../server.ts';
 
@@ -39,7 +38,6 @@ beforeAll(async () => {
     self: { machineId, hostname: 'box', version: '1' },
     clock: { now: () => 0, monotonic: () => 0, sleep: async () => {} },
     log: { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} },
-    forward: createForwarder(null),
     metrics: { contentType: 'text/plain; version=0.0.4', render: async () => 'a_total 1\n' },
     observer: {
       request: ({ method, route }) => {

@@ -1,13 +1,13 @@
 import { NotFoundError } from '@muster/core';
 import type { Inspector, UnitRegistry } from '@muster/core';
-import { sendStream } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
 import { confinedContext } from '../http/confined-context.ts';
 import type { ApiContext } from '../http/context.ts';
-import { findApi } from '../http/find-api.ts';
+import { sendStream } from '../http/exchange.ts';
+import type { Exchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { readJournalQuery, readMachineId, readUnitName } from '../v1/read-request.ts';
+import { proxyToPeer } from '../http/peers.ts';
 import type { StreamLimit } from '../http/stream-limit.ts';
+import { readJournalQuery, readMachineId, readUnitName } from '../v1/read-request.ts';
 
 interface InspectOptions extends ApiContext {
   /** Limits how many journals are open, because each of them needs a process. */
@@ -28,14 +28,15 @@ export async function inspectUnit(
   const machine =
     requested === null ? await findMachine(name, options.units) : readMachineId(requested);
   if (machine === options.self.machineId) return inspectHere(what, exchange, options);
-  const apiUrl = await findApi(machine, options.units);
+
   const search = new URLSearchParams(exchange.query);
   search.delete('machine');
   const path = `/v1/local/units/${encodeURIComponent(name)}/${what}?${search.toString()}`;
-  const { forward } = confinedContext(options, exchange);
-  const answer = await forward(apiUrl, path, exchange.signal, machine);
-  const { status, contentType } = answer;
-  await sendStream(exchange, answer.body, { status, contentType, follow: query.follow });
+  await proxyToPeer(exchange, confinedContext(options, exchange), {
+    machine,
+    path,
+    follow: query.follow,
+  });
 }
 
 /** Answers from the systemd of this machine, also for units that muster does not manage. */

@@ -1,9 +1,9 @@
 import type { UnitUse } from '@muster/core';
 import type { MachineUseBody } from '@muster/protocol';
-import { sendJson, sendStream } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
-import { findApi } from '../http/find-api.ts';
 import type { ApiContext } from '../http/context.ts';
+import { sendJson } from '../http/exchange.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { proxyToPeer } from '../http/peers.ts';
 import { readMachineId } from '../v1/read-request.ts';
 
 /** CPU usage is the difference between two measurements that are this far apart. */
@@ -13,10 +13,7 @@ const sampleMs = 500;
 export async function getMachineUse(exchange: Exchange, options: ApiContext): Promise<void> {
   const machine = readMachineId(exchange.params['id'] ?? '');
   if (machine === options.self.machineId) return getOwnUse(exchange, options);
-  const apiUrl = await findApi(machine, options.units);
-  const answer = await options.forward(apiUrl, '/v1/local/use', exchange.signal, machine);
-  const { status, contentType } = answer;
-  await sendStream(exchange, answer.body, { status, contentType, follow: false });
+  await proxyToPeer(exchange, options, { machine, path: '/v1/local/use' });
 }
 
 export async function getOwnUse(

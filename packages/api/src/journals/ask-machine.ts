@@ -1,9 +1,10 @@
+import { isTooOld } from '@muster/client';
 import { splitLines } from '@muster/protocol';
 import type { LocalJournalLine } from '@muster/protocol';
 import { localJournalLine } from '@muster/protocol/schemas/journal-schemas';
 import type { ApiContext } from '../http/context.ts';
-import { apiUrlOf } from '../http/find-api.ts';
 import { HttpError } from '../http/http-error.ts';
+import { apiUrlOf, getFromPeer } from '../http/peers.ts';
 import { fits } from '../v1/check-body.ts';
 import { localJournal, maxEntryLength } from './local-journal.ts';
 
@@ -40,9 +41,10 @@ export async function* askMachine(
 }
 
 async function* remoteJournal(
-  { units, forward, clock }: ApiContext,
+  context: ApiContext,
   { machine, search, signal }: Question,
 ): AsyncGenerator<Uint8Array> {
+  const { units, clock } = context;
   const query = search.toString();
   if (query.length > maxQueryLength) {
     throw new HttpError(400, 'too-many-units', 'it has too many of these units; name fewer');
@@ -64,14 +66,14 @@ async function* remoteJournal(
   };
   void endWhenSilent();
   try {
-    const { status, body } = await forward(
-      apiUrl,
-      `/v1/local/journal?${query}`,
-      call.signal,
+    const path = `/v1/local/journal?${query}`;
+    const { status, body } = await getFromPeer(context, {
       machine,
-    );
-    // An older musterd keeps a path that it does not know for admins.
-    if (status === 404 || status === 403) {
+      apiUrl,
+      path,
+      signal: call.signal,
+    });
+    if (isTooOld({ status })) {
       throw new HttpError(
         502,
         'machine-too-old',

@@ -8,10 +8,10 @@ import type { Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { connect as tlsConnect, TLSSocket } from 'node:tls';
-import type { TlsMaterial } from '../http/forwarder.ts';
+import type { TlsMaterial } from '../http/peers.ts';
+import { makeTls } from '../testing/make-tls.ts';
 import { ListenerSet } from './listener-set.ts';
 import type { ListenOptions } from './listener-set.ts';
-import { makeTls } from '../testing/make-tls.ts';
 
 /** More bytes than the kernel's socket buffer holds. */
 const large = 20_000_000;

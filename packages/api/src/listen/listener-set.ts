@@ -13,15 +13,15 @@ import type { Socket } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import { InvalidInputError, messageOf } from '@muster/core';
 import type { Log } from '@muster/core';
-import { findGroup, Listener, removeStaleSocket } from './listener.ts';
-import type { InheritedSocket, SocketAccess } from './listener.ts';
 import { markAsReader } from '../http/caller.ts';
-import type { TlsMaterial } from '../http/forwarder.ts';
+import { answerMalformedRequests } from '../http/malformed-requests.ts';
+import { keptConnectionMs } from '../http/peers.ts';
+import type { TlsMaterial } from '../http/peers.ts';
+import { answerUpgrades, upgradeOptions } from '../http/upgrade.ts';
 import { collide, covers, parseListenAddress, showListenAddress } from './listen-address.ts';
 import type { ListenAddress } from './listen-address.ts';
-import { answerMalformedRequests } from '../http/malformed-requests.ts';
-import { keptConnectionMs } from '../http/forwarder.ts';
-import { answerUpgrades, upgradeOptions } from '../http/upgrade.ts';
+import { findGroup, Listener, removeStaleSocket } from './listener.ts';
+import type { InheritedSocket, SocketAccess } from './listener.ts';
 
 export interface ListenOptions extends SocketAccess {
   /** For TCP: clients must present a certificate of this CA. null: TCP is served without TLS. */

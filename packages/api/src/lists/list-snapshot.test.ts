@@ -6,7 +6,6 @@ import type { ApiClient } from '@muster/client';
 import { VirtualClock } from '@muster/core/testing';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
-import { createForwarder } from '../http/forwarder.ts';
 import { createApiServer } from '../server.ts';
 import type { ApiServer } from '../server.ts';
 
@@ -44,7 +43,6 @@ beforeEach(async () => {
     self: { machineId: m1, hostname: 'box', version: '0.0.0' },
     clock,
     log: silent,
-    forward: createForwarder(null),
   });
   const endpoint = `unix:${path.join(dir, 'muster.sock')}`;
   await server.listen([endpoint]);

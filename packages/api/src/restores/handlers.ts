@@ -4,9 +4,9 @@ import { acceptRequest, releaseRequest } from '@muster/protocol/schemas/restore-
 import { noteForAudit, noteUnits } from '../http/audit.ts';
 import { writerOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
-import { sendJson, sendStream } from '../http/exchange.ts';
+import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { findApi } from '../http/find-api.ts';
+import { proxyToPeer } from '../http/peers.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { answersFrom } from '../lists/answer-list.ts';
@@ -60,10 +60,7 @@ async function postRelease(exchange: Exchange, context: ApiContext): Promise<voi
 async function getKeptFiles(exchange: Exchange, context: ApiContext): Promise<void> {
   const machine = readMachineId(exchange.params['id'] ?? '');
   if (machine === context.self.machineId) return getOwnKeptFiles(exchange, context);
-  const apiUrl = await findApi(machine, context.units);
-  const answer = await context.forward(apiUrl, '/v1/local/kept-files', exchange.signal, machine);
-  const { status, contentType } = answer;
-  await sendStream(exchange, answer.body, { status, contentType, follow: false });
+  await proxyToPeer(exchange, context, { machine, path: '/v1/local/kept-files' });
 }
 
 async function getOwnKeptFiles({ res }: Exchange, { keptFiles }: ApiContext): Promise<void> {

@@ -6,6 +6,7 @@ import type { ClusterAccess } from '../access/cluster-access.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
+import { peerUnreachable } from '../http/peers.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { answersFrom } from '../lists/answer-list.ts';
 import type { routeOperations } from './operations.ts';
@@ -41,7 +42,7 @@ export function routeHandlers(
 async function askLeader({ units, peers }: ApiContext): Promise<string | null> {
   const { leader, machines } = (await units.cluster()).snapshot();
   const url = leader && (machines.get(leader.machine)?.apiUrl ?? leader.apiUrl);
-  if (leader === null || url === null || peers === undefined) throw unreachable('there is none');
+  if (leader === null || url === null) throw unreachable('there is none');
   try {
     return (await (await peers(leader.machine, url)).routeAuthority()).certificate;
   } catch (error) {
@@ -51,6 +52,7 @@ async function askLeader({ units, peers }: ApiContext): Promise<string | null> {
 }
 
 function unreachable(why: string): HttpError {
-  const message = `this worker cannot ask the leader for the CA (${why}): run it on a server`;
-  return new HttpError(502, 'machine-unreachable', message);
+  return peerUnreachable(
+    `this worker cannot ask the leader for the CA (${why}): run it on a server`,
+  );
 }

@@ -1,11 +1,10 @@
-import { ApiError, openRemoteRun } from '@muster/client';
+import { ApiError, isTooOld, openRemoteRun } from '@muster/client';
 import type { ApiClient, RemoteRun } from '@muster/client';
 import { messageOf } from '@muster/core';
 import type { Runner, RunRequest } from '@muster/core';
-import { createPeers } from '../access/cluster-forwarder.ts';
 import type { ApiContext } from '../http/context.ts';
-import { findApi } from '../http/find-api.ts';
 import { HttpError } from '../http/http-error.ts';
+import { findApi, peerUnreachable } from '../http/peers.ts';
 
 export interface RunContext extends Pick<ApiContext, 'units' | 'peers' | 'runner'> {
   readonly self: { readonly machineId: string };
@@ -18,19 +17,14 @@ function ownRunner({ runner }: RunContext): Runner {
   throw new HttpError(503, 'systemd-unavailable', 'this musterd runs no units');
 }
 
-export async function peerOf(context: RunContext, machine: string): Promise<ApiClient> {
-  const { peers = createPeers(null), units } = context;
+export async function peerOf({ peers, units }: RunContext, machine: string): Promise<ApiClient> {
   return peers(machine, await findApi(machine, units));
 }
 
-/** An older musterd answers a server with `forbidden` for a route that it does not know. */
-export async function isTooOld(peer: ApiClient, error: unknown): Promise<boolean> {
-  if (!(error instanceof ApiError)) return false;
-  if (error.code !== 'forbidden') return error.code === 'no-such-path';
-  return peer.hasRuns().then(
-    (has) => !has,
-    () => false,
-  );
+/** A 403 is ambiguous, so the other machine's OpenAPI document decides in that case. */
+export async function isTooOldForRuns(peer: ApiClient, error: unknown): Promise<boolean> {
+  if (!(error instanceof ApiError) || !isTooOld(error)) return false;
+  return error.status === 404 || !(await peer.hasRuns().catch(() => true));
 }
 
 /**
@@ -48,12 +42,11 @@ export async function reachRunner(
   }
   const peer = await peerOf(context, machine);
   const channel = await peer.connectLocalRun(signal).catch(async (cause: unknown) => {
-    if (await isTooOld(peer, cause)) {
+    if (await isTooOldForRuns(peer, cause)) {
       const message = `the musterd of machine ${machine} is too old for runs: upgrade it`;
       throw new HttpError(409, 'older-version', message);
     }
-    const message = `machine ${machine} takes no run: ${messageOf(cause)}`;
-    throw new HttpError(502, 'machine-unreachable', message, { cause });
+    throw peerUnreachable(`machine ${machine} takes no run: ${messageOf(cause)}`, cause);
   });
   if (signal.aborted) channel.close();
   signal.addEventListener('abort', () => channel.close(), { once: true });

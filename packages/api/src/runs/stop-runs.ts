@@ -1,7 +1,8 @@
-import { messageOf, NotFoundError } from '@muster/core';
+import { setMaxListeners } from 'node:events';
+import { forEachLimited, messageOf, NotFoundError } from '@muster/core';
 import type { RunsStoppedBody } from '@muster/protocol';
 import { meaningsOf, resolveName } from './choose-place.ts';
-import { isTooOld, peerOf } from './reach-runner.ts';
+import { isTooOldForRuns, peerOf } from './reach-runner.ts';
 import type { RunContext } from './reach-runner.ts';
 
 const machinesAtOnce = 32;
@@ -17,27 +18,22 @@ export async function stopRuns(
   const holders = (found?.units ?? []).flatMap((unit) => [
     ...(snapshot.assignments.get(unit)?.keys() ?? []),
   ]);
-  const machines = new Set(
-    only === undefined ? [...holders, ...snapshot.machines.keys()] : [only],
-  ).values();
+  const machines = new Set(only === undefined ? [...holders, ...snapshot.machines.keys()] : [only]);
   const stopped: RunsStoppedBody['stopped'][number][] = [];
   const failed: RunsStoppedBody['failed'][number][] = [];
-  const work = async (): Promise<void> => {
-    // Node warns about more than ten listeners of one signal.
-    const own = AbortSignal.any([signal]);
-    for (const machine of machines) {
-      const on = { machine, hostname: snapshot.machines.get(machine)?.hostname ?? machine };
-      try {
-        for (const each of found === null ? meaningsOf(name) : [found.name]) {
-          for (const unit of await stopOn(context, machine, each, own))
-            stopped.push({ ...on, unit });
-        }
-      } catch (error) {
-        failed.push({ ...on, reason: messageOf(error) });
+  // Node would warn about more than ten listeners of one signal.
+  setMaxListeners(0, signal);
+  await forEachLimited([...machines], machinesAtOnce, async (machine) => {
+    const on = { machine, hostname: snapshot.machines.get(machine)?.hostname ?? machine };
+    try {
+      for (const each of found === null ? meaningsOf(name) : [found.name]) {
+        for (const unit of await stopOn(context, machine, each, signal))
+          stopped.push({ ...on, unit });
       }
+    } catch (error) {
+      failed.push({ ...on, reason: messageOf(error) });
     }
-  };
-  await Promise.all(Array.from({ length: machinesAtOnce }, work));
+  });
   if (found !== null || stopped.length + failed.length > 0) return { stopped, failed };
   throw new NotFoundError(`unit "${name}" does not exist`);
 }
@@ -51,7 +47,7 @@ async function stopOn(
   if (machine === context.self.machineId) return context.runner?.stop(unit) ?? [];
   const peer = await peerOf(context, machine);
   return peer.stopLocalRuns(unit, signal).catch(async (error: unknown) => {
-    if (await isTooOld(peer, error)) return [];
+    if (await isTooOldForRuns(peer, error)) return [];
     throw error;
   });
 }

@@ -8,7 +8,6 @@ import type { Inspector, Log } from '@muster/core';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
-import { createForwarder } from '../http/forwarder.ts';
 import { splitTarget } from '../http/request-target.ts';
 import { createApiServer } from '../server.ts';
 import type { ApiServer, ApiServerOptions } from '../server.ts';
@@ -88,7 +87,6 @@ export class ApiFixture {
       self: { machineId: here, hostname: 'box', version: '0.1.0' },
       clock: realClock(),
       log: this.#log(),
-      forward: createForwarder(null),
       trees: this.keepers.storeOf(options.self?.machineId ?? here),
       ...options,
     });

@@ -8,23 +8,23 @@ import type { ApiClient } from '@muster/client';
 import { isMachineRole } from '@muster/core';
 import type { AccessRole, MachineRole } from '@muster/core';
 import { createKey } from '@muster/trust';
+import { joinCluster } from '../../../client/src/join-cluster.ts';
+import type { ClientTls } from '../../../client/src/target.ts';
 import { openFakeRegistry, silentLog } from '../../../registry/src/fake-registry.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
-import type { MachineHooks } from '../access/cluster-access.ts';
-import { clusterForwarder, createPeers } from '../access/cluster-forwarder.ts';
-import type { ClientTls } from '../../../client/src/target.ts';
-import { joinCluster } from '../../../client/src/join-cluster.ts';
-import type { TlsMaterial } from '../http/forwarder.ts';
-import { createApiServer } from '../server.ts';
-import type { ApiServer } from '../server.ts';
 import {
   createAuthorities,
   foundCluster,
   issueFirstServer,
 } from '../../../trust/src/certificates.ts';
 import { anyMachineName } from '../../../trust/src/names.ts';
+import type { MachineHooks } from '../access/cluster-access.ts';
+import { createPeers } from '../http/peers.ts';
+import type { TlsMaterial } from '../http/peers.ts';
+import { createApiServer } from '../server.ts';
+import type { ApiServer } from '../server.ts';
 import { TestKeepers } from './keepers.ts';
 import { ProcessRunner } from './process-runner.ts';
 
@@ -131,7 +131,6 @@ export class TrustedCluster {
       },
       log: silentLog(),
       audit: (fields) => void this.audit.push(fields),
-      forward: clusterForwarder(tls, access),
       ...(role === 'worker' ? { runner: this.runner } : {}),
       peers: createPeers(tls, access),
       trees: this.keepers.storeOf(machineId),

@@ -2,6 +2,7 @@ import type { Machine, UnitState } from '@muster/core';
 import { openFakeRegistry } from '../../../registry/src/fake-registry.ts';
 import { MemoryStore } from '../../../registry/src/memory/memory-store.ts';
 import { assignment, state as up, unit } from '../testing/active-unit.ts';
+import { fakePeers } from '../testing/fake-peers.ts';
 import { readLiveStates } from './live-states.ts';
 import type { LiveStateOptions } from './live-states.ts';
 import { readPlacements } from './unit-placements.ts';
@@ -25,13 +26,7 @@ function machinesWith(answers: Answers, asked: string[] = []): LiveStateOptions 
       machine: async (id) => ({ apiUrl: `http://${id}` }) as Machine,
     },
     inspector: { status: () => statusOf('m1') },
-    forward: async (apiUrl) => {
-      const text = await statusOf(apiUrl.replace('http://', ''));
-      const body = (async function* () {
-        yield Buffer.from(text);
-      })();
-      return { status: 200, contentType: 'text/plain', body };
-    },
+    peers: fakePeers(async ({ machine }) => ({ status: 200, text: await statusOf(machine) })),
     self: { machineId: 'm1' },
   };
 }

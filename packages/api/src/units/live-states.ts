@@ -1,11 +1,15 @@
+import { buffer } from 'node:stream/consumers';
+import { realTimer, withTimeout } from '@muster/core';
 import type { Inspector, SystemdState, UnitRegistry, UnitState } from '@muster/core';
 import type { Forwarder } from '../http/forwarder.ts';
-import { findApi } from '../http/find-api.ts';
+import { findApi, getFromPeer } from '../http/peers.ts';
+import type { PeerContext } from '../http/peers.ts';
 
-export interface LiveStateOptions {
+/** Without `peers`, only this machine is asked. */
+export interface LiveStateOptions extends Partial<PeerContext> {
   readonly units: UnitRegistry;
   readonly inspector: Pick<Inspector, 'status'>;
-  readonly forward: Forwarder;
+  readonly forward?: Forwarder;
   readonly self: { readonly machineId: string };
 }
 
@@ -40,10 +44,8 @@ export async function readLiveStates(
 }
 
 async function readState(copy: Copy, options: LiveStateOptions): Promise<SystemdState | null> {
-  const text = await Promise.race([
-    readStatus(copy, options).catch(() => null),
-    new Promise<null>((resolve) => setTimeout(() => resolve(null), limitMs).unref()),
-  ]);
+  const status = readStatus(copy, options).catch(() => null);
+  const text = await withTimeout(status, limitMs, realTimer);
   // A failed unit has `(Result: …)` in place of its sub-state.
   const [, activeState, subState] = /^ *Active: (\S+)(?: \(([a-z-]+)\))?/m.exec(text ?? '') ?? [];
   return activeState === undefined ? null : { activeState, subState: subState ?? activeState };
@@ -52,13 +54,14 @@ async function readState(copy: Copy, options: LiveStateOptions): Promise<Systemd
 /** @returns the output of `systemctl status` on the unit's machine; '' for an error response */
 async function readStatus(
   { unit, machine }: Copy,
-  { units, inspector, forward, self }: LiveStateOptions,
+  { units, inspector, peers, access, self }: LiveStateOptions,
 ): Promise<string> {
   if (machine === self.machineId) return inspector.status(unit);
   const path = `/v1/local/units/${encodeURIComponent(unit)}/status`;
   const apiUrl = await findApi(machine, units);
-  const answer = await forward(apiUrl, path, AbortSignal.timeout(limitMs), machine);
-  const pieces: Uint8Array[] = [];
-  for await (const piece of answer.body) pieces.push(piece);
-  return answer.status === 200 ? Buffer.concat(pieces).toString('utf8') : '';
+  if (peers === undefined) return '';
+  const signal = AbortSignal.timeout(limitMs);
+  const answer = await getFromPeer({ peers, access }, { machine, apiUrl, path, signal });
+  const text = (await buffer(answer.body)).toString();
+  return answer.status === 200 ? text : '';
 }

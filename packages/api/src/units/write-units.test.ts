@@ -19,7 +19,7 @@ afterEach(() => cluster.close());
 
 function write(...requests: UnitRequest[]): ReturnType<typeof writeUnits> {
   const refuse = (): Promise<never> => Promise.reject(new Error('no machine answers'));
-  const machines = { inspector: { status: refuse }, forward: refuse, self: { machineId: '' } };
+  const machines = { inspector: { status: refuse }, peers: refuse, self: { machineId: '' } };
   const units = isCopyEmpty ? { ...cluster.units, seemsAbsent: () => true } : cluster.units;
   return writeUnits({ units, ...machines }, requests, { by: 'test' });
 }

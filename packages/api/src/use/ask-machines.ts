@@ -1,14 +1,16 @@
-import { messageOf, withTimeout } from '@muster/core';
+import { isTooOld } from '@muster/client';
+import { forEachLimited, messageOf, withTimeout } from '@muster/core';
 import type { UseSample } from '@muster/core';
 import type { UseBody } from '@muster/protocol';
 import { countersAnswer } from '@muster/protocol/schemas/use-schemas';
 import type { ApiContext } from '../http/context.ts';
-import { countersPath } from '../http/forwarder.ts';
 import { HttpError } from '../http/http-error.ts';
+import { getFromPeer } from '../http/peers.ts';
+import type { PeerContext } from '../http/peers.ts';
 import { fits } from '../v1/check-body.ts';
 import type { ChosenMachine } from './choose-machines.ts';
 
-type Asker = Pick<ApiContext, 'forward' | 'clock' | 'self' | 'meter'>;
+type Asker = PeerContext & Pick<ApiContext, 'clock' | 'self' | 'meter'>;
 type Gap = Omit<UseBody['missing'][number], 'machine'>;
 
 const machinesAtOnce = 32;
@@ -27,7 +29,7 @@ export async function ownSample({ meter, clock }: Asker): Promise<UseSample> {
 }
 
 /** Each machine ends in one of the two lists. @throws {HttpError} 403 on a worker, which may ask no other */
-export async function askMachines(
+export async function collectUsage(
   chosen: readonly ChosenMachine[],
   asker: Asker,
   signal: AbortSignal,
@@ -35,20 +37,16 @@ export async function askMachines(
   const machines: UseBody['machines'][number][] = [];
   const missing: UseBody['missing'][number][] = [];
   const deadline = asker.clock.monotonic() + roundMs;
-  const queue = chosen.values();
-  const work = async (): Promise<void> => {
-    for (const next of queue) {
-      const isOver = signal.aborted || asker.clock.monotonic() > deadline;
-      const answer = isOver ? notAsked : await askInTime(next, asker);
-      const { machine } = next;
-      if ('code' in answer) missing.push({ machine, ...answer });
-      else {
-        const units = answer.units.filter(({ unit }) => next.units.has(unit));
-        machines.push({ machine, at: answer.at, units });
-      }
+  await forEachLimited(chosen, machinesAtOnce, async (next) => {
+    const isOver = signal.aborted || asker.clock.monotonic() > deadline;
+    const answer = isOver ? notAsked : await askInTime(next, asker);
+    const { machine } = next;
+    if ('code' in answer) missing.push({ machine, ...answer });
+    else {
+      const units = answer.units.filter(({ unit }) => next.units.has(unit));
+      machines.push({ machine, at: answer.at, units });
     }
-  };
-  await Promise.all(Array.from({ length: machinesAtOnce }, work));
+  });
   for (const list of [machines, missing]) list.sort((a, b) => (a.machine < b.machine ? -1 : 1));
   return { machines, missing };
 }
@@ -75,7 +73,9 @@ async function ask(
   if (presence === undefined) return { code: 'absent', why: 'is absent' };
   const { apiUrl } = presence;
   if (apiUrl === null) return failed('has no API that other machines can reach');
-  const { status, body } = await asker.forward(apiUrl, countersPath, signal, machine);
+  // `top` asks every machine again and again, so these connections are kept.
+  const call = { machine, apiUrl, path: '/v1/local/counters', signal, usesPool: true };
+  const { status, body } = await getFromPeer(asker, call);
   const pieces: Uint8Array[] = [];
   let size = 0;
   for await (const piece of body) {
@@ -83,9 +83,18 @@ async function ask(
     if (size > maxAnswerBytes) return failed('gives an answer that is too long');
     pieces.push(piece);
   }
-  if (status === 404) return { code: 'too-old', why: 'has a musterd that is too old for this' };
+  // A 403 may also be a refusal of this server, so it is reported with its status.
+  if (isTooOld({ status }) && status !== 403)
+    return { code: 'too-old', why: 'has a musterd that is too old for this' };
   if (status !== 200) return failed(`answers with status ${status}`);
   const sample: unknown = JSON.parse(Buffer.concat(pieces).toString());
   if (!fits(countersAnswer, sample)) return failed('gives an answer that is not valid');
   return { at: sample.at, units: sample.units };
 }
+
+/** `collectUsage` for the benchmark, which still passes the option `forward`. */
+export const askMachines = (
+  chosen: readonly ChosenMachine[],
+  { forward, ...asker }: Omit<Asker, 'peers'> & { forward: PeerContext },
+  signal: AbortSignal,
+) => collectUsage(chosen, { ...asker, peers: forward.peers }, signal);

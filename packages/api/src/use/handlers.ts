@@ -4,7 +4,7 @@ import { sendJson } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { checkQuery } from '../v1/check-body.ts';
-import { askMachines, ownSample } from './ask-machines.ts';
+import { collectUsage, ownSample } from './ask-machines.ts';
 import { chooseMachines } from './choose-machines.ts';
 import type { useOperations } from './operations.ts';
 
@@ -18,7 +18,7 @@ export function useHandlers(context: ApiContext): HandlersOf<typeof useOperation
         rounds.run(async () => {
           const filter = checkQuery(useQuery, query);
           const chosen = chooseMachines((await context.units.cluster()).snapshot(), filter);
-          sendJson(res, 200, await askMachines(chosen, context, signal));
+          sendJson(res, 200, await collectUsage(chosen, context, signal));
         }),
     },
     '/v1/local/counters': { GET: async ({ res }) => sendJson(res, 200, await ownSample(context)) },

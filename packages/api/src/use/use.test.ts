@@ -2,10 +2,11 @@ import { createApiClient } from '@muster/client';
 import type { UseBody } from '@muster/protocol';
 import { countersOf } from '../../../core/src/testing/counters.ts';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
-import type { Forwarder } from '../http/forwarder.ts';
+import type { Peers } from '../http/peers.ts';
+import { fakePeers } from '../testing/fake-peers.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { TrustedCluster } from '../testing/trusted-cluster.ts';
-import { askMachines } from './ask-machines.ts';
+import { collectUsage } from './ask-machines.ts';
 import { chooseMachines } from './choose-machines.ts';
 
 jest.setTimeout(30_000);
@@ -99,10 +100,10 @@ test('a server may ask a worker, but a worker no other machine', async () => {
   }
 });
 
-function askSome(count: number, forward: Forwarder, clock = new VirtualClock()) {
+function askSome(count: number, peers: Peers, clock = new VirtualClock()) {
   const common = { presence: { apiUrl: 'unused' }, units: new Set<string>() };
   const chosen = Array.from({ length: count }, (_, i) => ({ machine: `m${i}`, ...common }));
-  return askMachines(chosen, { forward, clock, self }, new AbortController().signal);
+  return collectUsage(chosen, { peers, clock, self }, new AbortController().signal);
 }
 
 test.each([
@@ -112,19 +113,19 @@ test.each([
   ['other fields', 200, '{"at":1,"units":[{}]}', 'failed'],
   ['too much', 200, '{"at":1,"units":[]}'.padEnd(3e6), 'failed'],
 ])('a machine that answers with %s is named', async (_, status, text, code) => {
-  const body = (async function* () {
-    yield Buffer.from(text);
-  })();
-  const answer = await askSome(1, async () => ({ status, contentType: '', body }));
+  const answer = await askSome(
+    1,
+    fakePeers(async () => ({ status, text })),
+  );
   expect(answer).toMatchObject({ machines: [], missing: [{ machine: 'm0', code }] });
 });
 
 test('silent machines are asked 32 at a time, and the round ends before the client gives up', async () => {
   const clock = new VirtualClock();
-  const calls: AbortSignal[] = [];
+  const calls: (AbortSignal | undefined)[] = [];
   const round = askSome(
     1000,
-    (_url, _path, signal) => new Promise(() => void calls.push(signal)),
+    fakePeers(({ signal }) => new Promise(() => void calls.push(signal))),
     clock,
   );
   await clock.advance(2999);
@@ -133,5 +134,5 @@ test('silent machines are asked 32 at a time, and the round ends before the clie
   const { missing } = await round;
   expect(missing).toHaveLength(1000);
   expect(missing.filter(({ code }) => code === 'silent')).toHaveLength(calls.length);
-  expect(calls.every(({ aborted }) => aborted)).toBe(true);
+  expect(calls.every((signal) => signal?.aborted)).toBe(true);
 });

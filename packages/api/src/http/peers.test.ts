@@ -3,9 +3,8 @@ import { createServer } from 'node:https';
 import type { Server } from 'node:https';
 import type { Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { countersPath } from '../http/forwarder.ts';
 import { TrustedCluster } from '../testing/trusted-cluster.ts';
-import { clusterForwarder } from './cluster-forwarder.ts';
+import { createPeers, getFromPeer } from './peers.ts';
 
 jest.setTimeout(30_000);
 
@@ -37,11 +36,9 @@ afterEach(async () => {
 async function ask(machine = worker): Promise<string> {
   const address = server.address();
   const url = `https://127.0.0.1:${typeof address === 'object' ? address?.port : 0}`;
-  const forward = clusterForwarder(cluster.first.tls, {
-    role: 'server',
-    registry: cluster.registry.access,
-  });
-  const { body } = await forward(url, countersPath, new AbortController().signal, machine);
+  const peers = createPeers(cluster.first.tls, { registry: cluster.registry.access });
+  const call = { machine, apiUrl: url, path: '/v1/local/counters', usesPool: true };
+  const { body } = await getFromPeer({ peers }, call);
   const answer = await text(body);
   // Node frees the connection after the end of the body.
   await new Promise(setImmediate);
