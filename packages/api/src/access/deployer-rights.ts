@@ -2,8 +2,7 @@ import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { hasPrefix, readMark } from '@muster/core/confinement';
 import { treesNamedIn } from '@muster/core/files';
 import { HttpError } from '../http/http-error.ts';
-
-const catchUpMs = 5000;
+import { catchUpMs } from '../http/retry.ts';
 
 /** Returns a snapshot in which the project has limits. null: it has none. */
 export async function confinedCluster(

@@ -1,5 +1,6 @@
 import { ConflictError } from '@muster/core';
 import type { AccessRegistry, Holder } from '@muster/core';
+import { retryOnConflict } from '../http/retry.ts';
 
 /** Many programs may log in under one name at once, and one of them wins each round. */
 const maxAttempts = 20;
@@ -13,10 +14,12 @@ export async function updateHolder<Result extends Holder | null>(
   name: string,
   change: (before: Holder | null) => Promise<Result>,
 ): Promise<Result> {
-  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
+  const result = await retryOnConflict(async () => {
     const before = await registry.holder(name);
     const after = await change(before);
-    if (after === null || after === before || (await registry.writeHolder(after))) return after;
-  }
+    const isDone = after === null || after === before || (await registry.writeHolder(after));
+    return isDone ? { after } : null;
+  }, maxAttempts);
+  if (result !== null) return result.after;
   throw new ConflictError(`the certificates of ${name} are being changed by others, try again`);
 }

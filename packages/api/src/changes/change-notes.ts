@@ -1,13 +1,11 @@
 import { templateOf } from '@muster/core';
 import type { Change, ChangeFailure, Unit, UnitRegistry } from '@muster/core';
 import type { FailedChangeBody, UnitResultBody } from '@muster/protocol';
+import { catchUpMs } from '../http/retry.ts';
 import { fileFailure, getsGoodFile } from './failed-file.ts';
 import { renderFailure } from './render-failures.ts';
 
 export type ChangeNote = Pick<UnitResultBody, 'failedChange' | 'getsGoodFile'>;
-
-/** How long to wait until the snapshot contains the failures that were just read. */
-const catchUpMs = 5000;
 
 /**
  * Says what failed changes mean for a request. It reads the cluster only if there is one.

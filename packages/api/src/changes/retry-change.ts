@@ -2,13 +2,12 @@ import type { ClusterSnapshot, Revision, UnitRegistry, UnitWriteResult } from '@
 import type { RetryBody } from '@muster/protocol';
 import type { Writer } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
+import { catchUpMs, conflictPauseMs, retryOnConflict } from '../http/retry.ts';
 import { planRetry } from './plan-retry.ts';
 import type { RetryPlan, RetryTarget } from './plan-retry.ts';
 
 /** How often to try again when somebody else has changed a record in the meantime. */
 const maxAttempts = 10;
-const catchUpMs = 5000;
-const pauseMs = 100;
 
 /**
  * Restarts the failed copies of a change, and then removes its failures. If this process dies in
@@ -23,7 +22,7 @@ export async function retryChange(writer: Writer, target: RetryTarget): Promise<
   const lifted = new Set<string>();
   const units = new Set<string>();
   let written = 0;
-  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
+  const body = await retryOnConflict<RetryBody>(async () => {
     const snapshot = await view.atLeast(Math.max(known, written), catchUpMs);
     const plan = planRetry(snapshot, target, origin);
     for (const name of plan.units) units.add(name);
@@ -47,8 +46,10 @@ export async function retryChange(writer: Writer, target: RetryTarget): Promise<
     if (restarts.length === 0 && plan.moves === null)
       for (const [i, { name }] of changes.entries())
         if (results[i]?.type === 'written') lifted.add(name);
-    if (results.some(({ type }) => type === 'conflict')) await clock.sleep(pauseMs, signal);
-  }
+    if (results.some(({ type }) => type === 'conflict')) await clock.sleep(conflictPauseMs, signal);
+    return null;
+  }, maxAttempts);
+  if (body !== null) return body;
   throw new HttpError(409, 'conflict', 'others keep changing these units, try again');
 }
 

@@ -4,12 +4,12 @@ import type { CredentialWrittenBody } from '@muster/protocol/schemas/discovery-s
 import { ownsName } from '../access/deployer-rights.ts';
 import type { Budget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
+import { catchUpMs } from '../http/retry.ts';
 import { unitsByCredential } from './credential-uses.ts';
 import { setCredential } from './write-credential.ts';
 import type { NewValue } from './write-credential.ts';
 
 const maxCredentials = 32;
-const catchUpMs = 5000;
 
 /**
  * Like `setCredential`, for a deployer. No transaction can compare a count, so a new credential is

@@ -12,6 +12,7 @@ import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
+import { catchUpMs } from '../http/retry.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { answersFrom } from '../lists/answer-list.ts';
 import { checkBody, fits } from '../v1/check-body.ts';
@@ -29,8 +30,6 @@ import {
   undoCredential,
 } from './write-credential.ts';
 import type { NewValue } from './write-credential.ts';
-
-const catchUpMs = 5000;
 
 export function credentialHandlers(context: ApiContext): HandlersOf<typeof credentialOperations> {
   const { units, explainer, clock } = context;

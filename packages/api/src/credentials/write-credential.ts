@@ -5,11 +5,10 @@ import type { CredentialWrittenBody } from '@muster/protocol/schemas/discovery-s
 import { assertHeeded } from '../http/assert-heeded.ts';
 import type { Budget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
+import { retryOnConflict } from '../http/retry.ts';
 import { canJudgeValue, sizeWarnings, unitsByCredential } from './credential-uses.ts';
 import { contentToStore } from './proxy-values.ts';
 
-/** How often to try again when another client has changed the credential in the meantime. */
-const maxAttempts = 5;
 const maxNamedUnits = 10;
 
 export interface NewValue extends Pick<
@@ -32,15 +31,14 @@ export async function setCredential(
   const warnings = sizeWarnings(snapshot, name, value.length);
   const about = { name, ...(warnings.length === 0 ? {} : { warnings }) };
   const mayBeTried = restartsUnits && canJudgeValue(snapshot, name);
-  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
+  const body = await retryOnConflict<CredentialWrittenBody>(async () => {
     const stored = await registry.credentials.read(name);
     const previous = stored?.credential ?? null;
     // An older musterd stores a certificate without its facts.
     const lacksFacts = write.certificate !== undefined && !previous?.certificate;
     if (stored?.value.equals(value) === true && !lacksFacts) {
       const revision = await confirmValue(registry, stored, keepsPrevious);
-      if (revision !== null) return { revision, ...about, result: 'unchanged' };
-      continue;
+      return revision === null ? null : { revision, ...about, result: 'unchanged' };
     }
     // A value that no check has passed does not take the place of the last good one.
     const isUnproven = previous?.isOnTrial === true;
@@ -49,9 +47,10 @@ export async function setCredential(
     spend(budget, value.length);
     const written = await registry.credentials.set({ ...write, former, isOnTrial, previous });
     const result = stored === null ? 'created' : 'updated';
-    if (written !== null) return { revision: written.modRevision, ...about, result };
-  }
-  throw busy(name);
+    return written && { revision: written.modRevision, ...about, result };
+  });
+  if (body === null) throw busy(name);
+  return body;
 }
 
 /**

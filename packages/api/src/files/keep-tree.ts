@@ -5,6 +5,7 @@ import type { TreeStoredBody } from '@muster/protocol';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
+import { catchUpMs } from '../http/retry.ts';
 import { hasTree, holdersOf, keepersWith, presentKeepers, shownMachine } from './holders.ts';
 
 export type Keeping = Pick<ApiContext, 'units' | 'clock' | 'self'> & {
@@ -17,7 +18,6 @@ export interface Upload {
   readonly downloads: readonly string[];
 }
 
-const catchUpMs = 5000;
 /** A new leader picks the keepers within this time. */
 const pickingMs = 15_000;
 /** A keeper without room may yet find some or be replaced, and a stopped musterd may be restarting. */

@@ -2,16 +2,19 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { checkUnitName, InvalidInputError, templateOf } from '@muster/core';
 import type { Clock, ClusterSnapshot, DesiredState, Revision, UnitDetail } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
-import { deriveCurrentState } from '../render/current-state.ts';
+import { heededChanges } from '../changes/heeded-changes.ts';
+import { admitText, whileHeld } from '../files/check-texts.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { originOf } from '../http/origin.ts';
 import { parseJson, readBody } from '../http/request-body.ts';
+import { catchUpMs, retryOnConflict } from '../http/retry.ts';
 import { metadataAfter, writeMetadata } from '../machines/write-metadata.ts';
-import type { LiveStateOptions } from '../units/live-states.ts';
-import { nowhere, readPlacements } from '../units/unit-placements.ts';
+import { deriveCurrentState } from '../render/current-state.ts';
 import { writeClaiming } from '../routes/claim-hosts.ts';
 import { destroyUnits } from '../units/destroy-units.ts';
+import type { LiveStateOptions } from '../units/live-states.ts';
+import { nowhere, readPlacements } from '../units/unit-placements.ts';
 import { decideMetadata } from './decide-metadata.ts';
 import { decidePut, readPut } from './decide-put.ts';
 import { discovery } from './discovery.ts';
@@ -38,8 +41,6 @@ import {
 } from './rows.ts';
 import type { Row, UnitRow } from './rows.ts';
 import { isLowering } from './show-lowering.ts';
-import { heededChanges } from '../changes/heeded-changes.ts';
-import { admitText, whileHeld } from '../files/check-texts.ts';
 
 export interface FleetApiOptions extends LiveStateOptions {
   readonly self: { readonly machineId: string; readonly hostname: string };
@@ -61,10 +62,6 @@ interface ListingKind {
  * A unit file has at most 512 KiB, but in JSON each of its lines repeats the name of the section.
  */
 const maxBodyBytes = 8 * 1024 * 1024;
-/** How long a list waits until the snapshot contains what earlier responses have shown. */
-const catchUpMs = 5000;
-/** How often to try again when another client has changed the unit in the meantime. */
-const maxAttempts = 5;
 
 /**
  * Version 1 of fleet's HTTP API, for unmodified clients of fleet. It shows the same cluster as
@@ -222,7 +219,7 @@ export class FleetApi {
     if ('type' in put) throw refusal(put.status, put.message);
     const { units, self, clock } = this.#options;
     const origin = originOf(req, self.hostname, clock.now());
-    for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
+    const status = await retryOnConflict(async () => {
       const template = templateOf(name) ?? name;
       const names = [...new Set([name, template])];
       const [stored, changes] = await Promise.all([
@@ -243,21 +240,21 @@ export class FleetApi {
         origin,
       });
       if (decision.type === 'refused') throw refusal(decision.status, decision.message);
-      if (decision.write === null) return sendNothing(res, decision.status);
+      if (decision.write === null) return decision.status;
       const isNew = decision.write.set?.hash !== current?.unit.hash;
       if (isNew) await admitText(units, decision.write);
       const writes = [isNew ? whileHeld(decision.write) : decision.write];
       const isChecked = isNew || (put.desiredState === 'launched' && !isStart);
       const [outcome] = await writeClaiming(units, writes, isChecked ? writes : []);
-      if (outcome?.type === 'written') {
-        if (isLowering(current?.unit ?? null, decision.write)) {
-          this.#lowered.record(name, outcome.revision);
-        }
-        this.#recordRevision(outcome.revision);
-        return sendNothing(res, decision.status);
+      if (outcome?.type !== 'written') return null;
+      if (isLowering(current?.unit ?? null, decision.write)) {
+        this.#lowered.record(name, outcome.revision);
       }
-    }
-    throw busy(name);
+      this.#recordRevision(outcome.revision);
+      return decision.status;
+    });
+    if (status === null) throw busy(name);
+    sendNothing(res, status);
   }
 
   async #deleteUnit({ req, res }: Exchange, name: string): Promise<void> {

@@ -5,10 +5,10 @@ import type { LimitsRequest, LimitsWrittenBody } from '@muster/protocol';
 import { tokenId } from '@muster/trust';
 import type { Writer } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
+import { catchUpMs, retryOnConflict } from '../http/retry.ts';
 import { assertRemovable, decideLimits } from './decide-limits.ts';
 import { renderLimits } from './render-limits.ts';
 
-const catchUpMs = 5000;
 /** An attempt is repeated only after another write has succeeded, so this is no busy loop. */
 const maxAttempts = 20;
 
@@ -55,7 +55,7 @@ async function write(
   const view = await units.cluster();
   // No key tells of the last submit or of a removal, so only a new read is sure to have them.
   await view.refresh(catchUpMs);
-  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
+  const body = await retryOnConflict(async () => {
     const lastClaim = await units.lastClaim();
     const changed = await units.projects.modRevision(project);
     const snapshot = await view.atLeast(Math.max(1, changed), catchUpMs);
@@ -66,9 +66,10 @@ async function write(
       project: snapshot.projects.get(project)?.modRevision ?? 0,
     };
     const revision = await units.projects.writeLimits({ project, limits, expect });
-    if (revision === null) continue;
+    if (revision === null) return null;
     const after = await view.atLeast(revision, catchUpMs);
     return { revision, limits: limits && renderLimits(after, limits), warnings };
-  }
+  }, maxAttempts);
+  if (body !== null) return body;
   throw new ConflictError(`project ${project} is being changed by others, try again`);
 }

@@ -1,10 +1,8 @@
 import type { Clock, ClusterSnapshot, ClusterView, UnitRegistry } from '@muster/core';
 import { changeHoldMs } from '@muster/protocol';
 import type { Exchange } from '../http/exchange.ts';
+import { catchUpMs } from '../http/retry.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
-
-/** How long a list waits until the view has the revision of `afterRevision`. */
-const catchUpMs = 5000;
 
 /** Returns the snapshot that the query of a list asks for. */
 export async function snapshotFor(

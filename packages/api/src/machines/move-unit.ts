@@ -2,9 +2,10 @@ import { factsOf, maxMoves, movesUnderWay, NotFoundError, parseUnitName } from '
 import type { ClusterSnapshot } from '@muster/core';
 import type { MoveBegunBody, MoveRequest } from '@muster/protocol';
 import { goodAfterMove } from '../changes/failed-file.ts';
-import { HttpError } from '../http/http-error.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
 import type { PlanningWriter } from '../http/context.ts';
+import { HttpError } from '../http/http-error.ts';
+import { retryWithSnapshot } from '../http/retry.ts';
 import { isAbsent } from '../render/absent-machines.ts';
 
 type Wish = MoveRequest & { readonly name: string };
@@ -23,16 +24,11 @@ export async function moveUnit(
   machine: string,
   consent: Pick<MoveRequest, 'leaveData'> = {},
 ): Promise<MoveBegunBody> {
-  const view = await writer.units.cluster();
-  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
-    const snapshot = view.snapshot();
+  const attempt = (snapshot: ClusterSnapshot): Promise<MoveBegunBody | null> => {
     const write = isStickyAndUnplaced(snapshot, name) ? writeHome : writeMove;
-    const body = await write(writer, snapshot, { name, machine, ...consent });
-    if (body !== null) return body;
-    // The snapshot does not contain the other change yet.
-    await writer.clock.sleep(100, writer.signal);
-  }
-  throw new HttpError(409, 'conflict', 'many units are being moved, try again');
+    return write(writer, snapshot, { name, machine, ...consent });
+  };
+  return retryWithSnapshot(writer, 'many units are being moved, try again', attempt, maxAttempts);
 }
 
 /** Returns null if somebody else was faster, as `writeHome` does. */

@@ -1,15 +1,13 @@
 import type { ClusterSnapshot, ClusterView, Revision } from '@muster/core';
 import type { ForgottenBody, LossesAcceptedBody } from '@muster/protocol';
-import { isAbsent, unitsAssignedTo } from '../render/absent-machines.ts';
-import { HttpError } from '../http/http-error.ts';
-import { homesOn } from './homes.ts';
 import type { Writer } from '../http/context.ts';
+import { HttpError } from '../http/http-error.ts';
+import { catchUpMs, retryWithSnapshot } from '../http/retry.ts';
+import { isAbsent, unitsAssignedTo } from '../render/absent-machines.ts';
+import { homesOn } from './homes.ts';
 
-/** How often to try again when another client has changed the record in the meantime. */
-const maxAttempts = 5;
 /** How long the response waits for the leader to forget a machine. */
 const forgetMs = 10_000;
-const catchUpMs = 5_000;
 
 /**
  * Declares absent machines as lost: the brake no longer stops failover of their units. The result
@@ -47,7 +45,7 @@ export async function forgetMachine(
   if (result === 'unknown') return { machine, result, units: [] };
   if (result === 'present') throw presentError(machine, view.snapshot());
   await view.atLeast(revision, catchUpMs);
-  if (dropsHomes) await removeHomes(writer, view, machine);
+  if (dropsHomes) await removeHomes(writer, machine);
   await untilLossIsRemoved(view, machine, writer);
   const snapshot = view.snapshot();
   if (snapshot.losses.has(machine)) return { machine, result: 'pending', units };
@@ -56,24 +54,17 @@ export async function forgetMachine(
 }
 
 /** Lets sticky units begin elsewhere. If musterd dies before, they wait for another request. */
-async function removeHomes(
-  { units, clock, signal }: Writer,
-  view: ClusterView,
-  machine: string,
-): Promise<void> {
-  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
-    const snapshot = view.snapshot();
+async function removeHomes(writer: Writer, machine: string): Promise<void> {
+  await retryWithSnapshot(writer, busyMessage(machine), async (snapshot) => {
     const writes = homesOn(snapshot, machine).map(({ unit, modRevision }) => ({
       unit,
       home: null,
       expect: modRevision,
     }));
-    if (writes.length === 0) return;
+    if (writes.length === 0) return true;
     if (!isAbsent(snapshot, machine)) throw presentError(machine, snapshot);
-    if ((await units.writeHomes(writes)).type === 'written') return;
-    await clock.sleep(100, signal);
-  }
-  throw busy(machine);
+    return (await writer.units.writeHomes(writes)).type === 'written' ? true : null;
+  });
 }
 
 interface AcceptedLoss {
@@ -82,14 +73,9 @@ interface AcceptedLoss {
   readonly revision: Revision;
 }
 
-async function acceptLoss(
-  { units, clock, origin, signal }: Writer,
-  machine: string,
-  isForgotten: boolean,
-): Promise<AcceptedLoss> {
-  const view = await units.cluster();
-  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
-    const snapshot = view.snapshot();
+function acceptLoss(writer: Writer, machine: string, isForgotten: boolean): Promise<AcceptedLoss> {
+  const { units, origin } = writer;
+  return retryWithSnapshot<AcceptedLoss>(writer, busyMessage(machine), async (snapshot) => {
     const { revision } = snapshot;
     if (!isAbsent(snapshot, machine)) return { result: 'present', revision };
     if (!isKnown(snapshot, machine) && !(isForgotten && isMissed(snapshot, machine)))
@@ -102,16 +88,12 @@ async function acceptLoss(
     const { hasShutDown } = before ?? {};
     const loss = { machine, isForgotten, ...(hasShutDown && { hasShutDown }), origin };
     const [written] = await units.writeLosses([{ loss, expect: before?.modRevision ?? 0 }]);
-    if (written?.type === 'written') return { result: 'accepted', revision: written.revision };
-    // The snapshot does not contain the other client's change yet.
-    await clock.sleep(100, signal);
-  }
-  throw busy(machine);
+    return written?.type === 'written' ? { result: 'accepted', revision: written.revision } : null;
+  });
 }
 
-function busy(machine: string): HttpError {
-  const message = `the records of machine ${machine} are being changed by others, try again`;
-  return new HttpError(409, 'conflict', message);
+function busyMessage(machine: string): string {
+  return `the records of machine ${machine} are being changed by others, try again`;
 }
 
 function isKnown(snapshot: ClusterSnapshot, machine: string): boolean {

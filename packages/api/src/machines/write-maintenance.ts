@@ -1,11 +1,8 @@
 import type { ClusterSnapshot, Maintenance } from '@muster/core';
-import { HttpError } from '../http/http-error.ts';
 import type { Writer } from '../http/context.ts';
+import { retryWithSnapshot } from '../http/retry.ts';
 
 type Content = Omit<Maintenance, 'machine' | 'modRevision'>;
-
-/** How often to try again when another client has changed the record in the meantime. */
-const maxAttempts = 5;
 
 /**
  * Changes what is stored about the maintenance of a machine.
@@ -14,22 +11,17 @@ const maxAttempts = 5;
  * @throws {HttpError} 409 when others keep changing the record; nothing was written then
  */
 export async function writeMaintenance(
-  { units, clock, signal }: Writer,
+  writer: Writer,
   machine: string,
   change: (stored: Maintenance | undefined, snapshot: ClusterSnapshot) => Content | null,
 ): Promise<{ readonly snapshot: ClusterSnapshot; readonly revision: number }> {
-  const view = await units.cluster();
-  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
-    const snapshot = view.snapshot();
+  const message = `the maintenance of ${machine} is being changed by others, try again`;
+  return retryWithSnapshot(writer, message, async (snapshot) => {
     const stored = snapshot.maintenance.get(machine);
     const next = change(stored, snapshot);
-    const written = await units.writeMaintenance(machine, next, stored?.modRevision ?? 0);
-    if (written.type === 'written') return { snapshot, revision: written.revision };
-    // The snapshot does not contain the other client's change yet.
-    await clock.sleep(100, signal);
-  }
-  const message = `the maintenance of ${machine} is being changed by others, try again`;
-  throw new HttpError(409, 'conflict', message);
+    const written = await writer.units.writeMaintenance(machine, next, stored?.modRevision ?? 0);
+    return written.type === 'written' ? { snapshot, revision: written.revision } : null;
+  });
 }
 
 /** The part of a record that outlasts cordons, drains and reboots. */

@@ -1,8 +1,8 @@
 import { InvalidInputError } from '@muster/core';
 import type { ClusterSnapshot, Revision } from '@muster/core';
 import { patchMetadata } from '@muster/protocol/schemas/metadata';
-import { HttpError } from '../http/http-error.ts';
 import type { Writer } from '../http/context.ts';
+import { retryWithSnapshot } from '../http/retry.ts';
 
 export interface WrittenMetadata {
   /** All metadata that operators have set. null hides a key of the machine's own configuration. */
@@ -12,8 +12,6 @@ export interface WrittenMetadata {
   readonly revision: Revision;
 }
 
-/** How often to try again when another client has changed the settings in the meantime. */
-const maxAttempts = 5;
 /**
  * Size as JSON. One etcd record has all metadata of a machine, and etcd accepts at most 1.5 MiB.
  */
@@ -42,28 +40,20 @@ export function metadataAfter(
  * @throws {HttpError} 409 when other clients keep changing it; nothing was written then
  */
 export async function writeMetadata(
-  { units, clock, origin, signal }: Writer,
+  writer: Writer,
   id: string,
   patch: ReadonlyMap<string, string | null>,
 ): Promise<WrittenMetadata> {
-  const view = await units.cluster();
-  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
-    const snapshot = view.snapshot();
+  const { units, origin } = writer;
+  const message = `the settings of ${id} are being changed by others, try again`;
+  return retryWithSnapshot(writer, message, async (snapshot) => {
     const settings = snapshot.settings.get(id);
     const metadata = metadataAfter(snapshot, id, patch);
     const written = await units.writeSettings(
       { ...settings, machine: id, metadata, origin },
       settings?.modRevision ?? 0,
     );
-    if (written.type === 'written') {
-      return { metadata, isPresent: snapshot.machines.has(id), revision: written.revision };
-    }
-    // The snapshot does not contain the other client's change yet.
-    await clock.sleep(100, signal);
-  }
-  throw new HttpError(
-    409,
-    'conflict',
-    `the settings of ${id} are being changed by others, try again`,
-  );
+    if (written.type !== 'written') return null;
+    return { metadata, isPresent: snapshot.machines.has(id), revision: written.revision };
+  });
 }

@@ -8,6 +8,7 @@ import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
+import { catchUpMs } from '../http/retry.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { answersFrom } from '../lists/answer-list.ts';
 import { fits } from '../v1/check-body.ts';
@@ -17,7 +18,6 @@ import type { notifyOperations } from './operations.ts';
 /** Calls each target once. It makes no call if notifications are off. */
 export type NotifyTest = (signal: AbortSignal) => Promise<NotifyTestBody['calls']>;
 
-const catchUpMs = 5000;
 const maxBodyBytes = 64 * 1024;
 
 export function notifyHandlers(

@@ -12,9 +12,10 @@ import type { AppliedBody, ProjectPlanBody, ProjectRequest } from '@muster/proto
 import { withoutLimits } from '../access/deployer-rights.ts';
 import { bytesOf } from '../access/hourly-budgets.ts';
 import { holdTrees } from '../files/check-texts.ts';
+import { assertHeeded } from '../http/assert-heeded.ts';
 import type { Budget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { assertHeeded } from '../http/assert-heeded.ts';
+import { catchUpMs, retryOnConflict } from '../http/retry.ts';
 import { withClaim } from '../routes/claim-hosts.ts';
 import { changeOfRevision } from '../routes/routing-change.ts';
 import { UnitFileReader } from '../units/check-requests.ts';
@@ -44,9 +45,6 @@ const lastPlans = new WeakMap<
 >();
 
 const keptRevisions = 10;
-const catchUpMs = 5_000;
-/** The leader changes a project twice for each revision, which makes a switch fail. */
-const maxAttempts = 5;
 
 /**
  * Returns what `applyProject` would do. Nothing is written.
@@ -122,7 +120,8 @@ export async function applyProject(
 ): Promise<AppliedBody> {
   const { units, budget } = writer;
   let asked = request;
-  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
+  // The leader writes the project twice for each revision, so conflicts are normal here.
+  const body = await retryOnConflict(async () => {
     const snapshot = await currentSnapshot(writer, name);
     const last = lastPlans.get(snapshot);
     lastPlans.delete(snapshot);
@@ -139,10 +138,12 @@ export async function applyProject(
     await units.projects.storeFiles(new Map([...files].filter(([, text]) => !mayHaveTrees(text))));
     const revision = change === null ? snapshot.revision : await switchTo(units, change, draft);
     const number = next.isNeeded ? next.number : project.revision;
-    if (revision !== null) await destroyDuringHold(writer, draft);
-    if (revision !== null) return { revision, project: name, number, hasChanges: next.isNeeded };
     asked = { ...request, base: project.revision };
-  }
+    if (revision === null) return null;
+    await destroyDuringHold(writer, draft);
+    return { revision, project: name, number, hasChanges: next.isNeeded };
+  });
+  if (body !== null) return body;
   throw new HttpError(409, 'conflict', `project ${name} is being changed by others, try again`);
 }
 

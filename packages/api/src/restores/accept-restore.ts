@@ -3,10 +3,8 @@ import { startsUnit } from '@muster/core/recovery';
 import type { AcceptedBody, AcceptRequest, RestoreBody } from '@muster/protocol';
 import type { Writer } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
+import { retryWithSnapshot } from '../http/retry.ts';
 import { renderRestore } from './render-restore.ts';
-
-/** How often to try again when the record has changed in the meantime. */
-const maxAttempts = 5;
 
 /**
  * Notes that the operator accepts the restore. The leader then ends the hold. A second call writes
@@ -14,23 +12,21 @@ const maxAttempts = 5;
  * @throws {HttpError} 409 when it is refused, or when more would happen than the operator has seen
  */
 export async function acceptRestore(
-  { units, clock, origin, signal }: Writer,
+  writer: Writer,
   seen: AcceptRequest,
   refusal: string | null,
 ): Promise<AcceptedBody> {
-  const view = await units.cluster();
-  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
-    const snapshot = view.snapshot();
+  const { units, origin } = writer;
+  const message = 'the restore is being changed by others, try again';
+  return retryWithSnapshot(writer, message, async (snapshot) => {
     const { restore, revision } = snapshot;
     if (restore?.id !== seen.restore) throw stale('the cluster has another restore, or none');
     if (restore.hold !== 'held') return { revision };
     if (refusal !== null) throw new HttpError(409, 'not-now', refusal);
     assertNoWorse(renderRestore(snapshot, null), seen);
     const written = await units.writeRestore({ ...restore, hold: 'accepted', acceptedBy: origin });
-    if (written.type === 'written') return { revision: written.revision };
-    await clock.sleep(100, signal);
-  }
-  throw new HttpError(409, 'conflict', 'the restore is being changed by others, try again');
+    return written.type === 'written' ? { revision: written.revision } : null;
+  });
 }
 
 /** A machine that comes back with further kept units needs no new consent. */

@@ -1,16 +1,17 @@
+import { Mutex } from '@muster/core';
 import type { Revision, UnitRegistry, UnitWrite, UnitWriteResult } from '@muster/core';
 import type { HostClaim } from '@muster/core/routes';
 import { HttpError } from '../http/http-error.ts';
+import { catchUpMs, retryOnConflict } from '../http/retry.ts';
 import { describeTrespass, networkTrespass } from '../limits/trespass.ts';
 import { decideClaim } from './decide-claim.ts';
 import { changeOfWrites, concernsRoutes } from './routing-change.ts';
 import type { RoutingChange } from './routing-change.ts';
 
-const catchUpMs = 5000;
 /** An attempt is repeated only after another claim has succeeded, so this is no busy loop. */
 const maxAttempts = 50;
 /** The claims of one musterd wait for each other, because all but one would have a conflict. */
-const queues = new WeakMap<UnitRegistry, Promise<unknown>>();
+const queues = new WeakMap<UnitRegistry, Mutex>();
 
 /** Writes nothing. @throws {HttpError} 409 when the change is refused */
 export async function prepareClaim(
@@ -41,23 +42,18 @@ export function withClaim<T>(
   write: (claim?: HostClaim) => Promise<T | null>,
 ): Promise<T | null> {
   if (!concernsRoutes(change)) return write();
-  const attempts = async (): Promise<T | null> => {
-    let tried: Revision | null = null;
-    for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
-      const claim = await prepareClaim(registry, change);
-      if (claim.lastClaim === tried) break;
-      tried = claim.lastClaim;
-      const written = await write(claim);
-      if (written !== null) return written;
-    }
-    return null;
+  let tried: Revision | null = null;
+  const attempt = async (): Promise<{ readonly written: T | null } | null> => {
+    const claim = await prepareClaim(registry, change);
+    // If no other claim has come first, the conflict has another cause, which the caller handles.
+    if (claim.lastClaim === tried) return { written: null };
+    tried = claim.lastClaim;
+    const written = await write(claim);
+    return written === null ? null : { written };
   };
-  const result = (queues.get(registry) ?? Promise.resolve()).then(attempts);
-  queues.set(
-    registry,
-    result.catch(() => undefined),
-  );
-  return result;
+  const queue = queues.get(registry) ?? new Mutex();
+  queues.set(registry, queue);
+  return queue.run(async () => (await retryOnConflict(attempt, maxAttempts))?.written ?? null);
 }
 
 /**

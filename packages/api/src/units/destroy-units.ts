@@ -1,11 +1,9 @@
 import { factsOf } from '@muster/core';
 import type { Origin, UnitRegistry, UnitWrite } from '@muster/core';
 import type { DestroyResultBody } from '@muster/protocol';
+import { retryOnConflict } from '../http/retry.ts';
 import { renderOwner } from '../render/render.ts';
 import { holdMark } from './held-requests.ts';
-
-/** How often to try again when another client has changed a unit in the meantime. */
-const maxAttempts = 5;
 
 /**
  * Destroys units. A unit that does not exist is no error. @returns a result for each name, in order
@@ -17,7 +15,8 @@ export async function destroyUnits(
 ): Promise<readonly DestroyResultBody[]> {
   const results = new Map<string, DestroyResultBody>();
   let remaining = names;
-  for (let attempt = 1; remaining.length > 0; attempt += 1) {
+  await retryOnConflict(async () => {
+    if (remaining.length === 0) return true;
     const stored = await registry.units(remaining);
     const writes: UnitWrite[] = [];
     for (const name of remaining) {
@@ -45,8 +44,8 @@ export async function destroyUnits(
       );
     });
     remaining = remaining.filter((name) => results.get(name)?.result === 'conflict');
-    if (attempt === maxAttempts) break;
-  }
+    return null;
+  });
   if ((await holdMark(registry)).isHeld) await releaseDestroyed(registry, results, origin);
   await releaseUnknown(registry, results, origin);
   return names.flatMap((name) => results.get(name) ?? []);

@@ -1,5 +1,6 @@
 import { activityOf, failureOf, hasCountersOf, waitsForTurn } from '@muster/core';
 import type { SystemdState, Unit, UnitRegistry, UnitState } from '@muster/core';
+import { catchUpMs } from '../http/retry.ts';
 import { doesAnswer, holders } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
 import { maxLiveReads, readLiveStates } from './live-states.ts';
@@ -29,8 +30,6 @@ export const nowhere: UnitPlacements = {
 
 /** For more units than this a snapshot of the whole cluster is cheaper. */
 const maxPointReads = 10;
-/** How long to wait until the snapshot contains the units that were just read. */
-const catchUpMs = 5000;
 
 const none: ReadonlyMap<string, never> = new Map<string, never>();
 

@@ -6,6 +6,15 @@ import { changeNotes } from '../changes/change-notes.ts';
 import { heededChanges } from '../changes/heeded-changes.ts';
 import { holdTrees, textsOf, whileHeld } from '../files/check-texts.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
+import { HttpError, UnitsRefusedError } from '../http/http-error.ts';
+import type { UnitProblem } from '../http/http-error.ts';
+import { retryOnConflict } from '../http/retry.ts';
+import { assertOutsiders } from '../limits/trespass.ts';
+import { renderOwner } from '../render/render.ts';
+import { writeClaiming } from '../routes/claim-hosts.ts';
+import { checkInCluster, withWarnings } from './check-in-cluster.ts';
+import type { Warnings } from './check-in-cluster.ts';
+import { checkRequests, UnitFileReader } from './check-requests.ts';
 import { needsPlacements, decideUnitWrite } from './decide-unit-write.ts';
 import type {
   CheckedRequest,
@@ -14,22 +23,11 @@ import type {
   UnitContext,
   UnitDecision,
 } from './decide-unit-write.ts';
-import { HttpError, UnitsRefusedError } from '../http/http-error.ts';
-import type { UnitProblem } from '../http/http-error.ts';
-import { assertOutsiders } from '../limits/trespass.ts';
-import { renderOwner } from '../render/render.ts';
-import { writeClaiming } from '../routes/claim-hosts.ts';
 import { assertPassesHold } from './held-requests.ts';
 import { decideKeptWrite } from './kept-requests.ts';
 import type { LiveStateOptions } from './live-states.ts';
 import { nowhere, readPlacements } from './unit-placements.ts';
 import type { UnitPlacements } from './unit-placements.ts';
-import { checkRequests, UnitFileReader } from './check-requests.ts';
-import { checkInCluster, withWarnings } from './check-in-cluster.ts';
-import type { Warnings } from './check-in-cluster.ts';
-
-/** How often to try again when another client has changed a unit in the meantime. */
-const maxAttempts = 5;
 
 type Stored = ReadonlyMap<string, StoredUnit>;
 type Kept = Awaited<ReturnType<UnitRegistry['kept']>>;
@@ -60,7 +58,8 @@ export async function writeUnits(
   if (created !== null) return [created];
   let remaining = checked;
   let warnings: Warnings = new Map();
-  for (let attempt = 1; remaining.length > 0; attempt += 1) {
+  await retryOnConflict(async (attempt) => {
+    if (remaining.length === 0) return true;
     await assertPassesHold(registry, remaining);
     const { stored, changes } = await readStored(registry, remaining);
     const live = remaining.some(({ startFailed }) => startFailed) ? options : null;
@@ -90,8 +89,8 @@ export async function writeUnits(
     for (const [name, result] of done)
       results.set(name, { ...withWarnings(result, warnings), ...notes.get(name) });
     remaining = remaining.filter(({ name }) => results.get(name)?.result === 'conflict');
-    if (attempt === maxAttempts) break;
-  }
+    return null;
+  });
   return checked.flatMap(({ name }) => results.get(name) ?? []);
 }
 

@@ -3,16 +3,14 @@ import type { Origin, UpdateGroup } from '@muster/core';
 import type { GroupPatch } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { GroupWrittenBody } from '@muster/protocol/schemas/update-schemas';
-import { HttpError } from '../http/http-error.ts';
-import type { Writer } from '../http/context.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
+import type { Writer } from '../http/context.ts';
+import { retryWithSnapshot } from '../http/retry.ts';
 import { renderGroup } from './render-updates.ts';
-
-const maxAttempts = 5;
 
 /** @param patch - null turns the updates of the group off */
 export async function writeUpdateGroup(
-  { units, clock, signal, origin }: Writer,
+  writer: Writer,
   name: string,
   patch: GroupPatch | null,
 ): Promise<GroupWrittenBody> {
@@ -22,9 +20,9 @@ export async function writeUpdateGroup(
     throw new InvalidInputError(`window ${quoted(window ?? '')}: ${parsed}`);
   // Updates can always be stopped. A resume must not turn on what was never set.
   const isSetting = Object.keys(patch ?? {}).some((key) => key !== 'isPaused');
-  const view = await units.cluster();
-  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
-    const snapshot = view.snapshot();
+  const { units, clock, origin } = writer;
+  const message = `the group ${name} is being changed by others, try again`;
+  return retryWithSnapshot(writer, message, async (snapshot) => {
     const stored = snapshot.updateGroups.get(name);
     if (isSetting) assertHeeded(snapshot, 'reboots');
     else if (stored === undefined) {
@@ -35,16 +33,11 @@ export async function writeUpdateGroup(
     }
     const next = patch && patched(stored, patch, origin);
     const written = await units.writeUpdateGroup(name, next, stored?.modRevision ?? 0);
-    if (written.type === 'written') {
-      const { revision } = written;
-      return {
-        revision,
-        group: next && renderGroup({ ...next, name, modRevision: revision }, clock.now()),
-      };
-    }
-    await clock.sleep(100, signal);
-  }
-  throw new HttpError(409, 'conflict', `the group ${name} is being changed by others, try again`);
+    if (written.type !== 'written') return null;
+    const { revision } = written;
+    const group = next && renderGroup({ ...next, name, modRevision: revision }, clock.now());
+    return { revision, group };
+  });
 }
 
 function patched(
