@@ -10,7 +10,7 @@ export type { Peers, TlsMaterial } from './http/peers.ts';
 export type { InheritedSocket } from './listen/listener.ts';
 export type { ApiObserver } from './http/request-observer.ts';
 export type { LocalStore } from './local/handlers.ts';
-export type { MetricsPage } from './routes.ts';
+export type { MetricsPage } from './handlers.ts';
 export { createApiServer } from './server.ts';
 export type { ApiServer, ApiServerOptions } from './server.ts';
 export { beginRebalance } from './cluster/write-rebalance.ts';

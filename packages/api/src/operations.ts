@@ -24,7 +24,7 @@ import { unitOperations } from './units/operations.ts';
 import { updateOperations } from './updates/operations.ts';
 import { useOperations } from './use/operations.ts';
 
-/** All routes of /v1 with their methods. `routes.ts` has the handlers. */
+/** All routes of /v1 with their methods. `handlers.ts` has the handlers. */
 export const operations = {
   ...aboutOperations,
   ...accessOperations,

@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Inspector } from '@muster/core';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
-import { createRoutes } from '../routes.ts';
+import { createRoutes } from '../handlers.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { createPeers } from './peers.ts';
 
