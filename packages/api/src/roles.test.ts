@@ -2,15 +2,15 @@ import { once } from 'node:events';
 import { Agent } from 'node:https';
 import { connect, createSecureContext } from 'node:tls';
 import { createKey } from '@muster/trust';
-import type { ClientTls } from '../../client/src/target.ts';
+import type { ClientTls } from '../../client/src/endpoint.ts';
 import { encodeLeader } from '../../registry/src/records/leader-codec.ts';
+import { publicKeyOf } from '../../trust/src/keys.ts';
+import { readAuthorities } from '../../trust/src/tokens.ts';
+import { sign } from '../../trust/src/x509.ts';
 import { operations } from './operations.ts';
 import { requestAt } from './testing/fixture.ts';
 import { firstId, statusAt, TrustedCluster } from './testing/trusted-cluster.ts';
 import type { Served } from './testing/trusted-cluster.ts';
-import { publicKeyOf } from '../../trust/src/keys.ts';
-import { readAuthorities } from '../../trust/src/tokens.ts';
-import { sign } from '../../trust/src/x509.ts';
 
 const fleetPaths = ['discovery', 'machines', 'state', 'state/{name}', 'units', 'units/{name}'];
 const fleet = (paths: string[]): string[] =>

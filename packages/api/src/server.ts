@@ -1,14 +1,15 @@
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { StoreUnavailableError } from '@muster/core';
+import { linkSignals, StoreUnavailableError } from '@muster/core';
 import type { Log, RunResult } from '@muster/core';
 import { fingerprintOf } from '@muster/trust';
 import { DeployerGate } from './access/deployer-scopes.ts';
 import { Gate } from './access/gate.ts';
-import { sendFleetError } from './fleet/errors.ts';
+import { fleetErrorBody } from './fleet/errors.ts';
 import { FleetApi } from './fleet/fleet-api.ts';
-import { fleetRoute, resolveFleetPath } from './fleet/paths.ts';
-import { fleetPermission } from './fleet/permissions.ts';
+import { fleetPermission, fleetRoute, resolveFleetPath } from './fleet/paths.ts';
+import { createRoutes } from './handlers.ts';
+import type { RoutesOptions } from './handlers.ts';
 import { AuditLog } from './http/audit.ts';
 import { callerOf } from './http/caller.ts';
 import { sendError, statusOf } from './http/exchange.ts';
@@ -26,8 +27,6 @@ import { matchRoute, patternOf } from './http/router.ts';
 import { ListenerSet } from './listen/listener-set.ts';
 import type { ListenOptions } from './listen/listener-set.ts';
 import { operations } from './operations.ts';
-import { createRoutes } from './handlers.ts';
-import type { RoutesOptions } from './handlers.ts';
 import { runOwnCommand } from './runs/run-own-command.ts';
 import type { OwnCommand } from './runs/run-own-command.ts';
 import type { Operations } from './v1/openapi.ts';
@@ -147,8 +146,7 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
         log.warn({ method, path, status, err: error }, 'request failed');
       }
       const shown = withReason(error, options.outageReason?.() ?? null);
-      if (target === null) sendError(res, shown);
-      else sendFleetError(res, shown);
+      sendError(res, shown, target === null ? undefined : fleetErrorBody);
     } finally {
       const { statusCode: status } = res;
       if (status === 403 || isChange(method, permission) || permission.isAudited === true) {
@@ -193,14 +191,9 @@ function permissionOf(method: string, route: string | null): Permission {
 /** Aborts when the client disconnects before the response is complete, or the server closes. */
 function signalOf(res: ServerResponse, closing: AbortSignal): AbortSignal {
   const gone = new AbortController();
-  const onClosing = (): void => gone.abort();
-  res.once('close', () => {
-    closing.removeEventListener('abort', onClosing);
-    if (!res.writableFinished) gone.abort();
-  });
-  closing.addEventListener('abort', onClosing, { once: true });
-  if (closing.aborted) gone.abort();
-  return gone.signal;
+  const { signal, unlink } = linkSignals([gone.signal, closing]);
+  res.once('close', () => (res.writableFinished ? unlink() : gone.abort()));
+  return signal;
 }
 
 function withReason(error: unknown, reason: string | null): unknown {

@@ -1,9 +1,14 @@
-import { changeHoldMs } from '@muster/protocol';
+import { changeHoldMs, splitLines } from '@muster/protocol';
 import type {
   CausesBody,
   ClusterBody,
   EtcdMaintenanceBody,
   ExplanationBody,
+  JournalLine,
+  JournalRequest,
+  NotifyBody,
+  NotifyRequest,
+  NotifyTestBody,
   PlanRequest,
   PolicyBody,
   ServersBody,
@@ -19,20 +24,16 @@ import type {
 } from '@muster/protocol';
 import { accessClient } from './access-client.ts';
 import { ApiError } from './api-error.ts';
-import { backupClient } from './backup-client.ts';
 import type { Calls } from './calls.ts';
 import { discoveryClient } from './discovery-client.ts';
 import { UnreachableError } from './endpoint.ts';
-import { journalClient } from './journal-client.ts';
 import { listClient } from './list-client.ts';
 import { maintenanceClient } from './maintenance-client.ts';
-import { notifyClient } from './notify-client.ts';
 import { sendGuarded, sendToAnyVersion } from './older-daemon.ts';
 import { projectClient } from './project-client.ts';
-import { readError, readJson, readSilentSince } from './read-answer.ts';
 import { eventsSearch, readEvents } from './read-events.ts';
 import type { EventsQuery } from './read-events.ts';
-import { streamOf } from './receive-answer.ts';
+import { collectBody, readError, readJson, readSilentSince, streamOf } from './read-response.ts';
 import { relayOver } from './relay.ts';
 import { restoreClient } from './restore-client.ts';
 import { runClient } from './run-client.ts';
@@ -68,6 +69,10 @@ const waitSilenceMs = 20_000;
 
 /** On event streams the server sends a keep-alive every 15 s. */
 const eventsSilenceMs = 45_000;
+/** In a merged journal the server sends a line each second. */
+const journalSilenceMs = 30_000;
+/** A unit may take a minute to deliver the test message, and the heartbeat is called after it. */
+const notifyTestMs = 70_000;
 
 /**
  * @param afterAnswer - runs before each JSON answer is returned. It gets a client that shares the
@@ -113,17 +118,13 @@ function clientOver(
   return {
     ...accessClient(calls),
     ...discoveryClient(calls),
-    ...notifyClient(calls, async (path, ms) =>
-      readAnswer(await jsonTextOf(transport, { method: 'POST', path, silenceMs: timeoutMs + ms })),
-    ),
     ...maintenanceClient(calls),
     ...projectClient(calls, trees.trees),
     ...restoreClient(calls),
     ...trees,
     ...runClient(calls, transport, timeoutMs),
     ...storeClient(transport),
-    ...backupClient(transport, timeoutMs),
-    ...journalClient(transport, timeoutMs),
+
     ...listClient(calls, false),
     /** Returns lists that ask only for changed rows when they are read again, one call at a time. */
     followLists: () => listClient(calls, true),
@@ -142,6 +143,20 @@ function clientOver(
     rawGet: (call: Pick<Call, 'path' | 'signal' | 'usesPool'>) =>
       send(transport, { ...call, method: 'GET', silenceMs: null, deadlineMs: timeoutMs }),
     version: () => json<VersionBody>('GET', '/v1/version'),
+    /** Yields the bytes of a backup, which the caller must verify. The first read sends the request. */
+    backup: (files: 'all' | 'available' | 'none') =>
+      streamOf(transport, {
+        method: 'GET',
+        path: `/v1/backup?files=${files}`,
+        silenceMs: timeoutMs,
+      }),
+    notify: () => json<NotifyBody>('GET', '/v1/notify'),
+    setNotify: (request: NotifyRequest) => json<NotifyBody>('PATCH', '/v1/notify', request),
+    removeNotify: () => json<NotifyBody>('DELETE', '/v1/notify'),
+    testNotify: async () => {
+      const call = { method: 'POST', path: '/v1/notify/test', silenceMs: timeoutMs + notifyTestMs };
+      return readAnswer<NotifyTestBody>(await jsonTextOf(transport, call));
+    },
     causes: () => json<CausesBody>('GET', '/v1/causes'),
     servers: () => json<ServersBody>('GET', '/v1/servers'),
     etcdMaintenance: () => json<EtcdMaintenanceBody>('GET', '/v1/servers/maintenance'),
@@ -158,7 +173,11 @@ function clientOver(
       json<PolicyBody>('PATCH', '/v1/cluster', policy),
     states: async () => (await json<StatesBody>('GET', '/v1/states')).states,
     /** Returns null when there is no such unit. */
-    unit: (name: string) => nullWhenMissing(() => json<UnitDetailBody>('GET', unitPath(name))),
+    unit: (name: string) =>
+      json<UnitDetailBody>('GET', unitPath(name)).catch((error: unknown) => {
+        if (error instanceof ApiError && error.status === 404) return null;
+        throw error;
+      }),
     /** Explains why a unit is on its machine, or why no machine can take it. It must exist. */
     explain: (name: string) => json<ExplanationBody>('GET', `${unitPath(name)}/explanation`),
     /** Returns what a write of these units would do, without writing. */
@@ -185,6 +204,14 @@ function clientOver(
       const call = { method: 'GET', path, silenceMs, answerMs: timeoutMs, signal };
       return streamOf(transport, call, journal.onBegin);
     },
+    /** Yields the lines of a merged journal, in the batches in which they arrive. */
+    async *mergedJournal(body: JournalRequest, signal: AbortSignal): AsyncGenerator<JournalLine[]> {
+      const call = { method: 'POST', path: '/v1/journal', body, answerMs: timeoutMs, signal };
+      const chunks = streamOf(transport, { ...call, silenceMs: journalSilenceMs });
+      for await (const lines of splitLines(chunks, Infinity)) {
+        yield lines.map((line) => readJson<JournalLine>(transport, line ?? ''));
+      }
+    },
     /**
      * Reads events over one connection. If the query does not follow, the last line is `end`.
      * Otherwise it rejects when the signal aborts or the connection breaks, see `resumeEvents`.
@@ -199,15 +226,6 @@ function clientOver(
   };
 }
 
-async function nullWhenMissing<T>(get: () => Promise<T>): Promise<T | null> {
-  try {
-    return await get();
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return null;
-    throw error;
-  }
-}
-
 async function jsonTextOf(transport: TransportOptions, call: Call): Promise<string> {
   const local = await readLocally(transport, call);
   if (local === null) return textOf(transport, call);
@@ -216,11 +234,7 @@ async function jsonTextOf(transport: TransportOptions, call: Call): Promise<stri
 }
 
 function textOf(transport: TransportOptions, call: Call): Promise<string> {
-  const run = async (): Promise<string> => {
-    const pieces: Uint8Array[] = [];
-    for await (const piece of streamOf(transport, call)) pieces.push(piece);
-    return Buffer.concat(pieces).toString('utf8');
-  };
+  const run = async () => (await collectBody(streamOf(transport, call))).toString();
   return transport.agent === null ? run() : transport.agent.inTurn(run);
 }
 
@@ -230,13 +244,9 @@ async function* waitLines(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<WaitLine> {
   const call = { method: 'POST', path: '/v1/wait', body: request, silenceMs: waitSilenceMs };
-  const decoder = new TextDecoder();
-  let rest = '';
-  for await (const piece of streamOf(transport, { ...call, signal })) {
-    const lines = (rest + decoder.decode(piece, { stream: true })).split('\n');
-    rest = lines.pop() ?? '';
+  for await (const lines of splitLines(streamOf(transport, { ...call, signal }), Infinity)) {
     for (const line of lines) {
-      const read = readJson<WaitLine>(transport, line);
+      const read = readJson<WaitLine>(transport, line ?? '');
       yield read;
       if (read.type === 'end' || read.type === 'error') return;
     }

@@ -2,7 +2,7 @@ export { ApiError, isTooOld, nullFor } from './api-error.ts';
 export { createApiClient } from './client.ts';
 export type { ApiClient, JournalOptions } from './client.ts';
 export { BadEndpointError, unreachable, UnreachableError } from './endpoint.ts';
-export type { Endpoint } from './endpoint.ts';
+export type { ClientTls, Endpoint, Target } from './endpoint.ts';
 export {
   greetServer,
   joinCluster,
@@ -18,7 +18,6 @@ export type { RemoteResult, RemoteRun } from './remote-run.ts';
 export { RunChannel, runProtocol } from './run-channel.ts';
 export { timeAt } from './server-time.ts';
 export type { Dialer } from './stream-agent.ts';
-export type { ClientTls, Target } from './target.ts';
 export type { ApiClientOptions } from './transport.ts';
 export { exchange } from './exchange.ts';
 export type { Answer } from './exchange.ts';

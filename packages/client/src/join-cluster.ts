@@ -12,8 +12,8 @@ import {
 } from '@muster/trust';
 import { createApiClient } from './client.ts';
 import { codeOf, parseEndpoint, unreachable, UnreachableError } from './endpoint.ts';
+import type { ClientTls } from './endpoint.ts';
 import { timeAt } from './server-time.ts';
-import type { ClientTls } from './target.ts';
 
 /** Something answers that is no server of the token's cluster. It has not seen the secret. */
 export class WrongClusterError extends MusterError {

@@ -1,5 +1,4 @@
-import { setTimeout } from 'node:timers/promises';
-import { backoffMs } from '@muster/core';
+import { backoffMs, realTimer } from '@muster/core';
 import { ApiError } from './api-error.ts';
 import { UnreachableError } from './endpoint.ts';
 import type { EventsLine, EventsQuery } from './read-events.ts';
@@ -29,7 +28,7 @@ export async function* resumeEvents(
   query: EventsQuery,
   options: ResumeOptions = {},
 ): AsyncGenerator<EventsLine> {
-  const { signal = new AbortController().signal, sleep = realSleep } = options;
+  const { signal = new AbortController().signal, sleep = realTimer.sleep } = options;
   let position: string | null = null;
   let failures = 0;
   while (!signal.aborted) {
@@ -62,8 +61,4 @@ function isTemporary(error: unknown): error is Error {
     error.status === 503 &&
     (error.code === 'store-unavailable' || error.code === 'too-many-streams')
   );
-}
-
-function realSleep(ms: number, signal: AbortSignal): Promise<void> {
-  return setTimeout(ms, undefined, { signal }).catch(() => {});
 }

@@ -1,8 +1,7 @@
 import type { RunPlaceBody, RunsStoppedBody } from '@muster/protocol';
 import type { Calls } from './calls.ts';
 import { unreachable } from './endpoint.ts';
-import { readJson } from './read-answer.ts';
-import { streamOf, throwIfError } from './receive-answer.ts';
+import { collectBody, readJson, streamOf, throwIfError } from './read-response.ts';
 import { RunChannel, runProtocol } from './run-channel.ts';
 import { send } from './transport.ts';
 import type { TransportOptions } from './transport.ts';
@@ -25,9 +24,7 @@ export function runClient({ json }: Calls, transport: TransportOptions, timeoutM
   };
   const stop = async <T>(path: string, silenceMs: number, signal?: AbortSignal): Promise<T> => {
     const call = { method: 'DELETE', path, silenceMs, signal };
-    const pieces = [];
-    for await (const piece of streamOf(transport, call)) pieces.push(piece);
-    return readJson<T>(transport, Buffer.concat(pieces).toString());
+    return readJson<T>(transport, (await collectBody(streamOf(transport, call))).toString());
   };
   return {
     hasRuns: async () => {

@@ -1,4 +1,4 @@
-import type { ClientTls } from './target.ts';
+import type { ClientTls } from './endpoint.ts';
 
 const limitMs = 10_000;
 

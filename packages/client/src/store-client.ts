@@ -1,6 +1,6 @@
 import type { SignedNotice } from '@muster/core/recovery';
 import { UnreachableError } from './endpoint.ts';
-import { streamOf } from './receive-answer.ts';
+import { collectBody, streamOf } from './read-response.ts';
 import type { Call, TransportOptions } from './transport.ts';
 
 /** This is enough for the addresses of 10,000 machines. */
@@ -12,15 +12,9 @@ const maxAnswerBytes = 1 << 20;
  */
 export function storeClient(transport: TransportOptions) {
   const textOf = async (call: Omit<Call, 'path' | 'silenceMs'>): Promise<string> => {
-    const pieces: Uint8Array[] = [];
-    let size = 0;
     const answer = streamOf(transport, { ...call, path: '/v1/local/store', silenceMs: null });
-    for await (const piece of answer) {
-      size += piece.length;
-      if (size > maxAnswerBytes) throw new UnreachableError('the answer is too long');
-      pieces.push(piece);
-    }
-    return Buffer.concat(pieces).toString();
+    const tooLong = (): Error => new UnreachableError('the answer is too long');
+    return (await collectBody(answer, { maxBytes: maxAnswerBytes, tooLong })).toString();
   };
   return {
     localStore: (signal: AbortSignal) => textOf({ method: 'GET', signal }),

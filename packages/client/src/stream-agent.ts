@@ -1,5 +1,6 @@
 import { Agent } from 'node:http';
 import type { Duplex } from 'node:stream';
+import { Mutex } from '@muster/core';
 import type { Endpoint } from './endpoint.ts';
 
 /** The methods that node:http calls on a connection, which need not be a socket. */
@@ -38,7 +39,7 @@ export class StreamAgent {
   readonly #secure: (stream: Connection) => Connection;
   readonly #idle = new Map<Duplex, NodeJS.Timeout>();
   #failure: Error | null = null;
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #turns = new Mutex();
 
   /** @param secure - adds TLS to a stream, or returns the stream itself */
   constructor(dial: () => Connection, secure: (stream: Connection) => Connection) {
@@ -64,9 +65,7 @@ export class StreamAgent {
 
   /** Waits until earlier requests are complete, then runs this one to the end of its response. */
   inTurn<T>(run: () => Promise<T>): Promise<T> {
-    const mine = this.#turn.then(run);
-    this.#turn = mine.catch(() => {});
-    return mine;
+    return this.#turns.run(run);
   }
 
   #createConnection(): Duplex {

@@ -1,15 +1,11 @@
 import { request as httpRequest } from 'node:http';
 import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
 import { DeployerCheck } from './deployer-check.ts';
-import { unreachable, UnreachableError } from './endpoint.ts';
-import type { Endpoint } from './endpoint.ts';
+import { parseEndpoints, unreachable, UnreachableError } from './endpoint.ts';
+import type { ClientTls, Endpoint, Target } from './endpoint.ts';
 import { isPlain, noAnswer, socketGet } from './socket-get.ts';
 import { StreamAgent } from './stream-agent.ts';
 import type { Dialer } from './stream-agent.ts';
-import { parseEndpoints } from './target.ts';
-import type { ClientTls, Target } from './target.ts';
-import { uploadHeaders, writeUpload } from './upload.ts';
-import type { Upload } from './upload.ts';
 
 export interface ApiClientOptions extends Target {
   /**
@@ -378,4 +374,30 @@ function requestOptions(
 
 function callerHeaders(user: string | null): Record<string, string> {
   return { 'User-Agent': 'musterctl', ...(user === null ? {} : { 'Muster-User': user }) };
+}
+
+export type Upload = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+
+/**
+ * A refusal must not be lost to a failed write. So the body waits until the server asks for it, and
+ * the server keeps the connection if it refuses later.
+ */
+export const uploadHeaders = {
+  'Content-Type': 'application/octet-stream',
+  'Transfer-Encoding': 'chunked',
+  Expect: '100-continue',
+  Connection: 'keep-alive',
+} as const;
+
+/** Writes a body no faster than the server reads it, until the response begins. */
+export async function writeUpload(request: ClientRequest, upload: Upload): Promise<void> {
+  let isAnswered = false;
+  let wake = (): void => undefined;
+  request.once('response', () => (isAnswered = true));
+  for (const event of ['drain', 'response', 'close']) request.on(event, () => wake());
+  for await (const piece of upload) {
+    if (isAnswered || request.destroyed) return;
+    if (!request.write(piece)) await new Promise<void>((resolve) => (wake = resolve));
+  }
+  request.end();
 }

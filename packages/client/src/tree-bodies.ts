@@ -3,6 +3,7 @@ import { gunzip, gzip } from 'node:zlib';
 import { InvalidInputError } from '@muster/core';
 import { parseManifest, selectedFiles, treeLimits } from '@muster/core/files';
 import type { Digest, FileStream, Manifest, Selection } from '@muster/core/files';
+import { collectBody } from './read-response.ts';
 
 /** A manifest is text, half of it hex digits, so gzip always makes a large one smaller. */
 export const maxPackedManifestBytes = treeLimits.manifestBytes;
@@ -57,16 +58,10 @@ export async function* uploadOf(
 }
 
 /** The answer may come from a worker, which is not trusted with this machine's memory. */
-export async function gather(
+export function gather(
   answer: AsyncIterable<Uint8Array>,
   maxBytes = maxShortBytes,
 ): Promise<Buffer> {
-  const pieces: Uint8Array[] = [];
-  let size = 0;
-  for await (const piece of answer) {
-    size += piece.length;
-    if (size > maxBytes) throw new InvalidInputError(`the answer has more than ${maxBytes} bytes`);
-    pieces.push(piece);
-  }
-  return Buffer.concat(pieces);
+  const tooLong = (): Error => new InvalidInputError(`the answer has more than ${maxBytes} bytes`);
+  return collectBody(answer, { maxBytes, tooLong });
 }

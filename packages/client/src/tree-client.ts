@@ -2,8 +2,7 @@ import type { Digest, FileStream, Manifest, Selection } from '@muster/core/files
 import type { TreeBody, TreesBody, TreeStoredBody } from '@muster/protocol';
 import { ApiError, nullFor } from './api-error.ts';
 import type { Calls } from './calls.ts';
-import { readJson } from './read-answer.ts';
-import { streamOf } from './receive-answer.ts';
+import { readJson, streamOf } from './read-response.ts';
 import type { Call, TransportOptions } from './transport.ts';
 
 export interface PutOptions {

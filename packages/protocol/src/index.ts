@@ -1,20 +1,21 @@
 import type * as access from './schemas/access-schemas.ts';
 import type * as changes from './schemas/change-answers.ts';
 import type * as cluster from './schemas/cluster-answers.ts';
+import type { errorAnswer } from './schemas/error-codes.ts';
+import type * as limits from './schemas/limits-schemas.ts';
 import type * as machines from './schemas/machine-answers.ts';
 import type * as moves from './schemas/move-answers.ts';
+import type * as notify from './schemas/notify-schemas.ts';
 import type * as projects from './schemas/project-schemas.ts';
 import type * as requests from './schemas/requests.ts';
-import type * as runs from './schemas/run-schemas.ts';
-import type * as servers from './schemas/server-answers.ts';
-import type * as limits from './schemas/limits-schemas.ts';
-import type * as notify from './schemas/notify-schemas.ts';
 import type * as restores from './schemas/restore-schemas.ts';
-import type * as units from './schemas/unit-answers.ts';
-import type * as wait from './schemas/wait-line.ts';
+import type * as runs from './schemas/run-schemas.ts';
 import type { Body } from './schemas/schema.ts';
+import type * as servers from './schemas/server-answers.ts';
+import type * as units from './schemas/unit-answers.ts';
+import type * as use from './schemas/use-schemas.ts';
+import type * as wait from './schemas/wait-line.ts';
 
-export type { ErrorBody } from './error-body.ts';
 export { eventTypes } from './schemas/event.ts';
 export type {
   AssignmentFacts,
@@ -57,13 +58,14 @@ export type {
   RebootBegunBody,
   UpdatesBody,
 } from './schemas/update-schemas.ts';
-import type * as use from './schemas/use-schemas.ts';
 
 /*
  * The types of all bodies. They are made from the schemas, which describe each field. This file
  * loads no schemas itself, because clients need only the types.
  */
 
+/** The JSON body of every error response under `/v1`. */
+export type ErrorBody = Body<typeof errorAnswer>;
 export type UnitRequest = Body<typeof requests.unitRequest>;
 export type PlanRequest = Body<typeof requests.planRequest>;
 export type WaitRequest = Body<typeof requests.waitRequest>;

@@ -1,3 +1,5 @@
+import { splitLines } from './journal.ts';
+
 /**
  * Server-sent events, as browsers' EventSource reads them.
  * @see https://html.spec.whatwg.org/multipage/server-sent-events.html
@@ -58,11 +60,7 @@ export async function* parseSse(
 }
 
 async function* linesOf(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
-  const decoder = new TextDecoder();
-  let rest = '';
-  for await (const piece of pieces) {
-    const lines = (rest + decoder.decode(piece, { stream: true })).split('\n');
-    rest = lines.pop() ?? '';
-    for (const line of lines) yield line.endsWith('\r') ? line.slice(0, -1) : line;
+  for await (const lines of splitLines(pieces, Infinity)) {
+    for (const line of lines) yield line?.replace(/\r$/, '') ?? '';
   }
 }

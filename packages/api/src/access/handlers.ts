@@ -1,24 +1,23 @@
 import { ConflictError, NotFoundError } from '@muster/core';
 import type { Holder } from '@muster/core';
 import type { HolderBody, NewTokenBody, TokenBody } from '@muster/protocol';
+import * as schemas from '@muster/protocol/schemas/access-schemas';
 import { createToken, renderToken, rightsOf, tokenId } from '@muster/trust';
 import type { TimedOrigin } from '@muster/trust';
 import { noteForAudit } from '../http/audit.ts';
+import { originOf } from '../http/caller.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { originOf } from '../http/origin.ts';
 import { onWorker } from '../http/permission.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
-import * as schemas from '@muster/protocol/schemas/access-schemas';
 import { checkBody } from '../v1/check-body.ts';
 import { serverUrls } from './cluster-access.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { confinedCluster } from './deployer-rights.ts';
-import { join, renew } from './join.ts';
-import { JoinLimits } from './join-limits.ts';
+import { join, JoinLimits, renew } from './join.ts';
 import type { accessOperations } from './operations.ts';
 import { revokeCertificates } from './revoke.ts';
 

@@ -1,8 +1,8 @@
-import { isMachineRole } from '@muster/core';
-import type { Holder, Origin } from '@muster/core';
+import { ConflictError, isMachineRole } from '@muster/core';
+import type { AccessRegistry, Holder, Origin } from '@muster/core';
 import { etcdUserOf } from '@muster/trust';
+import { retryOnConflict } from '../http/retry.ts';
 import type { ClusterAccess, RevocationCause } from './cluster-access.ts';
-import { updateHolder } from './update-holder.ts';
 
 /**
  * Revokes all certificates of a name, and the tokens with which it could get new ones. After a
@@ -34,4 +34,26 @@ export async function closeEtcdTo(
   const { name: id, role, address } = holder;
   if (!isMachineRole(role)) return;
   await hooks?.revoke({ id, role, address, etcdUser: etcdUserOf(holder) }, why);
+}
+
+/** Many programs may log in under one name at once, and one of them wins each round. */
+const maxAttempts = 20;
+
+/**
+ * Changes a holder's record, and starts over if another request was faster.
+ * @param change - returns its argument if there is nothing to write
+ */
+export async function updateHolder<Result extends Holder | null>(
+  registry: AccessRegistry,
+  name: string,
+  change: (before: Holder | null) => Promise<Result>,
+): Promise<Result> {
+  const result = await retryOnConflict(async () => {
+    const before = await registry.holder(name);
+    const after = await change(before);
+    const isDone = after === null || after === before || (await registry.writeHolder(after));
+    return isDone ? { after } : null;
+  }, maxAttempts);
+  if (result !== null) return result.after;
+  throw new ConflictError(`the certificates of ${name} are being changed by others, try again`);
 }

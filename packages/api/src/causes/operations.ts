@@ -1,14 +1,12 @@
 import { causesAnswer } from '@muster/protocol/schemas/cluster-answers';
-import { listQuery } from '@muster/protocol/schemas/queries';
+import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
 export const causeOperations = {
   '/v1/causes': {
-    GET: {
-      roles: ['reader'],
-      summary: 'What is wrong in the cluster, why, and what can be done.',
-      query: listQuery,
-      answers: { 200: causesAnswer },
-    },
+    GET: snapshotOperation(
+      'What is wrong in the cluster, why, and what can be done.',
+      causesAnswer,
+    ),
   },
 } as const satisfies Operations;

@@ -1,9 +1,8 @@
-import { templateOf } from '@muster/core';
-import type { Change, ChangeFailure, Unit, UnitRegistry } from '@muster/core';
-import type { FailedChangeBody, UnitResultBody } from '@muster/protocol';
+import { nextAfterStop, templateOf } from '@muster/core';
+import type { Change, ChangeFailure, ClusterSnapshot, Unit, UnitRegistry } from '@muster/core';
+import type { FailedChangeBody, FailedChangesBody, UnitResultBody } from '@muster/protocol';
 import { catchUpMs } from '../http/retry.ts';
 import { fileFailure, getsGoodFile } from './failed-file.ts';
-import { renderFailure } from './render-failures.ts';
 
 export type ChangeNote = Pick<UnitResultBody, 'failedChange' | 'getsGoodFile'>;
 
@@ -33,4 +32,24 @@ export async function changeNotes(
       return [unit.name, { failedChange, getsGoodFile: isGood }];
     }),
   );
+}
+
+export function renderFailedChanges(snapshot: ClusterSnapshot): FailedChangesBody {
+  const changes = [...snapshot.changes.values()]
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
+    .flatMap(({ name, failures }) => failures.map((each) => renderFailure(snapshot, name, each)));
+  return { revision: snapshot.revision, changes };
+}
+
+/** @param name - as in `Change` */
+export function renderFailure(
+  snapshot: ClusterSnapshot,
+  name: string,
+  failure: ChangeFailure,
+): FailedChangeBody {
+  const { unit, reason } = failure;
+  const project = snapshot.units.get(unit)?.project?.name;
+  const isLaunched = snapshot.units.get(unit)?.desiredState === 'launched';
+  const next = (isLaunched ? nextAfterStop(snapshot, failure)?.[0] : null) ?? null;
+  return { name, unit, reason, next, ...(project === undefined ? {} : { project }) };
 }

@@ -6,10 +6,10 @@ import {
   heldFile,
   holdingFailure,
   isHolder,
+  knowsFeature,
   storedFacts,
 } from '@muster/core';
-import type { Assignment, ChangeFailure, ClusterSnapshot, Unit } from '@muster/core';
-import { areChangesHeeded } from './heeded-changes.ts';
+import type { Assignment, ChangeFailure, ClusterSnapshot, Unit, UnitRegistry } from '@muster/core';
 
 type Wanted = Pick<Unit, 'name' | 'hash' | 'rolling'>;
 
@@ -64,4 +64,22 @@ export function goodAfterMove(
 
 export function holdersOf({ assignments }: ClusterSnapshot, name: string): Assignment[] {
   return [...(assignments.get(name)?.values() ?? [])].filter(isHolder);
+}
+
+/** An older leader neither obeys the records of rolling changes nor keeps them up to date. */
+export function areChangesHeeded({ leader }: Pick<ClusterSnapshot, 'leader'>): boolean {
+  return leader === null || knowsFeature(leader, 'checks');
+}
+
+/**
+ * Reads the records that a request for these units has to obey. With an older leader there are none:
+ * it would never carry out the restart or stop of a copy that is to keep its file.
+ */
+export async function heededChanges(
+  registry: UnitRegistry,
+  units: readonly string[],
+): Promise<ClusterSnapshot['changes']> {
+  const changes = await registry.changes(units);
+  if (![...changes.values()].some(({ failures }) => failures.length > 0)) return changes;
+  return areChangesHeeded((await registry.cluster()).snapshot()) ? changes : new Map();
 }

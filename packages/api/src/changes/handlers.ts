@@ -4,12 +4,12 @@ import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { answersFrom } from '../lists/answer-list.ts';
+import { snapshotHandler } from '../lists/answer-list.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { readUnitName } from '../v1/read-request.ts';
+import { renderFailedChanges } from './change-notes.ts';
 import type { changeOperations } from './operations.ts';
 import type { RetryTarget } from './plan-retry.ts';
-import { renderFailedChanges } from './render-failures.ts';
 import { retryChange } from './retry-change.ts';
 
 export function changeHandlers(context: ApiContext): HandlersOf<typeof changeOperations> {
@@ -18,7 +18,7 @@ export function changeHandlers(context: ApiContext): HandlersOf<typeof changeOpe
     sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
   };
   return {
-    '/v1/failed-changes': { GET: answersFrom(context).list(renderFailedChanges) },
+    '/v1/failed-changes': { GET: snapshotHandler(context, renderFailedChanges) },
     '/v1/units/{name}/retry': {
       POST: (exchange) => retry(exchange, { unit: readUnitName(exchange.params['name'] ?? '') }),
     },

@@ -1,17 +1,15 @@
 import * as changes from '@muster/protocol/schemas/change-answers';
-import { listQuery } from '@muster/protocol/schemas/queries';
+import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
 const retryErrors = ['conflict', 'content-missing', 'not-found'] as const;
 
 export const changeOperations = {
   '/v1/failed-changes': {
-    GET: {
-      roles: ['reader'],
-      summary: 'The rolling changes that a stored failure holds back.',
-      query: listQuery,
-      answers: { 200: changes.failedChangesAnswer },
-    },
+    GET: snapshotOperation(
+      'The rolling changes that a stored failure holds back.',
+      changes.failedChangesAnswer,
+    ),
   },
   '/v1/units/{name}/retry': {
     POST: {

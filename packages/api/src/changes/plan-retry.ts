@@ -1,6 +1,7 @@
 import {
   changeOf,
   countOnMachines,
+  groupNameOf,
   hasCountersOf,
   holdingFailure,
   isRolledOut,
@@ -10,7 +11,6 @@ import {
   presentProgress,
   rolloutScope,
   storedFacts,
-  templateOf,
   waitsForTurn,
   wantedRevision,
 } from '@muster/core';
@@ -67,7 +67,7 @@ export function planRetry(
       .filter(({ failures }) => failures.length > 0)
       .map(({ name, modRevision, ...change }) => {
         const crashes = units
-          .filter((unit) => groupOf(unit.name) === name)
+          .filter((unit) => groupNameOf(unit.name) === name)
           .flatMap((unit) => [...(snapshot.states.get(unit.name)?.values() ?? [])])
           .flatMap(({ crash }) => crash?.invocationId ?? []);
         const forgiven = [...new Set([...change.forgiven, ...crashes])];
@@ -84,8 +84,8 @@ function scopeOf(
 ): { readonly members: readonly Unit[]; readonly unfinished: ReadonlySet<Unit> } {
   const all = [...snapshot.units.values()];
   if ('unit' in target) {
-    const members = all.filter(({ name }) => groupOf(name) === groupOf(target.unit));
-    const exists = members.some(({ name }) => [name, groupOf(name)].includes(target.unit));
+    const members = all.filter(({ name }) => groupNameOf(name) === groupNameOf(target.unit));
+    const exists = members.some(({ name }) => [name, groupNameOf(name)].includes(target.unit));
     if (!exists) throw new NotFoundError(`unit "${target.unit}" does not exist`);
     const isOpen =
       changeOf(snapshot, target.unit) !== null ||
@@ -149,8 +149,4 @@ function hasToRestart(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
 function isFailedCopy(snapshot: ClusterSnapshot, unit: Unit, state: UnitState): boolean {
   const failure = state.crash === undefined ? null : holdingFailure(snapshot, unit);
   return failure?.unit === unit.name && failure.machine === state.machine;
-}
-
-function groupOf(name: string): string {
-  return templateOf(name) ?? name;
 }

@@ -1,14 +1,15 @@
+import { StoreUnavailableError } from '@muster/core';
+import { countVotes, lacksMajority, votesPhrase } from '@muster/core/recovery';
 import type { RebalancePlanBody, RebalanceStandingBody } from '@muster/protocol';
 import { writerOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { answersFrom } from '../lists/answer-list.ts';
+import { snapshotHandler } from '../lists/answer-list.ts';
 import { renderRebalance } from '../render/policy.ts';
 import { renderCluster } from '../render/render.ts';
 import { renderRolling } from '../render/rolling-changes.ts';
-import { untilClusterIsRead } from '../servers/read-in-time.ts';
 import { readPolicyRequest, readRebalanceRequest } from '../v1/read-request.ts';
 import type { clusterOperations } from './operations.ts';
 import { writePolicy } from './write-policy.ts';
@@ -16,8 +17,7 @@ import { beginRebalance, stopRebalance } from './write-rebalance.ts';
 
 export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterOperations> {
   const { explainer, clock } = context;
-  const { list } = answersFrom(context);
-  const summary = list((s) => ({
+  const summary = snapshotHandler(context, (s) => ({
     ...renderCluster(s),
     ...renderRolling(s, explainer, clock.monotonic()),
   }));
@@ -33,7 +33,7 @@ export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterO
       },
     },
     '/v1/rebalance': {
-      GET: list((s): RebalanceStandingBody => {
+      GET: snapshotHandler(context, (s): RebalanceStandingBody => {
         return { revision: s.revision, rebalance: renderRebalance(s) };
       }),
       POST: async (exchange) => {
@@ -47,7 +47,33 @@ export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterO
       },
     },
     '/v1/rebalance/plan': {
-      GET: list((s): RebalancePlanBody => ({ revision: s.revision, ...explainer.rebalance(s) })),
+      GET: snapshotHandler(context, (s): RebalancePlanBody => ({
+        revision: s.revision,
+        ...explainer.rebalance(s),
+      })),
     },
   };
+}
+
+/** The servers are asked only if the cluster has not been read within this time. */
+const patienceMs = 1000;
+
+/**
+ * Waits until this musterd has read the cluster, but not for an etcd that is known to lack its majority.
+ * @throws {StoreUnavailableError}
+ */
+export async function untilClusterIsRead({ units, servers, clock }: ApiContext): Promise<void> {
+  if (servers?.isManaged !== true) return;
+  const over = new AbortController();
+  const read = units.cluster().finally(() => over.abort());
+  const failEarly = async (): Promise<unknown> => {
+    await clock.sleep(patienceMs, over.signal);
+    const survey = over.signal.aborted ? null : await servers.look().catch(() => null);
+    const votes = survey && countVotes(survey);
+    if (votes === null || !lacksMajority(votes)) return read;
+    throw new StoreUnavailableError(
+      `${votesPhrase(votes)}; "musterctl servers" shows which are down`,
+    );
+  };
+  await Promise.race([read, failEarly()]);
 }

@@ -1,16 +1,11 @@
 import * as cluster from '@muster/protocol/schemas/cluster-answers';
-import { listQuery } from '@muster/protocol/schemas/queries';
 import * as requests from '@muster/protocol/schemas/requests';
+import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
 export const clusterOperations = {
   '/v1/cluster': {
-    GET: {
-      roles: ['reader'],
-      summary: 'Leader, counts, settings and problems.',
-      query: listQuery,
-      answers: { 200: cluster.clusterAnswer },
-    },
+    GET: snapshotOperation('Leader, counts, settings and problems.', cluster.clusterAnswer),
     PATCH: {
       summary: 'Changes the settings that are named.',
       body: requests.policyPatch,
@@ -19,12 +14,10 @@ export const clusterOperations = {
     },
   },
   '/v1/rebalance': {
-    GET: {
-      roles: ['reader'],
-      summary: 'The rebalance that is under way, or has failed.',
-      query: listQuery,
-      answers: { 200: cluster.rebalanceStatusAnswer },
-    },
+    GET: snapshotOperation(
+      'The rebalance that is under way, or has failed.',
+      cluster.rebalanceStatusAnswer,
+    ),
     POST: {
       changesUnits: true,
       summary: 'Starts a rebalance (202).',
@@ -39,11 +32,9 @@ export const clusterOperations = {
     },
   },
   '/v1/rebalance/plan': {
-    GET: {
-      roles: ['reader'],
-      summary: 'The moves that a rebalance would make now.',
-      query: listQuery,
-      answers: { 200: cluster.rebalancePlanAnswer },
-    },
+    GET: snapshotOperation(
+      'The moves that a rebalance would make now.',
+      cluster.rebalancePlanAnswer,
+    ),
   },
 } as const satisfies Operations;

@@ -14,8 +14,8 @@ import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
 import { catchUpMs } from '../http/retry.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { answersFrom } from '../lists/answer-list.ts';
-import { checkBody, fits } from '../v1/check-body.ts';
+import { snapshotHandler } from '../lists/answer-list.ts';
+import { checkBody, readSecretBody } from '../v1/check-body.ts';
 import { mayFetch } from './credential-uses.ts';
 import { assertOwnUsers, setOwnCredential } from './deployer-writes.ts';
 import type { credentialOperations } from './operations.ts';
@@ -33,14 +33,13 @@ import type { NewValue } from './write-credential.ts';
 
 export function credentialHandlers(context: ApiContext): HandlersOf<typeof credentialOperations> {
   const { units, explainer, clock } = context;
-  const { list } = answersFrom(context);
   const ownName = async (exchange: Exchange): Promise<string> => {
     const [name, { project }] = [nameIn(exchange), exchange.caller];
     if (project !== undefined) assertOwnUsers((await units.cluster()).snapshot(), project, name);
     return name;
   };
   return {
-    '/v1/credentials': { GET: list(renderCredentials) },
+    '/v1/credentials': { GET: snapshotHandler(context, renderCredentials) },
     '/v1/credentials/{credential}': {
       GET: (exchange) => getValue(exchange, units),
       PUT: async (exchange) => {
@@ -71,7 +70,7 @@ export function credentialHandlers(context: ApiContext): HandlersOf<typeof crede
         sendJson(exchange.res, 200, await discardPrevious(units, await ownName(exchange))),
     },
     '/v1/credentials/{credential}/restarts': {
-      GET: list((snapshot, exchange) => {
+      GET: snapshotHandler(context, (snapshot, exchange) => {
         const credential = snapshot.credentials.get(nameIn(exchange));
         if (credential === undefined) throw notSet(nameIn(exchange));
         if (!isProxyCredential(credential.name))
@@ -109,15 +108,11 @@ async function getValue(exchange: Exchange, registry: UnitRegistry): Promise<voi
   sendJson(res, 200, { revision, value: stored.value.toString('base64') });
 }
 
-/** The usual messages about a body quote parts of it, so there is one of its own for all faults. */
 async function readValue(
   exchange: Exchange,
 ): Promise<Pick<NewValue, 'restartsUnits' | 'keepsPrevious'> & { value: Buffer }> {
-  const body = await readJson(exchange, 3 * maxCredentialBytes).catch((error: unknown) => {
-    if (error instanceof InvalidInputError) return null;
-    throw error;
-  });
-  if (fits(credentialRequest, body)) {
+  const body = await readSecretBody(exchange, credentialRequest, 3 * maxCredentialBytes);
+  if (body !== null) {
     const value = Buffer.from(body.value, 'base64');
     // Node skips characters that are not base64, which would store another value.
     if (value.toString('base64') === body.value)

@@ -1,15 +1,13 @@
 import * as schemas from '@muster/protocol/schemas/discovery-schemas';
-import { listQuery } from '@muster/protocol/schemas/queries';
+import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
 export const credentialOperations = {
   '/v1/credentials': {
-    GET: {
-      roles: ['reader'],
-      summary: 'The credentials that are set, without their values.',
-      query: listQuery,
-      answers: { 200: schemas.credentialsListAnswer },
-    },
+    GET: snapshotOperation(
+      'The credentials that are set, without their values.',
+      schemas.credentialsListAnswer,
+    ),
   },
   '/v1/credentials/{credential}': {
     GET: {
@@ -53,12 +51,10 @@ export const credentialOperations = {
     },
   },
   '/v1/credentials/{credential}/restarts': {
-    GET: {
-      roles: ['reader'],
-      summary: 'How far the restarts for the latest value are.',
-      query: listQuery,
-      answers: { 200: schemas.restartsAnswer },
-      errors: ['not-found'],
-    },
+    GET: snapshotOperation(
+      'How far the restarts for the latest value are.',
+      schemas.restartsAnswer,
+      ['not-found'],
+    ),
   },
 } as const satisfies Operations;

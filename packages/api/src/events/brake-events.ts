@@ -1,15 +1,14 @@
-import type { RecordChange } from '@muster/core';
 import { shortId, transition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
-
-type Change<T extends RecordChange['type']> = Extract<RecordChange, { readonly type: T }>;
+import { emptyEventFields } from './event-parts.ts';
+import type { RecordChangeOf } from './event-parts.ts';
 
 /**
  * The brake stops failover when many machines vanish at once. Returns null when it stays off, or
  * when its record was deleted by hand. If it stays on for other machines than before, there is
  * another event `brake-on`.
  */
-export function brakeEvent(change: Change<'brake'>): EventContent | null {
+export function brakeEvent(change: RecordChangeOf<'brake'>): EventContent | null {
   const { before, after } = change;
   if (after === null || (!after.isOn && before?.isOn !== true)) return null;
   const { isOn, machines, reason, at } = after;
@@ -18,11 +17,9 @@ export function brakeEvent(change: Change<'brake'>): EventContent | null {
     ? `the brake is on, ${reason}: units of ${held} stay where they are`
     : `the brake is off, ${reason}: units of absent machines are placed elsewhere`;
   return {
+    ...emptyEventFields,
     type: isOn ? 'brake-on' : 'brake-off',
     time: at,
-    unit: null,
-    machine: null,
-    by: null,
     reason,
     text,
     details: transition(change, (brake) => ({ isOn: brake.isOn, machines: brake.machines })),
@@ -33,19 +30,18 @@ export function brakeEvent(change: Change<'brake'>): EventContent | null {
  * Returns null when the record was removed, because the machine is back or has no assignments any
  * more. Also null when the machine wrote the record at its shutdown, which has an event of its own.
  */
-export function lossEvent(change: Change<'loss'>): EventContent | null {
+export function lossEvent(change: RecordChangeOf<'loss'>): EventContent | null {
   const { machine, before, after } = change;
   if (after === null || (after.hasShutDown === true && !after.isForgotten)) return null;
   const { by, at: time = null } = after.origin;
   if (before !== null && before.isForgotten === after.isForgotten) return null;
   const what = after.isForgotten ? 'is forgotten' : 'is accepted as lost';
   return {
+    ...emptyEventFields,
     type: after.isForgotten ? 'machine-forgotten' : 'loss-accepted',
     time,
-    unit: null,
     machine,
     by,
-    reason: null,
     text: `machine ${shortId(machine)} ${what}, by ${by}: its units are placed elsewhere`,
     details: transition(change, ({ isForgotten }) => ({ isForgotten })),
   };

@@ -1,14 +1,15 @@
 import { changeFailurePhrase, rollbackPhrase } from '@muster/core';
-import type { ChangeFailure, RecordChange } from '@muster/core';
+import type { ChangeFailure } from '@muster/core';
 import { shortId } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
+import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null unless a failure is stored, has sent further copies back, or is gone. */
 export function changeEvent({
   name,
   before,
   after,
-}: Extract<RecordChange, { readonly type: 'change' }>): EventContent | null {
+}: RecordChangeOf<'change'>): EventContent | null {
   const [then, now] = [before?.failures ?? [], after?.failures ?? []];
   const event = (
     type: Extract<EventContent['type'], `change-${string}`>,

@@ -1,19 +1,17 @@
 import type { ChangeBatch, RecordChange } from '@muster/core';
 import type { EventBody, EventContent } from '@muster/protocol';
-import { restoreEvent } from '../restores/restore-event.ts';
 import { brakeEvent, lossEvent } from './brake-events.ts';
-import { certificateEvent } from './certificate-events.ts';
 import { changeEvent } from './change-events.ts';
-import { leaderEvent, machineEvent, settingsEvent } from './machine-events.ts';
+import { credentialEvent, homeEvent } from './discovery-events.ts';
+import { emptyEventFields } from './event-parts.ts';
+import { certificateEvent, leaderEvent, machineEvent, settingsEvent } from './machine-events.ts';
 import { maintenanceEvent } from './maintenance-events.ts';
-import { policyEvent } from './policy-events.ts';
+import { policyEvent, restoreEvent } from './policy-events.ts';
 import { projectEvent, revisionEvent } from './project-events.ts';
 import { rebalanceEvent } from './rebalance-events.ts';
-import { runEvent } from './run-events.ts';
-import { assignmentEvent, stateEvent, unitEvent } from './unit-events.ts';
-import { updatesEvent } from './update-events.ts';
+import { assignmentEvent, runEvent, stateEvent, unitEvent } from './unit-events.ts';
 import type { Transaction } from './unit-events.ts';
-import { credentialEvent, homeEvent } from './discovery-events.ts';
+import { updatesEvent } from './update-events.ts';
 
 /**
  * Derives the events of one etcd transaction, in its order. Each changed key has at most one event,
@@ -79,12 +77,8 @@ function contentOf(change: RecordChange, transaction: Transaction): EventContent
     case 'corrupt': {
       const { key, problem } = change;
       return {
+        ...emptyEventFields,
         type: 'record-corrupt',
-        time: null,
-        unit: null,
-        machine: null,
-        by: null,
-        reason: null,
         text: `the record ${key} does not parse: ${problem}`,
         details: { key, problem },
       };

@@ -1,14 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { RecordChange } from '@muster/core';
 import { shortId, transition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
+import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when the value is the same, as at the end of its trial. */
 export function credentialEvent({
   name,
   before,
   after,
-}: Extract<RecordChange, { readonly type: 'credential' }>): EventContent | null {
+}: RecordChangeOf<'credential'>): EventContent | null {
   const restartsUnits = after !== null && after.restartRevision === after.modRevision;
   const wasKeeping = before?.formerSlot !== undefined && !restartsUnits;
   if (wasKeeping && isDeepStrictEqual(before.origin, after?.origin)) return null;
@@ -27,9 +27,7 @@ export function credentialEvent({
 }
 
 /** Returns null when the machine is the same as before. */
-export function homeEvent(
-  change: Extract<RecordChange, { readonly type: 'home' }>,
-): EventContent | null {
+export function homeEvent(change: RecordChangeOf<'home'>): EventContent | null {
   const { unit, before, after } = change;
   const home = after ?? before;
   if (home === null || before?.machine === after?.machine) return null;

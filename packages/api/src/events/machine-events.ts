@@ -1,12 +1,13 @@
 import { allocatableOf, formatBytes } from '@muster/core';
-import type { Machine, RecordChange } from '@muster/core';
+import type { Machine } from '@muster/core';
 import { shortId, transition } from '@muster/protocol';
 import type { EventContent, MachineFacts } from '@muster/protocol';
-
-type Change<T extends RecordChange['type']> = Extract<RecordChange, { readonly type: T }>;
+import { rolePhrase } from '@muster/trust';
+import { emptyEventFields } from './event-parts.ts';
+import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when the machine has only registered again, without a change that events report. */
-export function machineEvent(change: Change<'machine'>): EventContent | null {
+export function machineEvent(change: RecordChangeOf<'machine'>): EventContent | null {
   const { machine, before, after } = change;
   const details = transition(change, machineFacts);
   const common = { unit: null, machine, by: null, reason: null, details };
@@ -97,19 +98,18 @@ function describeAllocatable({ capacity }: Machine): string | null {
 type Metadata = Readonly<Record<string, string | null>>;
 
 /** Returns null when the metadata is still the same. */
-export function settingsEvent(change: Change<'settings'>): EventContent | null {
+export function settingsEvent(change: RecordChangeOf<'settings'>): EventContent | null {
   const { machine, before, after } = change;
   const phrases = metadataPhrases(before?.metadata ?? {}, after?.metadata ?? {});
   if (phrases.length === 0) return null;
   const { by = null, at: time = null } = after?.origin ?? {};
   const whose = by === null ? '' : `, by ${by}`;
   return {
+    ...emptyEventFields,
     type: 'metadata-changed',
     time,
-    unit: null,
     machine,
     by,
-    reason: null,
     text: `metadata of machine ${shortId(machine)}: ${phrases.join(', ')}${whose}`,
     details: transition(change, ({ metadata }) => metadata),
   };
@@ -135,19 +135,32 @@ function metadataPhrases(before: Metadata, after: Metadata): string[] {
  * The record of the leader is created by an election and deleted when the leader stops or loses its
  * lease. It never changes in between.
  */
-export function leaderEvent({ before, after }: Change<'leader'>): EventContent | null {
+export function leaderEvent({ before, after }: RecordChangeOf<'leader'>): EventContent | null {
   const leader = after ?? before;
   if (leader === null || (before !== null && after !== null)) return null;
   const { machine, apiUrl } = leader;
   const isElected = after !== null;
   return {
+    ...emptyEventFields,
     type: isElected ? 'leader-elected' : 'leader-lost',
     time: isElected ? (leader.at ?? null) : null,
-    unit: null,
     machine,
-    by: null,
-    reason: null,
     text: `machine ${shortId(machine)} ${isElected ? 'leads' : 'no longer leads'}`,
     details: { apiUrl },
   };
+}
+
+export function certificateEvent({ after }: RecordChangeOf<'holder'>): EventContent | null {
+  if (after === null) return null;
+  const { name, role, hostname, token, revoked } = after;
+  const { by, at: time = null } = revoked ?? after.origin;
+  const machine = hostname === null ? null : name;
+  const common = { time, unit: null, machine, by, reason: null, details: { name, role, token } };
+  const holder = `${hostname ?? name} (${rolePhrase(after)})`;
+  if (revoked !== undefined) {
+    const text = `${by} has revoked the certificates of ${holder}`;
+    return { ...common, type: 'certificate-revoked', text };
+  }
+  const text = `${holder} got a new certificate${token === null ? '' : ` with token ${token}`}`;
+  return { ...common, type: 'certificate-issued', text };
 }

@@ -1,8 +1,8 @@
-import type { RecordChange } from '@muster/core';
 import { shortId, transition } from '@muster/protocol';
 import type { EventContent, MaintenanceEventType } from '@muster/protocol';
+import type { RecordChangeOf } from './event-parts.ts';
 
-type Change = Extract<RecordChange, { readonly type: 'maintenance' }>;
+type Change = RecordChangeOf<'maintenance'>;
 type Content = Pick<EventContent, 'time' | 'by' | 'reason' | 'text'> & {
   readonly type: MaintenanceEventType;
 };

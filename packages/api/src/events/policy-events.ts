@@ -1,11 +1,11 @@
-import type { Policy, RecordChange } from '@muster/core';
+import type { Policy } from '@muster/core';
 import { transition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
-
-type Change = Extract<RecordChange, { readonly type: 'policy' }>;
+import { emptyEventFields } from './event-parts.ts';
+import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when no setting has changed. Without a record the defaults apply. */
-export function policyEvent(change: Change): EventContent | null {
+export function policyEvent(change: RecordChangeOf<'policy'>): EventContent | null {
   const was = settingsOf(change.before);
   const changes = Object.entries(settingsOf(change.after))
     .filter(([key, value]) => was[key] !== value)
@@ -13,12 +13,10 @@ export function policyEvent(change: Change): EventContent | null {
   if (changes.length === 0) return null;
   const { by = null, at: time = null } = change.after?.origin ?? {};
   return {
+    ...emptyEventFields,
     type: 'policy-changed',
     time,
-    unit: null,
-    machine: null,
     by,
-    reason: null,
     text: `${changes.join(', ')}${by === null ? '' : `, by ${by}`}`,
     details: transition(change, ({ placement, rebalance }) => ({
       placement,
@@ -30,4 +28,19 @@ export function policyEvent(change: Change): EventContent | null {
 function settingsOf(policy: Policy | null): Readonly<Record<string, string>> {
   const { placement = 'spread', rebalance = 'manual' } = policy ?? {};
   return { placement, rebalance };
+}
+
+/** Returns null unless the hold has come one step nearer to its end. */
+export function restoreEvent(change: RecordChangeOf<'restore'>): EventContent | null {
+  const { before, after } = change;
+  if (after === null || after.hold === 'held' || after.hold === before?.hold) return null;
+  const details = transition(change, ({ id, hold }) => ({ id, hold }));
+  const common = { unit: null, machine: null, reason: null, details };
+  if (after.hold === 'over') {
+    const text = 'the hold after the restore is over: units are placed again';
+    return { type: 'restore-over', time: null, by: null, text, ...common };
+  }
+  const { by = null, at: time = null } = after.acceptedBy ?? {};
+  const text = `the restore is accepted${by === null ? '' : `, by ${by}`}`;
+  return { type: 'restore-accepted', time, by, text, ...common };
 }

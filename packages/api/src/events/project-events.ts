@@ -1,13 +1,10 @@
 import { isRolledOut } from '@muster/core';
-import type { RecordChange } from '@muster/core';
 import type { EventContent } from '@muster/protocol';
-
-type Change<T extends RecordChange['type']> = Extract<RecordChange, { readonly type: T }>;
-
-const nobody = { time: null, unit: null, machine: null, by: null, reason: null };
+import { emptyEventFields } from './event-parts.ts';
+import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when an old revision is removed. */
-export function revisionEvent({ after }: Change<'revision'>): EventContent | null {
+export function revisionEvent({ after }: RecordChangeOf<'revision'>): EventContent | null {
   if (after === null) return null;
   const { project, number, restores, subject: reason = null, units } = after;
   const { by, commit, at: time = null } = after.origin;
@@ -18,17 +15,26 @@ export function revisionEvent({ after }: Change<'revision'>): EventContent | nul
       ? `project ${project} is being destroyed for ${by}`
       : `${by} has applied revision ${number} of project ${project}${what}`;
   const details = { project, number, ...(commit === undefined ? {} : { commit }) };
-  return { ...nobody, type: 'rollout-begun', time, by, reason, text, details };
+  return { ...emptyEventFields, type: 'rollout-begun', time, by, reason, text, details };
 }
 
 /** Returns null unless a rollout has come to its end. */
-export function projectEvent({ project, before, after }: Change<'project'>): EventContent | null {
+export function projectEvent({
+  project,
+  before,
+  after,
+}: RecordChangeOf<'project'>): EventContent | null {
   if (before === null) return null;
   const details = { project, number: before.revision };
   if (after === null) {
-    return { ...nobody, type: 'project-destroyed', text: `project ${project} is gone`, details };
+    return {
+      ...emptyEventFields,
+      type: 'project-destroyed',
+      text: `project ${project} is gone`,
+      details,
+    };
   }
   if (isRolledOut(before) || !isRolledOut(after)) return null;
   const text = `revision ${after.revision} of project ${project} is rolled out`;
-  return { ...nobody, type: 'rollout-done', time: after.doneAt ?? null, text, details };
+  return { ...emptyEventFields, type: 'rollout-done', time: after.doneAt ?? null, text, details };
 }

@@ -1,8 +1,9 @@
-import type { Rebalance, RecordChange } from '@muster/core';
+import type { Rebalance } from '@muster/core';
 import { transition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
+import type { RecordChangeOf } from './event-parts.ts';
 
-type Change = Extract<RecordChange, { readonly type: 'rebalance' }>;
+type Change = RecordChangeOf<'rebalance'>;
 type Content = Pick<EventContent, 'time' | 'by' | 'reason' | 'text'> & {
   readonly type: 'rebalance-begun' | 'rebalance-stopped' | 'rebalance-failed' | 'rebalance-over';
 };

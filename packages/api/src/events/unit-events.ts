@@ -1,9 +1,15 @@
-import { activityOf, checkNote, crashNote, failureStatus, flapsPhrase } from '@muster/core';
-import type { Assignment, AuditEntry, RecordChange, Unit, UnitState } from '@muster/core';
+import {
+  activityOf,
+  checkNote,
+  crashNote,
+  failureStatus,
+  flapsPhrase,
+  printable,
+} from '@muster/core';
+import type { Assignment, AuditEntry, Unit, UnitState } from '@muster/core';
 import { shortHash, shortId, transition } from '@muster/protocol';
 import type { AssignmentFacts, EventContent, StateFacts, UnitFacts } from '@muster/protocol';
-
-type Change<T extends RecordChange['type']> = Extract<RecordChange, { readonly type: T }>;
+import type { RecordChangeOf } from './event-parts.ts';
 
 /** What else happened in a transaction, as far as it explains a single change. */
 export interface Transaction {
@@ -13,7 +19,10 @@ export interface Transaction {
 }
 
 /** Returns null when nothing has changed that a user can request. */
-export function unitEvent(change: Change<'unit'>, { audit }: Transaction): EventContent | null {
+export function unitEvent(
+  change: RecordChangeOf<'unit'>,
+  { audit }: Transaction,
+): EventContent | null {
   const { unit, before, after } = change;
   const details = transition(change, unitFacts);
   const common = { unit, machine: null, reason: null, details };
@@ -92,7 +101,7 @@ function contentPhrase(before: { hash: string }, after: { hash: string }): strin
 
 /** Returns null when only fields have changed that events do not report. */
 export function assignmentEvent(
-  change: Change<'assignment'>,
+  change: RecordChangeOf<'assignment'>,
   { audit }: Transaction,
 ): EventContent | null {
   const { unit, machine, before, after } = change;
@@ -155,7 +164,7 @@ function reassignmentPhrases(before: Assignment, after: Assignment): string[] {
 
 /** Returns null when systemd reports the same as before, and the check has no new verdict. */
 export function stateEvent(
-  change: Change<'state'>,
+  change: RecordChangeOf<'state'>,
   { goneMachines }: Transaction,
 ): EventContent | null {
   const { unit, machine, before, after } = change;
@@ -255,4 +264,22 @@ function sentence(subject: string, phrases: readonly string[], by: string | null
 
 function withReason(text: string, reason: string | null): string {
   return reason === null ? text : `${text}: ${reason}`;
+}
+
+export function runEvent(entries: readonly AuditEntry[]): EventContent | null {
+  const run = entries.find((entry) => entry.type === 'run');
+  if (run === undefined) return null;
+  const { id, unit, machine, program } = run;
+  const { by, at: time = null } = run.origin;
+  const text = `${by} runs ${program === null ? unit : `${printable(program)} in a copy of ${unit}`}`;
+  return {
+    type: 'run-begun',
+    time,
+    unit,
+    machine,
+    by,
+    reason: null,
+    text,
+    details: { id, program },
+  };
 }

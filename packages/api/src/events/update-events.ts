@@ -1,12 +1,11 @@
 import { formatTimeSpan } from '@muster/core';
-import type { RecordChange } from '@muster/core';
 import { transition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
+import { emptyEventFields } from './event-parts.ts';
+import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when the settings of the group are as before. */
-export function updatesEvent(
-  change: Extract<RecordChange, { readonly type: 'updates' }>,
-): EventContent | null {
+export function updatesEvent(change: RecordChangeOf<'updates'>): EventContent | null {
   const { group, before, after } = change;
   const details = transition(
     change,
@@ -14,13 +13,7 @@ export function updatesEvent(
       return { name, slots, zone, window, settleMs, isPaused: paused !== undefined };
     },
   );
-  const common = {
-    type: 'updates-changed',
-    unit: null,
-    machine: null,
-    reason: null,
-    details,
-  } as const;
+  const common = { ...emptyEventFields, type: 'updates-changed', details } as const;
   const updates = `the updates of the group ${group}`;
   if (after === null) return { ...common, time: null, by: null, text: `${updates} are off` };
   if (before !== null && details.changed.length === 0) return null;

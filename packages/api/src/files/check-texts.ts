@@ -11,7 +11,7 @@ import {
   readSources,
 } from '@muster/core/files';
 import { assertOptionsHeeded } from '../http/assert-heeded.ts';
-import { UnitsRefusedError } from '../http/http-error.ts';
+import { assertNoUnitProblems, unitProblem } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
 import { assertOutsiders } from '../limits/trespass.ts';
 
@@ -45,7 +45,7 @@ export function checkText(file: UnitFile, name: string): ReturnType<typeof check
  * @throws {UnitsRefusedError}
  */
 export function assertSourcesBound({ files }: ClusterSnapshot, texts: readonly NewText[]): void {
-  refuseIfAny(unboundProblems(texts.filter(({ hash }) => !files.has(hash))));
+  assertNoUnitProblems(unboundProblems(texts.filter(({ hash }) => !files.has(hash))));
 }
 
 /** Like `assertSourcesBound`. It reads the cluster only if a text has a problem. */
@@ -64,14 +64,14 @@ export async function holdTrees(units: UnitRegistry, texts: readonly NewText[]):
   if (naming.length === 0) return;
   const missing = await units.trees.storeTexts(new Map(naming.map((t) => [t.hash, t.file])));
   if (missing.length === 0) return;
-  refuseIfAny(
+  assertNoUnitProblems(
     naming.flatMap(({ name, file }) => {
       const digest = missing.find((each) => file.includes(each));
       if (digest === undefined) return [];
       const bound = factsOf(name, file).trees.find((each) => each.digest === digest);
       const place = bound === undefined ? digest : placeOf(bound);
       const reason = `the cluster does not have the files for ${place}: musterctl has to send them first`;
-      return problem(name, { status: 409, code: 'tree-missing', reason });
+      return unitProblem(name, 'tree-missing', reason, { status: 409 });
     }),
   );
 }
@@ -94,7 +94,7 @@ function unboundProblems(texts: readonly NewText[]): UnitProblem[] {
   return texts.flatMap(({ name, hash, file }) => {
     if (!reasons.has(hash)) reasons.set(hash, whyUnbound(name, file));
     const reason = reasons.get(hash) ?? null;
-    return reason === null ? [] : problem(name, { status: 400, code: 'unit-file', reason });
+    return reason === null ? [] : unitProblem(name, 'unit-file', reason);
   });
 }
 
@@ -117,12 +117,4 @@ function whyUnbound(name: string, text: string): string | null {
   const source = readSources(file).sources.find(counts);
   if (fault !== undefined || source === undefined) return fault ?? null;
   return `${lineAt(file, source.index)} needs files that were not sent: this client is too old for that, so use a musterctl of the cluster's version`;
-}
-
-function problem(name: string, why: Pick<UnitProblem, 'status' | 'code' | 'reason'>): UnitProblem {
-  return { name, ...why, message: `unit "${name}": ${why.reason}`, line: null };
-}
-
-function refuseIfAny([first, ...rest]: readonly UnitProblem[]): void {
-  if (first !== undefined) throw new UnitsRefusedError([first, ...rest]);
 }

@@ -4,22 +4,22 @@ import { selectedFiles, selectFiles, treeLimits } from '@muster/core/files';
 import type { Digest, Manifest, TreeStore } from '@muster/core/files';
 import { treeDigest, treeQuery, uploadQuery } from '@muster/protocol/schemas/tree-schemas';
 import { noteForAudit } from '../http/audit.ts';
+import type { Caller } from '../http/caller.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import type { HandlersOf } from '../http/router.ts';
+import { StreamLimit } from '../http/stream-limit.ts';
 import { Transfer } from '../http/transfer.ts';
-import { answersFrom } from '../lists/answer-list.ts';
+import { snapshotHandler } from '../lists/answer-list.ts';
 import { checkBody, checkQuery } from '../v1/check-body.ts';
 import { askInTurn } from './ask-in-turn.ts';
 import type { Question } from './ask-in-turn.ts';
-import { FileStreams } from './file-streams.ts';
 import { holdersOf, receiversOf } from './holders.ts';
 import { awaitKeepers, keepTree, noKeeper } from './keep-tree.ts';
 import type { fileOperations } from './operations.ts';
-import { claimedBy, renderOwnTrees } from './own-trees.ts';
-import { renderTree, renderTrees } from './render-trees.ts';
+import { claimedBy, renderOwnTrees, renderTree, renderTrees } from './render-trees.ts';
 
 /** One request about the content of a tree. */
 interface TreeRequest extends ApiContext {
@@ -37,7 +37,6 @@ const maxCountedBytes = 16 * 1024 ** 2;
 const entryBytes = 256;
 
 export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperations> {
-  const { list } = answersFrom(context);
   const streams = new FileStreams();
   const transferring = (answer: (request: TreeRequest) => Promise<void>) => (exchange: Exchange) =>
     Transfer.run(exchange, context.clock, (transfer) => {
@@ -50,12 +49,14 @@ export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperati
     });
   return {
     '/v1/trees': {
-      GET: list((snapshot, { caller: { project } }) =>
+      GET: snapshotHandler(context, (snapshot, { caller: { project } }) =>
         project === undefined ? renderTrees(snapshot) : renderOwnTrees(snapshot, project),
       ),
     },
     '/v1/trees/{digest}': {
-      GET: list((snapshot, exchange) => renderTree(snapshot, readDigest(exchange))),
+      GET: snapshotHandler(context, (snapshot, exchange) =>
+        renderTree(snapshot, readDigest(exchange)),
+      ),
       PUT: transferring(putTree),
     },
     '/v1/trees/{digest}/manifest': { GET: transferring(sendManifest) },
@@ -182,4 +183,32 @@ function assertFits(length: number): void {
     'too-large',
     `the manifest has more than ${maxPackedManifestBytes} bytes`,
   );
+}
+
+const maxStreams = 4;
+
+/**
+ * Limits the streams of files that this machine sends. A reader may be slow for hours. So workers have
+ * a limit of their own and cannot hold up a keeper, and one worker cannot hold up all the others.
+ */
+export class FileStreams {
+  readonly #toOthers = new StreamLimit(maxStreams, 'streams of files', 'busy');
+  readonly #toWorkers = new StreamLimit(maxStreams, 'streams of files to workers', 'busy');
+  readonly #byWorker = new Map<string, StreamLimit>();
+  readonly #toDeployers = new StreamLimit(maxStreams / 2, 'streams of files to deployers', 'busy');
+
+  /** Deployers get only a part of the streams. That includes those which another machine sends. */
+  admit({ role }: Caller, request: () => Promise<void>): Promise<void> {
+    return role === 'deployer' ? this.#toDeployers.run(request) : request();
+  }
+
+  /** Runs a stream until it ends. @throws {HttpError} `busy` when a limit is reached */
+  run({ role, name }: Caller, stream: () => Promise<void>): Promise<void> {
+    if (role !== 'worker') return this.#toOthers.run(stream);
+    const own =
+      this.#byWorker.get(name) ??
+      new StreamLimit(maxStreams - 1, 'streams of files to this worker', 'busy');
+    this.#byWorker.set(name, own);
+    return own.run(() => this.#toWorkers.run(stream));
+  }
 }

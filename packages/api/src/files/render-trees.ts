@@ -3,6 +3,7 @@ import type { ClusterSnapshot } from '@muster/core';
 import { mayHaveTrees } from '@muster/core/files';
 import type { Digest, Tree } from '@muster/core/files';
 import type { TreeBody, TreesBody } from '@muster/protocol';
+import { ownsName, ownTrees } from '../access/deployer-rights.ts';
 import { holdersOf, isKeeper, isKept, keepersWith } from './holders.ts';
 
 type Use = TreesBody['trees'][number]['usedBy'][number];
@@ -68,4 +69,28 @@ function usesOf(snapshot: ClusterSnapshot): Map<Digest, Map<string, Use>> {
 
 function inOrder<T>(byKey: ReadonlyMap<string, T>): T[] {
   return [...byKey].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, value]) => value);
+}
+
+/**
+ * musterctl takes a tree instead of a URL if the tree has that URL's key, which nobody can verify. So a
+ * deployer's keys count only in its project. It could otherwise put a program into an admin's unit.
+ */
+export function claimedBy(project: string | undefined, keys: readonly string[]): readonly string[] {
+  return project === undefined ? keys : keys.map((key) => `${project}:${key.slice(-64)}`);
+}
+
+/** A unit can mount any tree whose digest it names, so a deployer does not learn those of others. */
+export function renderOwnTrees(snapshot: ClusterSnapshot, project: string): TreesBody {
+  const all = renderTrees(snapshot);
+  const own = ownTrees(snapshot, project);
+  const trees = all.trees
+    .filter(({ digest }) => own.has(digest))
+    .map((tree) => ({
+      ...tree,
+      downloads: tree.downloads
+        .filter((key) => !key.includes(':') || key.startsWith(`${project}:`))
+        .map((key) => key.slice(-64)),
+      usedBy: tree.usedBy.filter(({ unit }) => ownsName(snapshot, project, unit)),
+    }));
+  return { ...all, trees };
 }

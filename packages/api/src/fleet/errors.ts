@@ -1,13 +1,12 @@
-import type { ServerResponse } from 'node:http';
 import {
   MusterError,
   StoreFullError,
   StoreUnavailableError,
   StoreUntrustedError,
 } from '@muster/core';
-import { sendJson, statusOf } from '../http/exchange.ts';
+import { statusOf } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import type { FleetErrorBody } from './entities.ts';
+import type { FleetErrorBody } from './rows.ts';
 
 /** Makes an error response with fleet's text. @param message - '' where fleet sends none */
 export function refusal(
@@ -18,18 +17,9 @@ export function refusal(
   return new HttpError(status, 'fleet', message, { headers });
 }
 
-/** Like `sendError`, in fleet's format. */
-export function sendFleetError(res: ServerResponse, error: unknown): void {
-  if (res.headersSent) {
-    res.destroy();
-    return;
-  }
-  const { status } = statusOf(error);
-  const body: FleetErrorBody = { error: { code: status, message: messageOf(error) } };
-  if (error instanceof HttpError) {
-    for (const [name, value] of Object.entries(error.headers)) res.setHeader(name, value);
-  }
-  sendJson(res, status, body);
+/** Renders an error in the format of fleet's API. */
+export function fleetErrorBody(error: unknown): FleetErrorBody {
+  return { error: { code: statusOf(error).status, message: messageOf(error) } };
 }
 
 function messageOf(error: unknown): string {

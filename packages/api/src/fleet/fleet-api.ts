@@ -2,15 +2,15 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { checkUnitName, InvalidInputError, templateOf } from '@muster/core';
 import type { Clock, ClusterSnapshot, DesiredState, Revision, UnitDetail } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
-import { heededChanges } from '../changes/heeded-changes.ts';
+import { heededChanges } from '../changes/failed-file.ts';
 import { admitText, whileHeld } from '../files/check-texts.ts';
+import { originOf } from '../http/caller.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { originOf } from '../http/origin.ts';
 import { parseJson, readBody } from '../http/request-body.ts';
 import { catchUpMs, retryOnConflict } from '../http/retry.ts';
 import { metadataAfter, writeMetadata } from '../machines/write-metadata.ts';
-import { deriveCurrentState } from '../render/current-state.ts';
+import { deriveCurrentState, recordsOfDetail } from '../render/current-state.ts';
 import { writeClaiming } from '../routes/claim-hosts.ts';
 import { destroyUnits } from '../units/destroy-units.ts';
 import type { LiveStateOptions } from '../units/live-states.ts';
@@ -30,7 +30,6 @@ import { readMetadataOps, readPutBody } from './read-body.ts';
 import type { ReadBody } from './read-body.ts';
 import {
   machineRows,
-  recordsOf,
   renderRow,
   renderState,
   renderUnit,
@@ -199,7 +198,7 @@ export class FleetApi {
   }
 
   #shownState(detail: UnitDetail, { unit, currentState }: UnitRow): DesiredState | null {
-    const isDone = deriveCurrentState(recordsOf(detail)) === 'loaded';
+    const isDone = deriveCurrentState(recordsOfDetail(detail)) === 'loaded';
     const { name, modRevision } = unit;
     return this.#lowered.show(name, { modRevision, currentState, isDone });
   }

@@ -1,4 +1,5 @@
 import { quoted } from '@muster/protocol/schemas/quoted';
+import type { Permission } from '../http/permission.ts';
 
 /** fleet serves the same resources under two prefixes. `/v1-alpha` is the older one. */
 const prefixes = ['/fleet/v1', '/v1-alpha'] as const;
@@ -95,4 +96,12 @@ function cleaned(path: string): string {
   }
   const isDirectory = ['', '.', '..'].includes(segments.at(-1) ?? '') && kept.length > 0;
   return `/${kept.join('/')}${isDirectory ? '/' : ''}`;
+}
+
+/** fleet's list of units contains their files, so it is for admins. */
+const forReaders: readonly FleetTarget['type'][] = ['discovery', 'machines', 'states', 'state'];
+
+export function fleetPermission(method: string, { type }: FleetTarget): Permission {
+  if (['PUT', 'DELETE', 'PATCH'].includes(method)) return { changesUnits: true };
+  return method === 'GET' && forReaders.includes(type) ? { roles: ['reader'] } : {};
 }

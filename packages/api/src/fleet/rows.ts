@@ -9,10 +9,14 @@ import type {
   UnitState,
 } from '@muster/core';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
-import { doesAnswer, holders } from '../render/current-state.ts';
+import {
+  doesAnswer,
+  holders,
+  recordsInSnapshot,
+  recordsOfDetail,
+} from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
 import { fleetCurrentState } from './current-state.ts';
-import type { FleetMachine, FleetUnit, FleetUnitState } from './entities.ts';
 import type { RowKey } from './page-token.ts';
 
 /**
@@ -53,13 +57,9 @@ const none: ReadonlyMap<string, never> = new Map<string, never>();
 
 /** All units, sorted by name. */
 export function unitRows(snapshot: ClusterSnapshot): UnitRow[] {
-  const rows: UnitRow[] = [];
-  for (const unit of snapshot.units.values()) {
-    const assignments = snapshot.assignments.get(unit.name) ?? none;
-    const states = snapshot.states.get(unit.name) ?? none;
-    const file = snapshot.files.get(unit.hash) ?? null;
-    rows.push(unitRow({ unit, assignments, states }, file));
-  }
+  const rows = [...snapshot.units.values()].map((unit) =>
+    unitRow(recordsInSnapshot(snapshot, unit), snapshot.files.get(unit.hash) ?? null),
+  );
   return inOrder(rows);
 }
 
@@ -89,7 +89,7 @@ export function machineRows(snapshot: ClusterSnapshot): MachineRow[] {
 }
 
 export function unitRowOf(detail: UnitDetail): UnitRow {
-  return unitRow(recordsOf(detail), detail.file);
+  return unitRow(recordsOfDetail(detail), detail.file);
 }
 
 /**
@@ -97,7 +97,7 @@ export function unitRowOf(detail: UnitDetail): UnitRow {
  * unit, else from the first machine by id; null: there is none.
  */
 export function stateRowOf(detail: UnitDetail): StateRow | null {
-  const records = recordsOf(detail);
+  const records = recordsOfDetail(detail);
   const current = holders(records)
     .filter((each) => doesAnswer(records.states.get(each.machine), each))
     .map(({ machine }) => machine)
@@ -171,14 +171,6 @@ function renderMachine({ machine, metadata }: MachineRow): FleetMachine {
   };
 }
 
-export function recordsOf({ unit, assignments, states }: UnitDetail): UnitRecords {
-  return {
-    unit,
-    assignments: new Map(assignments.map((each) => [each.machine, each])),
-    states: new Map(states.map((state) => [state.machine, state])),
-  };
-}
-
 /** In fleet's API a global unit has no machine and is always `inactive`. */
 function unitRow(records: UnitRecords, file: string | null): UnitRow {
   const { unit } = records;
@@ -196,4 +188,40 @@ function unitRow(records: UnitRecords, file: string | null): UnitRow {
 
 function inOrder<T extends Row>(rows: T[]): T[] {
   return rows.sort((a, b) => compareKeys(keyOf(a), keyOf(b)));
+}
+
+/** The JSON bodies of fleet's API. Empty fields are omitted. */
+
+interface FleetOption {
+  readonly section: string;
+  readonly name: string;
+  readonly value: string;
+}
+
+export interface FleetUnit {
+  readonly currentState?: DesiredState;
+  readonly desiredState: DesiredState;
+  readonly machineID?: string;
+  readonly name: string;
+  readonly options?: readonly FleetOption[];
+}
+
+export interface FleetUnitState {
+  /** SHA-1 in hex. fleetctl shortens it to 7 digits and crashes if there are fewer. */
+  readonly hash?: string;
+  readonly machineID: string;
+  readonly name: string;
+  readonly systemdActiveState: string;
+  readonly systemdLoadState: string;
+  readonly systemdSubState: string;
+}
+
+export interface FleetMachine {
+  readonly id: string;
+  readonly metadata?: Metadata;
+  readonly primaryIP?: string;
+}
+
+export interface FleetErrorBody {
+  readonly error: { readonly code: number; readonly message: string };
 }

@@ -12,8 +12,8 @@ import type {
 } from '@muster/core';
 import type { TreeStore } from '@muster/core/files';
 import type { KeptFileStore, ServerSurvey, TurnPlan } from '@muster/core/recovery';
+import { originOf } from './caller.ts';
 import type { Exchange } from './exchange.ts';
-import { originOf } from './origin.ts';
 import type { PeerContext } from './peers.ts';
 
 /** Finds out how the servers and the members of etcd are. */

@@ -4,8 +4,9 @@ import { HistoryCompactedError, MusterError } from '@muster/core';
 import type { ErrorBody } from '@muster/protocol';
 import type { Caller } from './caller.ts';
 import { HttpError, UnitsRefusedError } from './http-error.ts';
-import { toJson } from './response-cache.ts';
+import type { UnitProblem } from './http-error.ts';
 import type { BodyMemoryLimit } from './request-body.ts';
+import { toJson } from './response-cache.ts';
 
 /** Counts the bytes that a project is about to store. */
 export interface Budget {
@@ -92,36 +93,30 @@ export function endWithClient({ socket }: IncomingMessage, res: ServerResponse):
 }
 
 /** Sends an error response. If a part of another response is already sent, cuts the connection. */
-export function sendError(res: ServerResponse, error: unknown): void {
-  if (res.headersSent) {
-    res.destroy();
-    return;
-  }
-  const { status, code } = statusOf(error);
-  const isExpected = error instanceof MusterError;
-  const message = isExpected ? error.message : 'something went wrong inside musterd; see its log';
-  const units =
-    error instanceof UnitsRefusedError
-      ? error.units.map(({ name, code: why, message: text, reason, line, rule }) => {
-          return {
-            name,
-            code: why,
-            message: text,
-            reason,
-            line,
-            ...(rule === undefined ? {} : { rule }),
-          };
-        })
-      : undefined;
-  const more = {
-    ...(units === undefined ? {} : { units }),
-    ...(error instanceof HistoryCompactedError ? { oldest: error.oldest } : {}),
-  };
-  const body: ErrorBody = { error: { code, message, ...more } };
+export function sendError(
+  res: ServerResponse,
+  error: unknown,
+  bodyOf: (error: unknown) => unknown = errorBody,
+): void {
+  if (res.headersSent) return void res.destroy();
   if (error instanceof HttpError) {
     for (const [name, value] of Object.entries(error.headers)) res.setHeader(name, value);
   }
-  sendJson(res, status, body);
+  sendJson(res, statusOf(error).status, bodyOf(error));
+}
+
+function errorBody(error: unknown): ErrorBody {
+  const isExpected = error instanceof MusterError;
+  const message = isExpected ? error.message : 'something went wrong inside musterd; see its log';
+  const more = {
+    ...(error instanceof UnitsRefusedError ? { units: error.units.map(renderProblem) } : {}),
+    ...(error instanceof HistoryCompactedError ? { oldest: error.oldest } : {}),
+  };
+  return { error: { code: statusOf(error).code, message, ...more } };
+}
+
+function renderProblem({ name, code, message, reason, line, rule }: UnitProblem) {
+  return { name, code, message, reason, line, ...(rule === undefined ? {} : { rule }) };
 }
 
 /** The HTTP status and the error code for an exception. Unexpected exceptions become 500. */

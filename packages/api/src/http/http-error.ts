@@ -46,3 +46,18 @@ export class UnitsRefusedError extends HttpError {
     this.units = units;
   }
 }
+
+/** Builds the problem of one unit, with a message that puts the unit's name before the reason. */
+export function unitProblem(
+  name: string,
+  code: string,
+  reason: string,
+  { status = 400, line = null }: Partial<Pick<UnitProblem, 'status' | 'line'>> = {},
+): UnitProblem {
+  const message = `unit "${name}": ${line === null ? '' : `line ${line}: `}${reason}`;
+  return { name, status, code, message, reason, line };
+}
+
+export function assertNoUnitProblems([first, ...rest]: readonly UnitProblem[]): void {
+  if (first !== undefined) throw new UnitsRefusedError([first, ...rest]);
+}

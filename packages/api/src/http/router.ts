@@ -25,19 +25,21 @@ export interface RouteMatch {
  */
 export function matchRoute(routes: readonly Route[], method: string, path: string): RouteMatch {
   const segments = path.split('/');
-  for (const route of routes) {
-    const params = matchPath(route.path.split('/'), segments);
-    if (params === null) continue;
-    // HEAD is handled like GET. Node omits the body of the response.
-    const effectiveMethod = method === 'HEAD' ? 'GET' : method;
-    const found = Object.entries(route.methods).find(([known]) => known === effectiveMethod);
-    if (found !== undefined) return { handler: found[1], params };
-    const allowed = Object.keys(route.methods).join(', ');
-    throw new HttpError(405, 'method', `${method} is not supported here, only ${allowed}`, {
-      headers: { Allow: allowed },
-    });
+  const route = routes.find((each) => matches(each.path.split('/'), segments));
+  if (route === undefined)
+    throw new HttpError(404, 'no-such-path', `there is nothing at ${shorten(path)}`);
+  const params: Record<string, string> = {};
+  for (const [i, part] of route.path.split('/').entries()) {
+    if (part.startsWith('{')) params[part.slice(1, -1)] = decode(segments[i] ?? '');
   }
-  throw new HttpError(404, 'no-such-path', `there is nothing at ${shorten(path)}`);
+  // HEAD is handled like GET. Node omits the body of the response.
+  const effectiveMethod = method === 'HEAD' ? 'GET' : method;
+  const found = Object.entries(route.methods).find(([known]) => known === effectiveMethod);
+  if (found !== undefined) return { handler: found[1], params };
+  const allowed = Object.keys(route.methods).join(', ');
+  throw new HttpError(405, 'method', `${method} is not supported here, only ${allowed}`, {
+    headers: { Allow: allowed },
+  });
 }
 
 /** Returns the pattern of the first route that matches the path, or null. */
@@ -52,18 +54,6 @@ function matches(pattern: readonly string[], segments: readonly string[]): boole
   return pattern.every((part, i) =>
     part.startsWith('{') ? segments[i] !== '' : part === segments[i],
   );
-}
-
-function matchPath(
-  pattern: readonly string[],
-  segments: readonly string[],
-): Record<string, string> | null {
-  if (!matches(pattern, segments)) return null;
-  const params: Record<string, string> = {};
-  for (const [i, part] of pattern.entries()) {
-    if (part.startsWith('{')) params[part.slice(1, -1)] = decode(segments[i] ?? '');
-  }
-  return params;
 }
 
 function decode(segment: string): string {

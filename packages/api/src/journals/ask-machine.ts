@@ -1,4 +1,5 @@
 import { isTooOld } from '@muster/client';
+import { linkSignals } from '@muster/core';
 import { splitLines } from '@muster/protocol';
 import type { LocalJournalLine } from '@muster/protocol';
 import { localJournalLine } from '@muster/protocol/schemas/journal-schemas';
@@ -52,9 +53,9 @@ async function* remoteJournal(
   const { machines } = (await units.cluster()).snapshot();
   const apiUrl = apiUrlOf(machine, machines.get(machine) ?? null);
   signal.throwIfAborted();
-  const call = new AbortController();
-  const end = (): void => call.abort();
-  signal.addEventListener('abort', end);
+  const ended = new AbortController();
+  const end = (): void => ended.abort();
+  const call = linkSignals([signal, ended.signal]);
   // The time in which a slow reader holds the answer up is no silence of the machine.
   let waitsSince: number | null = clock.monotonic();
   const endWhenSilent = async (): Promise<void> => {
@@ -90,7 +91,6 @@ async function* remoteJournal(
     if (!call.signal.aborted && error instanceof HttpError) throw error;
     throw new HttpError(502, 'machine-silent', 'it does not answer', { cause: error });
   } finally {
-    signal.removeEventListener('abort', end);
     end();
   }
 }

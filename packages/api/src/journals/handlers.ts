@@ -1,10 +1,13 @@
 import { setMaxListeners } from 'node:events';
-import type { Clock } from '@muster/core';
+import type { Clock, ClusterSnapshot } from '@muster/core';
+import type { JournalPosition, JournalRequest } from '@muster/protocol';
 import { journalRequest } from '@muster/protocol/schemas/journal-schemas';
+import { ownsName, wasOn } from '../access/deployer-rights.ts';
 import { confinedContext } from '../http/confined-context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendStream } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
+import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
@@ -12,7 +15,6 @@ import { checkBody } from '../v1/check-body.ts';
 import { localJournal } from './local-journal.ts';
 import { mergedJournal } from './merged-journal.ts';
 import type { journalOperations } from './operations.ts';
-import { ownJournal } from './own-journal.ts';
 
 const aliveEveryMs = 1000;
 
@@ -72,4 +74,31 @@ async function sendLines(
   };
   const head = { status: 200, contentType: 'application/x-ndjson', follow: true };
   await Promise.all([showLife(), sendStream(exchange, open(ended.signal), head).finally(end)]);
+}
+
+/**
+ * Narrows a deployer's request to its project. The positions of a resumed journal name units, too.
+ * Units of other projects are dropped and not refused, because a unit may have been destroyed since.
+ */
+export function ownJournal(
+  snapshot: ClusterSnapshot,
+  project: string,
+  request: JournalRequest,
+): JournalRequest {
+  if ((request.project ?? project) !== project) {
+    throw new HttpError(403, 'forbidden', `a deployer of ${project} reads only its journals`);
+  }
+  const { resume } = request;
+  if (resume === undefined) return { ...request, project };
+  const positions = resume.positions.flatMap((position) => {
+    const narrow = (part: JournalPosition['added']): JournalPosition['added'] => {
+      const units = (part?.units ?? []).filter(
+        (unit) => ownsName(snapshot, project, unit) && wasOn(snapshot, unit, position.machine),
+      );
+      return part === null || units.length === 0 ? null : { ...part, units };
+    };
+    const followed = narrow(position.followed);
+    return followed === null ? [] : { ...position, followed, added: narrow(position.added) };
+  });
+  return { ...request, project, resume: { ...resume, positions } };
 }

@@ -3,7 +3,7 @@ import type { ClusterSnapshot } from '@muster/core';
 import { confineUnit } from '@muster/core/confinement';
 import type { ProjectLimits, Refusal } from '@muster/core/confinement';
 import type { ProjectRequest } from '@muster/protocol';
-import { HttpError, UnitsRefusedError } from '../http/http-error.ts';
+import { assertNoUnitProblems, HttpError, unitProblem } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
 import { liveFiles } from './live-files.ts';
 import { overQuota, usedBy } from './quota.ts';
@@ -41,12 +41,10 @@ export function confineUnits(
     problems.push(...refusals.map(problemOf));
     return text === null ? [] : { ...unit, file: text };
   });
-  const [first, ...rest] = problems;
-  if (first !== undefined) throw new UnitsRefusedError([first, ...rest]);
+  assertNoUnitProblems(problems);
   return confined;
 }
 
-function problemOf({ code: rule, unit: name, line, message: reason }: Refusal): UnitProblem {
-  const message = `unit "${name}": ${line === null ? '' : `line ${line}: `}${reason}`;
-  return { name, status: 400, code: 'unit-file', rule, message, reason, line };
+function problemOf({ code: rule, unit, line, message }: Refusal): UnitProblem {
+  return { ...unitProblem(unit, 'unit-file', message, { line }), rule };
 }

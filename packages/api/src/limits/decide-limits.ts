@@ -9,7 +9,7 @@ import {
   readMark,
   sandboxLimitsIn,
 } from '@muster/core/confinement';
-import type { ProjectLimits } from '@muster/core/confinement';
+import type { ProjectLimits, StoredLimits } from '@muster/core/confinement';
 import type { LimitsRequest } from '@muster/protocol';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { assertHeeded } from '../http/assert-heeded.ts';
@@ -18,7 +18,6 @@ import { liveFiles } from './live-files.ts';
 import type { UnitText } from './live-files.ts';
 import { nextLimits, sharedPorts } from './next-limits.ts';
 import { overQuota, sums, usedBy } from './quota.ts';
-import { storedLimits } from './stored-limits.ts';
 import { trespassOf } from './trespass.ts';
 
 /** Decides whether a project can have these limits in this cluster. Pure. @throws {MusterError} */
@@ -158,4 +157,12 @@ function warningsOf(
       `the deployers of ${project} can read and replace these credentials: ${some(credentials)}`,
     );
   return warnings;
+}
+
+/** Returns null for a project that is not confined. @throws {HttpError} 409 if the record is damaged */
+export function storedLimits(snapshot: ClusterSnapshot, project: string): StoredLimits | null {
+  const limits = limitsIn(snapshot).get(project);
+  if (limits !== null) return limits ?? null;
+  const message = `the record limits/${project} does not parse: mend it with etcdctl`;
+  throw new HttpError(409, 'refused', message);
 }

@@ -8,7 +8,7 @@ import type { Exchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { answersFrom } from '../lists/answer-list.ts';
+import { snapshotHandler } from '../lists/answer-list.ts';
 import { checkBody } from '../v1/check-body.ts';
 import type { limitsOperations } from './operations.ts';
 import { renderAllLimits } from './render-limits.ts';
@@ -19,7 +19,7 @@ export function limitsHandlers(
   access: ClusterAccess | undefined,
 ): HandlersOf<typeof limitsOperations> {
   return {
-    '/v1/limits': { GET: answersFrom(context).list(renderAllLimits) },
+    '/v1/limits': { GET: snapshotHandler(context, renderAllLimits) },
     '/v1/limits/{project}': {
       PATCH: async (exchange) => {
         const project = projectIn(exchange);

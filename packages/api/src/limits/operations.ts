@@ -1,15 +1,13 @@
 import * as schemas from '@muster/protocol/schemas/limits-schemas';
-import { listQuery } from '@muster/protocol/schemas/queries';
+import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
 export const limitsOperations = {
   '/v1/limits': {
-    GET: {
-      roles: ['reader'],
-      summary: 'The limits of all confined projects, and what these use.',
-      query: listQuery,
-      answers: { 200: schemas.limitsAnswer },
-    },
+    GET: snapshotOperation(
+      'The limits of all confined projects, and what these use.',
+      schemas.limitsAnswer,
+    ),
   },
   '/v1/limits/{project}': {
     PATCH: {

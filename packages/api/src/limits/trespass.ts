@@ -2,7 +2,7 @@ import { factsOf, parseIfValid } from '@muster/core';
 import type { UnitFacts, UnitRegistry, UnitWrite } from '@muster/core';
 import { ownDirectories, ownerOf, prefixOf, readMark } from '@muster/core/confinement';
 import type { ProjectLimits } from '@muster/core/confinement';
-import { UnitsRefusedError } from '../http/http-error.ts';
+import { assertNoUnitProblems } from '../http/http-error.ts';
 import type { UnitText } from './live-files.ts';
 
 type Owners = ReadonlyMap<string, Pick<ProjectLimits, 'ports' | 'hosts'> | null>;
@@ -73,10 +73,10 @@ export async function assertOutsiders(
 ): Promise<void> {
   if (writes.length === 0) return;
   const owners = await registry.projects.limits();
-  const [first, ...rest] = writes.flatMap(({ name, set }) => {
+  const problems = writes.flatMap(({ name, set }) => {
     const reason = set && outsiderProblem(owners, { name, text: set.file });
     if (reason === null) return [];
     return { name, status: 409, code: 'confined', message: reason, reason, line: null } as const;
   });
-  if (first !== undefined) throw new UnitsRefusedError([first, ...rest]);
+  assertNoUnitProblems(problems);
 }

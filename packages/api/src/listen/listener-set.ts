@@ -11,7 +11,7 @@ import { createServer as createHttpsServer } from 'node:https';
 import type { Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { createSecureContext } from 'node:tls';
-import { InvalidInputError, messageOf } from '@muster/core';
+import { InvalidInputError, messageOf, Mutex } from '@muster/core';
 import type { Log } from '@muster/core';
 import { markAsReader } from '../http/caller.ts';
 import { answerMalformedRequests } from '../http/malformed-requests.ts';
@@ -79,8 +79,7 @@ export class ListenerSet {
   /** Responses that are not complete yet. */
   readonly #openResponses = new Set<ServerResponse>();
   #isClosed = false;
-  /** The latest call of `set`. Calls run one after the other. */
-  #lastChange: Promise<unknown> = Promise.resolve();
+  readonly #changes = new Mutex();
 
   constructor(options: ListenerSetOptions) {
     this.#options = options;
@@ -102,9 +101,7 @@ export class ListenerSet {
    */
   set(addresses: readonly string[], options: ListenOptions): Promise<readonly string[]> {
     const wanted = addresses.map(parseListenAddress);
-    const turn = this.#lastChange.then(() => this.#set(wanted, options));
-    this.#lastChange = turn.catch(() => undefined);
-    return turn;
+    return this.#changes.run(() => this.#set(wanted, options));
   }
 
   /**
@@ -114,7 +111,7 @@ export class ListenerSet {
    */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#lastChange;
+    await this.#changes.idle();
     const listeners = [...this.#listeners.values()];
     this.#listeners = new Map();
     for (const res of this.#openResponses) {

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import {
   chmodSync,
   chownSync,
@@ -156,27 +157,14 @@ export class Listener {
     this.#address = { type: 'tcp', host, port: realPort };
   }
 
-  #listening(listen: (server: Server) => void, shown: string): Promise<void> {
-    const server = this.#server;
-    return new Promise((resolve, reject) => {
-      const settle = (end: () => void): void => {
-        server.off('error', onError);
-        server.off('listening', onListening);
-        end();
-      };
-      const fail = (cause: unknown): void => {
-        reject(new InvalidInputError(`cannot listen on ${shown}: ${messageOf(cause)}`, { cause }));
-      };
-      const onError = (cause: Error): void => settle(() => fail(cause));
-      const onListening = (): void => settle(resolve);
-      server.once('error', onError);
-      server.once('listening', onListening);
-      try {
-        listen(server);
-      } catch (cause) {
-        settle(() => fail(cause));
-      }
-    });
+  async #listening(listen: (server: Server) => void, shown: string): Promise<void> {
+    try {
+      // Node reports the result in a later tick, so the listener can be added afterwards.
+      listen(this.#server);
+      await once(this.#server, 'listening');
+    } catch (cause) {
+      throw new InvalidInputError(`cannot listen on ${shown}: ${messageOf(cause)}`, { cause });
+    }
   }
 }
 

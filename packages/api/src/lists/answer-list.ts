@@ -1,10 +1,12 @@
+import { promisify } from 'node:util';
+import { gzip } from 'node:zlib';
 import type { Clock, ClusterSnapshot, UnitRegistry } from '@muster/core';
+import { sendJsonText } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { ResponseCache, toJson } from '../http/response-cache.ts';
+import { readRevisionQuery } from '../v1/read-request.ts';
 import { ListHistory } from './list-history.ts';
 import { silenceOf, snapshotFor } from './list-snapshot.ts';
-import { readRevisionQuery } from '../v1/read-request.ts';
-import { sendList } from './send-list.ts';
 
 type RenderFor = (snapshot: ClusterSnapshot, exchange: Exchange) => object;
 type Answer = (exchange: Exchange) => Promise<void>;
@@ -15,12 +17,10 @@ interface Context {
 }
 
 /** Creates handlers that answer from a snapshot, and say since when the store is silent. */
-export function answersFrom(context: Context): { readonly list: (render: RenderFor) => Answer } {
-  return {
-    list: (render) => async (exchange) => {
-      const body = render(await snapshotFor(exchange, context), exchange);
-      await sendList(exchange, toJson({ ...body, ...(await silenceOf(context)) }));
-    },
+export function snapshotHandler(context: Context, render: RenderFor): Answer {
+  return async (exchange) => {
+    const body = render(await snapshotFor(exchange, context), exchange);
+    await sendList(exchange, toJson({ ...body, ...(await silenceOf(context)) }));
   };
 }
 
@@ -71,4 +71,31 @@ const whole = (body: object): object => body;
 function withSilence(text: Buffer, silentSince: number): Buffer {
   const others = text.subarray(0, text.lastIndexOf('}'));
   return Buffer.concat([others, Buffer.from(`,"silentSince":${silentSince}}\n`)]);
+}
+
+const largestPlainBytes = 64 * 1024;
+/** Answers to `?since=` are asked for after each change, and repeat all that is pending. */
+const largestPlainChange = 4 * 1024;
+
+/** The compressed form lives as long as its text, which is kept for one revision. */
+const compressed = new WeakMap<Buffer, Promise<Buffer>>();
+
+/** Sends the JSON text of a list, with gzip if it is long and the client accepts that. */
+export async function sendList({ req, res, query }: Exchange, text: Buffer): Promise<void> {
+  if (text.length <= (query.has('since') ? largestPlainChange : largestPlainBytes))
+    return sendJsonText(res, 200, text);
+  res.setHeader('Vary', 'Accept-Encoding');
+  if (!acceptsGzip(req.headers['accept-encoding'] ?? '')) return sendJsonText(res, 200, text);
+  const compressing = compressed.get(text) ?? promisify(gzip)(text);
+  compressed.set(text, compressing);
+  const body = await compressing;
+  res.setHeader('Content-Encoding', 'gzip');
+  sendJsonText(res, 200, body);
+}
+
+function acceptsGzip(header: string): boolean {
+  return header.split(',').some((entry) => {
+    const [coding, weight = 'q=1'] = entry.split(';').map((part) => part.trim().toLowerCase());
+    return coding === 'gzip' && Number(weight.slice('q='.length)) > 0;
+  });
 }

@@ -1,3 +1,4 @@
+import { linkSignals } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView, UnitRegistry } from '@muster/core';
 import { changeHoldMs } from '@muster/protocol';
 import type { Exchange } from '../http/exchange.ts';
@@ -12,7 +13,8 @@ export async function snapshotFor(
   const revision = readRevisionQuery(query, 'afterRevision');
   const known = readRevisionQuery(query, 'newerThan');
   const view = await units.cluster();
-  if (known > 0) await untilNewer(view, known, { clock, signal });
+  if (known > 0)
+    await waitForView(view, () => revisionOf(view) > known, changeHoldMs, { clock, signal });
   return revision > 0 ? view.atLeast(revision, catchUpMs) : view.snapshot();
 }
 
@@ -26,24 +28,23 @@ export async function silenceOf({
   return silentSince === null ? {} : { silentSince };
 }
 
-/** Resolves after a change, after `changeHoldMs`, or when the client disconnects. */
-async function untilNewer(
+/** Resolves when `isDone` holds, which is checked at each change, or after `timeoutMs` or an abort. */
+export async function waitForView(
   view: ClusterView,
-  known: number,
+  isDone: () => boolean,
+  timeoutMs: number,
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
 ): Promise<void> {
-  const over = new AbortController();
-  const stop = (): void => over.abort();
-  const look = (): void => {
-    if (revisionOf(view) > known) stop();
+  const done = new AbortController();
+  const over = linkSignals([done.signal, signal]);
+  const check = (): void => {
+    if (isDone()) done.abort();
   };
-  const unsubscribe = view.onChange(look);
-  signal.addEventListener('abort', stop, { once: true });
-  if (signal.aborted) stop();
-  look();
-  await clock.sleep(changeHoldMs, over.signal);
+  const unsubscribe = view.onChange(check);
+  check();
+  await clock.sleep(timeoutMs, over.signal);
   unsubscribe();
-  signal.removeEventListener('abort', stop);
+  over.unlink();
 }
 
 /** Infinity ends the wait if there is no snapshot. The answer then says why. */

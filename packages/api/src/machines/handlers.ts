@@ -1,5 +1,7 @@
 import { rowKeys } from '@muster/protocol';
 import type { BrakeStatusBody, MachinesBody, MetadataBody } from '@muster/protocol';
+import { drainQuery } from '@muster/protocol/schemas/queries';
+import { cordonRequest, drainRequest, moveRequest } from '@muster/protocol/schemas/requests';
 import type { ClusterAccess } from '../access/cluster-access.ts';
 import { revokeCertificates } from '../access/revoke.ts';
 import { writerOf } from '../http/context.ts';
@@ -8,10 +10,11 @@ import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { answersFrom, longList } from '../lists/answer-list.ts';
+import { longList, snapshotHandler } from '../lists/answer-list.ts';
 import { renderAbsent, renderBrake } from '../render/absent-machines.ts';
 import { machineObstacle, renderDrain, renderMoves } from '../render/drain.ts';
 import { renderMachines } from '../render/render.ts';
+import { checkBody, checkQuery } from '../v1/check-body.ts';
 import * as read from '../v1/read-request.ts';
 import { renderHomes } from './homes.ts';
 import { renderMachineNames } from './machine-names.ts';
@@ -26,7 +29,6 @@ export function machineHandlers(
   context: ApiContext,
   access?: ClusterAccess,
 ): HandlersOf<typeof machineOperations> {
-  const { list } = answersFrom(context);
   const writer = (exchange: Exchange) => writerOf(exchange, context);
   return {
     '/v1/machines': {
@@ -38,7 +40,7 @@ export function machineHandlers(
     '/v1/machine-names': {
       GET: async (exchange) => {
         const holders = (await access?.registry.follow())?.holders().values() ?? [];
-        await list((s) => renderMachineNames(s, holders))(exchange);
+        await snapshotHandler(context, (s) => renderMachineNames(s, holders))(exchange);
       },
     },
     '/v1/machines/{id}': { DELETE: (exchange) => deleteMachine(exchange, context, access) },
@@ -52,37 +54,40 @@ export function machineHandlers(
     },
     '/v1/machines/{id}/cordon': {
       PUT: async (exchange) => {
-        const request = read.readCordonRequest(await readJson(exchange));
+        const request = checkBody(cordonRequest, await readJson(exchange));
         sendJson(exchange.res, 200, await writeCordon(writer(exchange), idIn(exchange), request));
       },
       DELETE: async (exchange) =>
         sendJson(exchange.res, 200, await writeCordon(writer(exchange), idIn(exchange), null)),
     },
     '/v1/machines/{id}/drain': {
-      GET: list((s, exchange) => {
-        const asked = { machine: idIn(exchange), ...read.readDrainQuery(exchange.query) };
-        const obstacle =
-          drainRefusal(s, asked.machine)?.message ?? machineObstacle(s, asked.machine);
+      GET: snapshotHandler(context, (s, exchange) => {
+        const machine = idIn(exchange);
+        const asked = {
+          machine,
+          isForced: checkQuery(drainQuery, exchange.query).force === 'true',
+        };
+        const obstacle = drainRefusal(s, machine)?.message ?? machineObstacle(s, machine);
         return { ...renderDrain(s, context.explainer, asked), obstacle };
       }),
       PUT: async (exchange) => {
         const machine = idIn(exchange);
-        const request = read.readDrainRequest(await readJson(exchange));
+        const request = checkBody(drainRequest, await readJson(exchange));
         sendJson(exchange.res, 202, await writeDrain(writer(exchange), machine, request));
       },
     },
     '/v1/units/{name}/move': {
       POST: async (exchange) => {
         const name = read.readUnitName(exchange.params['name'] ?? '');
-        const { machine, ...consent } = read.readMoveRequest(await readJson(exchange));
+        const { machine, ...consent } = checkBody(moveRequest, await readJson(exchange));
         const body = await moveUnit(writer(exchange), name, machine, consent);
         sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
       },
     },
-    '/v1/moves': { GET: list(renderMoves) },
-    '/v1/homes': { GET: list(renderHomes) },
+    '/v1/moves': { GET: snapshotHandler(context, renderMoves) },
+    '/v1/homes': { GET: snapshotHandler(context, renderHomes) },
     '/v1/brake': {
-      GET: list((s): BrakeStatusBody => {
+      GET: snapshotHandler(context, (s): BrakeStatusBody => {
         return { revision: s.revision, ...renderBrake(s), absent: renderAbsent(s) };
       }),
     },

@@ -4,6 +4,7 @@ import * as machines from '@muster/protocol/schemas/machine-answers';
 import * as moves from '@muster/protocol/schemas/move-answers';
 import { drainQuery, listQuery, longListQuery } from '@muster/protocol/schemas/queries';
 import * as requests from '@muster/protocol/schemas/requests';
+import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
 export const machineOperations = {
@@ -16,12 +17,10 @@ export const machineOperations = {
     },
   },
   '/v1/machine-names': {
-    GET: {
-      roles: ['reader'],
-      summary: 'The host names and addresses of all known machines, also of absent ones.',
-      query: listQuery,
-      answers: { 200: machines.machineNamesAnswer },
-    },
+    GET: snapshotOperation(
+      'The host names and addresses of all known machines, also of absent ones.',
+      machines.machineNamesAnswer,
+    ),
   },
   '/v1/machines/{id}': {
     DELETE: {
@@ -77,20 +76,16 @@ export const machineOperations = {
     },
   },
   '/v1/homes': {
-    GET: {
-      roles: ['reader'],
-      summary: 'The machines with the data of sticky units, also of destroyed ones.',
-      query: listQuery,
-      answers: { 200: homesAnswer },
-    },
+    GET: snapshotOperation(
+      'The machines with the data of sticky units, also of destroyed ones.',
+      homesAnswer,
+    ),
   },
   '/v1/brake': {
-    GET: {
-      roles: ['reader'],
-      summary: 'Whether units of absent machines stay where they are.',
-      query: listQuery,
-      answers: { 200: machines.brakeStatusAnswer },
-    },
+    GET: snapshotOperation(
+      'Whether units of absent machines stay where they are.',
+      machines.brakeStatusAnswer,
+    ),
   },
   '/v1/brake/release': {
     POST: {
@@ -102,11 +97,6 @@ export const machineOperations = {
     },
   },
   '/v1/moves': {
-    GET: {
-      roles: ['reader'],
-      summary: 'Moves that drains and users have asked for.',
-      query: listQuery,
-      answers: { 200: moves.movesAnswer },
-    },
+    GET: snapshotOperation('Moves that drains and users have asked for.', moves.movesAnswer),
   },
 } as const satisfies Operations;

@@ -3,6 +3,7 @@ import type { ForgottenBody, LossesAcceptedBody } from '@muster/protocol';
 import type { Writer } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { catchUpMs, retryWithSnapshot } from '../http/retry.ts';
+import { waitForView } from '../lists/list-snapshot.ts';
 import { isAbsent, unitsAssignedTo } from '../render/absent-machines.ts';
 import { homesOn } from './homes.ts';
 
@@ -46,7 +47,7 @@ export async function forgetMachine(
   if (result === 'present') throw presentError(machine, view.snapshot());
   await view.atLeast(revision, catchUpMs);
   if (dropsHomes) await removeHomes(writer, machine);
-  await untilLossIsRemoved(view, machine, writer);
+  await waitForView(view, () => isLossRemoved(view, machine), forgetMs, writer);
   const snapshot = view.snapshot();
   if (snapshot.losses.has(machine)) return { machine, result: 'pending', units };
   if (!isAbsent(snapshot, machine)) throw presentError(machine, snapshot);
@@ -108,25 +109,6 @@ function isKnown(snapshot: ClusterSnapshot, machine: string): boolean {
 function isMissed({ notify, notified, gone }: ClusterSnapshot, machine: string): boolean {
   if (notify !== null && gone?.get(machine) === 'missed') return true;
   return notified?.open.some(({ key }) => key === `machine/${machine}`) === true;
-}
-
-async function untilLossIsRemoved(
-  view: ClusterView,
-  machine: string,
-  { clock, signal }: Pick<Writer, 'clock' | 'signal'>,
-): Promise<void> {
-  const over = new AbortController();
-  const stop = (): void => over.abort();
-  const check = (): void => {
-    if (isLossRemoved(view, machine)) stop();
-  };
-  const unsubscribe = view.onChange(check);
-  signal.addEventListener('abort', stop, { once: true });
-  if (signal.aborted) stop();
-  check();
-  await clock.sleep(forgetMs, over.signal);
-  unsubscribe();
-  signal.removeEventListener('abort', stop);
 }
 
 /** Whether the record of the loss is gone. false while there is no snapshot. */

@@ -3,17 +3,16 @@ import type { Address, ClusterSnapshot } from '@muster/core';
 import type { NamesBody } from '@muster/protocol';
 import type { TargetsBody } from '@muster/protocol/schemas/discovery-schemas';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
-import { toJson } from '../http/response-cache.ts';
 import type { ApiContext } from '../http/context.ts';
+import { toJson } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { answersFrom } from '../lists/answer-list.ts';
+import { sendList, snapshotHandler } from '../lists/answer-list.ts';
 import { snapshotFor } from '../lists/list-snapshot.ts';
-import { sendList } from '../lists/send-list.ts';
 import type { nameOperations } from './operations.ts';
 
 export function nameHandlers(context: ApiContext): HandlersOf<typeof nameOperations> {
   return {
-    '/v1/names': { GET: answersFrom(context).list(renderNames) },
+    '/v1/names': { GET: snapshotHandler(context, renderNames) },
     '/v1/targets': {
       GET: async (exchange) =>
         sendList(exchange, toJson(renderTargets(await snapshotFor(exchange, context)))),

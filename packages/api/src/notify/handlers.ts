@@ -7,11 +7,10 @@ import { writerOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { readJson } from '../http/request-body.ts';
 import { catchUpMs } from '../http/retry.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { answersFrom } from '../lists/answer-list.ts';
-import { fits } from '../v1/check-body.ts';
+import { snapshotHandler } from '../lists/answer-list.ts';
+import { readSecretBody } from '../v1/check-body.ts';
 import { decideSettings } from './decide-settings.ts';
 import type { notifyOperations } from './operations.ts';
 
@@ -32,7 +31,7 @@ export function notifyHandlers(
   };
   return {
     '/v1/notify': {
-      GET: answersFrom(context).list(render),
+      GET: snapshotHandler(context, render),
       PATCH: async (exchange) => {
         const { origin } = writerOf(exchange, context);
         const request = await readRequest(exchange);
@@ -68,13 +67,9 @@ function render({ revision, notify, notified }: ClusterSnapshot): NotifyBody {
   return { revision, settings, ...progress };
 }
 
-/** The usual messages about a body quote parts of it, so there is one of its own for all faults. */
 async function readRequest(exchange: Exchange): Promise<NotifyRequest> {
-  const body = await readJson(exchange, maxBodyBytes).catch((error: unknown) => {
-    if (error instanceof InvalidInputError) return null;
-    throw error;
-  });
-  if (fits(notifyRequest, body)) return body;
+  const body = await readSecretBody(exchange, notifyRequest, maxBodyBytes);
+  if (body !== null) return body;
   throw new InvalidInputError(
     'the body must be JSON, and may have the texts "webhook", "unit" and "heartbeat", a "format" of json or text, and "afterMs" of up to a day',
   );

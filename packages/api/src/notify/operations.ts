@@ -1,15 +1,13 @@
 import * as schemas from '@muster/protocol/schemas/notify-schemas';
-import { listQuery } from '@muster/protocol/schemas/queries';
+import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
 export const notifyOperations = {
   '/v1/notify': {
-    GET: {
-      roles: ['reader'],
-      summary: 'The settings of notifications without their URLs, and what is not delivered.',
-      query: listQuery,
-      answers: { 200: schemas.notifyAnswer },
-    },
+    GET: snapshotOperation(
+      'The settings of notifications without their URLs, and what is not delivered.',
+      schemas.notifyAnswer,
+    ),
     PATCH: {
       summary: 'Turns notifications on, or changes their settings.',
       body: schemas.notifyRequest,

@@ -10,7 +10,7 @@ import type { StoredLimits } from '@muster/core/confinement';
 import type { ProjectRequest } from '@muster/protocol';
 import { assertSourcesBound } from '../files/check-texts.ts';
 import { HttpError } from '../http/http-error.ts';
-import { storedLimits } from '../limits/stored-limits.ts';
+import { storedLimits } from '../limits/decide-limits.ts';
 import type { UnitFileReader } from '../units/check-requests.ts';
 import { isDestroyedInHold, nextRevision } from './next-revision.ts';
 import type { NextRevision } from './next-revision.ts';

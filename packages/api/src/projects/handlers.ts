@@ -5,7 +5,7 @@ import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { answersFrom } from '../lists/answer-list.ts';
+import { snapshotHandler } from '../lists/answer-list.ts';
 import { withSystemdWarnings } from '../units/lint-units.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { applyProject, planProject } from './apply-project.ts';
@@ -15,15 +15,18 @@ import { renderProjects, renderRevisions, renderRollout } from './render-project
 
 export function projectHandlers(context: ApiContext): HandlersOf<typeof projectOperations> {
   const { explainer } = context;
-  const { list } = answersFrom(context);
   const read = async (exchange: Exchange): Promise<Parameters<typeof applyProject>> => {
     const request = checkBody(projectRequest, await readJson(exchange));
     return [{ ...writerOf(exchange, context), budget: exchange.budget }, nameIn(exchange), request];
   };
   return {
-    '/v1/projects': { GET: list((snapshot) => renderProjects(snapshot, explainer)) },
+    '/v1/projects': {
+      GET: snapshotHandler(context, (snapshot) => renderProjects(snapshot, explainer)),
+    },
     '/v1/projects/{project}': {
-      GET: list((snapshot, exchange) => renderRollout(snapshot, explainer, nameIn(exchange))),
+      GET: snapshotHandler(context, (snapshot, exchange) =>
+        renderRollout(snapshot, explainer, nameIn(exchange)),
+      ),
     },
     '/v1/projects/{project}/plan': {
       POST: async (exchange) => {
@@ -35,7 +38,9 @@ export function projectHandlers(context: ApiContext): HandlersOf<typeof projectO
       },
     },
     '/v1/projects/{project}/revisions': {
-      GET: list((snapshot, exchange) => renderRevisions(snapshot, explainer, nameIn(exchange))),
+      GET: snapshotHandler(context, (snapshot, exchange) =>
+        renderRevisions(snapshot, explainer, nameIn(exchange)),
+      ),
       POST: async (exchange) => {
         const [writer, name, request] = await read(exchange);
         if (!passesHold(request)) await writer.units.assertNotHeld();

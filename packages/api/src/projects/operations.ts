@@ -1,6 +1,6 @@
-import { listQuery } from '@muster/protocol/schemas/queries';
-import type { Operations } from '../v1/openapi.ts';
 import * as projects from '@muster/protocol/schemas/project-schemas';
+import { snapshotOperation } from '../v1/openapi.ts';
+import type { Operations } from '../v1/openapi.ts';
 
 const planErrors = [
   'content-missing',
@@ -14,21 +14,17 @@ const planErrors = [
 
 export const projectOperations = {
   '/v1/projects': {
-    GET: {
-      roles: ['reader'],
-      summary: 'All projects, and how far their rollouts are.',
-      query: listQuery,
-      answers: { 200: projects.projectsAnswer },
-    },
+    GET: snapshotOperation(
+      'All projects, and how far their rollouts are.',
+      projects.projectsAnswer,
+    ),
   },
   '/v1/projects/{project}': {
-    GET: {
-      roles: ['reader'],
-      summary: 'The rollout of the present revision, unit by unit.',
-      query: listQuery,
-      answers: { 200: projects.rolloutAnswer },
-      errors: ['not-found'],
-    },
+    GET: snapshotOperation(
+      'The rollout of the present revision, unit by unit.',
+      projects.rolloutAnswer,
+      ['not-found'],
+    ),
   },
   '/v1/projects/{project}/plan': {
     POST: {
@@ -41,13 +37,7 @@ export const projectOperations = {
     },
   },
   '/v1/projects/{project}/revisions': {
-    GET: {
-      roles: ['reader'],
-      summary: 'The stored revisions.',
-      query: listQuery,
-      answers: { 200: projects.revisionsAnswer },
-      errors: ['not-found'],
-    },
+    GET: snapshotOperation('The stored revisions.', projects.revisionsAnswer, ['not-found']),
     POST: {
       deployers: 'revision',
       summary: 'Applies: stores a revision that the leader rolls out (202), if anything differs.',

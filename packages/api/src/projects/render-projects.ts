@@ -1,9 +1,9 @@
 import {
   groupBy,
+  groupNameOf,
   isRolledOut,
   NotFoundError,
   olderMachines,
-  templateOf,
   unitProgress,
   waitsForTurn,
   wantedRevision,
@@ -51,13 +51,15 @@ export function stuckRollingChanges(
       waitsForTurn(unit, copy),
     );
   const changes = (unit: Unit): boolean => unitProgress(snapshot, unit).state === 'changing';
-  const groupOf = (name: string): string => templateOf(name) ?? name;
+
   const groups = groupBy([...snapshot.units.values()].filter(isOutside), ({ name }) =>
-    groupOf(name),
+    groupNameOf(name),
   );
   // A group in which a unit changes is not stuck. Leaving it out saves a model of the cluster.
   const halted = [...groups.values()].filter((units) => units.some(waits) && !units.some(changes));
-  return [...groupBy(changedUnits(snapshot, explainer, halted.flat()), ({ unit }) => groupOf(unit))]
+  return [
+    ...groupBy(changedUnits(snapshot, explainer, halted.flat()), ({ unit }) => groupNameOf(unit)),
+  ]
     .map(([group, units]) => ({ group, ...standingOf(snapshot, units) }))
     .filter(({ stuckAt }) => stuckAt !== undefined && stuckAt.code !== 'leader-too-old');
 }

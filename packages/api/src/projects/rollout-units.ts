@@ -5,7 +5,6 @@ import {
   heldUnits,
   isInOpenChange,
   isRolledOut,
-  knowsFeature,
   movesUnderWay,
   owedRuns,
   removalProgress,
@@ -15,6 +14,7 @@ import {
 import type { ClusterSnapshot, Explainer, Project, ProjectRevision, Unit } from '@muster/core';
 import { keptNote, outlivesOrder } from '@muster/core/recovery';
 import type { RolloutBody } from '@muster/protocol';
+import { areChangesHeeded } from '../changes/failed-file.ts';
 import { withFailure } from './failed-runs.ts';
 import { placementOf, pruneHint } from './placements.ts';
 
@@ -30,8 +30,7 @@ export function rolloutUnits(
   project: Project,
   revision: ProjectRevision,
 ): RolloutUnit[] {
-  // An older leader neither heeds the records of changes nor keeps them up to date.
-  const isHeeded = stored.leader === null || knowsFeature(stored.leader, 'checks');
+  const isHeeded = areChangesHeeded(stored);
   const snapshot =
     isHeeded || stored.changes.size === 0 ? stored : { ...stored, changes: new Map() };
   const scope = rolloutScope(snapshot, project, revision);

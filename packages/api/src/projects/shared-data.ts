@@ -1,5 +1,6 @@
 import {
   groupBy,
+  groupNameOf,
   lastOption,
   parseIfValid,
   parseUnitName,
@@ -41,14 +42,18 @@ export function sharedDataWarnings(draft: Draft): (unit: string) => string[] {
   const users = new Map(
     [...groupBy(uses, ({ path }) => path)].map(([path, all]) => [
       path,
-      [...groupBy(all, ({ member }) => familyOf(member)).values()].map(([{ member }]) => member),
+      [...groupBy(all, ({ member }) => groupNameOf(member.name)).values()].map(
+        ([{ member }]) => member,
+      ),
     ]),
   );
   return (name) => {
     const unit = members.get(name);
     if (unit === undefined) return [];
     return [...new Set(unit.facts.data)].flatMap((path) => {
-      const others = (users.get(path) ?? []).filter((each) => familyOf(each) !== familyOf(unit));
+      const others = (users.get(path) ?? []).filter(
+        (each) => groupNameOf(each.name) !== groupNameOf(unit.name),
+      );
       const problems = others
         .slice(0, 20)
         .flatMap((other) => problemOf(unit, other, path, members) ?? []);
@@ -63,7 +68,7 @@ function problemOf(
   path: string,
   members: ReadonlyMap<string, Member>,
 ): string | null {
-  const shared = `${familyOf(other)} uses ${path} too`;
+  const shared = `${groupNameOf(other.name)} uses ${path} too`;
   if (other.project !== unit.project) {
     const owner = other.project === null ? 'no project' : `project ${other.project}`;
     return `${shared}, and belongs to ${owner}: on one machine they would change each other's data`;
@@ -74,10 +79,6 @@ function problemOf(
   const [own, theirs] = [userOf(unit), userOf(other)];
   if (own.name === theirs.name || !(own.isDynamic || theirs.isDynamic)) return null;
   return `${shared}, but as another user, so each start takes it from the other: give both the same User=`;
-}
-
-function familyOf({ name }: Member): string {
-  return templateOf(name) ?? name;
 }
 
 /** Two units are tied if `MachineOf=` or `MachineID=` leads both to the same unit or machine. */

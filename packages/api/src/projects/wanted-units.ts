@@ -13,7 +13,7 @@ import type { ClusterSnapshot, Project, ProjectRevision, WantedUnit } from '@mus
 import type { ProjectLimits } from '@muster/core/confinement';
 import type { ProjectRequest } from '@muster/protocol';
 import type { NewText } from '../files/check-texts.ts';
-import { HttpError, UnitsRefusedError } from '../http/http-error.ts';
+import { assertNoUnitProblems, HttpError, unitProblem } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
 import { confineUnits } from '../limits/confine-units.ts';
 import type { UnitFileReader } from '../units/check-requests.ts';
@@ -133,8 +133,7 @@ function readUnits(
     units.set(name, { hash, desiredState, ...(isCounted === true ? { isCounted } : {}) });
     files.set(hash, parsed.content.text);
   }
-  const [first, ...rest] = problems;
-  if (first !== undefined) throw new UnitsRefusedError([first, ...rest]);
+  assertNoUnitProblems(problems);
   return { units, files };
 }
 
@@ -146,17 +145,13 @@ function problemsOf(
   const { problems: errors, systemdRefusals, isGlobal } = reader.check(name, text);
   const problems = [
     ...errors,
-    ...systemdRefusals.map((reason) => problem(name, 'unit-file', reason)),
+    ...systemdRefusals.map((reason) => unitProblem(name, 'unit-file', reason)),
   ];
   const isAllowed = desiredState === 'inactive' || (desiredState === 'loaded' && isGlobal);
   if (isAllowed || !parseUnitName(name).isTemplate) return problems;
   const reason =
     'a template cannot be launched, and can be loaded only with Global=true in [X-Fleet]';
-  return [...problems, problem(name, 'template', reason)];
-}
-
-function problem(name: string, code: string, reason: string): UnitProblem {
-  return { name, status: 400, code, message: `unit "${name}": ${reason}`, reason, line: null };
+  return [...problems, unitProblem(name, 'template', reason)];
 }
 
 /** @param number - 0: the last completed one before the present */

@@ -1,5 +1,12 @@
 import { isHolder } from '@muster/core';
-import type { Assignment, DesiredState, Unit, UnitState } from '@muster/core';
+import type {
+  Assignment,
+  ClusterSnapshot,
+  DesiredState,
+  Unit,
+  UnitDetail,
+  UnitState,
+} from '@muster/core';
 
 /** A unit with its assignments and states at one revision. The keys are machine ids. */
 export interface UnitRecords {
@@ -43,3 +50,25 @@ export function deriveCurrentState(records: UnitRecords): DesiredState {
   }
   return current;
 }
+
+/** Returns the records of a unit from a point read, keyed by machine. */
+export function recordsOfDetail({ unit, assignments, states }: UnitDetail): UnitRecords {
+  return {
+    unit,
+    assignments: new Map(assignments.map((each) => [each.machine, each])),
+    states: new Map(states.map((state) => [state.machine, state])),
+  };
+}
+
+export function recordsInSnapshot(
+  { assignments, states }: ClusterSnapshot,
+  unit: Unit,
+): UnitRecords {
+  return {
+    unit,
+    assignments: assignments.get(unit.name) ?? none,
+    states: states.get(unit.name) ?? none,
+  };
+}
+
+const none: ReadonlyMap<string, never> = new Map<string, never>();

@@ -1,5 +1,7 @@
 import {
   activityOf,
+  amountOn,
+  capacityOf,
   conditionOf,
   exitText,
   factsOf,
@@ -16,6 +18,8 @@ import type {
   DesiredState,
   Feature,
   Leader,
+  Machine,
+  Need,
   Unit,
   UnitDetail,
   UnitFacts,
@@ -31,25 +35,24 @@ import type {
 } from '@muster/protocol';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { renderBrake, renderNamedAbsent } from './absent-machines.ts';
-import { renderTask } from './drain.ts';
-import { renderPolicy } from './policy.ts';
-import { renderRebalance } from './policy.ts';
-import { deriveCurrentState, doesAnswer } from './current-state.ts';
+import {
+  deriveCurrentState,
+  doesAnswer,
+  recordsInSnapshot,
+  recordsOfDetail,
+} from './current-state.ts';
 import type { UnitRecords } from './current-state.ts';
-import { allocatedByMachine } from './allocated-resources.ts';
+import { renderTask } from './drain.ts';
+import { renderPolicy, renderRebalance } from './policy.ts';
 import { renderFailures } from './unit-failure.ts';
-
-const none: ReadonlyMap<string, never> = new Map<string, never>();
 
 export function renderUnits(snapshot: ClusterSnapshot): UnitBody[] {
   const bodies: UnitBody[] = [];
   for (const unit of snapshot.units.values()) {
-    const assignments = snapshot.assignments.get(unit.name) ?? none;
-    const states = snapshot.states.get(unit.name) ?? none;
     const text = snapshot.files.get(unit.hash) ?? null;
     const { isGlobal } = storedFacts(snapshot, unit.name, unit.hash);
     const failures = failuresIn(snapshot, unit);
-    const body = renderUnit({ unit, assignments, states }, { isGlobal, text, failures });
+    const body = renderUnit(recordsInSnapshot(snapshot, unit), { isGlobal, text, failures });
     const home = snapshot.homes.get(unit.name)?.machine;
     bodies.push(home === undefined ? body : { ...body, home });
   }
@@ -117,9 +120,8 @@ function descriptionIn(text: string | null): string | null {
 }
 
 export function renderDetail(detail: UnitDetail): UnitDetailBody {
-  const assignments = new Map(detail.assignments.map((a) => [a.machine, a]));
-  const states = new Map(detail.states.map((state) => [state.machine, state]));
-  const { unit, file: text } = detail;
+  const { unit, assignments, states } = recordsOfDetail(detail);
+  const text = detail.file;
   const failures = renderFailures(unit, text, detail.failures);
   const facts = factsOf(unit.name, text);
   return {
@@ -349,4 +351,41 @@ function newestFeature(snapshot: ClusterSnapshot): Feature | null {
 /** Compares by code unit, so that the order does not depend on the locale. */
 function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
+}
+
+/** Returns for each present machine the sum of what the units assigned to it reserve. */
+export function allocatedByMachine({
+  machines,
+  assignments,
+  files,
+}: ClusterSnapshot): ReadonlyMap<string, MachineBody['promised']> {
+  const sums = new Map(
+    [...machines.values()].map((machine) => [machine.id, new AllocatedSum(machine)] as const),
+  );
+  for (const [name, byMachine] of assignments) {
+    for (const { machine, hash } of byMachine.values()) {
+      const sum = sums.get(machine);
+      if (sum === undefined) continue;
+      for (const need of storedFacts({ files }, name, hash).needs) sum.add(need);
+    }
+  }
+  return new Map([...sums].map(([id, sum]) => [id, sum.body()]));
+}
+
+class AllocatedSum {
+  readonly #total: ReturnType<typeof capacityOf>;
+  readonly #sum = { memory: 0, cpu: 0, disk: 0, tasks: 0 };
+
+  constructor({ capacity }: Machine) {
+    this.#total = capacityOf(capacity);
+  }
+
+  add(need: Need): void {
+    this.#sum[need.kind] += amountOn(this.#total, need);
+  }
+
+  body(): MachineBody['promised'] {
+    const { memory, cpu, disk, tasks } = this.#sum;
+    return { cpus: cpu / 1000, memoryBytes: memory, diskBytes: disk, tasks };
+  }
 }

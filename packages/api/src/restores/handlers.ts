@@ -9,7 +9,7 @@ import type { Exchange } from '../http/exchange.ts';
 import { proxyToPeer } from '../http/peers.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { answersFrom } from '../lists/answer-list.ts';
+import { snapshotHandler } from '../lists/answer-list.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { readMachineId } from '../v1/read-request.ts';
 import { acceptRestore } from './accept-restore.ts';
@@ -22,7 +22,7 @@ export function restoreHandlers(context: ApiContext): HandlersOf<typeof restoreO
       GET: async (exchange) => {
         const isOpen = (await context.units.cluster()).snapshot().restore?.hold === 'held';
         const refusal = isOpen ? await refusalOf(context.servers) : null;
-        await answersFrom(context).list((snapshot) => renderRestore(snapshot, refusal))(exchange);
+        await snapshotHandler(context, (snapshot) => renderRestore(snapshot, refusal))(exchange);
       },
     },
     '/v1/restore/accept': {

@@ -1,15 +1,13 @@
-import { listQuery } from '@muster/protocol/schemas/queries';
 import * as schemas from '@muster/protocol/schemas/restore-schemas';
+import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
 export const restoreOperations = {
   '/v1/restore': {
-    GET: {
-      roles: ['reader'],
-      summary: 'What the end of the hold after a restore will do, or which units are kept.',
-      query: listQuery,
-      answers: { 200: schemas.restoreAnswer },
-    },
+    GET: snapshotOperation(
+      'What the end of the hold after a restore will do, or which units are kept.',
+      schemas.restoreAnswer,
+    ),
   },
   '/v1/restore/accept': {
     POST: {

@@ -138,7 +138,7 @@ function secondProxy(
   const stored = [...snapshot.units.values()].map(({ name, hash }) => {
     return { name, facts: storedFacts(snapshot, name, hash) };
   });
-  const replaced = replacedBy(change);
+  const replaced = replacedUnitNames(change);
   const staying = proxiesIn([...stored, ...coming]).filter((name) => !replaced.has(name));
   const other = [...staying, ...wanted].find((name) => name !== added);
   if (other === undefined) return null;
@@ -148,13 +148,13 @@ function secondProxy(
   return `${added} has Proxy=, but a cluster has one proxy, and that is ${other}: ${remedy}`;
 }
 
-function replacedBy({ units, destroyed }: RoutingChange): ReadonlySet<string> {
+export function replacedUnitNames({ units, destroyed }: RoutingChange): ReadonlySet<string> {
   return new Set([...units.map(({ name }) => name), ...destroyed]);
 }
 
 function tooManyRoutes(uses: readonly HostUse[], change: RoutingChange): string | null {
   const count = (some: readonly HostUse[]): number => new Set(some.map(routeKey)).size;
-  const replaced = replacedBy(change);
+  const replaced = replacedUnitNames(change);
   const before = uses.filter(({ source }) => source === 'unit' || source === 'template');
   const staying = before.filter(({ unit }) => !replaced.has(unit));
   const after = count([...staying, ...change.units.flatMap(usesOf)]);

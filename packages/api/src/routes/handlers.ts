@@ -8,7 +8,7 @@ import { sendJson } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { peerUnreachable } from '../http/peers.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { answersFrom } from '../lists/answer-list.ts';
+import { snapshotHandler } from '../lists/answer-list.ts';
 import type { routeOperations } from './operations.ts';
 
 const noAuthority =
@@ -20,7 +20,7 @@ export function routeHandlers(
 ): HandlersOf<typeof routeOperations> {
   return {
     '/v1/routes': {
-      GET: answersFrom(context).list((snapshot): RoutesBody => ({
+      GET: snapshotHandler(context, (snapshot): RoutesBody => ({
         revision: snapshot.revision,
         ...routesStatus(snapshot, context.clock.now()),
       })),

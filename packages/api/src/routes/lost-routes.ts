@@ -2,6 +2,7 @@ import { some, storedFacts } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { proxyCredentials, routeKey } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
+import { replacedUnitNames } from './decide-claim.ts';
 import type { NextUnit, RoutingChange } from './routing-change.ts';
 
 /** Returns unit → warnings about the routes, the proxy and the access rules that a change takes away. */
@@ -15,7 +16,7 @@ export function lostRouteWarnings(
     const facts = storedFacts(snapshot, name, unit.hash);
     return [{ name, project: unit.project?.name ?? null, desiredState: 'launched', facts }];
   };
-  const changed = new Set([...change.units.map(({ name }) => name), ...change.destroyed]);
+  const changed = replacedUnitNames(change);
   const before = [...changed]
     .flatMap(stored)
     .filter(({ facts: { routing } }) => (routing.routes ?? routing.proxy) !== undefined);

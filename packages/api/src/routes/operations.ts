@@ -1,15 +1,13 @@
-import { listQuery } from '@muster/protocol/schemas/queries';
 import { routeAuthorityAnswer, routesAnswer } from '@muster/protocol/schemas/route-answers';
+import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
 export const routeOperations = {
   '/v1/routes': {
-    GET: {
-      roles: ['reader'],
-      summary: 'The routes of units with their copies and certificates, and the proxies.',
-      query: listQuery,
-      answers: { 200: routesAnswer },
-    },
+    GET: snapshotOperation(
+      'The routes of units with their copies and certificates, and the proxies.',
+      routesAnswer,
+    ),
   },
   '/v1/routes/ca': {
     GET: {

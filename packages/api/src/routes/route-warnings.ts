@@ -1,6 +1,7 @@
 import { some } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { certificateFinder, findProxy } from '@muster/core/routes';
+import { replacedUnitNames } from './decide-claim.ts';
 import type { RoutingChange } from './routing-change.ts';
 
 /** Returns unit → why its routes will not answer as soon as it is up. */
@@ -32,16 +33,13 @@ export function routeWarnings(
   return warnings;
 }
 
-function missingProxy(
-  snapshot: ClusterSnapshot,
-  { units, destroyed }: RoutingChange,
-): string | null {
-  const replaced = new Set([...units.map(({ name }) => name), ...destroyed]);
+function missingProxy(snapshot: ClusterSnapshot, change: RoutingChange): string | null {
+  const replaced = replacedUnitNames(change);
   const staying = findProxy(
     snapshot,
     [...snapshot.units.keys()].filter((name) => !replaced.has(name)),
   );
-  const proxies = [...units.filter(({ facts }) => facts.routing.proxy), staying?.unit];
+  const proxies = [...change.units.filter(({ facts }) => facts.routing.proxy), staying?.unit];
   if (proxies.some((proxy) => proxy?.desiredState === 'launched')) return null;
   const remedy =
     proxies[0] === undefined

@@ -1,7 +1,7 @@
 import { ApiError, isTooOld, openRemoteRun } from '@muster/client';
 import type { ApiClient, RemoteRun } from '@muster/client';
 import { messageOf } from '@muster/core';
-import type { Runner, RunRequest } from '@muster/core';
+import type { RunRequest } from '@muster/core';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { findApi, peerUnreachable } from '../http/peers.ts';
@@ -11,11 +11,6 @@ export interface RunContext extends Pick<ApiContext, 'units' | 'peers' | 'runner
 }
 
 export type OpenRun = (request: RunRequest) => Promise<RemoteRun>;
-
-function ownRunner({ runner }: RunContext): Runner {
-  if (runner !== undefined) return runner;
-  throw new HttpError(503, 'systemd-unavailable', 'this musterd runs no units');
-}
 
 export async function peerOf({ peers, units }: RunContext, machine: string): Promise<ApiClient> {
   return peers(machine, await findApi(machine, units));
@@ -37,7 +32,9 @@ export async function reachRunner(
   signal: AbortSignal,
 ): Promise<OpenRun> {
   if (machine === context.self.machineId) {
-    const runner = ownRunner(context);
+    const { runner } = context;
+    if (runner === undefined)
+      throw new HttpError(503, 'systemd-unavailable', 'this musterd runs no units');
     return (request) => runner.open(request);
   }
   const peer = await peerOf(context, machine);

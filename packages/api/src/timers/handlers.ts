@@ -10,7 +10,7 @@ import type { ClusterSnapshot, TimerRun, Unit } from '@muster/core';
 import type { TimersBody } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { answersFrom } from '../lists/answer-list.ts';
+import { snapshotHandler } from '../lists/answer-list.ts';
 import type { timerOperations } from './operations.ts';
 
 type Row = TimersBody['timers'][number];
@@ -23,7 +23,7 @@ export function timerHandlers(context: ApiContext): HandlersOf<typeof timerOpera
       .sort((a, b) => (a.name < b.name ? -1 : 1))
       .flatMap((unit) => rowsOf(snapshot, unit, context.clock.now())),
   });
-  return { '/v1/timers': { GET: answersFrom(context).list(render) } };
+  return { '/v1/timers': { GET: snapshotHandler(context, render) } };
 }
 
 function rowsOf(snapshot: ClusterSnapshot, { name, hash }: Unit, now: number): Row[] {

@@ -11,9 +11,9 @@ import {
 import type { UnitFile } from '@muster/core';
 import type { UnitRequest } from '@muster/protocol';
 import { checkText } from '../files/check-texts.ts';
-import type { UnitContent, CheckedRequest } from './decide-unit-write.ts';
-import { HttpError } from '../http/http-error.ts';
+import { HttpError, unitProblem } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
+import type { UnitContent, CheckedRequest } from './decide-unit-write.ts';
 
 interface Parsed {
   readonly content: UnitContent;
@@ -145,20 +145,12 @@ function checkContent(name: string, parsed: Parsed | UnitFileSyntaxError): Check
   const { file, content } = parsed;
   const { problems, ...rest } = checkText(file, name);
   return {
-    problems: problems.map((problem) => ({
-      name,
-      status: 400,
-      code: 'unit-file',
-      message: `unit "${name}": ${problem}`,
-      reason: problem,
-      line: null,
-    })),
+    problems: problems.map((problem) => unitProblem(name, 'unit-file', problem)),
     ...rest,
     isGlobal: factsOf(name, content.text).isGlobal,
   };
 }
 
 function syntaxProblem(name: string, { line, reason }: UnitFileSyntaxError): UnitProblem {
-  const message = `unit "${name}": line ${line}: ${reason}`;
-  return { name, status: 400, code: 'unit-file-syntax', message, reason, line };
+  return unitProblem(name, 'unit-file-syntax', reason, { line });
 }

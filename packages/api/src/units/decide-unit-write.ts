@@ -17,6 +17,7 @@ import type {
 } from '@muster/core';
 import type { KeptCopy } from '@muster/core/recovery';
 import { fileFailure } from '../changes/failed-file.ts';
+import { unitProblem } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
 import type { UnitPlacements } from './unit-placements.ts';
 
@@ -361,9 +362,7 @@ function refuseMissing({ name, template, ...request }: CheckedRequest): Refused 
 function refuseLoadedTemplate({ name }: CheckedRequest): Refused {
   const reason =
     'a template that is loaded needs Global=true in [X-Fleet]: add it, or unload the template first';
-  const message = `unit "${name}": ${reason}`;
-  const problem = { name, status: 400, code: 'unit-file', message, reason, line: null } as const;
-  return { type: 'refused', problem };
+  return { type: 'refused', problem: unitProblem(name, 'unit-file', reason) };
 }
 
 function refuse(
@@ -373,4 +372,34 @@ function refuse(
   message: string,
 ): Refused {
   return { type: 'refused', problem: { name, status, code, message, reason: message, line: null } };
+}
+
+/**
+ * Like `decideUnitWrite`, for a unit that machines keep since a restore. The kept copy counts as what
+ * the unit is now: its file needs no `replace`, another one does, and its state is the default.
+ */
+export function decideKeptWrite(
+  request: CheckedRequest,
+  context: UnitContext,
+  kept: readonly KeptCopy[],
+): UnitDecision {
+  const { name, content, template, replace } = request;
+  const isLaunched = kept.some((copy) => copy.kept.desiredState === 'launched');
+  const desiredState = request.desiredState ?? (isLaunched ? 'launched' : 'loaded');
+  const isKeptFile = (hash: string | undefined): boolean => kept.some((copy) => copy.hash === hash);
+  const given = content ?? (template === null ? null : context.template);
+  const decision = decideUnitWrite(
+    { ...request, desiredState, replace: replace || isKeptFile(given?.hash) },
+    { ...context, kept },
+  );
+  const isStop = request.stop || desiredState === 'inactive';
+  const isOtherFile =
+    decision.type === 'write' && !isKeptFile(decision.write.set.hash) && !replace && !isStop;
+  const isUnknown = decision.type === 'refused' && decision.problem.code === 'not-found';
+  if (!isOtherFile && !isUnknown) return decision;
+  const [why, way] = isUnknown
+    ? ['the cluster lacks', `"musterctl destroy ${name}" ends it`]
+    : ['this would replace', `"musterctl accept --replace ${name}" lets the backup win`];
+  const reason = `it is kept since the restore, with a file that ${why}: "musterctl accept --save DIR" writes that out, "musterctl start --replace FILE" gives it another one, and ${way}`;
+  return { type: 'refused', problem: unitProblem(name, 'kept', reason, { status: 409 }) };
 }

@@ -1,6 +1,7 @@
 import { factsOf, MusterError } from '@muster/core';
 import type { Clock, UnitRegistry } from '@muster/core';
 import type { WaitLine, WaitRequest } from '@muster/protocol';
+import { recordsOfDetail } from '../render/current-state.ts';
 import { waitOutcome } from './wait-outcome.ts';
 
 interface Sources {
@@ -64,9 +65,7 @@ async function doneLine(
   const facts = factsOf(name, detail.file);
   if (facts.isGlobal) return 'give-up';
   const subject = {
-    unit: detail.unit,
-    assignments: new Map(detail.assignments.map((each) => [each.machine, each])),
-    states: new Map(detail.states.map((each) => [each.machine, each])),
+    ...recordsOfDetail(detail),
     isGlobal: false,
     hasCheck: () => facts.requirements.check !== null,
     hasMatchingMachine: true,

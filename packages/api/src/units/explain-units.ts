@@ -1,14 +1,14 @@
-import { closestWithin, NotFoundError } from '@muster/core';
+import { closestWithin, NotFoundError, some } from '@muster/core';
 import type { ClusterSnapshot, Explanation } from '@muster/core';
+import { isHeld, keptCopiesOf, keptDifference } from '@muster/core/recovery';
 import type { ExplanationBody, UnitsPlannedBody } from '@muster/protocol';
+import { originOf } from '../http/caller.ts';
 import type { ApiContext, PlanningWriter } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { silenceOf, snapshotFor } from '../lists/list-snapshot.ts';
-import { originOf } from '../http/origin.ts';
-import { readPlanRequest, readUnitName } from '../v1/read-request.ts';
 import { readJson } from '../http/request-body.ts';
-import { withRestore } from './explain-kept.ts';
+import { silenceOf, snapshotFor } from '../lists/list-snapshot.ts';
+import { readPlanRequest, readUnitName } from '../v1/read-request.ts';
 import { dryRunUnits } from './write-units.ts';
 
 /** Every musterd can answer this from its own snapshot, even if there is no leader. */
@@ -80,4 +80,43 @@ function notFoundMessage(name: string, { units }: ClusterSnapshot): string {
   const near = closestWithin(name, units.keys(), Math.max(2, Math.floor(name.length / 4)));
   const hint = near === null ? '' : `; the nearest name is "${near}"`;
   return `unit "${name}" does not exist${hint}`;
+}
+
+const differences = {
+  unknown: 'the backup does not know it',
+  'other-text': 'the backup has another unit file',
+  stopped: 'the backup has it stopped',
+};
+
+/**
+ * Adds to the scheduler's explanation what a restore means for a unit.
+ * @param explanation - null: the unit has no record
+ */
+export function withRestore(
+  snapshot: ClusterSnapshot,
+  unit: string,
+  explanation: Explanation | null,
+): Explanation | null {
+  const hold = isHeld(snapshot.restore) ? ['no unit changes before "musterctl accept"'] : [];
+  const kept = keptCopiesOf(snapshot, unit);
+  if (kept.length === 0)
+    return explanation && { ...explanation, notes: [...hold, ...explanation.notes] };
+  const keeping = kept.map((copy) => {
+    const difference = keptDifference(snapshot, copy);
+    const why = difference === null ? 'the backup has it elsewhere' : differences[difference];
+    return { machine: copy.machine, verdict: 'holds', reason: `kept: ${why}` } as const;
+  });
+  const ids = keeping.map(({ machine }) => machine);
+  const others = explanation?.machines.filter(({ machine }) => !ids.includes(machine)) ?? [];
+  return {
+    unit,
+    status: 'placed',
+    reason: `it is kept on ${some(ids)} since the restore`,
+    notes: [
+      ...hold,
+      'a kept unit has no failover, and ends with a reboot',
+      `"musterctl accept --save DIR" writes out its file, and "musterctl accept --replace ${unit}" lets the backup win`,
+    ],
+    machines: [...keeping, ...others].sort((a, b) => (a.machine < b.machine ? -1 : 1)),
+  };
 }

@@ -1,6 +1,13 @@
 import { NotFoundError } from '@muster/core';
+import type { UnitRegistry } from '@muster/core';
 import { rowKeys } from '@muster/protocol';
-import type { StatesBody, UnitRequest, UnitResultBody, UnitsBody } from '@muster/protocol';
+import type {
+  StatesBody,
+  UnitRequest,
+  UnitResultBody,
+  UnitsBody,
+  WaitLine,
+} from '@muster/protocol';
 import { bytesOf } from '../access/hourly-budgets.ts';
 import { noteUnits } from '../http/audit.ts';
 import { writerOf } from '../http/context.ts';
@@ -17,13 +24,16 @@ import {
   readUnitName,
   readUnitRequest,
   readUnitsRequest,
+  readWaitRequest,
 } from '../v1/read-request.ts';
 import { destroyUnits } from './destroy-units.ts';
+import { earlyAnswer } from './early-answer.ts';
 import { getExplanation, postPlan } from './explain-units.ts';
 import { holdMark } from './held-requests.ts';
 import { writeWithWarnings } from './lint-units.ts';
 import type { unitOperations } from './operations.ts';
-import { postWait } from './wait-handler.ts';
+import { waitForUnits } from './wait.ts';
+import type { WaitOptions } from './wait.ts';
 import { writeUnits } from './write-units.ts';
 
 export function unitHandlers(context: ApiContext): HandlersOf<typeof unitOperations> {
@@ -118,4 +128,38 @@ function busy(name: string): HttpError {
 
 function highest(results: readonly { readonly revision: number }[]): number {
   return results.reduce((max, { revision }) => Math.max(max, revision), 0);
+}
+
+interface WaitContext extends Pick<WaitOptions, 'explainer' | 'clock'> {
+  readonly units: UnitRegistry;
+}
+
+const headers = { 'Content-Type': 'application/x-ndjson' };
+
+export async function postWait(exchange: Exchange, context: WaitContext): Promise<void> {
+  const { res, signal } = exchange;
+  const { units, explainer, clock } = context;
+  const request = readWaitRequest(await readJson(exchange));
+  const opening = units.cluster();
+  const early = await earlyAnswer(context, request, opening);
+  if (early !== null) {
+    res.writeHead(200, headers).end(asText(early));
+    return;
+  }
+  const view = await opening;
+  // Throws when there is no snapshot. Once the response has begun, no error status can be sent.
+  view.snapshot();
+  res.writeHead(200, headers);
+  res.flushHeaders();
+  const send = (lines: readonly WaitLine[]): void => {
+    // A client that does not read gets no more lines about waiting. They would fill the memory.
+    const isIdle = lines[0]?.type === 'waiting' && res.writableNeedDrain;
+    if (!signal.aborted && !isIdle) res.write(asText(lines));
+  };
+  await waitForUnits({ view, explainer, clock, request, send, signal });
+  res.end();
+}
+
+function asText(lines: readonly WaitLine[]): string {
+  return lines.map((line) => `${JSON.stringify(line)}\n`).join('');
 }

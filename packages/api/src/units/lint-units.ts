@@ -1,4 +1,4 @@
-import { companionNames, companionWarnings, parseIfValid } from '@muster/core';
+import { companionNames, companionWarnings, parseIfValid, withTimeout } from '@muster/core';
 import type { Clock, KnownUnit, UnitFile, UnitLinter, UnitRegistry } from '@muster/core';
 import type {
   ProjectPlanBody,
@@ -37,7 +37,7 @@ export async function writeWithWarnings(
   const results = await write();
   const isNew = new Set(results.filter((result) => result.isNewContent).map(({ name }) => name));
   if (isNew.size === 0) return results;
-  const findings = await withinTimeout(linting, clock);
+  const findings = linting && (await withTimeout(linting, graceMs, clock));
   const missing = await missingCompanions(units, files, isNew);
   return results.map((result) => {
     if (!result.isNewContent) return result;
@@ -66,23 +66,12 @@ export async function withSystemdWarnings(
       .slice(0, maxPlannedFiles),
   );
   if (linter === undefined || files.size === 0) return plan;
-  const findings = await withinTimeout(linter.lint(files), clock);
+  const findings = await withTimeout(linter.lint(files), graceMs, clock);
   const changes = plan.changes.map((change) => {
     const more = (findings?.get(change.unit) ?? []).map(({ message }) => message);
     return { ...change, warnings: [...change.warnings, ...more] };
   });
   return { ...plan, changes };
-}
-
-async function withinTimeout<T>(
-  work: Promise<T> | undefined,
-  clock: Pick<Clock, 'sleep'>,
-): Promise<T | undefined> {
-  const end = new AbortController();
-  const limit = clock.sleep(graceMs, end.signal).then(() => undefined);
-  const result = await Promise.race([work, limit]);
-  end.abort('over');
-  return result;
 }
 
 /**

@@ -1,7 +1,8 @@
-import { listQuery, longListQuery } from '@muster/protocol/schemas/queries';
+import { longListQuery } from '@muster/protocol/schemas/queries';
 import * as requests from '@muster/protocol/schemas/requests';
 import * as units from '@muster/protocol/schemas/unit-answers';
 import { waitLine } from '@muster/protocol/schemas/wait-line';
+import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
 const unitErrors = [
@@ -68,13 +69,11 @@ export const unitOperations = {
     },
   },
   '/v1/units/{name}/explanation': {
-    GET: {
-      roles: ['reader'],
-      summary: 'Why the unit is on its machines, or why it is on none.',
-      query: listQuery,
-      answers: { 200: units.explanationAnswer },
-      errors: ['not-found'],
-    },
+    GET: snapshotOperation(
+      'Why the unit is on its machines, or why it is on none.',
+      units.explanationAnswer,
+      ['not-found'],
+    ),
   },
   '/v1/states': {
     GET: {

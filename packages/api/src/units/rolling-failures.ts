@@ -8,7 +8,7 @@ import {
   templateOf,
 } from '@muster/core';
 import type { ChangeFailure, ClusterSnapshot, Unit } from '@muster/core';
-import { areChangesHeeded } from '../changes/heeded-changes.ts';
+import { areChangesHeeded } from '../changes/failed-file.ts';
 import { waitOutcome } from './wait-outcome.ts';
 import type { WaitOutcome, WaitSubject } from './wait-outcome.ts';
 

@@ -1,7 +1,12 @@
 import { activityOf, failureOf, hasCountersOf, waitsForTurn } from '@muster/core';
 import type { SystemdState, Unit, UnitRegistry, UnitState } from '@muster/core';
 import { catchUpMs } from '../http/retry.ts';
-import { doesAnswer, holders } from '../render/current-state.ts';
+import {
+  doesAnswer,
+  holders,
+  recordsInSnapshot,
+  recordsOfDetail,
+} from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
 import { maxLiveReads, readLiveStates } from './live-states.ts';
 import type { Copy, LiveStateOptions } from './live-states.ts';
@@ -122,10 +127,7 @@ export async function readPlacements(
   const details = await Promise.all(units.map(({ name }) => registry.detail(name)));
   const records = units.flatMap((unit, i) => {
     const detail = details[i];
-    if (detail == null) return [];
-    const assignments = new Map(detail.assignments.map((each) => [each.machine, each]));
-    const states = new Map(detail.states.map((each) => [each.machine, each]));
-    return [{ unit, assignments, states }];
+    return detail == null ? [] : [{ ...recordsOfDetail(detail), unit }];
   });
   const states = live === null ? none : await readLiveStates(copiesToAsk(records), live);
   return new Map(
@@ -140,11 +142,5 @@ async function placementsInView(
   const view = await registry.cluster();
   const latest = units.reduce((max, { modRevision }) => Math.max(max, modRevision), 0);
   const snapshot = await view.atLeast(latest, catchUpMs);
-  return new Map(
-    units.map((unit) => {
-      const assignments = snapshot.assignments.get(unit.name) ?? none;
-      const states = snapshot.states.get(unit.name) ?? none;
-      return [unit.name, placementsOf({ unit, assignments, states })];
-    }),
-  );
+  return new Map(units.map((unit) => [unit.name, placementsOf(recordsInSnapshot(snapshot, unit))]));
 }

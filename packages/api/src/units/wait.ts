@@ -1,4 +1,11 @@
-import { messageOf, MusterError, ReconcileLoop, storedFacts, templateOf } from '@muster/core';
+import {
+  linkSignals,
+  messageOf,
+  MusterError,
+  ReconcileLoop,
+  storedFacts,
+  templateOf,
+} from '@muster/core';
 import type { ChangedRecords, Clock, ClusterSnapshot, ClusterView, Explainer } from '@muster/core';
 import type { WaitLine, WaitRequest } from '@muster/protocol';
 import { fileFailure } from '../changes/failed-file.ts';
@@ -42,8 +49,7 @@ export async function waitForUnits(options: WaitOptions): Promise<void> {
   const { view, clock, request, send, signal } = options;
   const over = new AbortController();
   const stop = (): void => over.abort('over');
-  signal.addEventListener('abort', stop, { once: true });
-  if (signal.aborted) stop();
+  const { signal: ended, unlink } = linkSignals([over.signal, signal]);
   const wait = new Wait(options);
   const loop = new ReconcileLoop({
     clock,
@@ -59,11 +65,11 @@ export async function waitForUnits(options: WaitOptions): Promise<void> {
     },
   });
   const unsubscribe = view.onChange(() => loop.kick());
-  if (request.timeoutMs !== null) void clock.sleep(request.timeoutMs, over.signal).then(stop);
-  await loop.run(over.signal);
+  if (request.timeoutMs !== null) void clock.sleep(request.timeoutMs, ended).then(stop);
+  await loop.run(ended);
   unsubscribe();
   await view.close();
-  signal.removeEventListener('abort', stop);
+  unlink();
   if (!signal.aborted) send([wait.end()]);
 }
 

@@ -3,10 +3,10 @@ import { factsOf, StoreFullError } from '@muster/core';
 import type { Origin, Unit, UnitRegistry } from '@muster/core';
 import type { UnitRequest, UnitResultBody } from '@muster/protocol';
 import { changeNotes } from '../changes/change-notes.ts';
-import { heededChanges } from '../changes/heeded-changes.ts';
+import { heededChanges } from '../changes/failed-file.ts';
 import { holdTrees, textsOf, whileHeld } from '../files/check-texts.ts';
 import { assertHeeded } from '../http/assert-heeded.ts';
-import { HttpError, UnitsRefusedError } from '../http/http-error.ts';
+import { assertNoUnitProblems, HttpError } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
 import { retryOnConflict } from '../http/retry.ts';
 import { assertOutsiders } from '../limits/trespass.ts';
@@ -15,7 +15,7 @@ import { writeClaiming } from '../routes/claim-hosts.ts';
 import { checkInCluster, withWarnings } from './check-in-cluster.ts';
 import type { Warnings } from './check-in-cluster.ts';
 import { checkRequests, UnitFileReader } from './check-requests.ts';
-import { needsPlacements, decideUnitWrite } from './decide-unit-write.ts';
+import { decideKeptWrite, decideUnitWrite, needsPlacements } from './decide-unit-write.ts';
 import type {
   CheckedRequest,
   StoredUnit,
@@ -24,7 +24,6 @@ import type {
   UnitDecision,
 } from './decide-unit-write.ts';
 import { assertPassesHold } from './held-requests.ts';
-import { decideKeptWrite } from './kept-requests.ts';
 import type { LiveStateOptions } from './live-states.ts';
 import { nowhere, readPlacements } from './unit-placements.ts';
 import type { UnitPlacements } from './unit-placements.ts';
@@ -49,7 +48,7 @@ export async function writeUnits(
   const { units: registry } = options;
   const reader = new UnitFileReader();
   const { checked, problems } = checkRequests(requests, reader);
-  refuseIfAny(problems);
+  assertNoUnitProblems(problems);
   if (checked.some(({ rolling }) => rolling)) assertHeeded((await registry.cluster()).snapshot());
   const results = new Map<string, UnitResultBody>();
   const requestId = randomUUID();
@@ -75,7 +74,7 @@ export async function writeUnits(
     // After the first attempt some units may be written, so the request cannot be refused as a
     // whole. A unit that is refused now was changed by another client: its result is a conflict.
     if (attempt === 1) {
-      refuseIfAny(problemsOf(decided, reader));
+      assertNoUnitProblems(problemsOf(decided, reader));
       warnings = await checkInCluster(registry, decided, stored);
     } else {
       // A unit that was destroyed meanwhile would now be made anew from its template.
@@ -147,7 +146,7 @@ export async function dryRunUnits(
 ): Promise<readonly DryRunResult[]> {
   const reader = new UnitFileReader();
   const { checked, problems } = checkRequests(requests, reader);
-  refuseIfAny(problems);
+  assertNoUnitProblems(problems);
   const { stored, changes } = await readStored(registry, checked);
   const placements = await readPlacements(registry, unitsToLocate(checked, stored), null);
   const decided = decideAll(checked, templatesOf(checked, stored), {
@@ -158,7 +157,7 @@ export async function dryRunUnits(
     origin,
     requestId: randomUUID(),
   });
-  refuseIfAny(problemsOf(decided, reader));
+  assertNoUnitProblems(problemsOf(decided, reader));
   const warnings = await checkInCluster(registry, decided, stored);
   return decided.flatMap((decision) => {
     if (decision.type === 'refused') return [];
@@ -268,11 +267,6 @@ function problemsOf(decisions: readonly UnitDecision[], reader: UnitFileReader):
     if (decision.type === 'nothing' || !decision.isNewContent) return [];
     return reader.check(decision.write.name, decision.write.set.file).problems;
   });
-}
-
-function refuseIfAny(problems: readonly UnitProblem[]): void {
-  const [first, ...rest] = problems;
-  if (first !== undefined) throw new UnitsRefusedError([first, ...rest]);
 }
 
 async function carryOut(

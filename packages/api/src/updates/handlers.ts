@@ -1,6 +1,7 @@
 import type { ClusterSnapshot } from '@muster/core';
 import type { GroupPatch } from '@muster/protocol';
 import { rebootQuery } from '@muster/protocol/schemas/queries';
+import { drainRequest } from '@muster/protocol/schemas/requests';
 import { groupName, groupPatch } from '@muster/protocol/schemas/update-schemas';
 import type { ClusterAccess } from '../access/cluster-access.ts';
 import { writerOf } from '../http/context.ts';
@@ -10,10 +11,10 @@ import type { Exchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
 import { toJson } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { checkBody, checkQuery } from '../v1/check-body.ts';
+import { sendList } from '../lists/answer-list.ts';
 import { silenceOf, snapshotFor } from '../lists/list-snapshot.ts';
-import { readDrainRequest, readMachineId } from '../v1/read-request.ts';
-import { sendList } from '../lists/send-list.ts';
+import { checkBody, checkQuery } from '../v1/check-body.ts';
+import { readMachineId } from '../v1/read-request.ts';
 import type { updateOperations } from './operations.ts';
 import { planReboot } from './plan-reboot.ts';
 import { renderAbsentRows, renderUpdates } from './render-updates.ts';
@@ -42,7 +43,7 @@ export function updateHandlers(
       },
       PUT: async (exchange) => {
         const machine = readMachineId(exchange.params['id'] ?? '');
-        const request = readDrainRequest(await readJson(exchange));
+        const request = checkBody(drainRequest, await readJson(exchange));
         sendJson(exchange.res, 202, await writeReboot(writer(exchange), machine, request));
       },
     },

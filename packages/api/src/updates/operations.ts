@@ -2,8 +2,9 @@ import * as Type from '@sinclair/typebox';
 import { drainAnswer } from '@muster/protocol/schemas/move-answers';
 import { listQuery, rebootQuery } from '@muster/protocol/schemas/queries';
 import { drainRequest } from '@muster/protocol/schemas/requests';
-import type { Operations } from '../v1/openapi.ts';
 import * as updates from '@muster/protocol/schemas/update-schemas';
+import { snapshotOperation } from '../v1/openapi.ts';
+import type { Operations } from '../v1/openapi.ts';
 
 export const updateOperations = {
   '/v1/machines/{id}/reboot': {
@@ -22,12 +23,10 @@ export const updateOperations = {
     },
   },
   '/v1/updates': {
-    GET: {
-      roles: ['reader'],
-      summary: 'Which machines need a reboot, how far they are, and what they wait for.',
-      query: listQuery,
-      answers: { 200: updates.updatesAnswer },
-    },
+    GET: snapshotOperation(
+      'Which machines need a reboot, how far they are, and what they wait for.',
+      updates.updatesAnswer,
+    ),
   },
   '/v1/updates/{group}': {
     PATCH: {

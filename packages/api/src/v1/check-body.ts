@@ -5,6 +5,8 @@ import { Check } from '@sinclair/typebox/value';
 import { InvalidInputError } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { Body, Faults } from '@muster/protocol/schemas/schema';
+import type { Exchange } from '../http/exchange.ts';
+import { readJson } from '../http/request-body.ts';
 
 /**
  * Returns the body with its type.
@@ -126,4 +128,20 @@ function shownPath(pointer: string, { body, name }: Root): string {
 
 function unescapeKey(key: string): string {
   return key.replaceAll('~1', '/').replaceAll('~0', '~');
+}
+
+/**
+ * Reads a JSON body that contains secrets. The usual errors quote parts of a body, so this returns
+ * null for any invalid one, and the caller reports it with a fixed message.
+ */
+export async function readSecretBody<S extends TSchema>(
+  exchange: Exchange,
+  schema: S,
+  maxBytes: number,
+): Promise<Body<S> | null> {
+  const body = await readJson(exchange, maxBytes).catch((error: unknown) => {
+    if (error instanceof InvalidInputError) return null;
+    throw error;
+  });
+  return fits(schema, body) ? body : null;
 }

@@ -4,6 +4,7 @@ import { credentialName } from '@muster/protocol/schemas/discovery-schemas';
 import { errorAnswer, errorCodes } from '@muster/protocol/schemas/error-codes';
 import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
+import { listQuery } from '@muster/protocol/schemas/queries';
 import { machineId, unitName } from '@muster/protocol/schemas/requests';
 import { treeDigest } from '@muster/protocol/schemas/tree-schemas';
 import { groupName } from '@muster/protocol/schemas/update-schemas';
@@ -179,4 +180,13 @@ function mapEntries<T>(
   map: (value: T, key: string) => unknown,
 ): Json {
   return Object.fromEntries(Object.entries(entries).map(([key, value]) => [key, map(value, key)]));
+}
+
+/** Describes a GET operation that readers may call, and that `snapshotHandler` or the like answers. */
+export function snapshotOperation(
+  summary: string,
+  response: TSchema,
+  errors: readonly ErrorCode[] = [],
+): Operation {
+  return { roles: ['reader'], summary, query: listQuery, answers: { 200: response }, errors };
 }

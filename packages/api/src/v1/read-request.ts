@@ -1,25 +1,19 @@
 import { InvalidInputError, reservedNameProblem } from '@muster/core';
 import type { JournalQuery } from '@muster/core';
 import type {
-  CordonRequest,
-  DrainRequest,
-  MoveRequest,
   PlanRequest,
   PolicyPatch,
   RebalanceRequest,
   UnitRequest,
   WaitRequest,
 } from '@muster/protocol';
-import { drainQuery, journalQuery, longListQuery } from '@muster/protocol/schemas/queries';
+import { journalQuery, longListQuery } from '@muster/protocol/schemas/queries';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import {
-  cordonRequest,
   destroyRequest,
-  drainRequest,
   machineId,
   machinesRequest,
   metadataPatch,
-  moveRequest,
   namedUnitRequest,
   planRequest,
   policyPatch,
@@ -81,23 +75,6 @@ export function readWaitRequest(body: unknown): Required<WaitRequest> {
 /** A map, because an object could not hold a key like `__proto__`. */
 export function readMetadataPatch(body: unknown): ReadonlyMap<string, string | null> {
   return new Map(Object.entries(checkBody(metadataPatch, body)));
-}
-
-export function readCordonRequest(body: unknown): CordonRequest {
-  return checkBody(cordonRequest, body);
-}
-
-export function readDrainRequest(body: unknown): DrainRequest {
-  return checkBody(drainRequest, body);
-}
-
-export function readDrainQuery(query: URLSearchParams): { readonly isForced: boolean } {
-  return { isForced: checkQuery(drainQuery, query).force === 'true' };
-}
-
-/** @returns the id of the machine */
-export function readMoveRequest(body: unknown): MoveRequest {
-  return checkBody(moveRequest, body);
 }
 
 export function readPolicyRequest(body: unknown): PolicyPatch {

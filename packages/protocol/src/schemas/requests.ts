@@ -1,7 +1,8 @@
 import * as Type from '@sinclair/typebox';
-import { checkUnitName, desiredStates, packings } from '@muster/core';
-import { quoted } from './quoted.ts';
+import { checkUnitName, desiredStates } from '@muster/core';
+import { policyAnswer } from './cluster-answers.ts';
 import { isMetadataValue } from './metadata.ts';
+import { quoted } from './quoted.ts';
 import { count, nullable, request, requestList, words } from './schema.ts';
 
 /** The bodies that clients send. `read-request.ts` has the rules that concern several fields. */
@@ -200,17 +201,8 @@ export const moveRequest = request(
 
 export const policyPatch = request(
   {
-    placement: Type.Optional(
-      words(packings, {
-        description:
-          'Which of equally suitable machines gets a unit: the least loaded (`spread`) or the fullest (`pack`).',
-      }),
-    ),
-    rebalance: Type.Optional(
-      words(['manual', 'auto'], {
-        description: '`auto`: a rebalance starts when a machine has joined.',
-      }),
-    ),
+    placement: Type.Optional(policyAnswer.properties.placement),
+    rebalance: Type.Optional(policyAnswer.properties.rebalance),
   },
   {
     title: 'PolicyPatch',

@@ -1,0 +1,83 @@
+import type { IncomingMessage } from 'node:http';
+import type { ErrorBody } from '@muster/protocol';
+import { ApiError } from './api-error.ts';
+import { UnreachableError } from './endpoint.ts';
+import { receive, send } from './transport.ts';
+import type { Call, TransportOptions } from './transport.ts';
+
+/** This is above the refusal of as many units as one request may have. */
+const maxErrorBytes = 32 * 1024 * 1024;
+
+/** Sends a request and yields the body of its response. @throws {ApiError} if that is an error */
+export async function* streamOf(
+  transport: TransportOptions,
+  call: Call,
+  onBegin?: () => void,
+): AsyncGenerator<Uint8Array> {
+  const response = await send(transport, call);
+  await throwIfError(transport, response);
+  onBegin?.();
+  yield* receive(transport, response);
+}
+
+export async function throwIfError(
+  transport: TransportOptions,
+  response: IncomingMessage,
+): Promise<void> {
+  const status = response.statusCode ?? 0;
+  if (status >= 200 && status < 300) return;
+  const pieces: Uint8Array[] = [];
+  let size = 0;
+  for await (const piece of receive(transport, response)) {
+    size += piece.length;
+    if (size > maxErrorBytes) break;
+    pieces.push(piece);
+  }
+  throw new ApiError(status, readError(status, Buffer.concat(pieces).toString('utf8')));
+}
+
+/** A proxy in front of musterd may answer with errors in another format. */
+export function readError(status: number, text: string): ErrorBody {
+  const message = `musterd answered with status ${status} and no explanation`;
+  const unexplained = { error: { code: 'unknown', message } };
+  if (!text.startsWith('{"error":{')) return unexplained;
+  try {
+    const body: ErrorBody = JSON.parse(text);
+    return body;
+  } catch {
+    return unexplained;
+  }
+}
+
+/** @throws {UnreachableError} when the text is not JSON: another program may have answered */
+export function readJson<T>({ endpoint }: TransportOptions, text: string): T {
+  try {
+    const value: T = JSON.parse(text);
+    return value;
+  } catch {
+    // The parser's error quotes the text, which may be a secret. So it is not kept as the cause.
+    const why = 'what answers there is not musterd, or its answer was cut short';
+    throw new UnreachableError(`cannot reach musterd at ${endpoint.shown}: ${why}`);
+  }
+}
+
+/** Responses that show the cluster contain `silentSince` while musterd has no contact with etcd. */
+export function readSilentSince(value: unknown): number | null {
+  if (typeof value !== 'object' || value === null || !('silentSince' in value)) return null;
+  return typeof value.silentSince === 'number' ? value.silentSince : null;
+}
+
+/** Collects a whole body. If it has more than `maxBytes`, this throws the error from `tooLong`. */
+export async function collectBody(
+  chunks: AsyncIterable<Uint8Array>,
+  limit?: { readonly maxBytes: number; readonly tooLong: () => Error },
+): Promise<Buffer> {
+  const pieces: Uint8Array[] = [];
+  let size = 0;
+  for await (const piece of chunks) {
+    size += piece.length;
+    if (limit !== undefined && size > limit.maxBytes) throw limit.tooLong();
+    pieces.push(piece);
+  }
+  return Buffer.concat(pieces);
+}
