@@ -33,14 +33,14 @@ import type { HandlersOf, Route } from './http/router.ts';
 import { operations } from './operations.ts';
 
 export interface RoutesOptions extends ApiContext {
-  /** Absent: the cluster was set up by hand. */
+  /** Tokens, certificates and revocations. Absent if the cluster was set up by hand. */
   readonly access?: ClusterAccess;
-  /** Absent: the cluster was set up by hand. */
+  /** Serves `/v1/local/store`. Absent if the cluster was set up by hand. */
   readonly localStore?: LocalStore | undefined;
-  /** Absent: muster does not run the etcd of this cluster. */
+  /** Absent if muster does not run the etcd of this cluster. */
   readonly backups?: BackupSource;
   readonly testNotify?: NotifyTest;
-  /** The response to `/metrics`; absent: this path does not exist. */
+  /** Renders `/metrics`. If absent, that path does not exist. */
   readonly metrics?: MetricsPage;
 }
 

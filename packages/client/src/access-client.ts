@@ -11,7 +11,7 @@ import type { Calls } from './calls.ts';
 /** The part of `ApiClient` about tokens and certificates. */
 export function accessClient({ json }: Calls) {
   return {
-    /** Sends a secret. Use `joinCluster`, which first makes sure who gets it. */
+    /** Sends the token's secret. Prefer `joinCluster`, which verifies the server first. */
     join: (request: JoinRequest) => json<Credentials>('POST', '/v1/join', request),
     renewCertificate: () => json<Credentials>('POST', '/v1/renew'),
     createToken: (request: TokenRequest) => json<NewTokenBody>('POST', '/v1/tokens', request),

@@ -8,7 +8,7 @@ export class ApiError extends Error {
   /** The units that caused the error; empty when the error is not about units. */
   readonly units: NonNullable<ErrorBody['error']['units']>;
 
-  /** With the code `compacted`: the revision after which etcd has every change. Otherwise null. */
+  /** For the code `compacted`, the revision after which etcd has every change. Else null. */
   readonly oldest: number | null;
 
   constructor(status: number, body: ErrorBody) {

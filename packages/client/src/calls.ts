@@ -1,4 +1,4 @@
-/** The two kinds of request from which the parts of `ApiClient` are made. */
+/** The two request functions on which the parts of `ApiClient` are built. */
 export interface Calls {
   readonly json: <T>(
     method: string,

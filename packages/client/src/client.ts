@@ -43,16 +43,16 @@ import type { ApiClientOptions, Call, TransportOptions } from './transport.ts';
 import { treeClient } from './tree-client.ts';
 
 export interface JournalOptions {
-  /** The last n lines; null: all. */
+  /** How many of the last lines to return. Null returns all of them. */
   readonly lines?: number | null;
   readonly follow?: boolean;
   readonly since?: string;
   readonly until?: string;
   readonly grep?: string;
   readonly output?: string;
-  /** The invocation id of one run. */
+  /** Limits the journal to one systemd invocation of the unit. */
   readonly invocation?: string;
-  /** Machine id; absent: the machine that has the unit. */
+  /** The id of the machine to ask. The default is the machine that has the unit. */
   readonly machine?: string;
   /** Called when the server has accepted the request, before the first log line. */
   readonly onBegin?: () => void;
@@ -75,8 +75,8 @@ const journalSilenceMs = 30_000;
 const notifyTestMs = 70_000;
 
 /**
- * @param afterAnswer - runs before each JSON answer is returned. It gets a client that shares the
- * connections of this one, and does not call it in turn.
+ * @param afterResponse - runs before each JSON response is returned. It gets a client that shares
+ *   this client's connections, but does not call the hook again.
  * @throws {BadEndpointError}
  */
 export function createApiClient(
@@ -126,12 +126,11 @@ function clientOver(
     ...storeClient(transport),
 
     ...listClient(calls, false),
-    /** Returns lists that ask only for changed rows when they are read again, one call at a time. */
+    /** Returns list readers that fetch only changed rows on later calls. Calls must not overlap. */
     followLists: () => listClient(calls, true),
     /**
-     * Returns since when musterd has had no contact with etcd, in ms since the epoch, and forgets it.
-     * Responses since the last call then show the cluster as it was at that time. null: none of these
-     * responses reported an outage.
+     * Returns the start of an etcd outage that a response has reported since the last call, in ms
+     * since the epoch, or null. Those responses show the cluster as it was at that time.
      */
     takeSilence: (): number | null => {
       const since = silentSince;

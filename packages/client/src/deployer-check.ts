@@ -2,8 +2,8 @@ import { ApiError } from './api-error.ts';
 import type { Endpoint } from './endpoint.ts';
 
 /**
- * An older musterd ignores the header `Muster-Deployer`, and would act with an admin's rights. So each
- * endpoint gets requests only after it has named the project in its answer to `/v1/version`.
+ * Verifies through `/v1/version` that an endpoint supports the header `Muster-Deployer`, before any
+ * other request. An older musterd would ignore the header and act with an admin's rights.
  */
 export class DeployerCheck {
   readonly project: string;
@@ -29,7 +29,7 @@ export class DeployerCheck {
   }
 }
 
-/** Every command loads this file, so it does without the parser of records. */
+/** Avoids core's record parser, because every command of musterctl would have to load it. */
 function projectIn(text: string): unknown {
   try {
     const body: unknown = JSON.parse(text);

@@ -20,11 +20,11 @@ export function discoveryClient({ json }: Calls) {
     routes: () => json<RoutesBody>('GET', '/v1/routes'),
     routeAuthority: () => json<RouteAuthorityBody>('GET', '/v1/routes/ca'),
     timers: () => json<TimersBody>('GET', '/v1/timers'),
-    /** An older musterd has none. */
+    /** Lists the machines to which sticky units are bound. Empty for an older musterd. */
     homes: async () =>
       (await json<HomesBody>('GET', '/v1/homes').catch(nullFor('no-such-path')))?.homes ?? [],
     credentials: () => json<CredentialListBody>('GET', '/v1/credentials'),
-    /** Does not wait for the restarts. */
+    /** Stores a credential's value. Does not wait for the restarts of its units. */
     setCredential: (
       name: string,
       value: Uint8Array,
@@ -38,7 +38,7 @@ export function discoveryClient({ json }: Calls) {
     discardPreviousValue: (name: string) =>
       json<CredentialWrittenBody>('DELETE', `${pathOf(name)}/previous`),
     removeCredential: (name: string) => json<CredentialWrittenBody>('DELETE', pathOf(name)),
-    /** @param afterRevision - the answer is at least as new as this revision */
+    /** @param afterRevision - the response is at least as new as this revision */
     credentialRestarts: (name: string, afterRevision: number) =>
       json<RestartsBody>('GET', `${pathOf(name)}/restarts?afterRevision=${afterRevision}`),
     /**

@@ -49,13 +49,13 @@ export function parseEndpoint(text: string): Endpoint {
   );
 }
 
-/** Makes an error that says in one sentence why there is no connection. */
+/** Creates an error that says in one sentence why musterd cannot be reached. */
 export function unreachable(endpoint: Endpoint, cause: unknown): UnreachableError {
   const message = `cannot reach musterd at ${endpoint.shown}: ${explain(endpoint, cause)}`;
   return new UnreachableError(message, { cause });
 }
 
-/** Returns the code of an error of Node; '' if it has none. */
+/** Returns the `code` of a Node error, such as `ENOENT`, or '' if it has none. */
 export function codeOf(cause: unknown): unknown {
   return typeof cause === 'object' && cause !== null && 'code' in cause ? cause.code : '';
 }
@@ -91,13 +91,13 @@ function hasMessage(value: unknown): value is { message: string } {
   );
 }
 
-/** The PEM texts themselves, not file names. */
+/** The TLS settings of a client. The values are PEM texts, not file names. */
 export interface ClientTls extends Pick<ConnectionOptions, 'checkServerIdentity'> {
-  /** Absent: Node's default CAs. */
+  /** If absent, Node's default CAs are trusted. */
   readonly ca?: string;
   readonly cert?: string;
   readonly key?: string;
-  /** The DNS name that the server's certificate must have. Absent: the host of the endpoint. */
+  /** The DNS name that the server's certificate must have. The default is the endpoint's host. */
   readonly servername?: string;
 }
 
@@ -112,8 +112,8 @@ export interface Target {
   /** Called with the URLs of the cluster's servers after a response. The one that sent it is first. */
   readonly onServers?: (urls: readonly string[]) => void;
   /**
-   * What the user can do if no connection is made to any endpoint. With it, the attempts end after
-   * 10 s in all.
+   * Advice that is added to the error if no endpoint accepts a connection. If it is set, all
+   * connection attempts together time out after 10 s.
    */
   readonly remedy?: string;
 }

@@ -11,7 +11,7 @@ export interface Answer {
 interface ExchangeOptions extends Pick<https.RequestOptions, 'method' | 'ca'> {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | undefined;
-  /** For the whole exchange, so that an answer that trickles in ends too. */
+  /** The timeout for the whole request, so that a response that trickles in ends too. */
   readonly limitMs: number;
   readonly signal: AbortSignal;
 }

@@ -15,7 +15,7 @@ import { codeOf, parseEndpoint, unreachable, UnreachableError } from './endpoint
 import type { ClientTls } from './endpoint.ts';
 import { timeAt } from './server-time.ts';
 
-/** Something answers that is no server of the token's cluster. It has not seen the secret. */
+/** The host is no server of the token's cluster. The secret has not been sent to it. */
 export class WrongClusterError extends MusterError {
   readonly code = 'wrong-cluster';
 }
@@ -26,7 +26,7 @@ export interface JoinOptions {
   readonly token: string;
   /** The private key for the certificates. It is not sent. */
   readonly key: string;
-  /** Absent: a person or program logs in. */
+  /** The machine that joins. Absent if a person or program logs in. */
   readonly machine?: Applicant;
   /** Passed to `MachineHooks.admit` on the server. */
   readonly details?: Readonly<Record<string, unknown>>;
@@ -65,9 +65,9 @@ export async function joinCluster(options: JoinOptions): Promise<Credentials> {
 }
 
 /**
- * Finds a server of the cluster that has issued a certificate, and shows it the certificate.
+ * Finds a server of the cluster that issued a certificate, and checks that it still accepts it.
  * @param owner - completes "the cluster of …" in errors
- * @returns the URL that has answered, and those of all servers as it knows them
+ * @returns the URL of the server that responded, and the URLs of all servers that it knows
  * @throws {ApiError} 403, if the cluster has revoked the certificate or does not know it
  * @throws {WrongClusterError | UnreachableError | InvalidInputError}
  */
@@ -111,7 +111,7 @@ export function urlOfAddress(address: string): string {
 }
 
 interface WantedCluster {
-  /** The fingerprint of its CA. */
+  /** The fingerprint of the cluster's CA. */
   readonly fingerprint: string;
   readonly owner: string;
 }
@@ -127,7 +127,7 @@ async function findServer(
     try {
       return { url, ca: findAuthority(await fetchChain(url, limitMs), wanted, address) };
     } catch (error) {
-      // An address that does not answer may be the right one, so the caller may want to wait.
+      // Prefer to report an unreachable address: it may be the right one, and worth a retry.
       if (!(failure instanceof UnreachableError)) failure = error;
     }
   }

@@ -11,7 +11,7 @@ import type { Calls } from './calls.ts';
 
 export type ListClient = ReturnType<typeof listClient>;
 
-/** Older versions of musterd do not send these fields. */
+/** Fills in the fields of a machine that older versions of musterd do not send. */
 function withDefaults(
   machine: Omit<MachineBody, 'promised' | 'cordon' | 'task'> & Partial<MachineBody>,
 ): MachineBody {
@@ -24,8 +24,8 @@ function withDefaults(
 }
 
 /**
- * The part of `ApiClient` that reads the three long lists.
- * @param keepsCopies - after its first answer, ask only for the changes of each list
+ * The part of `ApiClient` that reads the long lists of machines, units and states.
+ * @param keepsCopies - caches each list, and then asks only for its changes
  */
 export function listClient({ json, longPoll }: Calls, keepsCopies: boolean) {
   const machines = new ListCopy<MachineBody>(rowKeys.machines);
@@ -45,7 +45,7 @@ export function listClient({ json, longPoll }: Calls, keepsCopies: boolean) {
       const body = await json<UnitsBody>('GET', `/v1/units${since(units)}`);
       return units.apply(body, body.units);
     },
-    /** Long poll: resolves after a change since `revision`, after about 20 s, or with 0 at once. */
+    /** Long poll. Resolves at a change after `revision`, or after about 20 s; for 0, at once. */
     statesAfter: async (revision: number, signal?: AbortSignal): Promise<StatesBody> => {
       const path = `/v1/states${since(states)}`;
       // Older versions of musterd do not send `pending`.

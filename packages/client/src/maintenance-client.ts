@@ -33,16 +33,16 @@ import type { Calls } from './calls.ts';
 export function maintenanceClient({ json, longPoll }: Calls) {
   const path = (machine: string): string => `/v1/machines/${encodeURIComponent(machine)}`;
   return {
-    /** Returns what the units of a machine use now. That machine measures it. */
+    /** Returns the current resource usage of a machine's units, as that machine measures it. */
     machineUse: (machine: string) => json<MachineUseBody>('GET', `${path(machine)}/use`),
-    /** Returns the counters of units, for which their machines are asked. */
+    /** Returns the resource counters of units, which the server collects from their machines. */
     use: (query: UseQuery, signal?: AbortSignal) =>
       json<UseBody>('GET', `/v1/use?${new URLSearchParams(query).toString()}`, undefined, signal),
     patchMetadata: (machine: string, patch: Readonly<Record<string, string | null>>) =>
       json<MetadataBody>('PATCH', `${path(machine)}/metadata`, patch),
     /** Removes everything that is stored about an absent machine. Waits up to about 10 s for it. */
     forgetMachine: (machine: string) => json<ForgottenBody>('DELETE', path(machine)),
-    /** Returns the names of all known machines. null: this musterd is too old to have them. */
+    /** Returns the names of all known machines, or null if musterd is too old for this route. */
     machineNames: (signal?: AbortSignal) =>
       json<MachineNamesBody>('GET', '/v1/machine-names', undefined, signal).catch(
         nullFor('no-such-path'),
@@ -61,8 +61,8 @@ export function maintenanceClient({ json, longPoll }: Calls) {
     drain: (machine: string, request: DrainRequest) =>
       json<DrainBegunBody>('PUT', `${path(machine)}/drain`, request),
     /**
-     * Returns how far a drain is, or what it would do, with `isForced` if it were forced. The answer
-     * is at least as new as `afterRevision`.
+     * Returns the progress of a drain, or a preview if none has begun. `isForced` previews a forced
+     * drain. The response is at least as new as `afterRevision`.
      */
     drainStatus: (machine: string, { isForced = false, afterRevision = 0 } = {}) => {
       const query = `force=${isForced}&afterRevision=${afterRevision}`;
@@ -79,7 +79,7 @@ export function maintenanceClient({ json, longPoll }: Calls) {
       const query = `force=${isForced}&with=${encodeURIComponent(all.join(','))}`;
       return json<DrainBody>('GET', `${path(machine)}/reboot?${query}`);
     },
-    /** @param afterRevision - the answer is at least as new as this revision */
+    /** @param afterRevision - the response is at least as new as this revision */
     updates: (afterRevision = 0) =>
       json<UpdatesBody>('GET', `/v1/updates?afterRevision=${afterRevision}`),
     /** @param patch - null turns the updates of the group off */
@@ -92,7 +92,7 @@ export function maintenanceClient({ json, longPoll }: Calls) {
       const body = { machine, ...consent };
       return json<MoveBegunBody>('POST', `/v1/units/${encodeURIComponent(name)}/move`, body);
     },
-    /** Long poll, like `statesAfter`. */
+    /** Long-polls the moves of units, like `statesAfter`. */
     movesAfter: (revision: number, signal?: AbortSignal) =>
       longPoll<MovesBody>('/v1/moves', revision, signal),
     /** Returns the moves that a rebalance would make now, without making them. */
@@ -102,7 +102,7 @@ export function maintenanceClient({ json, longPoll }: Calls) {
       json<RebalanceBegunBody>('POST', '/v1/rebalance', request),
     /** Asks the leader to begin no more moves. Does not wait for moves in progress. */
     stopRebalance: () => json<RebalanceStoppedBody>('DELETE', '/v1/rebalance'),
-    /** Long poll, like `statesAfter`. */
+    /** Long-polls the status of the rebalance, like `statesAfter`. */
     rebalanceAfter: (revision: number, signal?: AbortSignal) =>
       longPoll<RebalanceStandingBody>('/v1/rebalance', revision, signal),
   };

@@ -3,9 +3,9 @@ import type { UnitRequest } from '@muster/protocol';
 import { ApiError } from './api-error.ts';
 
 /**
- * Sends a request for units. If the daemon is too old to know the key `stop`, sends the request
- * again without it. Such a daemon only stops units that muster itself has started. It has no code
- * for an unknown key, but a request that is invalid for another reason is only refused once more.
+ * Sends a request for units, and retries without the key `stop` if musterd may be too old for it.
+ * Such a musterd stops only units that muster has started. An unknown key has no error code of its
+ * own, so any invalid request is retried, which is harmless: it is refused again.
  */
 export async function sendToAnyVersion<T>(
   units: readonly UnitRequest[],
@@ -23,9 +23,9 @@ export async function sendToAnyVersion<T>(
 }
 
 /**
- * Sends a request that stores unit files. An older daemon would store one with `[X-Files]` unchecked,
- * so the request then gets a key that such a daemon refuses.
- * @param assertKnowsFiles - throws the better sentence if that was the reason for a refusal
+ * Sends a request that stores unit files. An older musterd would store a file with `[X-Files]`
+ * unchecked, so such a request gets the key `bringsFiles`, which an older musterd refuses.
+ * @param assertKnowsFiles - throws a clearer error if musterd's age caused the refusal
  */
 export async function sendGuarded<T>(
   units: readonly { readonly file?: string }[],

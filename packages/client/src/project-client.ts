@@ -30,10 +30,10 @@ export function projectClient({ json, longPoll }: Calls, assertKnowsFiles: () =>
         assertKnowsFiles,
       ),
     projects: () => json<ProjectsBody>('GET', '/v1/projects'),
-    /** @param afterRevision - the answer is at least as new as this revision of etcd */
+    /** @param afterRevision - the response is at least as new as this revision of etcd */
     rollout: (project: string, afterRevision = 0) =>
       json<RolloutBody>('GET', `${path(project)}?afterRevision=${afterRevision}`),
-    /** Long poll, like `statesAfter`. */
+    /** Long-polls the rollout of a project, like `statesAfter`. */
     rolloutAfter: (project: string, revision: number, signal?: AbortSignal) =>
       longPoll<RolloutBody>(path(project), revision, signal),
     limits: () => json<LimitsBody>('GET', '/v1/limits'),
@@ -42,7 +42,7 @@ export function projectClient({ json, longPoll }: Calls, assertKnowsFiles: () =>
     removeLimits: (project: string) =>
       json<LimitsWrittenBody>('DELETE', `/v1/limits/${encodeURIComponent(project)}`),
     failedChanges: () => json<FailedChangesBody>('GET', '/v1/failed-changes'),
-    /** Tries again what has failed in a rollout. Does not wait for it. */
+    /** Retries the failed changes of a project's rollout. Does not wait for the result. */
     retryProject: (project: string) => json<RetryBody>('POST', `${path(project)}/retry`),
     /** Like `retryProject`, for the rolling change of a unit or template. */
     retryUnit: (name: string) =>

@@ -9,11 +9,11 @@ import { UnreachableError } from './endpoint.ts';
  */
 export interface EventsQuery {
   /**
-   * An event id or a revision: only later events are sent. `0`: all events that are still kept.
-   * Absent: new events if `follow` is true, else all that are kept.
+   * An event id or a revision; only later events are sent. `0` selects all stored events. The
+   * default is new events if `follow` is true, and otherwise all stored events.
    */
   readonly after?: string;
-  /** false: ends after the events up to now. Default: true. */
+  /** If false, the stream ends after the events up to now. The default is true. */
   readonly follow?: boolean;
   /** Unit names or glob patterns. */
   readonly units?: readonly string[];
@@ -22,10 +22,7 @@ export interface EventsQuery {
   readonly types?: readonly string[];
 }
 
-/**
- * `id` is the position in the stream, to be used as `after` of the next query. A line `position`
- * contains only this.
- */
+/** One item of the event stream. Pass `id` as `after` to resume the stream behind it. */
 export type EventsLine =
   | { readonly type: 'event'; readonly id: string; readonly event: EventBody }
   | { readonly type: 'position'; readonly id: string }

@@ -5,7 +5,7 @@ import { UnreachableError } from './endpoint.ts';
 import { receive, send } from './transport.ts';
 import type { Call, TransportOptions } from './transport.ts';
 
-/** This is above the refusal of as many units as one request may have. */
+/** Large enough for an error that refuses every unit of the largest allowed request. */
 const maxErrorBytes = 32 * 1024 * 1024;
 
 /** Sends a request and yields the body of its response. @throws {ApiError} if that is an error */
@@ -36,7 +36,7 @@ export async function throwIfError(
   throw new ApiError(status, readError(status, Buffer.concat(pieces).toString('utf8')));
 }
 
-/** A proxy in front of musterd may answer with errors in another format. */
+/** Parses an error body. A proxy in front of musterd may send one in another format. */
 export function readError(status: number, text: string): ErrorBody {
   const message = `musterd answered with status ${status} and no explanation`;
   const unexplained = { error: { code: 'unknown', message } };

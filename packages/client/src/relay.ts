@@ -3,11 +3,11 @@ import { send } from './transport.ts';
 import type { Call, TransportOptions } from './transport.ts';
 
 interface RelayedRead extends Pick<Call, 'path' | 'signal' | 'acceptEncoding'> {
-  /** The answer may take long or never end. Other requests do not wait for its connection. */
+  /** True if the response may never end. Other requests then do not queue behind this one. */
   readonly isStream: boolean;
 }
 
-/** Makes a GET request for somebody else. `pass` gets the response as it is, even an error. */
+/** Proxies a GET request. `pass` gets the raw response, even if it has an error status. */
 export type Relay = (
   read: RelayedRead,
   pass: (response: IncomingMessage) => Promise<void>,

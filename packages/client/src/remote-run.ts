@@ -12,8 +12,8 @@ export interface RemoteRun extends Omit<RunHandle, 'result'> {
 }
 
 /**
- * Asks the other end of a new channel for a run.
- * @throws {ApiError} with the code `run-lost` if the request may have arrived, and has no answer
+ * Starts a command of `musterctl run` by sending its request over a new channel.
+ * @throws {ApiError} with the code `run-lost` if the request may have arrived but got no response
  */
 export function openRemoteRun(channel: RunChannel, request: RunRequest): Promise<RemoteRun> {
   return new Promise((resolve, reject) => {
@@ -45,7 +45,7 @@ export function openRemoteRun(channel: RunChannel, request: RunRequest): Promise
 }
 
 function controlsOf(channel: RunChannel): Omit<RemoteRun, 'unit' | 'isNew' | 'result'> {
-  // The end of the input must not overtake a write that waits.
+  // Writes are chained, so that the end of the input cannot overtake a pending write.
   let written = Promise.resolve();
   const write = (data: Uint8Array): Promise<void> =>
     (written = written.then(() => channel.write('stdin', data)));

@@ -11,13 +11,13 @@ import type { Calls } from './calls.ts';
 export function restoreClient({ json, longPoll }: Calls) {
   return {
     restore: () => json<RestoreBody>('GET', '/v1/restore'),
-    /** Long poll, like `statesAfter`. */
+    /** Long-polls the status of the restore, like `statesAfter`. */
     restoreAfter: (revision: number, signal?: AbortSignal) =>
       longPoll<RestoreBody>('/v1/restore', revision, signal),
     /** Asks the leader to end the hold. Does not wait for it. */
     acceptRestore: (request: AcceptRequest) =>
       json<AcceptedBody>('POST', '/v1/restore/accept', request),
-    /** Lets the cluster's records win over kept copies. Does not wait for their machines. */
+    /** Releases copies kept since a restore, so that the records apply again. Does not wait. */
     releaseKept: (copies: ReleasedBody['copies']) =>
       json<ReleasedBody>('POST', '/v1/kept/release', { copies }),
     keptFiles: (machine: string) =>

@@ -1,10 +1,10 @@
 import type { Duplex } from 'node:stream';
 import { messageOf } from '@muster/core';
 
-/** The header `Upgrade` has this value. */
+/** The value of the HTTP header `Upgrade` for the connection of `musterctl run`. */
 export const runProtocol = 'muster-run';
 
-/** A frame has its index here in one byte, the length of its content in four, and the content. */
+/** A frame is its type (one byte, an index in this list), its length (four), and its content. */
 const frameTypes = [
   'ping',
   'taken',
@@ -31,16 +31,16 @@ interface Piece {
 const headBytes = 5;
 const maxPieceBytes = 64 * 1024;
 export const maxMessageBytes = 1024 * 1024;
-/** A side may have sent this many pieces that the other one has not taken. */
+/** The flow-control window: how many data frames may be sent but not yet acknowledged. */
 const maxOpenPieces = 32;
-/** Only a peer that confirms pieces without reading them leaves this much unsent. */
+/** Only a peer that acknowledges data without reading it can leave this much unsent. */
 const maxUnsentBytes = 2 * maxOpenPieces * maxPieceBytes;
 const maxSilentPings = 6;
 
 /**
- * A channel is one end of the connection of a run. It always reads its socket, and slows the other
- * end down by confirming pieces only when they are taken. So pings and messages never wait behind
- * data that nobody reads.
+ * One end of the framed connection of `musterctl run`. It always reads its socket, and applies
+ * backpressure by acknowledging data only when it is consumed. So pings and messages never wait
+ * behind unread data.
  */
 export class RunChannel {
   /** This resolves with a phrase that says why the connection has ended. */
@@ -56,7 +56,7 @@ export class RunChannel {
 
   constructor(socket: Duplex, pingMs = 5000) {
     this.#socket = socket;
-    // Silence is counted in pings, so that a process that was suspended does not blame its peer.
+    // The timeout counts pings, not time, so that a suspended process does not blame its peer.
     const timer = setInterval(() => {
       this.#silentPings += 1;
       if (this.#silentPings <= maxSilentPings) this.#write('ping');
@@ -97,7 +97,7 @@ export class RunChannel {
     this.#write(type, Buffer.from(JSON.stringify(message)));
   }
 
-  /** Resolves when all is sent, or the channel is closed. An empty piece ends `stdin`. */
+  /** Resolves when all data is sent, or the channel is closed. Empty data ends `stdin`. */
   async write(stream: StreamName, data: Uint8Array): Promise<void> {
     for (let at = 0; at === 0 || at < data.length; at += maxPieceBytes) {
       while (this.#openPieces >= maxOpenPieces && !this.isClosed) await this.#change();
@@ -118,7 +118,7 @@ export class RunChannel {
     }
   }
 
-  /** Drops what is not sent yet. So the receiver of the last message closes, and not its sender. */
+  /** Discards unsent data, so the receiver of the last message should close, not its sender. */
   close(reason = this.#reason): void {
     if (!this.isClosed) this.#reason = reason;
     this.#socket.destroy();

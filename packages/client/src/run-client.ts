@@ -6,7 +6,7 @@ import { RunChannel, runProtocol } from './run-channel.ts';
 import { send } from './transport.ts';
 import type { TransportOptions } from './transport.ts';
 
-/** systemd gives a process 90 s to end. */
+/** The timeout for stopping runs. It exceeds the 90 s that systemd gives a process to exit. */
 const stopMs = 120_000;
 
 export function runClient({ json }: Calls, transport: TransportOptions, timeoutMs: number) {

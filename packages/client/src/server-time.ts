@@ -3,10 +3,10 @@ import type { ClientTls } from './endpoint.ts';
 const limitMs = 10_000;
 
 /**
- * Asks a musterd for its time, in ms since the epoch and rounded down to a second. The server is not
- * checked, because a wrong clock would make that fail. So the answer must decide nothing.
+ * Asks a musterd for its time, in ms since the epoch and rounded down to a second. Its certificate
+ * is not verified, because a wrong clock would make that fail, so use the result only in messages.
  * @param url - `http://…` or `https://…`
- * @returns null if there is no answer
+ * @returns null if there is no response
  */
 export function timeAt(
   url: string,

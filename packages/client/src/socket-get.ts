@@ -4,13 +4,13 @@ export interface SocketRequest {
   readonly socketPath: string;
   readonly path: string;
   readonly headers: Readonly<Record<string, string | number>>;
-  /** The request fails when the server sends nothing for this long; null: it never does. */
+  /** The request fails when the server sends nothing for this long. Null means no timeout. */
   readonly silenceMs: number | null;
 }
 
 interface SocketAnswer {
   readonly status: number;
-  /** By name in lower case. */
+  /** The keys are header names in lower case. */
   readonly headers: ReadonlyMap<string, string>;
   readonly text: string;
 }
@@ -19,7 +19,7 @@ type Head = Omit<SocketAnswer, 'text'> & { readonly bodyAt: number };
 
 const maxHeadBytes = 64 * 1024;
 
-/** Whether the request can be written as it is. node:http checks and encodes all others. */
+/** Whether path and headers are printable ASCII. Other requests need node:http to encode them. */
 export function isPlain({ path, headers }: SocketRequest): boolean {
   return /^[!-~]+$/.test(path) && /^[ -~]*$/.test(Object.values(headers).join(''));
 }
@@ -63,7 +63,7 @@ export function noAnswer(ms: number): Error {
   return new Error(`no answer within ${Math.round(ms / 100) / 10} s`);
 }
 
-/** Returns null while the head is incomplete. */
+/** Parses the status line and the headers. Returns null while they are incomplete. */
 function readHead(bytes: Buffer): Head | Error | null {
   const end = bytes.indexOf('\r\n\r\n');
   const text = bytes.toString('latin1', 0, end === -1 ? 'HTTP/'.length : end);

@@ -7,8 +7,8 @@ import type { Call, TransportOptions } from './transport.ts';
 const maxAnswerBytes = 1 << 20;
 
 /**
- * The part of `ApiClient` by which a server talks to a machine that may have no store. It returns
- * JSON texts, which the caller has to check, because any worker may answer.
+ * The part of `ApiClient` with which a server polls a machine and tells it of a restore, without
+ * etcd. It returns JSON texts, which the caller must validate, because workers are not trusted.
  */
 export function storeClient(transport: TransportOptions) {
   const textOf = async (call: Omit<Call, 'path' | 'silenceMs'>): Promise<string> => {

@@ -5,7 +5,7 @@ import type { Endpoint } from './endpoint.ts';
 
 /** The methods that node:http calls on a connection, which need not be a socket. */
 interface Connection extends Duplex {
-  /** Makes the stream emit `timeout` after this time without data; 0: never. */
+  /** Makes the stream emit `timeout` after this time without data. 0 disables that. */
   readonly setTimeout: (ms: number) => unknown;
   /** Called when an idle connection is used again. */
   readonly ref: () => unknown;
@@ -15,7 +15,7 @@ interface Connection extends Duplex {
  * Connects to an endpoint by other means than a socket of this machine, for example through ssh.
  */
 export interface Dialer {
-  /** For messages, e.g. `through admin@bastion`. */
+  /** Describes the route in messages, for example `through admin@bastion`. */
   readonly via: string;
   /**
    * Returns a stream to the endpoint's unix socket, or to its host and port. The agent adds TLS.
@@ -33,7 +33,7 @@ const idleMs = 3000;
  * single connection, and one more for each stream that it reads at the same time.
  */
 export class StreamAgent {
-  /** For node:http. It is a field and no base class, so that this file does not load that module. */
+  /** The agent for node:http. This class wraps it, so that this file need not load that module. */
   readonly http = new Agent({ keepAlive: true });
   readonly #dial: () => Connection;
   readonly #secure: (stream: Connection) => Connection;
@@ -56,8 +56,8 @@ export class StreamAgent {
   }
 
   /**
-   * The error that broke the newest connection; null: it is intact. The error from node:http does
-   * not say why the connection broke.
+   * The error that broke the newest connection, or null if it is intact. The error from node:http
+   * does not say why the connection broke.
    */
   get failure(): Error | null {
     return this.#failure;
@@ -77,7 +77,7 @@ export class StreamAgent {
     return stream;
   }
 
-  // Node's own agent calls methods of net.Socket here, which other streams lack.
+  // Replaces Node's own method, which calls methods of net.Socket that other streams lack.
   #keepAlive(stream: Duplex): boolean {
     this.#idle.set(stream, setTimeout(() => stream.destroy(), idleMs).unref());
     return true;

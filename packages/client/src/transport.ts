@@ -12,34 +12,34 @@ export interface ApiClientOptions extends Target {
    * The recorded author of the changes. The name in a client certificate takes precedence.
    */
   readonly user?: string;
-  /** An admin gives up all rights but those of a deployer of this project. */
+  /** Limits an admin to the rights of a deployer of this project. */
   readonly asDeployer?: string;
   readonly fallback?: Fallback;
   /** A request fails when the server sends nothing for this long. */
   readonly timeoutMs?: number;
   /** Called for each response with one line: method, path, status and duration. */
   readonly trace?: (text: string) => void;
-  /** Opens the connections, for example through ssh. Absent: this process connects directly. */
+  /** Opens the connections, for example through ssh. If absent, they are direct. */
   readonly dialer?: Dialer;
-  /** The caller is a machine, and asks for the files of that musterd only. */
+  /** Set if the caller is a machine. Requests for trees then use only the callee's own disk. */
   readonly isPeer?: boolean;
   /** An agent with keep-alive connections, for the calls that set `usesPool`. */
   readonly pool?: Agent;
 }
 
-/** Where requests go at present. `send` changes it, so that a client stays with what answers. */
+/** Where requests currently go. `send` updates it, so that a client keeps a working endpoint. */
 interface Destination {
   readonly endpoint: Endpoint;
   /** These are tried in turn if no connection is made to `endpoint`. */
   readonly others: readonly Endpoint[];
-  /** For https; null: Node's default CAs and no client certificate. */
+  /** The settings for https. Null means Node's default CAs and no client certificate. */
   readonly tls: ClientTls | null;
   readonly onServers: Target['onServers'];
   readonly remedy: Target['remedy'];
 }
 
 /**
- * Returns where to send what a unix socket has forbidden; null: nowhere.
+ * Returns where to retry a request that a unix socket refused with 403, or null for no retry.
  * @param cluster - the fingerprint of the CA of the socket's cluster
  */
 type Fallback = (cluster: string) => Target | null;
@@ -47,13 +47,13 @@ type Fallback = (cluster: string) => Target | null;
 export interface TransportOptions extends Destination {
   readonly pool?: Agent | undefined;
   readonly fallback: Fallback | undefined;
-  /** Sent in the header `Muster-User`; null: the header is omitted. */
+  /** The value of the header `Muster-User`, or null to omit the header. */
   readonly user: string | null;
-  /** Absent: the caller uses all its rights. */
+  /** Set if the caller has limited itself to a deployer's rights with `--as-deployer`. */
   readonly deployer?: DeployerCheck;
-  /** Called for each response with one line; null: not needed. */
+  /** If not null, it is called with one log line for each response. */
   readonly trace: ((text: string) => void) | null;
-  /** Opens the connections and keeps them; null: each request opens a socket of its own. */
+  /** Opens and reuses the connections. If null, each request opens a socket of its own. */
   readonly agent: StreamAgent | null;
 }
 
@@ -61,17 +61,17 @@ export interface Call {
   readonly method: string;
   /** The path from `/v1` on, with the query. */
   readonly path: string;
-  /** Sent as JSON; absent: the request has no body. */
+  /** The request body, if any. It is sent as JSON. */
   readonly body?: unknown;
-  /** Sent as it is, instead of `body`. It is not read before a server has accepted the request. */
+  /** A binary body, sent instead of `body`. It is read only once a server accepts the request. */
   readonly upload?: Upload;
-  /** The request asks for this protocol. After status 101, the response's socket speaks it. */
+  /** The protocol to upgrade to. After status 101, the response's socket speaks it. */
   readonly upgrade?: string;
-  /** The request fails when the server sends nothing for this long; null: it never does. */
+  /** The request fails when the server sends nothing for this long. Null means no timeout. */
   readonly silenceMs: number | null;
-  /** Replaces `silenceMs` until the response begins; absent: `silenceMs` applies from the start. */
+  /** If set, it replaces `silenceMs` until the response begins. */
   readonly answerMs?: number;
-  /** The total time until the response begins, including the time to connect. */
+  /** The timeout until the response begins, including the time to connect. */
   readonly deadlineMs?: number;
   /** Uses a connection of the pool. Only for reads, because the request may be sent twice. */
   readonly usesPool?: boolean;
@@ -121,7 +121,7 @@ function destinationOf({ endpoint: list, tls, onServers, remedy }: Target): Dest
   return { endpoint, others, tls: tls ?? null, onServers, remedy };
 }
 
-/** The time for a connection to one endpoint, while there are others to try. */
+/** The connect timeout for one endpoint, while there are others left to try. */
 const connectMs = 2000;
 const lastConnectMs = 10_000;
 
@@ -143,7 +143,7 @@ export async function send(options: TransportOptions, call: Call): Promise<Incom
   return send(options, call);
 }
 
-/** Changes the destination if a socket has forbidden a request, and there is another way. */
+/** Switches to the fallback target, if there is one, after a unix socket has responded with 403. */
 function switchToFallback(
   options: TransportOptions,
   asked: Pick<TransportOptions, 'endpoint' | 'fallback'>,
@@ -156,7 +156,7 @@ function switchToFallback(
   return target !== null;
 }
 
-/** Makes the most common request, a read from this machine's socket. null: use `send` for it. */
+/** The fast path for a GET on the local socket. Returns null if the call needs `send` instead. */
 export async function readLocally(
   options: TransportOptions,
   { method, path, silenceMs, signal }: Call,
@@ -253,9 +253,9 @@ function whenConnected(request: ClientRequest, limitMs: number, then: () => void
 }
 
 /**
- * Sends one request; resolves when the response begins. Without an agent every connection is used
- * only once, because an idle connection would keep a finished command from exiting.
- * @param limitMs - the time for the connection; null: there is no other endpoint to try
+ * Sends one request, and resolves when the response begins. Without an agent every connection is
+ * used only once, because an idle connection would keep a finished command from exiting.
+ * @param limitMs - the connect timeout, or null if there is no other endpoint to try
  */
 function sendOnce(
   options: TransportOptions,
@@ -284,7 +284,7 @@ function sendOnce(
     if (call.upgrade !== undefined) {
       request.once('upgrade', (response, socket, rest) => {
         socket.setTimeout(0).unshift(rest);
-        // Keys are sent one by one. The stream of a tunnel has no such method.
+        // Keystrokes must be sent without delay. The stream of a tunnel lacks this method.
         if (options.agent === null) socket.setNoDelay();
         trace?.(`${call.method} ${call.path} 101 after ${Math.round(now() - begun)} ms`);
         resolve(response);
@@ -294,7 +294,7 @@ function sendOnce(
       hasResponse = true;
       const ms = Math.round(now() - begun);
       trace?.(`${call.method} ${call.path} ${response.statusCode ?? 0} after ${ms} ms`);
-      // After an early answer, the rest of an upload is not sent.
+      // If the server responds early, the rest of an upload is not sent.
       response.once('close', () => request.writableEnded || request.destroy());
       resolve(response);
     });
@@ -379,8 +379,8 @@ function callerHeaders(user: string | null): Record<string, string> {
 export type Upload = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
 /**
- * A refusal must not be lost to a failed write. So the body waits until the server asks for it, and
- * the server keeps the connection if it refuses later.
+ * A failed write could hide the server's error response. So the body waits for `100 Continue`, and
+ * keep-alive makes the server leave the connection open if it refuses later.
  */
 export const uploadHeaders = {
   'Content-Type': 'application/octet-stream',

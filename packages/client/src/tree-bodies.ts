@@ -8,20 +8,20 @@ import { collectBody } from './read-response.ts';
 /** A manifest is text, half of it hex digits, so gzip always makes a large one smaller. */
 export const maxPackedManifestBytes = treeLimits.manifestBytes;
 
-/** More than any selection or answer in JSON needs. */
+/** The size limit for a file selection or a JSON response, which is more than either needs. */
 const maxShortBytes = 1024 * 1024;
 
-/** musterctl sends a manifest twice, and a keeper sends it to many machines. */
+/** Caches compressed manifests: musterctl sends each twice, and a keeper to many machines. */
 const packed = new WeakMap<Manifest, Promise<Uint8Array>>();
 
-/** Returns the form in which a manifest travels. */
+/** Compresses a manifest with gzip for sending. */
 export function packManifest(manifest: Manifest): Promise<Uint8Array> {
   const bytes = packed.get(manifest) ?? promisify(gzip)(manifest.encoded, { level: 1 });
   packed.set(manifest, bytes);
   return bytes;
 }
 
-/** @throws {InvalidInputError} unless it is the valid manifest with this digest */
+/** @throws {InvalidInputError} unless the bytes are a valid manifest with this digest */
 export async function unpackManifest(bytes: Uint8Array, digest: Digest): Promise<Manifest> {
   const options = { maxOutputLength: treeLimits.manifestBytes, chunkSize: 256 * 1024 };
   const encoded = await promisify(gunzip)(bytes, options).catch((cause: unknown) => {
@@ -57,7 +57,7 @@ export async function* uploadOf(
   yield* files.chunks;
 }
 
-/** The answer may come from a worker, which is not trusted with this machine's memory. */
+/** Collects a body up to a size limit, because an untrusted worker could exhaust the memory. */
 export function gather(
   answer: AsyncIterable<Uint8Array>,
   maxBytes = maxShortBytes,

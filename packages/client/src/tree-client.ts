@@ -6,7 +6,7 @@ import { readJson, streamOf } from './read-response.ts';
 import type { Call, TransportOptions } from './transport.ts';
 
 export interface PutOptions {
-  /** The `downloadKey` of each URL that gave the tree. */
+  /** The `downloadKey` of each URL from which the tree was downloaded. */
   readonly downloads?: readonly string[];
   readonly signal?: AbortSignal | undefined;
 }
@@ -17,7 +17,7 @@ interface TreeClientOptions {
   readonly isPeer: boolean;
 }
 
-/** Most commands of musterctl do not need this code, and start sooner without it. */
+/** Loaded lazily, because most commands of musterctl do not need it and start sooner without. */
 const bodies = () => import('./tree-bodies.ts');
 
 /**
@@ -46,7 +46,7 @@ export function treeClient({ json }: Calls, { transport, timeoutMs, isPeer }: Tr
   };
   return {
     trees: () => json<TreesBody>('GET', '/v1/trees').catch(explainAge),
-    /** Returns the record of a tree and the machines that have it. null: there is no record. */
+    /** Returns the record of a tree and the machines that have it, or null if it is unknown. */
     tree: (digest: Digest, signal?: AbortSignal) =>
       json<TreeBody>('GET', `/v1/trees/${digest}`, undefined, signal)
         .catch(nullFor('not-found'))
@@ -59,7 +59,7 @@ export function treeClient({ json }: Calls, { transport, timeoutMs, isPeer }: Tr
       const answer = stream({ method: 'GET', path: pathOf(digest, '/manifest'), signal });
       return (await bodies()).readManifest(answer, digest);
     },
-    /** Returns the files that `putTree` has to bring. Nothing is stored. */
+    /** Returns the files that the cluster lacks, which `putTree` must upload. Stores nothing. */
     missingFiles: async (manifest: Manifest, signal?: AbortSignal): Promise<Selection> => {
       const path = pathOf(manifest.digest, '/missing');
       const { packManifest, readSelection } = await bodies();
@@ -67,8 +67,9 @@ export function treeClient({ json }: Calls, { transport, timeoutMs, isPeer }: Tr
       return readSelection(stream({ method: 'POST', path, upload, signal }), manifest);
     },
     /**
-     * Resolves when the tree is safe, however long that takes. An error of `chunks` is thrown as it is.
-     * @throws {ApiError} `tree-missing` if other files are missing by now: call `missingFiles` again
+     * Uploads a tree, and waits until it is stored safely. Errors of `chunks` are rethrown.
+     * @throws {ApiError} `tree-missing` if other files are missing by now: call `missingFiles`
+     *   again
      */
     putTree: async (manifest: Manifest, files: FileStream, options: PutOptions = {}) => {
       const { downloads, signal } = options;

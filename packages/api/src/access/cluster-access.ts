@@ -8,7 +8,7 @@ export interface ClusterAccess {
   readonly role: MachineRole;
   readonly registry: AccessRegistry;
   readonly hooks?: MachineHooks;
-  /** Returns the ids in the list of servers. null or absent: each server's certificate counts. */
+  /** Returns the ids of the current servers. If null or absent, all server certificates count. */
   readonly listedServers?: () => readonly string[] | null;
   /** The port on which all servers have their API. Default: 7450. */
   readonly port?: number;
@@ -24,10 +24,10 @@ interface EtcdClient {
 
 type Details = Readonly<Record<string, unknown>>;
 
-/** `replaced`: the machine joins again with another key. */
+/** Why certificates are revoked. `replaced` means that the machine joins again with a new key. */
 export type RevocationCause = 'revoked' | 'forgotten' | 'replaced';
 
-/** Gives machines access to etcd, and takes it away. Both calls may be repeated. */
+/** Grants and revokes a machine's access to etcd. Both calls are idempotent. */
 export interface MachineHooks {
   /**
    * Called when the token and the machine-id have been checked, before anything is stored. An error
@@ -41,7 +41,7 @@ export interface MachineHooks {
   revoke(machine: EtcdClient, why: RevocationCause): Promise<void>;
 }
 
-/** Leaves out the servers from before a restore, which keep their certificates but have other data. */
+/** Returns the API URLs of the servers, without those from before a restore, whose data differs. */
 export function serverUrls(holders: Iterable<Holder>, access: ClusterAccess): string[] {
   const listed = access.listedServers?.() ?? null;
   const urls = [...holders].flatMap(({ name, role, address, revoked }) => {

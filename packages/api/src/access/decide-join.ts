@@ -9,8 +9,8 @@ import { HttpError } from '../http/http-error.ts';
 export const maxSkewMs = 5 * 60_000;
 
 /**
- * Returns the name for the certificate.
- * @throws {InvalidInputError | HttpError} if the request does not go with the token or the time
+ * Validates a join request, and returns the name for its certificate.
+ * @throws {InvalidInputError | HttpError} if it does not match the token, or the clocks differ
  */
 export function checkApplication(token: Token, request: JoinRequest, now: number): string {
   const { machine, time } = request;
@@ -39,12 +39,15 @@ interface JoinFacts {
   readonly machine: JoinRequest['machine'];
   readonly keyHash: string;
   readonly before: Holder | null;
-  /** The machine that has this id now. */
+  /** The machine that is currently present with this id, if any. */
   readonly present: Machine | null;
   readonly origin: TimedOrigin;
 }
 
-/** Returns the holder's record after the join. @throws {ConflictError | HttpError} */
+/**
+ * Returns the identity record to store for a join.
+ * @throws {ConflictError | HttpError}
+ */
 export function decideJoin(facts: JoinFacts): Holder {
   const { name, token, machine, keyHash, before, origin } = facts;
   const { role } = token;
@@ -71,8 +74,8 @@ export function decideJoin(facts: JoinFacts): Holder {
 }
 
 /**
- * A restore forgets generations, and to use one again would revive its certificates. So a person's
- * is the time in seconds, as long as that fits into a serial number.
+ * A restore forgets generations, and reusing one would make revoked certificates valid again. So a
+ * person's generation is at least the time in seconds, cut to fit into a serial number.
  */
 function nextGeneration({ before, machine, origin }: JoinFacts): number {
   const least = machine === undefined ? Math.floor(origin.at / 1000) % 2 ** 32 : 0;
@@ -81,7 +84,7 @@ function nextGeneration({ before, machine, origin }: JoinFacts): number {
 
 function assertIdIsFree({ name, token, before, present }: JoinFacts): void {
   if (before?.revoked !== undefined) return;
-  // A machine without a record belongs to a cluster that was set up by hand, and moves now.
+  // A present machine without a record is migrating from a cluster that was set up by hand.
   const mayTakeOver = token.role === 'server' && (before === null || present?.awaySince !== null);
   if (present !== null && !mayTakeOver) {
     const message = `${present.hostname} is present with the machine-id ${name}; if this machine is a copy of it, give it a new /etc/machine-id`;
@@ -92,7 +95,7 @@ function assertIdIsFree({ name, token, before, present }: JoinFacts): void {
       `the machine-id ${name} is that of a server; use a server's token, or run "musterctl machine forget ${name}" first`,
     );
   }
-  // The worker may only be rebooting, and its units and metadata go with the id.
+  // The existing worker may only be rebooting, and a newcomer would inherit its units and metadata.
   if (before !== null && token.role === 'worker') {
     throw new ConflictError(
       `${before.hostname} has joined with the machine-id ${name} and another key; if this machine replaces it, run "musterctl machine forget ${name}" on a server first`,

@@ -4,14 +4,14 @@ import { treesNamedIn } from '@muster/core/files';
 import { HttpError } from '../http/http-error.ts';
 import { catchUpMs } from '../http/retry.ts';
 
-/** Returns a snapshot in which the project has limits. null: it has none. */
+/** Returns a snapshot that contains the project's limits, or null if the project has none. */
 export async function confinedCluster(
   units: UnitRegistry,
   project: string,
 ): Promise<ClusterSnapshot | null> {
   const view = await units.cluster();
   if (view.snapshot().limits.has(project)) return view.snapshot();
-  // They may have been set a moment ago.
+  // The limits may have been set a moment ago, so wait for the view to catch up.
   const snapshot = await view.atLeast(await units.projects.modRevision(project), catchUpMs);
   return snapshot.limits.has(project) ? snapshot : null;
 }
@@ -25,7 +25,10 @@ export function isConfinedText({ files }: ClusterSnapshot, project: string, hash
   return readMark(files.get(hash) ?? '')?.project === project;
 }
 
-/** The unit need not exist. One that an older musterd has stored under the prefix is not the project's. */
+/**
+ * Whether a unit name belongs to a confined project. The unit need not exist. A unit that an older
+ * musterd has stored under the project's prefix does not belong to it.
+ */
 export function ownsName(snapshot: ClusterSnapshot, project: string, name: string): boolean {
   if (!hasPrefix(project, name)) return false;
   const unit = snapshot.units.get(name);
@@ -33,7 +36,7 @@ export function ownsName(snapshot: ClusterSnapshot, project: string, name: strin
   return unit.project?.name === project && isConfinedText(snapshot, project, unit.hash);
 }
 
-/** Whether a machine has or had the unit. On any other, the name could be that of a unit of the host. */
+/** Whether a machine has or had the unit. Elsewhere the name could mean one of the host's units. */
 export function wasOn(snapshot: ClusterSnapshot, name: string, machine: string): boolean {
   const { machines = [], left = [] } = snapshot.placements.get(name) ?? {};
   if (snapshot.assignments.get(name)?.has(machine) === true) return true;

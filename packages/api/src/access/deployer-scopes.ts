@@ -31,7 +31,7 @@ interface Scope {
   readonly readsBody?: true;
   /** Throws unless all of the request lies within the project. */
   readonly check: (asked: Asked) => void;
-  /** Whether the request only stops, undoes or destroys. Absent: only a DELETE does. */
+  /** Whether the request only stops, undoes or destroys. By default, only a DELETE does. */
   readonly isRetreat?: (body: unknown) => boolean;
 }
 
@@ -58,8 +58,8 @@ const scopes: Readonly<Record<DeployerScope, Scope>> = {
 };
 
 /**
- * Keeps deployers to their projects. It runs on the machine that they ask, because a request that is
- * passed on to another machine has the rights of a server.
+ * Restricts deployers to their projects. The check runs on the machine that gets the request,
+ * because a request that is forwarded to another machine has the rights of a server.
  */
 export class DeployerGate {
   readonly #units: UnitRegistry;
@@ -91,7 +91,7 @@ function checkProject({ project, params: { project: named = '' } }: Asked): void
     forbid(`a deployer of ${project} cannot do this in project ${quoted(named)}`);
 }
 
-/** The rules of a confined project refuse all names without its prefix. */
+/** Unit names need no check here: the confinement rules refuse any without the project's prefix. */
 function checkRevision(asked: Asked): void {
   checkProject(asked);
   if (checkBody(projectRequest, asked.body).adopt !== true) return;
@@ -103,7 +103,7 @@ function checkName({ snapshot, project }: Asked, name: string): void {
   forbid(`unit ${quoted(name)} is not in project ${project}, so this needs an admin`);
 }
 
-/** Returns `web@1.service` for the run `muster-run-web-3f9a1c2e@1.service`. Other names stay. */
+/** Returns `web@1.service` for `muster-run-web-3f9a1c2e@1.service`, and other names unchanged. */
 function originalOf(name: string): string {
   return name.replace(/^muster-run-([^@]+)-[0-9a-f]{8}(@.+)?\.service$/, '$1$2.service');
 }
@@ -116,7 +116,9 @@ function checkCopy(asked: Asked, name: string): void {
   forbid(`a deployer can ask only the machines that have or had unit ${quoted(name)}`);
 }
 
-/** A run is made from the machine's file. After a restore or an absence, that may be older than the limits. */
+/**
+ * A run uses the machine's unit file, which may predate the limits after a restore or an absence.
+ */
 function checkRun(asked: Asked): void {
   const {
     snapshot,

@@ -15,7 +15,7 @@ import type { ClusterAccess } from './cluster-access.ts';
 
 interface Connection {
   readonly certificate: PeerCertificate;
-  /** The response to its latest request, if that is a change. */
+  /** The response to the connection's latest request, if that request changes something. */
   readonly change: ServerResponse | null;
 }
 
@@ -30,11 +30,11 @@ export class Gate {
   readonly #connections = new Map<Socket, Connection>();
   #unsubscribe: Unsubscribe | null = null;
 
-  /** @param access - null: the cluster was set up by hand, and has no revocations */
+  /** @param access - null if the cluster was set up by hand, and so has no revocations */
   constructor(access: ClusterAccess | null, clock: Clock) {
     this.#access = access;
     this.#clock = clock;
-    // The first request may come during an outage of etcd. It reports a failure of this read, too.
+    // Load the revocations now, in case etcd is down later. The first request reports a failure.
     access?.registry.follow().catch(() => undefined);
   }
 
@@ -78,7 +78,7 @@ export class Gate {
     this.#unsubscribe?.();
   }
 
-  /** null: there are no revocations, or the operation does without them. */
+  /** Returns null if the cluster has no revocations, or if etcd is down and may be skipped. */
   async #holders({ worksWithoutStore }: Permission): Promise<HolderView | null> {
     try {
       return (await this.#access?.registry.follow()) ?? null;
@@ -90,7 +90,7 @@ export class Gate {
 
   #problemOf({ name, generation, expiresAt }: PeerCertificate, view: HolderView): string | null {
     if (view.isRevoked(name, generation)) return 'is revoked';
-    // TLS checks this only when a session begins.
+    // TLS checks the expiry only at the start of a session.
     return expiresAt < this.#clock.now() ? 'has expired' : null;
   }
 
@@ -105,7 +105,7 @@ export class Gate {
   #closeInvalid(view: HolderView): void {
     for (const [socket, { certificate, change }] of this.#connections) {
       if (this.#problemOf(certificate, view) === null) continue;
-      // A change that has arrived in full still gets its answer. It may be this very revocation.
+      // A fully received write still gets its response, because it may be this very revocation.
       if (change?.socket === socket && change.req.complete) {
         change.once('close', () => socket.destroySoon());
       } else socket.destroy();
@@ -114,7 +114,7 @@ export class Gate {
   }
 }
 
-/** The header only takes rights away. */
+/** Applies the header `Muster-Deployer`, which can only reduce the caller's rights. */
 function asDeployer(caller: Caller, project: string): Caller {
   if (caller.role === 'admin' || caller.project === project)
     return { ...caller, role: 'deployer', project };
@@ -122,7 +122,7 @@ function asDeployer(caller: Caller, project: string): Caller {
   throw new HttpError(403, 'forbidden', message);
 }
 
-/** A certificate that is newer than a restored backup has no record, so nobody could revoke it. */
+/** Returns a certificate's record. One issued after a restored backup has none, and is refused. */
 async function recordOf(
   { name, generation }: PeerCertificate,
   view: HolderView,

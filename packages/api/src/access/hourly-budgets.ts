@@ -3,7 +3,7 @@ import type { Clock } from '@muster/core';
 import type { Budget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 
-/** A write is counted with this much for its records, and for those that it causes. */
+/** The bytes charged for each write, to cover its own records and those that it causes. */
 export const recordBytes = 1024;
 
 export function bytesOf(units: number, texts: Iterable<string>): number {
@@ -17,8 +17,8 @@ const stores = {
 } as const;
 
 /**
- * Keeps the deployers of one project from filling etcd or the keepers for all. An hour begins with
- * the first write. The counts are in memory, so each musterd has its own and begins anew at its start.
+ * Limits the bytes that a project's deployers write per hour, so that they cannot fill etcd or the
+ * keepers. An hour begins with the first write. Each musterd counts on its own, in memory.
  */
 export class HourlyBudgets {
   readonly #clock: Clock;

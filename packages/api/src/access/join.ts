@@ -41,7 +41,7 @@ const bodyMs = 10_000;
 export async function join(exchange: Exchange, context: JoinContext): Promise<Credentials> {
   const { access, units, limits, clock } = context;
   const from = exchange.req.socket.remoteAddress ?? 'socket';
-  // The body is read first, so that slow clients do not take the places of others.
+  // The body is read first, so that slow clients do not occupy the limited slots for joins.
   const request = await readRequest(exchange);
   return limits.run(from, async () => {
     const token = await findToken(request.secret, from, context);
@@ -54,7 +54,7 @@ export async function join(exchange: Exchange, context: JoinContext): Promise<Cr
     const facts = { name, token, machine, keyHash: sha256(publicKey), origin };
     let details: Credentials['details'];
     const holder = await updateHolder(access.registry, name, async (before) => {
-      // A revocation deletes the tokens and then writes the record. This order of reads sees one.
+      // Check the token again: a revocation deletes tokens before it writes the record just read.
       await findToken(request.secret, from, context);
       const present = machine === undefined ? null : await units.machine(name);
       const after = decideJoin({ ...facts, before, present });
@@ -62,7 +62,7 @@ export async function join(exchange: Exchange, context: JoinContext): Promise<Cr
       if (machine === undefined || !isMachineRole(role)) return after;
       const more = { role, etcdUser: etcdUserOf(after), details: request.details ?? {} };
       details = await access.hooks?.admit({ ...machine, ...more }, exchange.signal);
-      // This comes second, so that a refused clone does not lock its original out.
+      // Revoke only after admission, so that a refused clone does not lock out the original.
       if (before !== null && before.generation !== generation) {
         await closeEtcdTo(before, access, 'replaced');
       }
@@ -92,18 +92,18 @@ export async function renew(
       const message = `the cluster does not list this certificate of ${name} as valid; ask an admin for a new token`;
       throw new HttpError(403, 'forbidden', message);
     }
-    // Otherwise a reader or a worker could fill etcd by asking again and again.
+    // Write at most once a day, or a reader or worker could fill etcd with repeated renewals.
     if (origin.at + certificateLifeMs - before.expiresAt < 24 * 3600_000) return before;
     const expiresAt = origin.at + certificateLifeMs;
     return { ...before, keyHash: sha256(publicKey), expiresAt, origin, token: null };
   });
-  // The new certificate begins when the former one was issued, so it works even if this clock is
-  // ahead. It must not begin much earlier: version 0.1 renews whenever the middle has passed.
+  // The new certificate is valid from when the old one was issued, in case this clock is ahead. It
+  // must not begin much earlier, because version 0.1 renews once half of the lifetime has passed.
   const validAt = Math.min(certificate.expiresAt - certificateLifeMs, origin.at) - maxSkewMs;
   return credentialsOf(exchange, access, { holder, publicKey, validAt });
 }
 
-/** An older musterd does not send its version. As the leader it would ignore the hold. */
+/** Refuses an older server, which sends no version, during a hold. As leader it would ignore it. */
 async function assertHeedsHold({ details }: JoinRequest, units: UnitRegistry): Promise<void> {
   if (details?.['recordVersion'] !== undefined) return;
   await units.assertNotHeld().catch((error: unknown) => {
@@ -151,13 +151,13 @@ async function credentialsOf(
 const maxAtOnce = 10;
 const maxWrongTokens = 10;
 const windowMs = 60_000;
-/** Beyond this number the oldest addresses are forgotten, so that memory is bounded. */
+/** The most client addresses whose wrong tokens are remembered. The oldest are dropped first. */
 const maxAddresses = 10_000;
 
 /** Limits the work that callers without a certificate can cause. */
 export class JoinLimits {
   readonly #clock: Clock;
-  /** When each address has sent wrong tokens, by the boot clock. */
+  /** The times at which each address has sent a wrong token, in boot-clock ms. */
   readonly #wrong = new Map<string, readonly number[]>();
   #running = 0;
 

@@ -36,11 +36,11 @@ export async function closeEtcdTo(
   await hooks?.revoke({ id, role, address, etcdUser: etcdUserOf(holder) }, why);
 }
 
-/** Many programs may log in under one name at once, and one of them wins each round. */
+/** This is high because many programs may log in under one name at once, and one wins a round. */
 const maxAttempts = 20;
 
 /**
- * Changes a holder's record, and starts over if another request was faster.
+ * Updates an identity's record, and retries after a conflict.
  * @param change - returns its argument if there is nothing to write
  */
 export async function updateHolder<Result extends Holder | null>(

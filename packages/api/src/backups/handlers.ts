@@ -9,16 +9,16 @@ import { Transfer } from '../http/transfer.ts';
 import { checkQuery } from '../v1/check-body.ts';
 import type { backupOperations } from './operations.ts';
 
-/** Yields the bytes of a new backup. What it throws before the first ones becomes the answer. */
+/** Yields the bytes of a new backup. An error before the first chunk becomes the response. */
 export type BackupSource = (
   files: 'all' | 'available' | 'none',
   signal: AbortSignal,
 ) => AsyncIterable<Uint8Array>;
 
-/** Each backup takes the size of the database on the disk while it is sent. */
+/** Limits concurrent backups, because each takes the size of the database on disk. */
 const maxBackups = 2;
 
-/** @param source - absent: muster does not run the etcd of this cluster */
+/** @param source - absent if muster does not run the etcd of this cluster */
 export function backupHandlers(
   { clock }: ApiContext,
   source: BackupSource | undefined,
@@ -38,7 +38,7 @@ export function backupHandlers(
         Transfer.run(exchange, clock, (transfer) => transfer.send(source(files, signal))),
       );
     } finally {
-      // The status is 200 also for an answer that broke off.
+      // The status is 200 even if the response broke off, so the audit line says whether it did.
       noteForAudit(req, { files, isComplete: res.writableEnded });
     }
   };

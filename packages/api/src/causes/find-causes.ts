@@ -6,7 +6,7 @@ import { renderStates } from '../render/render.ts';
 
 type Known = Pick<Parameters<typeof causesOf>[0], 'snapshot' | 'now' | 'silentSince' | 'survey'>;
 
-/** Collects the evidence in a snapshot, and returns all causes. It reads every unit. */
+/** Returns all causes of problems in the cluster. It is expensive, because it reads every unit. */
 export function findCauses(
   known: Known,
   explainer: Explainer,

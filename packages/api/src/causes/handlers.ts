@@ -11,18 +11,18 @@ import { stuckRollingChanges } from '../projects/render-projects.ts';
 import { findCauses } from './find-causes.ts';
 import type { causeOperations } from './operations.ts';
 
-/** These limits keep the answer small, however much is wrong. */
+/** These limits keep the response small, however much is wrong. */
 const maxCauses = 100;
 const maxNames = 20;
 const maxWhyLength = 2000;
 
-/** A halted rolling change takes a model of the cluster, so that a large one judges it less often. */
+/** Finding stuck rolling changes is expensive, so a larger cluster caches the result for longer. */
 const judgedMsPerThousandUnits = 500;
 
-/** Causes about files and routes also begin when time passes, so an answer is kept only this long. */
+/** The lifetime of a cached response. Causes about files and routes can arise from time alone. */
 const keptMs = 1000;
 
-/** How long a machine waits for its first survey of the servers. One that reboots is silent. */
+/** The timeout for a first survey of the servers. A rebooting server would not respond anyway. */
 const surveyLimitMs = { usual: 5000, duringReboot: 200 };
 
 interface Rendered {
@@ -36,14 +36,14 @@ interface Rendered {
 
 interface Judged {
   readonly snapshot: ClusterSnapshot;
-  /** Boot-clock ms. Until then, the result also stands for newer snapshots. */
+  /** Until this time, in boot-clock ms, the result is reused for newer snapshots. */
   readonly until: number;
   readonly stuck: ReturnType<typeof stuckRollingChanges>;
 }
 
 export function causeHandlers(context: ApiContext): HandlersOf<typeof causeOperations> {
   const { units, explainer, clock } = context;
-  // All snapshots of a view share the map of units. So all this is freed with an idle view.
+  // All snapshots of a view share the map of units, so this cache is freed with an idle view.
   const byView = new WeakMap<ClusterSnapshot['units'], Rendered>();
   const textOf = (
     snapshot: ClusterSnapshot,

@@ -7,8 +7,9 @@ import { fileFailure, getsGoodFile } from './failed-file.ts';
 export type ChangeNote = Pick<UnitResultBody, 'failedChange' | 'getsGoodFile'>;
 
 /**
- * Says what failed changes mean for a request. It reads the cluster only if there is one.
- * @param units - as the request is about to leave them
+ * Returns a note for each unit whose file has failed in a rolling change. It reads the cluster only
+ * if there is such a unit.
+ * @param units - the units as they will be after the request
  */
 export async function changeNotes(
   registry: UnitRegistry,
@@ -41,7 +42,7 @@ export function renderFailedChanges(snapshot: ClusterSnapshot): FailedChangesBod
   return { revision: snapshot.revision, changes };
 }
 
-/** @param name - as in `Change` */
+/** @param name - the template or unit under which the `Change` is stored */
 export function renderFailure(
   snapshot: ClusterSnapshot,
   name: string,

@@ -14,8 +14,8 @@ import type { Assignment, ChangeFailure, ClusterSnapshot, Unit, UnitRegistry } f
 type Wanted = Pick<Unit, 'name' | 'hash' | 'rolling'>;
 
 /**
- * Returns the stored failure that keeps the unit's file from its copies; null: none does. Unlike
- * `holdingFailure` it also answers for a unit without `rolling`, and ignores a failed restart.
+ * Returns the stored failure that blocks the rollout of the unit's file, or null. Unlike
+ * `holdingFailure`, it also covers a unit without `rolling`, and ignores a failed restart.
  */
 export function fileFailure(
   records: Pick<ClusterSnapshot, 'changes'>,
@@ -28,8 +28,8 @@ export function fileFailure(
 }
 
 /**
- * Says whether the leader runs a unit of a failed change with another file than the failed one.
- * @param snapshot - from before the request
+ * Whether the leader runs a unit of a failed change with another file than the failed one.
+ * @param snapshot - the cluster before the request
  */
 export function getsGoodFile(
   snapshot: ClusterSnapshot,
@@ -43,7 +43,7 @@ export function getsGoodFile(
   return files.some((hash) => hash !== unit.hash);
 }
 
-/** Names those of the units that have a failed file, and get their last good one if they move. */
+/** Lists the units that run a failed file, and would get their last good one if they moved. */
 export function goodAfterMove(
   snapshot: ClusterSnapshot,
   names: Iterable<string>,
@@ -66,14 +66,14 @@ export function holdersOf({ assignments }: ClusterSnapshot, name: string): Assig
   return [...(assignments.get(name)?.values() ?? [])].filter(isHolder);
 }
 
-/** An older leader neither obeys the records of rolling changes nor keeps them up to date. */
+/** Whether the leader supports the records of rolling changes. An older one lets them go stale. */
 export function areChangesHeeded({ leader }: Pick<ClusterSnapshot, 'leader'>): boolean {
   return leader === null || knowsFeature(leader, 'checks');
 }
 
 /**
- * Reads the records that a request for these units has to obey. With an older leader there are none:
- * it would never carry out the restart or stop of a copy that is to keep its file.
+ * Reads the records of rolling changes that apply to these units. With an older leader it returns
+ * none, because that leader would never restart or stop a copy that is meant to keep its file.
  */
 export async function heededChanges(
   registry: UnitRegistry,

@@ -28,15 +28,15 @@ import { HttpError } from '../http/http-error.ts';
 import { doesAnswer } from '../render/current-state.ts';
 import { holdersOf } from './failed-file.ts';
 
-/** An instance stands for its template. */
+/** What to retry. An instance selects the change of its whole template. */
 export type RetryTarget = { readonly project: string } | { readonly unit: string };
 
-/** The remaining steps of a retry, in their order. A step that is done drops out of the next plan. */
+/** The remaining steps of a retry, in order. A completed step is missing from the next plan. */
 export interface RetryPlan {
-  /** The launched units of the change. Sorted. */
+  /** The names of the launched units of the change, sorted. */
   readonly units: readonly string[];
   readonly restarts: readonly UnitWrite[];
-  /** The moves that stay; null: none has to go. */
+  /** The list of moves without the finished ones of these units. Null if it needs no change. */
   readonly moves: readonly RequestedMove[] | null;
   readonly changes: readonly ChangeWrite[];
 }
@@ -77,7 +77,7 @@ export function planRetry(
   };
 }
 
-/** @returns `unfinished`: the members whose change is not complete, also without a stored failure */
+/** Returns the target's units. `unfinished` has those whose change is incomplete, failed or not. */
 function scopeOf(
   snapshot: ClusterSnapshot,
   target: RetryTarget,
@@ -104,7 +104,9 @@ function scopeOf(
   };
 }
 
-/** Restarts on single machines do not wait for a turn, and leave `rolling` as it is. */
+/**
+ * Restarts the failed copies machine by machine, which needs no turn and leaves `rolling` as is.
+ */
 function restartOf(snapshot: ClusterSnapshot, unit: Unit, origin: Origin): UnitWrite | null {
   const { name, hash, modRevision } = unit;
   const holders = holdersOf(snapshot, unit.name);
@@ -130,7 +132,7 @@ function hasToRestart(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
   const state = snapshot.states.get(unit.name)?.get(copy.machine);
   if (!doesAnswer(state, copy)) return false;
   const outcome = outcomeOf(state, copy, facts);
-  // Unhealthy copies may still answer, as after a wrong check. Only the first one is restarted.
+  // Unhealthy copies may still serve, as with a wrong health check. Restart only the first one.
   if (
     outcome === 'failed' &&
     state.check?.status === 'failing' &&
@@ -140,7 +142,7 @@ function hasToRestart(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
     return failure?.unit === unit.name && (!facts.isGlobal || failure.machine === copy.machine);
   }
   if (outcome === 'failed') return true;
-  // Other copies that serve again are only forgiven. Restarting them all could end the service.
+  // Other copies that serve again are not restarted, which could take the whole service down.
   return isServing(state)
     ? isFailedCopy(snapshot, unit, state)
     : outcome === 'open' && state.crash !== undefined;

@@ -6,7 +6,6 @@ import { catchUpMs, conflictPauseMs, retryOnConflict } from '../http/retry.ts';
 import { planRetry } from './plan-retry.ts';
 import type { RetryPlan, RetryTarget } from './plan-retry.ts';
 
-/** How often to try again when somebody else has changed a record in the meantime. */
 const maxAttempts = 10;
 
 /**
@@ -53,14 +52,14 @@ export async function retryChange(writer: Writer, target: RetryTarget): Promise<
   throw new HttpError(409, 'conflict', 'others keep changing these units, try again');
 }
 
-/** This read also fails in an outage, in which the view would answer from old data. */
+/** Reads from etcd directly, and so fails in an outage, in which the view would be stale. */
 async function latestRevision(registry: UnitRegistry, target: RetryTarget): Promise<Revision> {
   if ('project' in target) return registry.projects.modRevision(target.project);
   const [change] = (await registry.changes([target.unit])).values();
   return change?.modRevision ?? 0;
 }
 
-/** Makes the first step of the plan. @returns no result if there is none */
+/** Carries out the first step of the plan. Returns an empty list if no step is left. */
 async function carryOut(
   registry: UnitRegistry,
   { restarts, moves, changes }: RetryPlan,

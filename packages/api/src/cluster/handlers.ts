@@ -55,11 +55,11 @@ export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterO
   };
 }
 
-/** The servers are asked only if the cluster has not been read within this time. */
+/** If etcd has not been read within this time, the servers are polled to find out why. */
 const patienceMs = 1000;
 
 /**
- * Waits until this musterd has read the cluster, but not for an etcd that is known to lack its majority.
+ * Waits for the first read of the cluster, but fails early if etcd has lost its quorum.
  * @throws {StoreUnavailableError}
  */
 export async function untilClusterIsRead({ units, servers, clock }: ApiContext): Promise<void> {

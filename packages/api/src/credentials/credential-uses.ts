@@ -23,7 +23,9 @@ export function copiesThatName(snapshot: ClusterSnapshot, credential: string): A
     );
 }
 
-/** Whether all checks pass with the present value, so that a failure can be blamed on a new one. */
+/**
+ * Whether all health checks pass with the current value, so a failure can be blamed on a new one.
+ */
 export function canJudgeValue(snapshot: ClusterSnapshot, credential: string): boolean {
   const checked = copiesThatName(snapshot, credential).filter(
     ({ unit, hash, machine, desiredState }) =>
@@ -38,7 +40,7 @@ export function canJudgeValue(snapshot: ClusterSnapshot, credential: string): bo
   );
 }
 
-/** Returns whether a machine may have the value. The proxy gets its credentials without naming them. */
+/** Whether a machine may fetch the value. The proxy gets its credentials without naming them. */
 export function mayFetch(snapshot: ClusterSnapshot, credential: string, machine: string): boolean {
   const needs = ({ routing, credentials }: UnitFacts): boolean =>
     isProxyCredential(credential)
@@ -51,7 +53,7 @@ export function mayFetch(snapshot: ClusterSnapshot, credential: string, machine:
   return false;
 }
 
-/** Credential → units that name it in their stored file, or in one that a machine still has. */
+/** Maps each credential to the units that name it, in their stored file or in an assigned one. */
 export function unitsByCredential(
   snapshot: ClusterSnapshot,
 ): ReadonlyMap<string, ReadonlySet<string>> {
@@ -66,7 +68,9 @@ export function unitsByCredential(
   return users;
 }
 
-/** Warns of each credential that a unit needs and nobody has set, and of a sum that is too large. */
+/**
+ * Warns of each unset credential that a unit needs, and if its credentials are too large in total.
+ */
 export function supplyWarnings(
   { credentials }: ClusterSnapshot,
   unit: string,
@@ -103,7 +107,7 @@ export function sizeWarnings(
   return firstFewSentences([...new Set(warnings)].sort(), (warning) => warning);
 }
 
-/** Says why systemd would refuse to load the unit's credentials. null: they fit. */
+/** Returns why systemd would refuse the unit's credentials as too large, or null if they fit. */
 function excessOf(
   unit: string,
   text: string | undefined,

@@ -12,8 +12,8 @@ import type { NewValue } from './write-credential.ts';
 const maxCredentials = 32;
 
 /**
- * Like `setCredential`, for a deployer. No transaction can compare a count, so a new credential is
- * removed again if concurrent requests have taken the last places. A crash in between leaves it.
+ * Like `setCredential`, with a deployer's limit on the number. etcd cannot compare a count, so a
+ * new credential is removed again if concurrent requests have exceeded it. A crash may leave it.
  */
 export async function setOwnCredential(
   registry: UnitRegistry,
@@ -29,7 +29,7 @@ export async function setOwnCredential(
   const written = await setCredential(registry, write, budget);
   if (written.result !== 'created') return written;
   if (!isFull(await view.atLeast(written.revision, catchUpMs), project, name)) return written;
-  // Another request may have given it a second value by now.
+  // Retry the removal, because another request may have changed the credential by now.
   for (
     let left = await registry.credentials.record(name);
     left !== null;
@@ -40,7 +40,10 @@ export async function setOwnCredential(
   throw tooMany(project);
 }
 
-/** As an `EnvironmentFile=`, a value would run code with the rights of the unit that names it. */
+/**
+ * Refuses if a unit outside the project names the credential. Through `EnvironmentFile=`, the
+ * deployer's value could run code with that unit's rights.
+ */
 export function assertOwnUsers(snapshot: ClusterSnapshot, project: string, name: string): void {
   const users = [...(unitsByCredential(snapshot).get(name) ?? [])];
   const other = users.find((unit) => !ownsName(snapshot, project, unit));

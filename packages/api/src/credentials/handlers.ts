@@ -86,7 +86,7 @@ function nameIn({ params }: Exchange): string {
   return checkBody(credentialName, params['credential'], 'the text');
 }
 
-/** Only machines get here. The name of the caller is the machine id in its certificate. */
+/** Sends a value to a machine. Only machines may call this, so `caller.name` is a machine id. */
 async function getValue(exchange: Exchange, registry: UnitRegistry): Promise<void> {
   const { res, caller } = exchange;
   const name = nameIn(exchange);
@@ -102,7 +102,7 @@ async function getValue(exchange: Exchange, registry: UnitRegistry): Promise<voi
   const stored = await registry.credentials.read(name);
   if (stored === null) throw notSet(name);
   const revision = stored.credential.modRevision;
-  // A view that lags must not give a machine a value that was set after its unit had left.
+  // Check again with a current view: the value may have been set after the unit left the machine.
   assertNamed(await view.atLeast(revision, catchUpMs));
   res.setHeader('Cache-Control', 'no-store');
   sendJson(res, 200, { revision, value: stored.value.toString('base64') });

@@ -4,13 +4,13 @@ import { createSecureContext } from 'node:tls';
 import type { RouteCertificate } from '@muster/core/routes';
 
 const maxCertificates = 20;
-/** Debian's OpenSSL demands this, and so does its HAProxy. */
+/** The OpenSSL security level of Debian, and so of the HAProxy that has to load the certificate. */
 const securityLevel = 'DEFAULT:@SECLEVEL=2';
 
 /**
- * Reads a key and its chain in any order, and returns them in the order that clients expect.
+ * Parses a key and its chain in any order, and returns them in the order that TLS clients expect.
  * @param now - in ms since the epoch
- * @returns a text: what is wrong, as a phrase that quotes nothing of the value
+ * @returns a string if the value is invalid. It says why, and quotes nothing of the value.
  */
 export function readOwnCertificate(
   text: string,
@@ -76,13 +76,13 @@ function readParts(text: string): { key: KeyObject; certificates: X509Certificat
   }
 }
 
-/** Node writes a name with a comma as a JSON string in which that is escaped. */
+/** Splitting at commas is safe, because Node escapes a comma inside a name. */
 function dnsNames({ subjectAltName = '' }: X509Certificate): string[] {
   const entries = subjectAltName.toLowerCase().split(', ');
   return [...new Set(entries.flatMap((each) => /^dns:((?:\*\.)?[\w.-]+)$/.exec(each)?.[1] ?? []))];
 }
 
-/** Each certificate comes before its issuers. It has several if its authority is cross-signed. */
+/** Orders the chain from the leaf to its issuers. A cross-signed certificate has several. */
 function chainOf(leaf: X509Certificate, all: readonly X509Certificate[]): string[] {
   const chain = new Set([leaf]);
   for (const { issuer } of chain)

@@ -8,7 +8,7 @@ type Content = Pick<CredentialWrite, 'value' | 'certificate'>;
 const { issued, own, directives } = proxyCredentials;
 
 /**
- * Returns what is stored for a user's value. Only the credentials of the proxy are checked or changed.
+ * Validates and normalises a value for a credential of the proxy. Other values pass unchanged.
  * @param now - in ms since the epoch
  * @throws {InvalidInputError}
  */
@@ -45,7 +45,7 @@ function readDirectives(name: string, text: string): Content | string {
   return { value: Buffer.from(text) };
 }
 
-/** It also reads what programs on Windows write: a byte order mark, UTF-16 and CRLF. */
+/** Decodes text, including what Windows programs write: a byte order mark, UTF-16 and CRLF. */
 function textOf(value: Buffer): string {
   const encoding = value[0] === 0xff && value[1] === 0xfe ? 'utf16le' : 'utf8';
   return value

@@ -78,7 +78,7 @@ export function renderRestarts(
   });
   const { rollback } = credential;
   if (rollback === undefined) return { revision: snapshot.revision, copies };
-  // An older musterctl does not know `rollback`, and must not report a success.
+  // Mark a copy as failed, because an older musterctl ignores `rollback` and would report success.
   const reason = `${rollback}, so the previous value is back`;
   const marked = copies.map((copy, i) =>
     i > 0 ? copy : { ...copy, state: 'failed' as const, reason },
@@ -90,7 +90,7 @@ function afterTurn(snapshot: ClusterSnapshot, copy: Assignment, credential: stri
   const state = snapshot.states.get(copy.unit)?.get(copy.machine);
   const problem = state?.problem ?? null;
   if (!doesAnswer(state, copy)) return { state: 'restarting', reason: problem };
-  // A unit that needs several credentials waits until all are set, which is no fault of this one.
+  // A copy that waits for another, unset credential is skipped: this one is not at fault.
   const details = state.problemDetails;
   if (details?.code === 'credential-not-set')
     return { state: details.credential === credential ? 'restarting' : 'skipped', reason: problem };
@@ -101,7 +101,7 @@ function afterTurn(snapshot: ClusterSnapshot, copy: Assignment, credential: stri
   return { state: isServing(state) ? 'up' : 'restarting', reason: null };
 }
 
-/** One crash is enough here, because the operator has just given the unit a value to try. */
+/** Returns why the restart failed, or null. One crash counts, because the value is new. */
 function failureAfterRestart(copy: Assignment, state: UnitState, facts: UnitFacts): string | null {
   if (activityOf(state) === 'restarting')
     return `it ended (${failureStatus(state) ?? state.subState})`;

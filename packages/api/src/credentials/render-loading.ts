@@ -10,7 +10,7 @@ type Loading = NonNullable<RestartsBody['proxy']>;
 type Progress = Pick<Loading['machines'][number], 'state' | 'reason'>;
 
 /**
- * Says how far the proxies are with one of their credentials.
+ * Reports for each entry machine whether its proxy has loaded a credential.
  * @param now - in ms since the epoch
  */
 export function renderLoading(
@@ -26,7 +26,7 @@ export function renderLoading(
   if (proxy.entryMachines.length === 0) return unused(`no machine has ${proxy.unit.name}`);
   const hosts = hostsThatUse(snapshot, credential, now);
   if (typeof hosts === 'string') return unused(hosts);
-  // HAProxy sees the value only together with its hosts, which may be newer.
+  // HAProxy gets the value only together with its hosts, whose records may be newer.
   const revision = Math.max(valueRevision, ...hosts.map(({ modRevision }) => modRevision));
   const machines = proxy.entryMachines.map((machine) => ({
     machine,
@@ -36,7 +36,7 @@ export function renderLoading(
   return { valueRevision, unused: null, machines };
 }
 
-/** @returns a text: why none does, as a phrase. Directives for the whole proxy need no host. */
+/** Returns the routed hosts that use a credential, or a phrase that says why it is unused. */
 function hostsThatUse(
   snapshot: ClusterSnapshot,
   credential: Credential,

@@ -15,11 +15,13 @@ export interface NewValue extends Pick<
   CredentialWrite,
   'name' | 'value' | 'certificate' | 'origin' | 'restartsUnits'
 > {
-  /** false: the value that this one replaces has leaked, and must not come back. */
+  /** False if the replaced value has leaked, so that it must not be kept for an undo. */
   readonly keepsPrevious: boolean;
 }
 
-/** Stores a value. The same value again restarts nothing, so a job may set it at each run. */
+/**
+ * Stores a value. Setting the same value again restarts nothing, so a job may do so at each run.
+ */
 export async function setCredential(
   registry: UnitRegistry,
   write: NewValue,
@@ -34,13 +36,13 @@ export async function setCredential(
   const body = await retryOnConflict<CredentialWrittenBody>(async () => {
     const stored = await registry.credentials.read(name);
     const previous = stored?.credential ?? null;
-    // An older musterd stores a certificate without its facts.
+    // An older musterd stores a certificate without its hosts and dates, so it is written again.
     const lacksFacts = write.certificate !== undefined && !previous?.certificate;
     if (stored?.value.equals(value) === true && !lacksFacts) {
       const revision = await confirmValue(registry, stored, keepsPrevious);
       return revision === null ? null : { revision, ...about, result: 'unchanged' };
     }
-    // A value that no check has passed does not take the place of the last good one.
+    // A value that is still on trial must not replace the last good one as the rollback target.
     const isUnproven = previous?.isOnTrial === true;
     const former = keepsPrevious ? (isUnproven ? 'same' : stored?.value) : undefined;
     const isOnTrial = former !== undefined && (mayBeTried || (isUnproven && restartsUnits));
@@ -54,8 +56,8 @@ export async function setCredential(
 }
 
 /**
- * Exchanges the value and the one before it, and restarts the units.
- * @param isForced - also if the leader has rolled back, so that the value that failed is tried again
+ * Swaps the current and the previous value, and restarts the units.
+ * @param isForced - swaps even after the leader's rollback, so that the failed value is retried
  */
 export async function undoCredential(
   registry: UnitRegistry,
@@ -98,7 +100,7 @@ export async function discardPrevious(
   return { revision, name, result: stored.credential.formerSlot ? 'removed' : 'unchanged' };
 }
 
-/** Notes that a user wants the stored value. Returns the record's revision, or null after a conflict. */
+/** Confirms the stored value, which clears a rollback note. Returns null after a conflict. */
 async function confirmValue(
   { credentials }: UnitRegistry,
   { credential, value }: { readonly credential: Credential; readonly value: Buffer },
@@ -112,12 +114,12 @@ async function confirmValue(
   return (await credentials.set({ ...same, former, previous: credential }))?.modRevision ?? null;
 }
 
-/** etcd has values in base64. */
+/** Charges a value to the budget at its size in base64, which is how it is stored in etcd. */
 function spend(budget: Budget | undefined, bytes: number): void {
   budget?.spend('etcd', Math.ceil(bytes / 3) * 4);
 }
 
-/** A unit that is stored at the same moment does not start until the credential is set again. */
+/** Removes an unused credential. A unit that is stored concurrently waits until it is set again. */
 export async function removeCredential(
   registry: UnitRegistry,
   name: string,

@@ -4,7 +4,7 @@ import { shortId } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 
-/** Returns null unless a failure is stored, has sent further copies back, or is gone. */
+/** Returns an event if a failure was added or cleared, or more copies were rolled back. */
 export function changeEvent({
   name,
   before,

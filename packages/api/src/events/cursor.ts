@@ -10,7 +10,7 @@ export interface Cursor {
   readonly index: number | null;
 }
 
-/** Returns null when the text is no cursor. */
+/** Returns null if the text is not a valid cursor. */
 export function parseCursor(text: string): Cursor | null {
   const parts = /^(\d{1,16})(?:\.(\d{1,9}))?$/.exec(text);
   if (parts?.[1] === undefined) return null;

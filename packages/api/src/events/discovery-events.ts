@@ -3,7 +3,7 @@ import { shortId, transition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 
-/** Returns null when the value is the same, as at the end of its trial. */
+/** Returns null if the value is unchanged, for example when its trial period ends. */
 export function credentialEvent({
   name,
   before,
@@ -26,7 +26,7 @@ export function credentialEvent({
   return { ...common, type: 'credential-set', time, by, reason, text };
 }
 
-/** Returns null when the machine is the same as before. */
+/** Returns an event if the machine that has a sticky unit's data has changed. */
 export function homeEvent(change: RecordChangeOf<'home'>): EventContent | null {
   const { unit, before, after } = change;
   const home = after ?? before;

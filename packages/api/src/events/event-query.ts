@@ -8,7 +8,7 @@ import { parseCursor } from './cursor.ts';
 import type { Cursor } from './cursor.ts';
 
 export interface EventsRequest {
-  /** `oldest`: all events that are still kept. `now`: only new events. */
+  /** Where the stream begins. `oldest` means all stored events, and `now` only new ones. */
   readonly after: Cursor | 'oldest' | 'now';
   readonly follow: boolean;
   readonly isWanted: (event: EventBody) => boolean;
@@ -41,7 +41,7 @@ function readFollow(query: URLSearchParams): boolean {
   throw new InvalidInputError(`follow must be true or false, not ${quoted(follow)}`);
 }
 
-/** By default a stream that follows has only new events. Any other has all that are kept. */
+/** By default a following stream has only new events, and any other has all stored events. */
 function readAfter(
   query: URLSearchParams,
   lastEventId: string | undefined,

@@ -83,7 +83,7 @@ function begin(req: IncomingMessage, res: ServerResponse): ServerResponse {
   return res;
 }
 
-/** Writes the fields in a fixed order, which is easier to read for people. */
+/** Serialises an event with its fields in a fixed order, which is easier for people to read. */
 function dataOf(event: EventBody): string {
   const { id, revision, index, type, time, unit, machine, by, reason, text, details } = event;
   const common = { id, revision, index, type, time, unit, machine, by, reason };
@@ -93,7 +93,7 @@ function dataOf(event: EventBody): string {
 interface EventOutputOptions extends Pick<EventsRequest, 'isWanted'> {
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** What the client has already seen. */
+  /** The position up to which the client has already received events. */
   readonly position: Cursor;
 }
 
@@ -116,7 +116,7 @@ class EventOutput {
     this.#position = options.position;
   }
 
-  /** Sends the position at once, because the connection may break before the first event. */
+  /** Sends the position at once, so that a client can resume even before its first event. */
   async begin(): Promise<void> {
     await this.#write(`${sseRetry(retryMs)}${this.#positionLine()}`);
     void this.#keepAlive();

@@ -84,8 +84,7 @@ function describeMemory({ capacity }: Machine): string {
 }
 
 /**
- * The capacity for units, without what is reserved for the machine itself. null: an older musterd,
- * which reserves nothing.
+ * Describes the capacity left for units. Returns null for an older musterd, which reserves none.
  */
 function describeAllocatable({ capacity }: Machine): string | null {
   if (capacity.reserved === undefined) return null;
@@ -116,8 +115,8 @@ export function settingsEvent(change: RecordChangeOf<'settings'>): EventContent 
 }
 
 /**
- * Describes each changed key. `removed`: an operator hides the key of the machine's own
- * configuration. `no longer set`: the record does not contain the key any more.
+ * Describes each changed key. "removed" means that an operator hides a key of the machine's
+ * configuration, and "no longer set" that the record no longer has the key.
  */
 function metadataPhrases(before: Metadata, after: Metadata): string[] {
   const keys = [...new Set([...Object.keys(before), ...Object.keys(after)])].sort();

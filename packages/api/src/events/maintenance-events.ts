@@ -45,7 +45,7 @@ function contentOf({ machine, before, after }: Change): Content | null {
   return { type: 'machine-cordoned', time, by, reason, text };
 }
 
-/** The steps of a reboot, except its drain. */
+/** Describes the steps of a reboot, except its drain, which `contentOf` covers. */
 function rebootContent({ machine, before, after }: Change): Content | null {
   const name = `machine ${shortId(machine)}`;
   const nobody = { time: null, by: null, reason: null };

@@ -30,7 +30,7 @@ function settingsOf(policy: Policy | null): Readonly<Record<string, string>> {
   return { placement, rebalance };
 }
 
-/** Returns null unless the hold has come one step nearer to its end. */
+/** Returns an event if a restore was accepted or its hold has ended, and otherwise null. */
 export function restoreEvent(change: RecordChangeOf<'restore'>): EventContent | null {
   const { before, after } = change;
   if (after === null || after.hold === 'held' || after.hold === before?.hold) return null;

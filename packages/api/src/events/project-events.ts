@@ -3,7 +3,7 @@ import type { EventContent } from '@muster/protocol';
 import { emptyEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
-/** Returns null when an old revision is removed. */
+/** Returns the event for a new revision of a project, and null for the removal of an old one. */
 export function revisionEvent({ after }: RecordChangeOf<'revision'>): EventContent | null {
   if (after === null) return null;
   const { project, number, restores, subject: reason = null, units } = after;
@@ -18,7 +18,7 @@ export function revisionEvent({ after }: RecordChangeOf<'revision'>): EventConte
   return { ...emptyEventFields, type: 'rollout-begun', time, by, reason, text, details };
 }
 
-/** Returns null unless a rollout has come to its end. */
+/** Returns an event if a rollout is complete or the project is gone, and otherwise null. */
 export function projectEvent({
   project,
   before,

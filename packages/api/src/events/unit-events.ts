@@ -11,7 +11,7 @@ import { shortHash, shortId, transition } from '@muster/protocol';
 import type { AssignmentFacts, EventContent, StateFacts, UnitFacts } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 
-/** What else happened in a transaction, as far as it explains a single change. */
+/** The other changes of an etcd transaction that are needed to explain a single change. */
 export interface Transaction {
   readonly audit: readonly AuditEntry[];
   /** Machines whose presence record was deleted. */
@@ -82,8 +82,8 @@ function requestPhrases(before: Unit, after: Unit, machines: readonly MachineReq
 type CountedRequest = Pick<Unit, 'desiredState' | 'restarts'>;
 
 /**
- * Returns what an increase of `restarts` requests. null: nothing, or a stop that follows from the
- * new desired state.
+ * Returns what an increase of `restarts` requests. Null if there is no increase, or if it is a stop
+ * that the new desired state implies.
  */
 function requestByCounter(
   before: CountedRequest,
@@ -162,7 +162,7 @@ function reassignmentPhrases(before: Assignment, after: Assignment): string[] {
   return what.length > 0 ? what : ['the unit was created again'];
 }
 
-/** Returns null when systemd reports the same as before, and the check has no new verdict. */
+/** Returns null if neither systemd's state nor the result of the health check has changed. */
 export function stateEvent(
   change: RecordChangeOf<'state'>,
   { goneMachines }: Transaction,
@@ -222,10 +222,7 @@ function stateFacts(state: UnitState): StateFacts {
   };
 }
 
-/**
- * Whether the difference is a change of the unit. It is not if muster has only learned a result or
- * an invocation id later.
- */
+/** Whether the unit itself has changed, and muster has not just learned a result or id late. */
 function isUnitChange(before: UnitState, after: UnitState): boolean {
   return (
     describeState(before) !== describeState(after) ||

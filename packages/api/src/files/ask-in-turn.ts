@@ -8,15 +8,15 @@ import { HttpError } from '../http/http-error.ts';
 import { peerUnreachable } from '../http/peers.ts';
 import { shownMachine } from './holders.ts';
 
-/** The same question for this machine's store, and for another machine. */
+/** One operation on a tree, in two forms: for the local store, and for another machine's API. */
 export interface Question<T> {
   readonly here: (store: TreeStore) => Promise<T>;
   readonly there: (client: ApiClient) => Promise<T>;
-  /** Whether another machine may still be asked after a failure. Absent: always. */
+  /** Whether a failure may still be retried on another machine. By default it may. */
   readonly canRepeat?: () => boolean;
 }
 
-/** Refusals of another machine that mean the same to the client. Others are faults between the two. */
+/** Error codes of another machine that are passed on to the client. Any other becomes a 502. */
 const passedCodes: ReadonlySet<string> = new Set([
   'busy',
   'conflict',
@@ -33,10 +33,10 @@ const passedCodes: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Asks one machine after the other, until one answers. Others are asked for their own store only, so
- * a request is passed on once at most.
+ * Tries the machines one after the other, until one succeeds. Each uses only its own store, so a
+ * request is forwarded at most once.
  * @param none - is thrown if there is no machine to ask
- * @throws the first refusal, or else that the first machine did not answer
+ * @throws the first refusal, or else the error that the first machine is unreachable
  */
 export async function askInTurn<T>(
   context: ApiContext & { readonly signal: AbortSignal },

@@ -15,7 +15,7 @@ import { assertNoUnitProblems, unitProblem } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
 import { assertOutsiders } from '../limits/trespass.ts';
 
-/** A normalised text that a unit is to get. */
+/** The normalised unit file that a unit is about to get. */
 export interface NewText {
   readonly name: string;
   readonly hash: string;
@@ -27,8 +27,8 @@ export function textsOf(writes: readonly UnitWrite[]): NewText[] {
 }
 
 /**
- * Like `checkUnitFile`. A text without `[X-Files]` brings no files, and an older version may have
- * stored it. So what is wrong with its sources only gives warnings; `assertSourcesBound` decides.
+ * Like `checkUnitFile`, but for a file without `[X-Files]` problems of its sources are only
+ * warnings, since an older version may have stored it. `assertSourcesBound` refuses new ones.
  */
 export function checkText(file: UnitFile, name: string): ReturnType<typeof checkUnitFile> {
   const check = checkUnitFile(file, name);
@@ -40,8 +40,8 @@ export function checkText(file: UnitFile, name: string): ReturnType<typeof check
 }
 
 /**
- * Refuses texts that ask for files and do not say which. The trees need not be there yet, so a dry
- * run makes this check too. A text that is stored stays usable, although an older version stored it.
+ * Refuses unit files that need local files but name no tree for them. The trees need not exist yet,
+ * so a dry run checks this too. A file that is already stored is always accepted.
  * @throws {UnitsRefusedError}
  */
 export function assertSourcesBound({ files }: ClusterSnapshot, texts: readonly NewText[]): void {
@@ -55,8 +55,8 @@ export async function checkSources(units: UnitRegistry, texts: readonly NewText[
 }
 
 /**
- * Keeps the trees of these texts from being removed. Whoever gives a unit or a revision a new text
- * calls this first. It costs nothing for texts without trees.
+ * Protects the trees that these unit files name from garbage collection. Call it before giving a
+ * unit or a revision a new file. It does nothing for files without trees.
  * @throws {UnitsRefusedError} with the code `tree-missing`
  */
 export async function holdTrees(units: UnitRegistry, texts: readonly NewText[]): Promise<void> {
@@ -76,12 +76,14 @@ export async function holdTrees(units: UnitRegistry, texts: readonly NewText[]):
   );
 }
 
-/** Returns a write whose text has passed `holdTrees`, so that it cannot come after its trees are gone. */
+/**
+ * Makes a write fail if its file, stored by `pinTrees`, has been collected with its trees since.
+ */
 export function whileHeld(write: UnitWrite): UnitWrite {
   return mayHaveTrees(write.set?.file ?? '') ? { ...write, needsStoredText: true } : write;
 }
 
-/** Makes all checks for a single write with a new text, which is to follow at once. */
+/** Runs all checks for one write with a new unit file, and pins its trees. Write right after. */
 export async function admitText(units: UnitRegistry, write: UnitWrite): Promise<void> {
   await assertOutsiders(units, [write]);
   await checkSources(units, textsOf([write]));
@@ -106,7 +108,7 @@ function whyUnbound(name: string, text: string): string | null {
     if (boundSources(file) !== null) return null;
     return `[${filesSection}] does not have one Tree= for each source of files: remove that section, and let musterctl send the files`;
   }
-  // Earlier versions left a relative path in [Service] to systemd, and older clients still may.
+  // A relative path in [Service] is no source: older clients leave it to systemd.
   const counts = ({ index }: { index: number }): boolean =>
     file.options[index]?.section !== 'Service';
   const asks =

@@ -27,13 +27,13 @@ interface TreeRequest extends ApiContext {
   readonly signal: AbortSignal;
   readonly transfer: Transfer;
   readonly digest: Digest;
-  /** It comes from a machine, and is answered from this machine's store alone. */
+  /** True if the request is served from this machine's store alone, and never forwarded. */
   readonly isLocal: boolean;
 }
 
-/** A manifest counts at most this much towards the memory for large bodies, so that any one fits. */
+/** A manifest is charged at most this much against `BodyMemoryLimit`, so that any one fits. */
 const maxCountedBytes = 16 * 1024 ** 2;
-/** Each entry of a tree takes room on a keeper's disk, also one whose content is there. */
+/** Each entry is charged this much, because it takes disk space even if its content is known. */
 const entryBytes = 256;
 
 export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperations> {
@@ -77,7 +77,7 @@ async function putTree(request: TreeRequest): Promise<void> {
   const { exchange, transfer, digest, signal, self } = request;
   const keys = checkQuery(uploadQuery, exchange.query).downloads?.split(',') ?? [];
   const downloads = claimedBy(exchange.caller.project, keys);
-  // A client that has to wait for keepers, or is refused, has sent nothing yet.
+  // Wait for keepers before reading the body, so that a refused client has uploaded nothing.
   const snapshot = request.isLocal ? null : await awaitKeepers(request);
   const keepers = snapshot && receiversOf(snapshot, digest, self.machineId);
   const length = (await transfer.take(4)).readUInt32BE();
@@ -111,7 +111,7 @@ async function sendMissing(request: TreeRequest): Promise<void> {
   const manifest = await readManifest(request, await transfer.takeUpTo(maxPackedManifestBytes + 1));
   if (request.isLocal) return transfer.send([await ownStore(request).missing(manifest)]);
   const keepers = receiversOf((await units.cluster()).snapshot(), digest, self.machineId);
-  // A plan works without keepers. Whichever the leader picks can take an upload of all files.
+  // A plan must work without keepers. Report all files as missing, which suits any later keeper.
   if (keepers.length === 0) return transfer.send([selectFiles(manifest, () => true)]);
   const question: Question<Uint8Array> = {
     here: (store) => store.missing(manifest),
@@ -131,7 +131,7 @@ async function sendManifest(request: TreeRequest): Promise<void> {
 
 async function sendFiles(request: TreeRequest, streams: FileStreams): Promise<void> {
   const { exchange, transfer, digest, signal } = request;
-  // One byte more than any selection has makes a longer body one that does not fit.
+  // Read one byte more than the largest selection, so that a body that is too long is refused.
   const selection = await transfer.takeUpTo(Math.ceil(treeLimits.entries / 8) + 1);
   return askHolders(request, {
     here: (store) =>
@@ -141,7 +141,7 @@ async function sendFiles(request: TreeRequest, streams: FileStreams): Promise<vo
   });
 }
 
-/** This machine's store comes first, and needs no etcd. */
+/** Tries the local store, which needs no etcd, and then the other machines that have the tree. */
 async function askHolders<T>(request: TreeRequest, question: Question<T>): Promise<T> {
   const { trees, units, digest, self, isLocal } = request;
   const hasIt = trees !== undefined && (await trees.list()).includes(digest);
@@ -158,7 +158,7 @@ async function askHolders<T>(request: TreeRequest, question: Question<T>): Promi
   return askInTurn(request, others, question, failure);
 }
 
-/** The message can become a unit's problem, which must not tell deployers a whole digest. */
+/** The digest is shortened, because deployers may see the message as a unit's problem. */
 function notHere({ self, digest }: TreeRequest): never {
   throw new NotFoundError(
     `machine ${self.machineId} does not have the tree ${digest.slice(0, 12)}`,
@@ -188,8 +188,8 @@ function assertFits(length: number): void {
 const maxStreams = 4;
 
 /**
- * Limits the streams of files that this machine sends. A reader may be slow for hours. So workers have
- * a limit of their own and cannot hold up a keeper, and one worker cannot hold up all the others.
+ * Limits the file streams that this machine sends. A reader may be slow for hours, so workers have
+ * a limit of their own and cannot block a keeper, and one worker cannot block all the others.
  */
 export class FileStreams {
   readonly #toOthers = new StreamLimit(maxStreams, 'streams of files', 'busy');
@@ -197,7 +197,9 @@ export class FileStreams {
   readonly #byWorker = new Map<string, StreamLimit>();
   readonly #toDeployers = new StreamLimit(maxStreams / 2, 'streams of files to deployers', 'busy');
 
-  /** Deployers get only a part of the streams. That includes those which another machine sends. */
+  /**
+   * Applies the lower limit for deployers, which also counts streams relayed from other machines.
+   */
   admit({ role }: Caller, request: () => Promise<void>): Promise<void> {
     return role === 'deployer' ? this.#toDeployers.run(request) : request();
   }

@@ -9,7 +9,7 @@ export function hasTree({ treeCopies }: ClusterSnapshot, machine: string, digest
   return treeCopies.get(machine)?.has(digest) ?? false;
 }
 
-/** Sorted by id. */
+/** Returns the keepers that are present, sorted by id. */
 export function presentKeepers({ keepers, machines }: ClusterSnapshot): Machine[] {
   return keepers?.machines.flatMap((id) => machines.get(id) ?? []) ?? [];
 }
@@ -35,8 +35,8 @@ export function holdersOf(snapshot: ClusterSnapshot, digest: Digest): Machine[] 
 }
 
 /**
- * Returns the keepers in the order in which they are asked to take a tree. It is the same for the
- * question what is missing and for the upload, so that both reach the same one.
+ * Ranks the keepers as targets for an upload. The query for missing files uses the same order, so
+ * that it reaches the same keeper as the upload.
  */
 export function receiversOf(snapshot: ClusterSnapshot, digest: Digest, self: string): Machine[] {
   const rank = ({ id, awaySince, lacksRoomForTrees }: Machine): number =>

@@ -18,16 +18,16 @@ export interface Upload {
   readonly downloads: readonly string[];
 }
 
-/** A new leader picks the keepers within this time. */
+/** How long to wait for keepers. A new leader picks them within this time. */
 const pickingMs = 15_000;
-/** A keeper without room may yet find some or be replaced, and a stopped musterd may be restarting. */
+/** How long to wait for a keeper that is full or stopped, in case it recovers or is replaced. */
 const recoveryMs = 15_000;
-/** The other keepers get a minute, and a second for each megabyte. They go on fetching after that. */
+/** The timeout for replication: a minute, plus a second per megabyte. Fetching goes on after it. */
 const fetchingMs = (bytes: number): number => 60_000 + bytes / 1000;
 
 /**
- * Adds a tree to this keeper's store, writes its record, and waits until it is safe. Each step can
- * be repeated, so the same upload completes what a crash has left, and repairs a lost tree.
+ * Adds a tree to this keeper's store, writes its record, and waits until it is replicated. Each
+ * step is idempotent, so the same upload finishes one that crashed, and repairs a lost tree.
  */
 export async function keepTree(
   context: Keeping,
@@ -46,8 +46,8 @@ export async function keepTree(
     const copies = copiesOf(snapshot, digest);
     const isAlone = copies.count > 0 && copies.lacking.every(cannotFetch);
     const isLate = clock.monotonic() - begun >= (isAlone ? recoveryMs : fetchingMs(bytes));
-    // A keeper that is full or stopped counts like an absent one, or no fix could be deployed.
-    // A tree that was safe before may be named in any case, so a single copy of it is a repair.
+    // One copy is enough if the other keepers are full or stopped, or no fix could be deployed. It
+    // is also enough for a tree that was safe before, because the upload is then a repair.
     const isOneEnough = isAlone || (written.isSafe && copies.count > 0);
     const tree = snapshot.trees.get(digest);
     if (copies.areEnough || (isLate && isOneEnough)) {
@@ -56,13 +56,16 @@ export async function keepTree(
       const revision = tree === undefined ? null : await units.trees.markSafe(tree);
       if (revision !== null) return { revision, digest, machines, warnings };
     } else if (isLate) throw tooFewCopies(snapshot, copies);
-    // Without the record, the other keepers would not fetch.
+    // If the record is gone, write it again, because the other keepers fetch only recorded trees.
     if (tree !== undefined) await nextChange(context, view, snapshot);
     else written = await units.trees.note(record);
   }
 }
 
-/** Returns a snapshot with a keeper that is present. @throws {HttpError} if none comes */
+/**
+ * Waits for a snapshot in which a keeper is present.
+ * @throws {HttpError} after a timeout
+ */
 export async function awaitKeepers(context: Keeping): Promise<ClusterSnapshot> {
   const { units, clock } = context;
   const begun = clock.monotonic();
@@ -105,7 +108,7 @@ async function addTree(
 }
 
 interface Copies {
-  /** Of keepers. Those of other machines do not count, because a worker may lie. */
+  /** The number of keepers that have the tree. Other machines do not count: a worker may lie. */
   readonly count: number;
   readonly lacking: readonly Machine[];
   readonly areEnough: boolean;

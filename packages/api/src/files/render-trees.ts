@@ -43,7 +43,7 @@ function fieldsOf(snapshot: ClusterSnapshot, tree: Tree): Omit<TreeBody, 'revisi
   return { digest, bytes, files, isSafe, needsUpload, downloads };
 }
 
-/** A copy that still runs with an earlier text uses the trees of that one. */
+/** Maps each tree to its users, including copies that still run with an earlier unit file. */
 function usesOf(snapshot: ClusterSnapshot): Map<Digest, Map<string, Use>> {
   const uses = new Map<Digest, Map<string, Use>>();
   if (snapshot.trees.size === 0) return uses;
@@ -72,14 +72,14 @@ function inOrder<T>(byKey: ReadonlyMap<string, T>): T[] {
 }
 
 /**
- * musterctl takes a tree instead of a URL if the tree has that URL's key, which nobody can verify. So a
- * deployer's keys count only in its project. It could otherwise put a program into an admin's unit.
+ * Prefixes a deployer's download keys with its project. musterctl uses a tree with a URL's key
+ * instead of downloading, so a forged key could otherwise put a program into an admin's unit.
  */
 export function claimedBy(project: string | undefined, keys: readonly string[]): readonly string[] {
   return project === undefined ? keys : keys.map((key) => `${project}:${key.slice(-64)}`);
 }
 
-/** A unit can mount any tree whose digest it names, so a deployer does not learn those of others. */
+/** Lists only a project's own trees, because a unit can mount any tree whose digest it knows. */
 export function renderOwnTrees(snapshot: ClusterSnapshot, project: string): TreesBody {
   const all = renderTrees(snapshot);
   const own = ownTrees(snapshot, project);

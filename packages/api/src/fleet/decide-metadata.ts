@@ -2,7 +2,7 @@ import { isMetadataKey, isMetadataValue } from '@muster/protocol/schemas/metadat
 import { isMachineId } from '../v1/read-request.ts';
 import type { MetadataOpBody } from './read-body.ts';
 
-/** machine → key → value; null removes the key */
+/** The new values by machine and key. Null removes the key. */
 type MetadataPatches = ReadonlyMap<string, ReadonlyMap<string, string | null>>;
 
 export type MetadataDecision =

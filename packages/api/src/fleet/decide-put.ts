@@ -21,9 +21,9 @@ import type { PutBody } from './read-body.ts';
  */
 export interface Put {
   readonly name: string;
-  /** null: the request contains none. */
+  /** The unit file, or null if the request contains none. */
   readonly content: UnitContent | null;
-  /** Why the content must not be stored; null: it may be. */
+  /** Why the unit file must not be stored, or null if it is valid. */
   readonly contentProblem: string | null;
   /** As in the request, possibly invalid; '' when the request contains none. */
   readonly desiredState: string;
@@ -38,9 +38,9 @@ export interface PutRefusal {
 export type PutDecision =
   | {
       readonly type: 'settled';
-      /** 201: the unit gets its content. 204: only its desired state changes. */
+      /** 201 if a unit file is stored, and 204 if only the desired state changes. */
       readonly status: 201 | 204;
-      /** null: the unit is already as requested. */
+      /** Null if the unit is already as requested. */
       readonly write: UnitWrite | null;
     }
   | PutRefusal;
@@ -97,7 +97,7 @@ export function decidePut(
   }
   const request = requestOf(put);
   if ('type' in request) return request;
-  // Clients send the file with every request, so in a failed change only another file is forced.
+  // Clients resend the file with each request, so only a different file overrides a failed change.
   const wanted = current?.unit ?? { name: put.name, hash: content?.hash ?? '' };
   const replace = (current !== null && isNewContent) || fileFailure({ changes }, wanted) === null;
   const decision = decideUnitWrite(

@@ -274,7 +274,7 @@ export class FleetApi {
     const decision = decideMetadata(bodyOf(readMetadataOps(json)));
     if (decision.type === 'refused') throw refusal(400, decision.message);
     const snapshot = (await units.cluster()).snapshot();
-    // Checks the sizes first, so that no machine is changed if the request fails for another.
+    // Check all sizes first, so that a request that fails changes no machine.
     for (const [machine, patch] of decision.patches) metadataAfter(snapshot, machine, patch);
     const origin = originOf(req, self.hostname, clock.now());
     for (const [machine, patch] of decision.patches) {

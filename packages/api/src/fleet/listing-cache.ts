@@ -65,7 +65,7 @@ export class ListingCache {
     return cached.listing;
   }
 
-  /** Finds the same listing, made for another client at the same revision; null: there is none. */
+  /** Returns the same listing if it was made for another client at this revision, or else null. */
   findAt(what: string, revision: Revision): Listing | null {
     const found = [...this.#listings.values()].find(
       ({ listing }) => listing.what === what && listing.revision === revision,

@@ -12,9 +12,9 @@ const maxUnits = 1000;
 const maxIdleMs = 60_000;
 
 /**
- * Remembers which units a client has lowered from `launched` to `loaded` through this server. The
- * client may be about to launch them again, see `showLowering`. Holds at most 1,000 units. The
- * least recently requested one is removed first, and any unit after a minute without a request.
+ * Remembers the units that a client has set from `launched` to `loaded` through this server, for
+ * the workaround in `showLowering`. Holds at most 1,000 units, and evicts the least recently used
+ * one first, and any unit after a minute without a request.
  */
 export class LoweredUnits {
   readonly #clock: Pick<Clock, 'monotonic'>;
@@ -29,7 +29,7 @@ export class LoweredUnits {
     return this.#units.size;
   }
 
-  /** @param revision - revision of the write that lowered the unit */
+  /** @param revision - the revision of the write that stopped the unit */
   record(name: string, revision: Revision): void {
     this.#use(name, { revision, doneSince: null });
     for (const [each, unit] of this.#units) {
@@ -38,7 +38,7 @@ export class LoweredUnits {
     }
   }
 
-  /** Returns the `currentState` for the response to a GET request; null: the field is omitted. */
+  /** Returns the `currentState` for the response to a GET request, or null to omit the field. */
   show(name: string, found: Omit<Found, 'now'>): DesiredState | null {
     const unit = this.#units.get(name);
     if (unit === undefined) return found.currentState;

@@ -9,7 +9,7 @@ export interface RowKey {
 export interface PageToken {
   /** Number of rows on a page, 1 to 65,535. */
   readonly limit: number;
-  /** Counted from 1. It stays at 65,535 for later pages, which are found by `after`. */
+  /** The page number, from 1. It is capped at 65,535; later pages are found through `after`. */
   readonly page: number;
   /** muster's addition to fleet's tokens; null for a token without it. */
   readonly continued: {
@@ -80,9 +80,7 @@ function decodeContinued(bytes: Buffer): PageToken['continued'] {
   return { listing, revision, after: { name, machine } };
 }
 
-/**
- * Returns the index of the first character that is not padded URL-safe base64; null: all of it is.
- */
+/** Returns the index of the first character that is invalid in padded URL-safe base64, or null. */
 function badBase64At(value: string): number | null {
   const [good = ''] = /^[A-Za-z0-9_-]*/.exec(value) ?? [];
   const padding = '='.repeat((4 - (good.length % 4)) % 4);

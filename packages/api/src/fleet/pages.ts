@@ -10,10 +10,9 @@ export interface Page {
 
 /**
  * Returns the page for a token.
- * @param rows - sorted by key: the listing of the earlier pages, or any later one
- * @param token - null: the first page. If the token contains a key, the page begins after this key,
- *   even if that row no longer exists. Otherwise the token selects the page by its number, as in
- *   fleet.
+ * @param rows - the listing of the earlier pages or a newer one, sorted by key
+ * @param token - null for the first page. If the token contains a key, the page begins after this
+ *   key, even if that row is gone. Otherwise it selects the page by its number, as in fleet.
  */
 export function cutPage(rows: readonly Row[], token: PageToken | null, limit: number): Page {
   const start = startOf(rows, token, limit);

@@ -37,9 +37,7 @@ export function resolveFleetPath(path: string): FleetTarget | null {
   return resourceAt(clean.slice(prefix.length + 1));
 }
 
-/**
- * Returns the route pattern of a target under fleet's newer prefix; null: there is no such route.
- */
+/** Returns the route pattern of a target under `/fleet/v1`, or null if there is no such route. */
 export function fleetRoute(target: FleetTarget): string | null {
   const [prefix] = prefixes;
   switch (target.type) {
@@ -98,7 +96,7 @@ function cleaned(path: string): string {
   return `/${kept.join('/')}${isDirectory ? '/' : ''}`;
 }
 
-/** fleet's list of units contains their files, so it is for admins. */
+/** What readers may get. fleet's list of units contains the unit files, so it is for admins. */
 const forReaders: readonly FleetTarget['type'][] = ['discovery', 'machines', 'states', 'state'];
 
 export function fleetPermission(method: string, { type }: FleetTarget): Permission {

@@ -2,11 +2,11 @@ import type { UnitOption } from '@muster/core';
 
 /** The body of a PUT request. Its values are not checked yet. */
 export interface PutBody {
-  /** '' when absent. */
+  /** The unit's name, or '' if absent. */
   readonly name: string;
-  /** Empty when absent. */
+  /** The options of the unit file. Empty if absent. */
   readonly options: readonly UnitOption[];
-  /** Any text; '' when absent. */
+  /** Not validated yet, and '' if absent. */
   readonly desiredState: string;
 }
 

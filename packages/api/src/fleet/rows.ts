@@ -20,19 +20,19 @@ import { fleetCurrentState } from './current-state.ts';
 import type { RowKey } from './page-token.ts';
 
 /**
- * One item of a listing, not yet rendered. Rows exist longer than the snapshot from which they are
- * made. So they contain its records, which never change, but not its maps, which do.
+ * One item of a listing, not yet rendered. Rows outlive their snapshot, so they hold its immutable
+ * records and not its maps, which change.
  */
 export type Row = UnitRow | StateRow | MachineRow;
 
 export interface UnitRow {
   readonly type: 'unit';
   readonly unit: Unit;
-  /** Normalised text; null when it is missing in etcd. */
+  /** The normalised unit file, or null if it is missing in etcd. */
   readonly file: string | null;
   readonly isGlobal: boolean;
   readonly currentState: DesiredState;
-  /** The machine that is to run the unit; null: there is none, or the unit is global. */
+  /** The machine that is to run the unit. Null if there is none, or the unit is global. */
   readonly machine: string | null;
 }
 
@@ -47,7 +47,7 @@ export interface MachineRow {
   readonly metadata: Metadata;
 }
 
-/** Exact matches; null: any. */
+/** Selects states by exact unit name and machine id. Null matches all. */
 export interface StateFilter {
   readonly unit: string | null;
   readonly machine: string | null;
@@ -93,8 +93,8 @@ export function unitRowOf(detail: UnitDetail): UnitRow {
 }
 
 /**
- * Returns the state that fleet's API shows for the unit. It comes from the machine that has the
- * unit, else from the first machine by id; null: there is none.
+ * Returns the state that fleet's API shows for a unit, or null. It comes from the machine that has
+ * the unit, or else from the first machine by id.
  */
 export function stateRowOf(detail: UnitDetail): StateRow | null {
   const records = recordsOfDetail(detail);

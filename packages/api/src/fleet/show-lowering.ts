@@ -1,10 +1,10 @@
 import type { DesiredState, Revision, Unit, UnitWrite } from '@muster/core';
 
-/** A PUT request through this server has lowered a unit from `launched` to `loaded`. */
+/** Tracks a unit that a PUT request to this server has set from `launched` to `loaded`. */
 export interface Lowering {
   /** The unit's revision after that request. */
   readonly revision: Revision;
-  /** When a GET request first found the unit stopped, in ms of `Clock.monotonic`; null: not yet. */
+  /** When a GET request first found the unit stopped, in monotonic ms. Null until then. */
   readonly doneSince: number | null;
 }
 
@@ -15,14 +15,14 @@ export interface Found {
   readonly currentState: DesiredState;
   /** Whether the unit's machine has reported that the unit is `loaded` now. */
   readonly isDone: boolean;
-  /** Milliseconds of `Clock.monotonic`. */
+  /** The current time in ms of `Clock.monotonic`. */
   readonly now: number;
 }
 
 export interface Shown {
-  /** null: the field is omitted. */
+  /** The state to report, or null to omit the field. */
   readonly currentState: DesiredState | null;
-  /** For the next GET request; null: from now on the real state is shown. */
+  /** The tracking state for the next GET request. Null if the real state is shown from now on. */
   readonly lowering: Lowering | null;
 }
 
@@ -34,13 +34,11 @@ export function isLowering(before: Unit | null, { set }: UnitWrite): boolean {
 }
 
 /**
- * Decides which `currentState` a GET request shows after a unit was lowered.
- *
- * fleetctl restarts a unit in three steps. It makes the unit `loaded`, waits until it is `launched`
- * (this is a bug, it means `loaded`), and makes it `launched`. So the unit is shown as `launched`
- * for a short time after its machine has stopped it. If this happened earlier, fleetctl would
- * launch the unit again before it was stopped. A client that waits for `loaded`, as `fleetctl stop`
- * does, gets that afterwards. Any other write to the unit ends this.
+ * Works around a bug in `fleetctl restart`, which sets a unit to `loaded`, waits until it is
+ * `launched` (it means `loaded`), and then launches it. So a GET request reports `launched` for a
+ * short time after the machine has stopped the unit. Reporting it earlier would make fleetctl
+ * launch the unit before it has stopped. A client that waits for `loaded`, as `fleetctl stop` does,
+ * gets that afterwards. Any other write to the unit ends the workaround.
  */
 export function showLowering(lowering: Lowering, found: Found): Shown {
   const { modRevision, currentState, isDone, now } = found;

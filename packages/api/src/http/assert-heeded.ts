@@ -10,10 +10,10 @@ export function assertHeeded(snapshot: ClusterSnapshot, feature: Feature = 'move
 
 type NewFile = readonly [unit: string, text: string | undefined];
 
-/** An option that an older musterd would ignore without a word. */
+/** A unit file option that an older musterd would silently ignore. */
 interface NewerOption {
   readonly feature: Feature;
-  /** `web.service has Sticky=yes` */
+  /** Names the option in a message, for example `web.service has Sticky=yes`. */
   readonly phrase: string;
 }
 
@@ -33,7 +33,7 @@ function newerOptions(files: readonly NewFile[]): NewerOption[] {
   return [...phrases].map(([feature, phrase]) => ({ feature, phrase }));
 }
 
-/** Names an option of these files, and a musterd that would ignore it. null: there is none. */
+/** Returns a message if a musterd is too old for an option of these files, and otherwise null. */
 export function ignoredOption(snapshot: ClusterSnapshot, files: readonly NewFile[]): string | null {
   for (const { feature, phrase } of newerOptions(files)) {
     const problem = olderVersionProblem(snapshot, feature);
@@ -43,8 +43,8 @@ export function ignoredOption(snapshot: ClusterSnapshot, files: readonly NewFile
 }
 
 /**
- * Reads the cluster only if a file has such an option.
- * @param writes - those that bring a new file. Stopping a unit has to work in any cluster.
+ * Throws 409 if a musterd is too old for an option. Reads the cluster only if a file has one.
+ * @param writes - only those with a new file, because stopping a unit must work in any cluster
  */
 export async function assertOptionsHeeded(
   registry: UnitRegistry,
@@ -56,7 +56,7 @@ export async function assertOptionsHeeded(
   if (problem !== null) throw new HttpError(409, 'older-version', problem);
 }
 
-/** Names a musterd that does not know the feature. null: all do. */
+/** Returns a message that names a musterd too old for the feature, or null if there is none. */
 export function olderVersionProblem(snapshot: ClusterSnapshot, feature: Feature): string | null {
   const [id] = olderMachines(snapshot, feature);
   if (id === undefined) return null;

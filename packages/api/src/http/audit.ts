@@ -4,11 +4,11 @@ import type { Caller } from './caller.ts';
 
 const notes = new WeakMap<IncomingMessage, object>();
 
-/** journald cuts long lines in two. */
+/** Limits the unit names in an audit line, because journald splits long lines. */
 const maxUnits = 100;
 const maxPathLength = 1000;
 
-/** A flood from strangers would make journald drop the lines that matter. */
+/** Limits audit lines for unauthenticated callers. A flood would make journald drop others. */
 const maxStrangersPerMinute = 600;
 
 /** Adds fields to the audit line of a request. They must not contain secrets. */
@@ -30,7 +30,7 @@ interface AuditedRequest {
   readonly status: number;
 }
 
-/** Writes who has changed something, or was refused. */
+/** Logs who has changed something, and whose request was refused. */
 export class AuditLog {
   readonly #write: (fields: object) => void;
   readonly #clock: Clock;

@@ -7,19 +7,19 @@ import type { AccessRole, MachineRole, Origin } from '@muster/core';
 
 /** The sender of a request. */
 export interface Caller {
-  /** Without a certificate, this is only what the client says. */
+  /** The name in the certificate. Without one, it is the client's unverified claim. */
   readonly name: string;
-  /** null: the caller has no valid certificate. */
+  /** Null if the caller has no valid certificate. */
   readonly role: AccessRole | null;
   readonly certificate: PeerCertificate | null;
-  /** The project of a deployer, which the gate fills in. */
+  /** The project of a deployer. `AccessGate.identify` fills it in. */
   readonly project?: string;
 }
 
 /** A certificate that the CA has signed. It may have been revoked. */
 export interface PeerCertificate {
   readonly name: string;
-  /** The roles among its `OU`s, if it has `O=muster`. */
+  /** The roles named by the subject's `OU` attributes. Empty unless it has `O=muster`. */
   readonly roles: readonly AccessRole[];
   readonly generation: number;
   readonly expiresAt: number;
@@ -35,8 +35,9 @@ export function markAsReader(socket: Socket): void {
 }
 
 /**
- * @param machineRole - that of this machine; null: the cluster was set up by hand
- * @param earlyCa - a certificate of this CA counts even if it is not valid yet
+ * Identifies the sender of a request by its socket and certificate.
+ * @param machineRole - the role of this machine, or null if the cluster was set up by hand
+ * @param earlyCa - a certificate of this CA is accepted even if it is not valid yet
  */
 export function callerOf(
   req: IncomingMessage,
@@ -72,7 +73,7 @@ function peerCertificate(socket: TLSSocket): PeerCertificate | null {
   return certificate;
 }
 
-/** Returns null unless the other side has shown a certificate of this CA that has not begun yet. */
+/** Returns the peer's certificate if this CA signed it but it is not valid yet. Else null. */
 function earlyCertificate(socket: TLSSocket, ca: string | null): PeerCertificate | null {
   if (ca === null || String(socket.authorizationError) !== 'CERT_NOT_YET_VALID') return null;
   const x509 = socket.getPeerX509Certificate();

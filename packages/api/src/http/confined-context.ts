@@ -4,8 +4,8 @@ import type { Exchange } from './exchange.ts';
 type Readers = Pick<ApiContext, 'inspector' | 'confinedTo'>;
 
 /**
- * Returns the context for reading a status or journal. A deployer's project goes along to the
- * machine, because only that knows whether its host has a unit of the same name.
+ * Returns a context that limits reads of a status or journal to a deployer's project. The project
+ * is passed to the unit's machine, which alone knows whether its host has a unit of that name.
  */
 export function confinedContext<T extends Readers>(
   context: T,

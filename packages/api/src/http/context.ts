@@ -16,15 +16,18 @@ import { originOf } from './caller.ts';
 import type { Exchange } from './exchange.ts';
 import type { PeerContext } from './peers.ts';
 
-/** Finds out how the servers and the members of etcd are. */
+/** Reports the health of the servers and of the members of etcd. */
 export interface ServerSource {
-  /** false: the operator runs etcd. */
+  /** True if muster runs etcd, and false if the operator does. */
   readonly isManaged: boolean;
-  /** Asks them now, which takes seconds if one is silent. @throws {StoreUnavailableError} */
+  /**
+   * Polls the servers, which takes seconds if one is down.
+   * @throws {StoreUnavailableError}
+   */
   look(): Promise<ServerSurvey>;
   /**
-   * Returns a survey of the last 20 s, and waits for one no longer than `limitMs`. null: there is
-   * none, or the operator runs etcd.
+   * Returns a survey that is at most 20 s old, and waits up to `limitMs` for one. Returns null if
+   * there is none, or if the operator runs etcd.
    */
   recent(limitMs: number): Promise<ServerSurvey | null>;
 }
@@ -32,7 +35,7 @@ export interface ServerSource {
 /** The maintenance of the etcd that muster runs. */
 interface EtcdMaintenance {
   plan(): Promise<TurnPlan>;
-  /** Begins the next work, even if that stops units with `OnPartition=stop`. */
+  /** Begins the next restart or defragmentation, even if units with `OnPartition=stop` stop. */
   confirm(): Promise<TurnPlan>;
 }
 
@@ -41,17 +44,17 @@ export interface ApiContext extends PeerContext {
   readonly units: UnitRegistry;
   readonly inspector: Inspector;
   readonly explainer: Explainer;
-  /** Measures this machine's units; absent: it has none. */
+  /** Measures the resource usage of this machine's units. Absent if it runs none. */
   readonly meter?: { sample(): Promise<UseSample> };
-  /** Tells why a machine with a member of etcd is not rebooted; absent: that is not known. */
+  /** Used to explain why a machine with a member of etcd cannot reboot yet. */
   readonly members?: EtcdMembers;
-  /** Absent: the store has no members. */
+  /** Absent if the store is not etcd, and so has no members. */
   readonly servers?: ServerSource;
-  /** Absent: this is no server, or the operator runs etcd. */
+  /** Absent on a worker, and if the operator runs etcd. */
   readonly maintenance?: EtcdMaintenance | undefined;
   /** Finds the ids of the members of etcd that run on a machine, without asking that machine. */
   readonly membersOn?: (machine: Machine) => Promise<readonly string[]>;
-  /** Adds systemd's warnings about unit files; absent: there are only those of muster. */
+  /** Adds systemd's warnings about unit files. Without it, there are only muster's own. */
   readonly linter?: UnitLinter;
   readonly self: {
     readonly machineId: string;
@@ -60,16 +63,16 @@ export interface ApiContext extends PeerContext {
   };
   readonly clock: Clock;
 
-  /** Absent: this machine runs no units. */
+  /** Executes the commands of `musterctl run`. Absent if this machine runs no units. */
   readonly runner?: Runner | undefined;
-  /** The files on this machine's disk; absent: it keeps none. */
+  /** The trees on this machine's disk. Absent if it stores none. */
   readonly trees?: TreeStore;
-  /** Absent: this machine has kept no unit. */
+  /** The files of the units that this machine has kept since a restore, if any. */
   readonly keptFiles?: Pick<KeptFileStore, 'load'>;
 
   /** Returns the status of this musterd in one line. */
   readonly standing?: () => string;
-  /** Returns the names of the units that are assigned to this machine; absent: there are none. */
+  /** Returns the names of the units that are assigned to this machine. */
   readonly ownUnits?: () => readonly string[];
 }
 
@@ -83,7 +86,7 @@ export interface Writer {
   readonly signal: AbortSignal;
 }
 
-/** A writer that asks the scheduler's rules before it writes. */
+/** A write context that can check a change against the scheduler's rules first. */
 export type PlanningWriter = Writer & { readonly explainer: Explainer };
 
 export function writerOf({ req, signal }: Exchange, context: ApiContext): PlanningWriter {

@@ -10,7 +10,7 @@ import { toJson } from './response-cache.ts';
 
 /** Counts the bytes that a project is about to store. */
 export interface Budget {
-  /** @throws {HttpError} `over-budget`; nothing is counted then */
+  /** @throws {HttpError} `over-budget`, in which case the bytes are not counted */
   spend(store: 'etcd' | 'files', bytes: number): void;
 }
 
@@ -24,7 +24,7 @@ export interface Exchange {
   readonly query: URLSearchParams;
   /** Limits the memory for request bodies. All requests of the server share it. */
   readonly bodies: BodyMemoryLimit;
-  /** Only a deployer's request has one. */
+  /** The project's hourly write budget. It is set only for a deployer's request. */
   readonly budget?: Budget;
   /** Aborts when the client disconnects before the response is complete, or the server closes. */
   readonly signal: AbortSignal;
@@ -75,7 +75,7 @@ export function startStream(
   status: number,
   headers: Readonly<Record<string, string>>,
 ): void {
-  // Node omits this header for HEAD. Clients then wait for the connection to close, or close it.
+  // Node omits Transfer-Encoding for HEAD, so clients would wait for a close, or close.
   const isUnframed = method === 'HEAD' && res.useChunkedEncodingByDefault;
   const framing = isUnframed ? { 'Transfer-Encoding': 'chunked' } : {};
   res.writeHead(status, { ...headers, ...framing });

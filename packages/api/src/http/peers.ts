@@ -20,7 +20,9 @@ export interface TlsMaterial {
   readonly key: string;
 }
 
-/** Returns a client for another machine's API. Its calls about files use only that machine's store. */
+/**
+ * Returns a client for another machine's API. Its requests for trees use only that machine's disk.
+ */
 export type Peers = (machine: string, apiUrl: string) => Promise<ApiClient>;
 
 export interface PeerContext {
@@ -48,7 +50,7 @@ export const keptConnectionMs = 30_000;
 interface Pool {
   /** Parsing the certificates costs about as much as a handshake, so all agents share the result. */
   readonly secureContext: SecureContext;
-  /** By machine id. */
+  /** The keep-alive agent of each machine, by machine id. */
   readonly agents: Map<string, Agent>;
 }
 

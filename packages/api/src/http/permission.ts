@@ -1,7 +1,7 @@
 import type { AccessRole, MachineRole } from '@muster/core';
 import type { Caller } from './caller.ts';
 
-/** A scope says where the project of a request is found. `access/deployer-scopes.ts` checks each. */
+/** Where a request names its project. `access/deployer-scopes.ts` has the check for each scope. */
 export type DeployerScope =
   | 'project'
   | 'revision'
@@ -14,28 +14,28 @@ export type DeployerScope =
   | 'tree'
   | 'caller';
 
-/** The rules for the callers of an operation. */
+/** Says who may call an operation, and under which conditions. */
 export interface Permission {
-  /** The roles allowed besides admins. `anybody` needs no certificate. Absent: only admins. */
+  /** The roles that may call it besides admins. `anybody` needs no certificate. */
   readonly roles?: readonly AccessRole[] | 'anybody';
-  /** Opens it to deployers within their project. Absent: they are treated like readers. */
+  /** Allows deployers within their project. If absent, deployers are treated like readers. */
   readonly deployers?: DeployerScope;
-  /** Admins are refused as well, and only servers answer. */
+  /** Only machines may call the operation, not even admins, and only servers serve it. */
   readonly isForMachines?: true;
-  /** As long as etcd has never been read, a certificate counts although it may be revoked. */
+  /** Until etcd has been read once, a certificate is accepted without the revocation check. */
   readonly worksWithoutStore?: true;
   /**
-   * A server needs no record of its certificate, and any machine answers, also without a store or
-   * while it is refused. The handler has to mind revocations.
+   * Any machine serves the operation to any server's certificate, even without etcd or when the
+   * cluster refuses that machine. The handler itself has to check for revocation.
    */
   readonly isForRecovery?: true;
-  /** It changes only the machine that answers, so a worker does it too. */
+  /** The operation changes only the machine that serves it, so workers allow it too. */
   readonly worksOnWorkers?: true;
-  /** It changes nothing, but gives secrets away, and so is in the audit log. */
+  /** The operation changes nothing, but reveals secrets, and so appears in the audit log. */
   readonly isAudited?: true;
-  /** It changes nothing, although its method is not GET. */
+  /** The operation changes nothing, although its method is not GET. */
   readonly isReadOnly?: true;
-  /** It makes units start, stop or move, and is refused during the hold after a restore. */
+  /** The operation starts, stops or moves units, so the hold after a restore refuses it. */
   readonly changesUnits?: true;
 }
 
@@ -50,7 +50,7 @@ export function isForDeployers({ roles = [], deployers }: Permission): boolean {
   return deployers !== undefined || roles.includes('reader');
 }
 
-/** Returns why a request is forbidden; null: it is allowed. */
+/** Returns why a request is forbidden, or null if it is allowed. */
 export function whyForbidden(
   { name, role, certificate }: Caller,
   { method, permission }: { readonly method: string; readonly permission: Permission },

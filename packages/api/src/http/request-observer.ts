@@ -11,7 +11,7 @@ export interface ApiObserver {
 }
 
 interface ObservedRequest {
-  /** GET, PUT, …: only methods that Node's HTTP parser knows, so their number is limited. */
+  /** The HTTP method. Node's parser accepts only known ones, so it is safe as a metric label. */
   readonly method: string;
   /** Pattern of the route, such as `/v1/units/{name}`; `none` when no route matches the path. */
   readonly route: string;

@@ -1,5 +1,5 @@
 export interface RequestTarget {
-  /** Still percent-encoded. */
+  /** The path, still percent-encoded. */
   readonly path: string;
   /** The query without its question mark; '' when there is none. */
   readonly search: string;

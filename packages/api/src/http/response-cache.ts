@@ -6,10 +6,9 @@ export class ResponseCache<Snapshot extends object> {
   readonly #bodies = new WeakMap<Snapshot, Map<unknown, Buffer>>();
 
   /**
-   * @param snapshot - must be another object when something has changed, as `ClusterView` returns
-   *   it
-   * @param render - returns the body to serialise. The function itself is the key in the cache, so
-   *   the same list needs the same function object each time.
+   * @param snapshot - must be a new object after each change, as those of `ClusterView` are
+   * @param render - returns the body to serialise. The function is the cache key, so the same list
+   *   needs the same function object each time.
    */
   of(snapshot: Snapshot, render: (of: Snapshot) => unknown): Buffer {
     const bodies = this.#bodies.get(snapshot) ?? new Map<unknown, Buffer>();

@@ -13,26 +13,26 @@ const stallMs = 60_000;
 
 const transfers = new WeakSet<IncomingMessage>();
 
-/** Whether a request is exempt from the time limit for a whole request. */
+/** Whether a request is a `BinaryTransfer`, and so exempt from the server's request timeout. */
 export function isTransfer(req: IncomingMessage): boolean {
   return transfers.has(req);
 }
 
-/** Whether the handler asks for the body, so that a client that is refused sends none. */
+/** For a binary body the handler sends `100 Continue`, so that a refused client uploads nothing. */
 export function hasBinaryBody({ headers }: IncomingMessage): boolean {
   return headers['content-type'] === binaryType;
 }
 
 /**
- * A request whose body or answer may be of any size, and that may take any time. Until its answer
- * begins, the client gets `102 Processing` every few seconds, so that it can tell a dead server.
+ * A request whose body or response may be of any size and take any time. Until the response begins,
+ * the client gets `102 Processing` every few seconds, so that it can detect a dead server.
  */
 export class Transfer {
   readonly #exchange: Exchange;
   readonly #clock: Clock;
   #body: AsyncIterator<unknown> | null = null;
   #unread: Buffer = Buffer.alloc(0);
-  /** Since when the client is being waited for, in boot-clock ms; null: it is not. */
+  /** When the server began to wait for the client, in boot-clock ms. Null if it is not waiting. */
   #waitingSince: number | null = null;
 
   private constructor(exchange: Exchange, clock: Clock) {
@@ -57,14 +57,17 @@ export class Transfer {
     }
   }
 
-  /** Reads exactly so many bytes of the body. @throws {InvalidInputError} if it has fewer */
+  /**
+   * Reads exactly `length` bytes of the body.
+   * @throws {InvalidInputError} if it has fewer
+   */
   async take(length: number): Promise<Buffer> {
     const bytes = await this.takeUpTo(length);
     if (bytes.length < length) throw new InvalidInputError('the body ends too early');
     return bytes;
   }
 
-  /** Reads so many bytes of the body, or all that is left of it. */
+  /** Reads `length` bytes of the body, or fewer if the body ends. */
   async takeUpTo(length: number): Promise<Buffer> {
     const pieces: Buffer[] = [];
     for (let left = length; left > 0;) {
@@ -92,7 +95,7 @@ export class Transfer {
     chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
   ): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
-      // A slow client takes a large chunk in parts, and is not stalled.
+      // Large chunks are sent in parts, so that a slow client does not count as stalled.
       for (let at = 0; at < chunk.length; at += 256 * 1024) {
         this.#waitingSince = this.#clock.monotonic();
         yield chunk.subarray(at, at + 256 * 1024);
@@ -137,7 +140,7 @@ export class Transfer {
     }
   }
 
-  /** A client that is still sending would otherwise get a broken connection, and not the answer. */
+  /** Drains the body. A client that is still sending would otherwise miss the response. */
   async #discardRest(): Promise<void> {
     if (this.#body === null) return;
     await this.#body.return?.().catch(() => undefined);

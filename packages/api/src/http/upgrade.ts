@@ -16,7 +16,7 @@ import { splitTarget } from './request-target.ts';
 
 const upgrades = new WeakSet<IncomingMessage>();
 
-/** Node knows this option of a server from 24.9 on, and then ignores all other offers itself. */
+/** From 24.9 on, Node supports this server option, and ignores all other upgrade requests. */
 export const upgradeOptions = { shouldUpgradeCallback: asksForRun };
 
 function asksForRun({ method, url = '', headers }: IncomingMessage): boolean {
@@ -24,13 +24,13 @@ function asksForRun({ method, url = '', headers }: IncomingMessage): boolean {
   return /^\/v1\/(?:local|units\/[^/]+)\/runs$/.test(splitTarget(url).path);
 }
 
-/** Gives the requests for runs a response, so that they take the way of all other requests. */
+/** Passes the upgrade requests of `musterctl run` to the normal handler, with a response object. */
 export function answerUpgrades(server: HttpServer | HttpsServer, handle: RequestListener): void {
   server.on('upgrade', (req: IncomingMessage, _: unknown, rest: Buffer) => {
     const { socket } = req;
     socket.on('error', () => undefined).setTimeout(0);
     if (!asksForRun(req)) {
-      // An older Node stops parsing at any offer, such as that of `curl --http2`.
+      // An older Node stops parsing at any upgrade, as of `curl --http2`. Replay it without one.
       socket.unshift(Buffer.concat([headWithoutUpgrade(req), rest]));
       server.emit(socket instanceof TLSSocket ? 'secureConnection' : 'connection', socket);
       return;
@@ -42,9 +42,9 @@ export function answerUpgrades(server: HttpServer | HttpsServer, handle: Request
 }
 
 /**
- * Node makes responses only for ordinary requests. So a server of its own gets a made-up one, on a
- * stream that writes to the socket and never reads it. That request must not reach a handler,
- * because the caller's rights follow from the real socket.
+ * Creates a response object for an upgrade, for which Node makes none. A private server gets a
+ * dummy request, on a stream that writes to the socket and never reads it. The dummy must not reach
+ * a handler, because the caller's rights follow from the real socket.
  */
 function createResponse(socket: Socket, then: (res: ServerResponse) => void): void {
   const stream = new Duplex({
@@ -72,7 +72,7 @@ export function assertUpgrade(req: IncomingMessage): void {
   );
 }
 
-/** The response stays open as long as the connection, so a server that closes cuts it like a stream. */
+/** Completes the upgrade. The response stays open, so that a closing server cuts the connection. */
 export function switchToFrames({ req, res }: Exchange): RunChannel {
   res.writeHead(101, { Connection: 'Upgrade', Upgrade: runProtocol }).flushHeaders();
   return new RunChannel(req.socket);

@@ -7,7 +7,7 @@ import type { inspectOperations } from './operations.ts';
 
 const maxJournals = 100;
 
-/** These routes ask the systemd of a machine, and not the store. */
+/** The handlers that query a machine's systemd instead of etcd. */
 export function inspectHandlers(context: ApiContext): HandlersOf<typeof inspectOperations> {
   const options = { ...context, journals: new StreamLimit(maxJournals, 'journals') };
   return {

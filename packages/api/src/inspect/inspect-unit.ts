@@ -68,7 +68,7 @@ async function findMachine(name: string, registry: UnitRegistry): Promise<string
   if (detail === null && kept.length === 0)
     throw new NotFoundError(`unit "${name}" does not exist`);
   const { assignments = [], states = [] } = detail ?? {};
-  // Beside a kept copy, a machine counts only if it reports the unit.
+  // If a copy is kept since a restore, other machines count only if they report the unit.
   const holders =
     kept.length > 0 ? [...kept, ...states] : assignments.filter(({ role }) => role === 'holder');
   const candidates = holders.length > 0 ? holders : [...assignments, ...states];

@@ -10,7 +10,7 @@ import { fits } from '../v1/check-body.ts';
 import { localJournal, maxEntryLength } from './local-journal.ts';
 
 const silenceMs = 5000;
-/** Node takes 16 kB for the head of a request. */
+/** The limit for the query string, because Node accepts only 16 kB of request headers. */
 const maxQueryLength = 15_000;
 
 interface Question {
@@ -19,7 +19,7 @@ interface Question {
   readonly signal: AbortSignal;
 }
 
-/** Yields a machine's lines with their lengths. It ends without an error only if they are complete. */
+/** Yields one machine's journal lines with their lengths. Throws if they are incomplete. */
 export async function* askMachine(
   context: ApiContext,
   question: Question,
@@ -56,7 +56,7 @@ async function* remoteJournal(
   const ended = new AbortController();
   const end = (): void => ended.abort();
   const call = linkSignals([signal, ended.signal]);
-  // The time in which a slow reader holds the answer up is no silence of the machine.
+  // Null while the consumer holds up the stream, which must not count towards the idle timeout.
   let waitsSince: number | null = clock.monotonic();
   const endWhenSilent = async (): Promise<void> => {
     while (!call.signal.aborted) {

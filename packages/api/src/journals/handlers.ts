@@ -50,8 +50,8 @@ export function journalHandlers(context: ApiContext): HandlersOf<typeof journalO
 }
 
 /**
- * Adds signs of life, by which the reader tells a quiet journal from a lost machine.
- * @param open - yields only whole lines. Its signal aborts when the answer ends, for any reason.
+ * Streams the lines, with a keep-alive each second, so that a quiet journal is not taken as lost.
+ * @param open - yields only whole lines. Its signal aborts when the response ends, for any reason.
  */
 async function sendLines(
   exchange: Exchange,
@@ -63,7 +63,7 @@ async function sendLines(
   const end = (): void => ended.abort();
   if (exchange.signal.aborted) return void res.destroy();
   exchange.signal.addEventListener('abort', end);
-  // Each machine's reader listens to this signal.
+  // Lift Node's listener limit, because each machine's reader listens to this signal.
   setMaxListeners(0, ended.signal);
   const showLife = async (): Promise<void> => {
     while (!ended.signal.aborted) {

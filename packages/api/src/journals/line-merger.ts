@@ -1,6 +1,6 @@
 import type { JournalLine } from '@muster/protocol';
 
-/** A machine is not read further while so many characters of it wait. */
+/** Reading from a machine pauses while this many of its characters are queued. */
 const maxQueued = 512 * 1024;
 
 interface Queue {
@@ -41,11 +41,11 @@ export class LineMerger {
     return [...this.#queues.values()].every(({ isOpen, items }) => !isOpen && items.length === 0);
   }
 
-  /** Removes and returns the lines whose turn has come. */
+  /** Removes and returns the lines that are ready to be sent, in order of time. */
   take(now: number): JournalLine[] {
     const queues = [...this.#queues.values()];
     const lines: JournalLine[] = [];
-    // A busy machine would fall behind for ever if its full queue waited for the window.
+    // A half-full queue does not wait for the window, or a busy machine would fall behind for ever.
     const isUrgent = ({ items: [first], size }: Queue): boolean =>
       first !== undefined &&
       (first.dueAt <= now || (this.#windowMs < Infinity && size >= maxQueued / 2));
@@ -68,7 +68,7 @@ export class LineMerger {
   }
 }
 
-/** A line that is no entry waits for no other machine. */
+/** The sort key of a queue. Lines other than entries get -1, so that they are sent at once. */
 function timeOf({ items: [first] }: Queue): number {
   if (first === undefined) return Infinity;
   return first.line.type === 'entry' ? first.line.at : -1;

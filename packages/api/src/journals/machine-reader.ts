@@ -6,7 +6,7 @@ import { askMachine } from './ask-machine.ts';
 import type { Stays } from './sources.ts';
 
 const retryMs = 1000;
-/** An older musterd writes each refusal to its audit log. */
+/** A longer retry interval, because an older musterd writes each refusal to its audit log. */
 const tooOldRetryMs = 30_000;
 
 export interface SizedLine {
@@ -26,13 +26,15 @@ export interface Reading {
 export class MachineReader {
   readonly machine: string;
   readonly #reading: Reading;
-  /** A unit that is destroyed stays here, because its last lines come later. */
+  /**
+   * When each unit left the machine. Destroyed units remain, because their last lines come late.
+   */
   readonly #stays = new Map<string, number | null>();
   #position: JournalPosition | null;
   #attempt = new AbortController();
-  /** The code of the failure that was reported, until the machine is read again. */
+  /** The code of the last reported failure. It is null again once the machine responds. */
   #failure: string | null = null;
-  /** The machine's clock is so many ms ahead of this one's. */
+  /** How far the machine's clock is ahead of this server's. */
   #aheadMs = 0;
 
   constructor(reading: Reading, machine: string, position: JournalPosition | null = null) {
@@ -61,7 +63,7 @@ export class MachineReader {
     }
   }
 
-  /** Yields new entries until the request ends. It asks again after each failure. */
+  /** Yields new entries until the request ends, and retries after each failure. */
   async *follow(): AsyncGenerator<SizedLine> {
     while (!this.#reading.signal.aborted) {
       this.#attempt = new AbortController();
@@ -92,7 +94,8 @@ export class MachineReader {
       if (this.#position === null) yield this.#moveTo(start());
       yield this.#pass(sized);
     }
-    // From an old entry on, a unit that is added later would bring the lines of its earlier lives.
+    // Do not follow from an old entry: a unit added later would bring the lines of its earlier
+    // runs.
     const reached = this.#position ?? start();
     const position = (reached.followed.last?.at ?? 0) < reached.from ? start() : reached;
     yield this.#moveTo(position);
@@ -100,8 +103,8 @@ export class MachineReader {
   }
 
   /**
-   * A new unit may have logged before this server learnt of it, and the cursor may be past these
-   * lines. So new units are read alone up to the cursor, and only then with the others.
+   * Follows the journal from a position. A new unit may have logged before this server learnt of
+   * it, so new units are first read alone up to the cursor, and only then with the others.
    */
   async *#goOn(position: JournalPosition, signal: AbortSignal): AsyncGenerator<SizedLine> {
     const { followed, from } = position;
@@ -182,7 +185,7 @@ function sizedLine(line: JournalLine): SizedLine {
   return { line, size: JSON.stringify(line).length };
 }
 
-/** Names the units that the machine has, or else those that have left it last. */
+/** Builds the line that reports a gap. It names the machine's units, or else the last to leave. */
 export function missingLine(
   machine: string,
   stays: Stays,

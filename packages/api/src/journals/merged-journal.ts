@@ -10,7 +10,7 @@ import type { Reading, SizedLine } from './machine-reader.ts';
 import { checkSelection, maxMachines, sourcesOf } from './sources.ts';
 
 const windowMs = 1000;
-/** The search for new units and machines goes over all units, so it is not made for each change. */
+/** How often to look for new units and machines. That scans all units, so not at each change. */
 const lookEveryMs = 500;
 
 /**
@@ -61,7 +61,7 @@ async function* followAll(
     try {
       if (!signal.aborted) yield jsonLines(readers.update((await units.cluster()).snapshot()));
     } catch (error) {
-      // The known machines can be read without etcd.
+      // Go on during an outage of etcd, because the known machines can be read without it.
       if (!(error instanceof MusterError)) throw error;
     }
   }
@@ -81,7 +81,7 @@ class Readers {
     }
   }
 
-  /** @returns a line for each new machine that is above the limit */
+  /** Adds readers for new machines. Returns a `missing` line for each machine above the limit. */
   update(snapshot: ClusterSnapshot): JournalLine[] {
     if (snapshot === this.#seen) return [];
     this.#seen = snapshot;
@@ -110,7 +110,7 @@ export class Merge {
   readonly #signal: AbortSignal;
   readonly #merger: LineMerger;
   readonly #waitingForRoom: (() => void)[] = [];
-  /** It aborts when there is news. */
+  /** Aborted to wake `next` when a line arrives or a reader ends. */
   #quiet = new AbortController();
 
   constructor(clock: Clock, windowMs: number, signal: AbortSignal) {
@@ -133,10 +133,10 @@ export class Merge {
     return this.#merger.isFinished();
   }
 
-  /** Waits a moment for news, and returns the lines whose turn has come, which may be none. */
+  /** Waits up to 250 ms for input, and returns the lines that are ready, which may be none. */
   async next(): Promise<JournalLine[]> {
     await this.#clock.sleep(maxWaitMs, this.#quiet.signal);
-    // The lines that have arrived together are sent together, and musterd's other work gets its turn.
+    // Yield to the event loop, so that lines are sent in batches and other work is not starved.
     await nextTurn();
     this.#quiet = new AbortController();
     const lines = this.#merger.take(this.#clock.monotonic());

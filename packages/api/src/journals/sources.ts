@@ -13,12 +13,15 @@ import { HttpError } from '../http/http-error.ts';
 export const maxMachines = 50;
 const askedForMs = 7 * 24 * 3600_000;
 
-/** Maps units to the time at which they left a machine, in ms since the epoch; null: they are there. */
+/**
+ * Maps units to the time at which they left a machine, in ms since the epoch, or null if still
+ * there.
+ */
 export type Stays = ReadonlyMap<string, number | null>;
 
 type Records = Pick<ClusterSnapshot, 'units' | 'placements' | 'states'>;
 
-/** Returns the machines to ask. Those that have one of the units now come first. */
+/** Returns the machines whose journals to read. Those that have one of the units now come first. */
 export function sourcesOf(
   records: Records,
   request: JournalRequest,
@@ -44,7 +47,7 @@ export function sourcesOf(
   return sources;
 }
 
-/** Throws if a new request names something that does not exist, or too much. */
+/** Throws if a new request names an unknown unit, or units on no machine or on too many. */
 export function checkSelection(
   records: Records,
   request: JournalRequest,
@@ -73,7 +76,7 @@ export function checkSelection(
   }
 }
 
-/** A unit that is kept after a restore may have only a state. */
+/** Includes units that have only a state, as those kept after a restore may. */
 function namesIn({ units, states }: Records, { project }: JournalRequest): string[] {
   const all = [...new Set([...units.keys(), ...states.keys()])];
   return all.filter((name) => project === undefined || units.get(name)?.project?.name === project);

@@ -10,13 +10,13 @@ import { overQuota, usedBy } from './quota.ts';
 
 type RequestedUnits = NonNullable<ProjectRequest['units']>;
 
-/** Each instance is checked for itself, so a request far beyond the quota gets no plan. */
+/** A request this far over the quota is refused at once, because checking each unit is costly. */
 const maxExcessUnits = 100;
 const maxProblems = 200;
 
 /**
- * Returns the units with the sandbox in their files. One that has no file stays without. Pure.
- * @throws {UnitsRefusedError} with the lines of the files as they were given
+ * Adds the project's sandbox options to each unit file. A unit without a file is left as is.
+ * @throws {UnitsRefusedError} with line numbers of the original files
  */
 export function confineUnits(
   snapshot: ClusterSnapshot,

@@ -20,7 +20,10 @@ import { nextLimits, sharedPorts } from './next-limits.ts';
 import { overQuota, sums, usedBy } from './quota.ts';
 import { trespassOf } from './trespass.ts';
 
-/** Decides whether a project can have these limits in this cluster. Pure. @throws {MusterError} */
+/**
+ * Validates a request against the cluster, and returns the project's new limits. Pure.
+ * @throws {MusterError}
+ */
 export function decideLimits(
   snapshot: ClusterSnapshot,
   project: string,
@@ -47,7 +50,7 @@ export function decideLimits(
   return { limits, warnings: warningsOf(snapshot, limits, stored) };
 }
 
-/** Pure. @throws {MusterError} */
+/** Throws a `MusterError` unless the project has limits and no units. */
 export function assertRemovable(snapshot: ClusterSnapshot, project: string): void {
   if (storedLimits(snapshot, project) === null)
     throw new NotFoundError(`project ${project} has no limits; see "musterctl limits"`);
@@ -86,7 +89,7 @@ function assertStillAllowed(limits: ProjectLimits, { name, text }: UnitText): vo
   );
 }
 
-/** A unit leaves a machine that the limits exclude at once, whatever `MaxUnavailable=` says. */
+/** Refuses limits that leave a running unit no machine. It would be stopped at once. */
 function assertNoneStranded(snapshot: ClusterSnapshot, limits: ProjectLimits): void {
   const { machines, settings, units, assignments, homes } = snapshot;
   const allowed = [...machines.values()]
@@ -113,7 +116,7 @@ function assertNoneStranded(snapshot: ClusterSnapshot, limits: ProjectLimits): v
   );
 }
 
-/** A unit that has got past the present limits does not keep an admin from changing them. */
+/** Refuses limits that claim what an outside unit uses, unless the stored limits already do. */
 function assertNotInUse(limits: ProjectLimits, stored: ProjectLimits | null, unit: UnitText): void {
   const { project } = limits;
   const under = (each: ProjectLimits | null) =>

@@ -5,14 +5,14 @@ import { hasPrefix } from '@muster/core/confinement';
 /** A unit with one of its files. */
 export interface UnitText {
   readonly name: string;
-  /** Normalised. It is empty if the store lacks it. */
+  /** The normalised unit file. It is empty if etcd lacks it. */
   readonly text: string;
 }
 
 /**
- * Returns each file with which a unit runs, or can come to run without a new apply. The leader only
- * passes these around, so the answer covers all that it does until the project's record changes.
- * @param project - a confined one, to get only its units
+ * Returns every unit file that runs, or may run without a new apply, as after a rollback. The
+ * leader uses no others, so the result holds until the project's record changes.
+ * @param project - limits the result to the units of this confined project
  */
 export function liveFiles(snapshot: ClusterSnapshot, project?: string): UnitText[] {
   const found = new Map<string, UnitText>();
@@ -39,7 +39,7 @@ export function liveFiles(snapshot: ClusterSnapshot, project?: string): UnitText
   return withGoodFiles(snapshot, [...found.values()]);
 }
 
-/** Adds the files to which these units would go back. Such a file can outlast a destroyed unit. */
+/** Adds each unit's last good file, which a rollback would use. It can outlast a destroyed unit. */
 export function withGoodFiles(snapshot: ClusterSnapshot, units: readonly UnitText[]): UnitText[] {
   const good = units.flatMap(({ name }) => {
     const hash = snapshot.changes.get(templateOf(name) ?? name)?.good.get(name);

@@ -20,7 +20,9 @@ const reservedPorts: readonly (readonly [PortSpan, string])[] = [
   [autoPorts, 'Ports=auto outside of confined projects'],
 ];
 
-/** The credentials of the proxy begin with `route-`. The others are slices or directories of systemd. */
+/**
+ * `route-` is the prefix of the proxy's credentials. The others are systemd's slices or folders.
+ */
 const reservedProjects = /^(?:route|system|user|machine|init|dbus)$/;
 
 /** Returns the limits after a request. Pure. @throws {InvalidInputError} */
@@ -38,13 +40,13 @@ export function nextLimits(
       `project ${project} has no limits yet, so it needs a whole quota: give --memory, --cpus and --units`,
     );
   }
-  // These become lines of unit files, so another order must not restart anything.
+  // The lists are sorted because they go into unit files, where a new order would cause a restart.
   const denyAddresses = distinct(given.denyAddresses ?? defaultDenyAddresses);
   const lists = { ports: merged(ports), hosts: distinct(hosts), machines, denyAddresses };
   return { project, memoryBytes, milliCpus, units, ...lists };
 }
 
-/** Returns the first ports that are in both lists, as a text. */
+/** Returns the first range of ports that is in both lists, formatted, or null if there is none. */
 export function sharedPorts(some: readonly PortSpan[], others: readonly PortSpan[]): string | null {
   const shared = some
     .flatMap((a) =>

@@ -7,7 +7,7 @@ import type { UnitText } from './live-files.ts';
 export const sums = ['memoryBytes', 'milliCpus', 'units'] as const;
 type Sum = (typeof sums)[number];
 
-/** A unit that has several files counts once, with its greatest amounts. */
+/** Sums up the quota usage. A unit with several files counts once, with its greatest amounts. */
 export function usedBy(files: readonly UnitText[]): QuotaUse {
   const parsed = new Map<string, UnitFile>();
   const greatest = new Map<string, Record<Sum, number>>();
@@ -34,8 +34,8 @@ export function overQuota(limits: ProjectLimits, sum: Sum, amount: number): stri
 }
 
 /**
- * Says which sums a revision would raise above the quota. Pure.
- * @param use - what the project counts without the revision, during its rollout, and after it
+ * Returns a message for each resource that a revision would raise above its quota.
+ * @param use - the project's usage without the revision, during its rollout, and after it
  */
 export function quotaRefusals(
   limits: ProjectLimits,

@@ -7,14 +7,17 @@ import type { UnitText } from './live-files.ts';
 
 type Owners = ReadonlyMap<string, Pick<ProjectLimits, 'ports' | 'hosts'> | null>;
 
-/** Something of a confined project that a unit outside of it has. */
+/** A resource of a confined project that a unit outside the project uses. */
 interface Trespass {
   readonly project: string;
   readonly kind: 'prefix' | 'port' | 'host' | 'credential' | 'directory';
   readonly what: string;
 }
 
-/** A deployer could put code into a credential or directory, which a unit outside would run as root. */
+/**
+ * Finds a confined project's resource that the unit uses. Credentials and directories count,
+ * because a deployer could put code into them, which the outside unit would run as root.
+ */
 export function trespassOf(owners: Owners, { name, text }: UnitText): Trespass | null {
   if (owners.size === 0) return null;
   const owner = ownerOf(name, owners.keys());
@@ -54,7 +57,7 @@ export function describeTrespass(unit: string, { project, kind, what }: Trespass
   return `${unit} has the ${kind} ${what}, which belongs to the confined project ${project}: ${remedy}`;
 }
 
-/** Says why a unit must not get this file from anything but a confined revision. null: it may. */
+/** Returns why a unit outside the confined projects must not get this file, or null if it may. */
 export function outsiderProblem(owners: Owners, unit: UnitText): string | null {
   const trespass = trespassOf(owners, unit);
   if (trespass !== null) return describeTrespass(unit.name, trespass);
@@ -63,8 +66,8 @@ export function outsiderProblem(owners: Owners, unit: UnitText): string | null {
 }
 
 /**
- * Code that gives a unit a new file outside of a revision calls this first. The write does not compare
- * the limits. If they are set at the same moment, the leader gives a unit with the prefix no machine.
+ * Refuses unit files that use a confined project's resources. Call it before any write of a file
+ * outside a revision. If limits are set concurrently, the leader places no unit with the prefix.
  * @throws {UnitsRefusedError} with the code `confined`
  */
 export async function assertOutsiders(

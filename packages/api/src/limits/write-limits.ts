@@ -12,7 +12,7 @@ import { renderLimits } from './render-limits.ts';
 /** An attempt is repeated only after another write has succeeded, so this is no busy loop. */
 const maxAttempts = 20;
 
-/** @throws {MusterError} when the limits are wrong, or take what others have */
+/** @throws {MusterError} if the limits are invalid, or claim resources that others use */
 export function setLimits(
   { units, origin }: Pick<Writer, 'units' | 'origin'>,
   project: string,
@@ -24,7 +24,10 @@ export function setLimits(
   });
 }
 
-/** A deployer that is added meanwhile gains nothing, because it cannot apply without limits. */
+/**
+ * Refuses if there are deployers. One added concurrently is harmless: it cannot apply without
+ * limits.
+ */
 export async function removeLimits(
   { units, clock }: Writer,
   project: string,
@@ -53,7 +56,7 @@ async function write(
   decide: (snapshot: ClusterSnapshot) => Pick<LimitsWrite, 'limits'> & { warnings: string[] },
 ): Promise<LimitsWrittenBody> {
   const view = await units.cluster();
-  // No key tells of the last submit or of a removal, so only a new read is sure to have them.
+  // No single key shows the last submit or a removal, so only a full refresh is sure to see them.
   await view.refresh(catchUpMs);
   const body = await retryOnConflict(async () => {
     const lastClaim = await units.lastClaim();

@@ -24,7 +24,7 @@ import { findGroup, Listener, removeStaleSocket } from './listener.ts';
 import type { InheritedSocket, SocketAccess } from './listener.ts';
 
 export interface ListenOptions extends SocketAccess {
-  /** For TCP: clients must present a certificate of this CA. null: TCP is served without TLS. */
+  /** For TCP, where clients must present a certificate of this CA. Null means no TLS. */
   readonly tls: TlsMaterial | null;
   /** Allows TCP without TLS. Every client that reaches the port is then root on all machines. */
   readonly insecure: boolean;
@@ -40,9 +40,9 @@ export interface ListenOptions extends SocketAccess {
 export interface ListenerSetOptions {
   readonly handle: RequestListener;
   readonly log: Log;
-  /** true: TLS lets in clients without a valid certificate, and `handle` has to refuse them. */
+  /** If true, TLS accepts clients without a valid certificate, and `handle` must refuse them. */
   readonly admitsStrangers?: boolean;
-  /** Timeouts for slow requests, for tests. Absent: Node's defaults. */
+  /** Timeouts for slow requests, for tests. The defaults are Node's. */
   readonly timeouts?: Pick<
     ServerOptions,
     'headersTimeout' | 'requestTimeout' | 'connectionsCheckingInterval'
@@ -312,7 +312,7 @@ class Change {
   }
 
   /**
-   * Gives up a unix socket whose file was deleted or replaced, so that it can be created again.
+   * Closes a unix socket whose file was deleted or replaced, so that it can be created again.
    * @throws {InvalidInputError} when another process listens on that path by now
    */
   async #discard(listener: Listener): Promise<void> {

@@ -22,7 +22,7 @@ export interface InheritedSocket {
   readonly fd: number;
   /** From `FileDescriptorName=` of the socket unit. A socket named `read` is for readers. */
   readonly name: string;
-  /** Path of a unix socket; null: the socket is on TCP, or its path is not known. */
+  /** The path of a unix socket. Null for TCP, or if the path is unknown. */
   readonly path: string | null;
 }
 
@@ -62,8 +62,8 @@ export class Listener {
   }
 
   /**
-   * The address, with the actual port if port 0 was requested. null: not open yet, or a unix socket
-   * whose path is not known.
+   * The address, with the actual port if port 0 was requested. Null before the listener is open,
+   * and for a unix socket whose path is unknown.
    */
   get address(): ListenAddress | null {
     return this.#address;

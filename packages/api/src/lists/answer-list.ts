@@ -16,7 +16,7 @@ interface Context {
   readonly clock: Clock;
 }
 
-/** Creates handlers that answer from a snapshot, and say since when the store is silent. */
+/** Creates a handler that renders a snapshot, and adds `silentSince` during an outage of etcd. */
 export function snapshotHandler(context: Context, render: RenderFor): Answer {
   return async (exchange) => {
     const body = render(await snapshotFor(exchange, context), exchange);
@@ -25,7 +25,7 @@ export function snapshotHandler(context: Context, render: RenderFor): Answer {
 }
 
 /**
- * Like `list`, but renders only once for each snapshot, and answers `?since=`.
+ * Like `snapshotHandler`, but renders only once for each snapshot, and supports `?since=`.
  * @param field - the field of the body that has the rows. All others are always sent in full.
  */
 export function longList<Field extends string, Row>(
@@ -36,7 +36,7 @@ export function longList<Field extends string, Row>(
 ): Answer {
   const texts = new ResponseCache<object>();
   const plainTexts = new ResponseCache<ClusterSnapshot>();
-  // All snapshots of a view share the map of units. So all this is freed with an idle view.
+  // All snapshots of a view share the map of units, so this cache is freed with an idle view.
   const byView = new WeakMap<
     ClusterSnapshot['units'],
     { snapshot: ClusterSnapshot; body: object; history: ListHistory<Row> }
@@ -56,7 +56,7 @@ export function longList<Field extends string, Row>(
   return async (exchange) => {
     const since = readRevisionQuery(exchange.query, 'since');
     const snapshot = await snapshotFor(exchange, context);
-    // Rows are kept only for clients that follow the list.
+    // The history of rows is kept only if a client follows the list with `?since=`.
     const text = exchange.query.has('since')
       ? textOf(snapshot, since)
       : plainTexts.of(snapshot, render);
@@ -74,10 +74,10 @@ function withSilence(text: Buffer, silentSince: number): Buffer {
 }
 
 const largestPlainBytes = 64 * 1024;
-/** Answers to `?since=` are asked for after each change, and repeat all that is pending. */
+/** Responses to `?since=` are compressed from this smaller size on, because they are frequent. */
 const largestPlainChange = 4 * 1024;
 
-/** The compressed form lives as long as its text, which is kept for one revision. */
+/** Caches the gzip form for as long as its text is cached, which is for one revision. */
 const compressed = new WeakMap<Buffer, Promise<Buffer>>();
 
 /** Sends the JSON text of a list, with gzip if it is long and the client accepts that. */

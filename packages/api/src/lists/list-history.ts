@@ -1,4 +1,4 @@
-/** key → the row as it is afterwards; null: it is gone. */
+/** Maps the key of each changed row to the new row, or to null if it was removed. */
 type Changed<Row> = Map<string, Row | null>;
 
 /** Older changes are forgotten beyond this many revisions, or this many rows. */
@@ -10,7 +10,7 @@ export class ListHistory<Row> {
   readonly #keyOf: (row: Row) => string;
   #latest: { readonly revision: number; readonly rows: readonly Row[] } | null = null;
   #steps: { readonly from: number; readonly changed: Changed<Row> }[] = [];
-  /** A restored store counts revisions again. Up to this one, a number can stand for two lists. */
+  /** Revisions up to this one are ambiguous, because a restored etcd uses their numbers again. */
   #ambiguousUpTo = 0;
 
   constructor(keyOf: (row: Row) => string) {
@@ -32,7 +32,7 @@ export class ListHistory<Row> {
     }
   }
 
-  /** Returns what has changed up to the latest list, sorted by key; null: that is not known. */
+  /** Returns the changes since a revision, sorted by key, or null if the history lacks it. */
   since(revision: number): { readonly rows: Row[]; readonly gone: string[] } | null {
     if (revision <= this.#ambiguousUpTo) return null;
     if (revision === this.#latest?.revision) return { rows: [], gone: [] };
@@ -54,7 +54,7 @@ export class ListHistory<Row> {
   }
 }
 
-/** Walks both sorted lists side by side. Most rows are equal, and need no key. */
+/** Diffs two sorted lists. Rows are compared before their keys, because most are equal. */
 function difference<Row>(
   before: readonly Row[],
   after: readonly Row[],

@@ -5,7 +5,9 @@ import type { Exchange } from '../http/exchange.ts';
 import { catchUpMs } from '../http/retry.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
 
-/** Returns the snapshot that the query of a list asks for. */
+/**
+ * Returns the snapshot for a list, after the waits that `afterRevision` and `newerThan` ask for.
+ */
 export async function snapshotFor(
   { query, signal }: Exchange,
   { units, clock }: { readonly units: UnitRegistry; readonly clock: Clock },
@@ -18,7 +20,7 @@ export async function snapshotFor(
   return revision > 0 ? view.atLeast(revision, catchUpMs) : view.snapshot();
 }
 
-/** Returns the field `silentSince`, in ms since the epoch, or nothing while the store answers. */
+/** Returns the field `silentSince`, in ms since the epoch, during an outage of etcd. Else `{}`. */
 export async function silenceOf({
   units,
 }: {
@@ -47,7 +49,7 @@ export async function waitForView(
   over.unlink();
 }
 
-/** Infinity ends the wait if there is no snapshot. The answer then says why. */
+/** Returns Infinity if there is no snapshot, which ends the wait so that the error is reported. */
 function revisionOf(view: ClusterView): number {
   try {
     return view.snapshot().revision;

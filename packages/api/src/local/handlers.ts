@@ -9,7 +9,7 @@ import type { HandlersOf } from '../http/router.ts';
 import { checkBody } from '../v1/check-body.ts';
 import type { localStoreOperations } from './operations.ts';
 
-/** This machine's side of notices. None of its methods needs etcd. */
+/** Reports this machine's view of the store, and accepts restore notices. It needs no etcd. */
 export interface LocalStore {
   report(): Promise<StoreReport>;
   /** @throws {InvalidInputError} if the signature is wrong */
@@ -18,7 +18,7 @@ export interface LocalStore {
   isRevoked(certificate: Pick<PeerCertificate, 'name' | 'generation' | 'expiresAt'>): boolean;
 }
 
-/** @param local - absent: the cluster was set up by hand */
+/** @param local - absent if the cluster was set up by hand */
 export function localStoreHandlers(local?: LocalStore): HandlersOf<typeof localStoreOperations> {
   const store = (): LocalStore => {
     if (local !== undefined) return local;
@@ -29,7 +29,7 @@ export function localStoreHandlers(local?: LocalStore): HandlersOf<typeof localS
     '/v1/local/store': {
       GET: async ({ res, caller: { certificate } }) => {
         const report = await store().report();
-        // An old server that was forgotten has to hear of the restore too, or it would lead again.
+        // A revoked server still gets the notice. Unaware of the restore, it would lead again.
         const isRevoked = certificate !== null && store().isRevoked(certificate);
         sendJson(res, 200, isRevoked ? { ...nothing, notice: report.notice } : report);
       },

@@ -10,7 +10,7 @@ import { isAbsent } from '../render/absent-machines.ts';
 
 type Wish = MoveRequest & { readonly name: string };
 
-/** How often to try again when the leader has changed the record in the meantime. */
+/** More attempts than usual, because the leader writes the record of the moves too. */
 const maxAttempts = 10;
 
 /**
@@ -31,7 +31,7 @@ export async function moveUnit(
   return retryWithSnapshot(writer, 'many units are being moved, try again', attempt, maxAttempts);
 }
 
-/** Returns null if somebody else was faster, as `writeHome` does. */
+/** Stores the move. Returns null after a conflict. */
 async function writeMove(
   { units: registry, explainer, origin: { by } }: PlanningWriter,
   snapshot: ClusterSnapshot,
@@ -74,7 +74,7 @@ async function writeMove(
   return runAgain.length === 0 ? begun : { ...begun, runAgain };
 }
 
-/** No copy has to be moved. The leader places the unit at its home, now or when it is started. */
+/** Sets the home of a sticky unit that has no copy to move. The leader then places it there. */
 async function writeHome(
   { units: registry, origin }: PlanningWriter,
   snapshot: ClusterSnapshot,
@@ -90,7 +90,7 @@ async function writeHome(
     throw notNow(name, `${corrupt.key} does not parse: mend it with etcdctl`);
   if (before !== undefined && before.machine !== machine)
     assertConsent(wish, [name], before.hostname ?? before.machine);
-  // An heir that stays with the data still has to wait for the old unit.
+  // If the home stays, keep its fields: a renamed unit still has to wait for the old one.
   const kept = before?.machine === machine ? before : {};
   const written = await registry.writeHomes([
     {
@@ -104,7 +104,7 @@ async function writeHome(
   return { revision: written.revision, result: 'noted', units: [name] };
 }
 
-/** A destroyed unit has only its home left. */
+/** Whether the unit is sticky. For a destroyed unit, its remaining home record decides. */
 function keepsData({ units, files, homes }: ClusterSnapshot, name: string): boolean {
   const unit = units.get(name);
   return unit === undefined ? homes.has(name) : factsOf(name, files.get(unit.hash)).isSticky;

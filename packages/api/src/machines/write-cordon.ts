@@ -6,8 +6,8 @@ import { rebootHistory, writeMaintenance } from './write-maintenance.ts';
 import type { Writer } from '../http/context.ts';
 
 /**
- * Makes a machine take no new units, or take them again. A second cordon replaces the first one.
- * @param request - null: the machine takes new units again, and is not drained any more
+ * Cordons or uncordons a machine. A second cordon replaces the first one.
+ * @param request - null uncordons the machine, and ends its drain
  * @throws {HttpError} 409 when a musterd would ignore the cordon, or when other clients keep
  *   changing it; nothing was written then
  */
@@ -25,7 +25,7 @@ export async function writeCordon(
     ended = cordon === null && task !== undefined ? { [mark]: true } : {};
     if (cordon !== null) return { ...stored, cordon };
     const accepted = acceptedNeed(now, machine) ?? stored?.accepted;
-    // The operator has answered the problem, so that the count begins anew.
+    // Uncordoning acknowledges a reboot loop, so the count of futile reboots is reset.
     const isLooping = task?.type === 'reboot' && task.isLooping === true;
     const kept = { ...(accepted && { accepted }), ...(isLooping ? {} : rebootHistory(stored)) };
     return Object.keys(kept).length === 0 ? null : kept;
@@ -38,7 +38,7 @@ export async function writeCordon(
   };
 }
 
-/** A machine that is taken as it is may still say that it needs a reboot. */
+/** Records that the operator accepts a rebooted machine although it still asks for a reboot. */
 function acceptedNeed(snapshot: ClusterSnapshot, id: string): Maintenance['accepted'] {
   const machine = snapshot.machines.get(id);
   const isChecked = snapshot.maintenance.get(id)?.task?.state === 'checking';

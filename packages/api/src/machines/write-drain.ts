@@ -8,9 +8,8 @@ import { rebootHistory, writeMaintenance } from './write-maintenance.ts';
 import type { Writer } from '../http/context.ts';
 
 /**
- * Has a machine drained by the leader. If it is drained already, units that have stayed are tried
- * again.
- * @throws {HttpError} 409 as `writeMaintenance` and `drainRefusal` say
+ * Asks the leader to drain a machine. If a drain exists, its remaining units are retried.
+ * @throws {HttpError} 409 from `writeMaintenance` or `drainRefusal`
  */
 export async function writeDrain(
   writer: Writer,
@@ -48,7 +47,7 @@ export async function writeDrain(
   };
 }
 
-/** The error with which a request to drain the machine is refused. null: it is not. */
+/** Returns the error that refuses a drain of the machine, or null if it may be drained. */
 export function drainRefusal(snapshot: ClusterSnapshot, machine: string): HttpError | null {
   const older = olderVersionProblem(snapshot, 'moves');
   if (older !== null) return new HttpError(409, 'older-version', older);

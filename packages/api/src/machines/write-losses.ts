@@ -31,8 +31,8 @@ export async function acceptLosses(
 /**
  * Asks the leader to remove everything that is stored about an absent machine, and waits for it. A
  * repeated request changes nothing.
- * @param options - `dropsHomes`: sticky units begin empty elsewhere. Only an admin may decide this,
- *   so they wait for a machine that has merely left.
+ * @param options - `dropsHomes` lets the machine's sticky units start elsewhere without their data.
+ *   Only an admin may decide this; otherwise they wait for the machine.
  * @throws {HttpError} 409 when the machine is present, or returns before it is forgotten
  */
 export async function forgetMachine(
@@ -54,7 +54,7 @@ export async function forgetMachine(
   return { machine, result: 'forgotten', units };
 }
 
-/** Lets sticky units begin elsewhere. If musterd dies before, they wait for another request. */
+/** Unbinds sticky units from the machine. If musterd dies first, the request must be repeated. */
 async function removeHomes(writer: Writer, machine: string): Promise<void> {
   await retryWithSnapshot(writer, busyMessage(machine), async (snapshot) => {
     const writes = homesOn(snapshot, machine).map(({ unit, modRevision }) => ({
@@ -70,7 +70,7 @@ async function removeHomes(writer: Writer, machine: string): Promise<void> {
 
 interface AcceptedLoss {
   readonly result: LossesAcceptedBody['machines'][number]['result'];
-  /** etcd's revision at which this was the result. */
+  /** The revision of etcd at which the result applied. */
   readonly revision: Revision;
 }
 
@@ -82,7 +82,7 @@ function acceptLoss(writer: Writer, machine: string, isForgotten: boolean): Prom
     if (!isKnown(snapshot, machine) && !(isForgotten && isMissed(snapshot, machine)))
       return { result: 'unknown', revision };
     const before = snapshot.losses.get(machine);
-    // A machine that is forgotten is also lost, so its record needs no change.
+    // "Forgotten" includes "lost", so a record that says forgotten needs no change.
     const isRecorded = before !== undefined && (before.isForgotten || !isForgotten);
     if (isRecorded) return { result: 'accepted', revision };
     // Keeps the mark of a machine that reported its own shutdown.
@@ -105,13 +105,13 @@ function isKnown(snapshot: ClusterSnapshot, machine: string): boolean {
   return [...snapshot.assignments.values()].some((byMachine) => byMachine.has(machine));
 }
 
-/** Notifications also report a machine without records, until the leader sees it forgotten. */
+/** Whether alerts still report the machine as missing, which they do even without its records. */
 function isMissed({ notify, notified, gone }: ClusterSnapshot, machine: string): boolean {
   if (notify !== null && gone?.get(machine) === 'missed') return true;
   return notified?.open.some(({ key }) => key === `machine/${machine}`) === true;
 }
 
-/** Whether the record of the loss is gone. false while there is no snapshot. */
+/** Whether the record of the loss is gone. False while there is no snapshot. */
 function isLossRemoved(view: ClusterView, machine: string): boolean {
   try {
     return !view.snapshot().losses.has(machine);

@@ -24,7 +24,7 @@ export async function writeMaintenance(
   });
 }
 
-/** The part of a record that outlasts cordons, drains and reboots. */
+/** Returns the count of futile reboots, which must survive cordons, drains and reboots. */
 export function rebootHistory(stored: Maintenance | undefined): Pick<Content, 'futileReboots'> {
   return stored?.futileReboots === undefined ? {} : { futileReboots: stored.futileReboots };
 }

@@ -7,7 +7,7 @@ import { retryWithSnapshot } from '../http/retry.ts';
 export interface WrittenMetadata {
   /** All metadata that operators have set. null hides a key of the machine's own configuration. */
   readonly metadata: Readonly<Record<string, string | null>>;
-  /** false: no machine with this id is present. The metadata applies as soon as it registers. */
+  /** False if no machine with this id is present. The metadata applies as soon as one registers. */
   readonly isPresent: boolean;
   readonly revision: Revision;
 }

@@ -35,7 +35,9 @@ function renderNames(snapshot: ClusterSnapshot): NamesBody {
   return { revision: snapshot.revision, names, hosts: hostsLines(addresses) };
 }
 
-/** Copies count under their own names, so that Prometheus sees an instance that is down. */
+/**
+ * Lists the scrape targets by copy, not by group name, so that Prometheus sees one that is down.
+ */
 function renderTargets(snapshot: ClusterSnapshot): TargetsBody {
   const copies = nameTable(addressesIn(snapshot)).filter(({ isGroup }) => !isGroup);
   return copies.flatMap(({ name, address: { unit, machine, hostname, ip, ports } }) => {
@@ -56,7 +58,7 @@ function renderTargets(snapshot: ClusterSnapshot): TargetsBody {
   });
 }
 
-/** Prometheus refuses the whole list if the name of one label has other characters. */
+/** Replaces invalid characters in label names, for which Prometheus would refuse the whole list. */
 function labels(prefix: string, values: Readonly<Record<string, string>>): Record<string, string> {
   return Object.fromEntries(
     Object.entries(values).map(([key, value]) => [

@@ -8,8 +8,8 @@ const defaultAfterMs = 60_000;
 const maxUrlLength = 4000;
 
 /**
- * Lays a request over the stored settings.
- * @throws {InvalidInputError} whose message quotes nothing that could be a URL
+ * Merges a request into the stored settings of notifications.
+ * @throws {InvalidInputError} whose message never quotes a URL, which may be a secret
  */
 export function decideSettings(
   request: NotifyRequest,

@@ -14,7 +14,7 @@ import { readSecretBody } from '../v1/check-body.ts';
 import { decideSettings } from './decide-settings.ts';
 import type { notifyOperations } from './operations.ts';
 
-/** Calls each target once. It makes no call if notifications are off. */
+/** Sends a test message to each target. Returns an empty list if notifications are off. */
 export type NotifyTest = (signal: AbortSignal) => Promise<NotifyTestBody['calls']>;
 
 const maxBodyBytes = 64 * 1024;

@@ -34,11 +34,11 @@ export interface ProjectWriter {
   readonly units: UnitRegistry;
   readonly explainer: Explainer;
   readonly origin: Origin;
-  /** Only a deployer has one. */
+  /** The hourly write budget. It is set only for a deployer. */
   readonly budget?: Budget | undefined;
 }
 
-/** An apply that follows its plan need not check the same files and place the same units again. */
+/** Caches the last plan, so that the apply after it need not check and place the units again. */
 const lastPlans = new WeakMap<
   ClusterSnapshot,
   { readonly reader: UnitFileReader; readonly id: string; readonly forecast: Forecast }
@@ -48,7 +48,7 @@ const keptRevisions = 10;
 
 /**
  * Returns what `applyProject` would do. Nothing is written.
- * @param review - adds warnings. It gets the files of a confined project only as they would be stored.
+ * @param review - adds warnings. For a confined project it gets the files with their sandbox.
  */
 export async function planProject(
   { units, explainer, origin, budget }: ProjectWriter,
@@ -134,7 +134,7 @@ export async function applyProject(
     const files = filesToStore(draft);
     budget?.spend('etcd', bytesOf(next.isNeeded ? next.units.size : 0, files.values()));
     await holdTrees(units, textsIn(draft.wanted.units, files));
-    // Texts with trees are stored by now. After a long pause, they could name trees that are gone.
+    // Skip files with trees, which `pinTrees` has stored. Written late, they could name lost trees.
     await units.projects.storeFiles(new Map([...files].filter(([, text]) => !mayHaveTrees(text))));
     const revision = change === null ? snapshot.revision : await switchTo(units, change, draft);
     const number = next.isNeeded ? next.number : project.revision;
@@ -158,14 +158,14 @@ function switchTo(
   );
 }
 
-/** The snapshot has the last apply of the project, also if another musterd has made it. */
+/** Returns a snapshot that includes the project's last apply, even one through another musterd. */
 async function currentSnapshot(
   { units, budget }: Pick<ProjectWriter, 'units' | 'budget'>,
   name: string,
 ): Promise<ClusterSnapshot> {
   const [view, revision] = await Promise.all([units.cluster(), units.projects.modRevision(name)]);
   const snapshot = await view.atLeast(Math.max(1, revision), catchUpMs);
-  // The limits may have gone since the gate saw them, and the deployer's units would run as root.
+  // If the limits were removed since the access check, the deployer's units would run as root.
   if (budget !== undefined && !snapshot.limits.has(name)) throw withoutLimits(name);
   return snapshot;
 }
@@ -188,7 +188,7 @@ function assertAllowed(draft: Draft, forecast: Forecast): void {
   throw new HttpError(409, 'stale-plan', message);
 }
 
-/** A file that the present revision does not use is written again, so that it is not swept now. */
+/** Files that the current revision does not use are rewritten, to protect them from collection. */
 function filesToStore({ snapshot, last, wanted }: Draft): ReadonlyMap<string, string> {
   const used = new Set([...(last?.units.values() ?? [])].map(({ hash }) => hash));
   return new Map(
@@ -235,7 +235,7 @@ function switchOf(
   };
 }
 
-/** A sync notes what it has brought, also if that needs no revision. */
+/** Records the hash that a sync has applied, even if no new revision is needed. */
 function withSynced(
   { request: { sync }, project }: Draft,
   change: RevisionSwitch | null,

@@ -22,23 +22,25 @@ export interface Draft extends DueUnits {
   readonly snapshot: ClusterSnapshot;
   readonly request: ProjectRequest;
   readonly reader: UnitFileReader;
-  /** As it is stored, but it owes no unit that was destroyed during the hold. A new project has revision 0. */
+  /** The stored project, minus pending units destroyed during the hold. Revision 0 if it is new. */
   readonly project: Project;
-  /** The revision that the project points to. */
+  /** The project's current revision, or null if it has none. */
   readonly last: ProjectRevision | null;
-  /** null: the project is not confined. */
+  /** Null if the project is not confined. */
   readonly limits: StoredLimits | null;
   readonly wanted: Wanted;
   readonly next: NextRevision;
   /** The units that would be destroyed. */
   readonly destroyed: readonly string[];
-  /** See `inheritedHomes`. */
+  /** The homes that renamed sticky units take over from the old ones. See `inheritedHomes`. */
   readonly homes: ReadonlyMap<string, HomeContent | null>;
-  /** The units whose data these heirs take over. */
+  /** The old units whose data the renamed units take over. */
   readonly predecessors: ReadonlySet<string>;
 }
 
-/** Pure. The draft is valid until the next await, as the snapshot is. */
+/**
+ * Computes the next revision without writing. Like the snapshot, it is valid until the next await.
+ */
 export function draftRevision(
   snapshot: ClusterSnapshot,
   name: string,
@@ -64,7 +66,7 @@ export function draftRevision(
     { ...project, revision: next.number },
     next,
   );
-  // Without a new revision, the present one goes on to destroy what it was told to.
+  // Without a new revision, the removals of the current one still apply.
   const removals = next.isNeeded ? next.dropped : last?.dropped;
   const destroyed = [...next.dropped.keys()].filter((unit) => {
     return removals?.get(unit) !== 'never' && snapshot.units.has(unit);

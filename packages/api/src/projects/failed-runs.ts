@@ -14,7 +14,7 @@ import type { RolloutBody } from '@muster/protocol';
 type Row = RolloutBody['units'][number] & { readonly isUnderWay: boolean };
 type Rollback = NonNullable<NonNullable<Row['failure']>['rollback']>;
 
-/** Adds which run of a unit has failed, and what has become of the unit since. */
+/** Adds to a rollout's row which invocation of the unit failed, and the state of its rollback. */
 export function withFailure(snapshot: ClusterSnapshot, revision: ProjectRevision, row: Row): Row {
   if (row.state !== 'failed' && row.state !== 'waiting') return row;
   const unit = snapshot.units.get(row.unit);
@@ -65,7 +65,9 @@ function storedFailure(
   return (unit && holdingFailure(snapshot, unit)) ?? failureOfFile(change, wanted?.hash ?? '');
 }
 
-/** For a global unit, the copy that is least far counts. null: no copy goes back. */
+/**
+ * Returns the progress of a unit's rollback, or null. For a global unit the slowest copy counts.
+ */
 function rollbackOf(
   snapshot: ClusterSnapshot,
   unit: Unit,

@@ -4,14 +4,14 @@ import type { ProjectRequest } from '@muster/protocol';
 import { destroyUnits } from '../units/destroy-units.ts';
 import type { Draft } from './draft.ts';
 
-/** During the hold after a restore, a person can undo a rollout or destroy its project. */
+/** Whether a request is allowed during the hold after a restore: only a manual undo or destroy. */
 export function passesHold({ undo, destroy, sync }: ProjectRequest): boolean {
   return sync === undefined && (undo !== undefined || destroy === true);
 }
 
 /**
- * A rollout destroys units last, so the end of the hold would start them first. This destroys them
- * as `destroy UNIT` does. If it does not get that far, the preview still shows that they start.
+ * Destroys a revision's dropped units directly, because a rollout destroys last, and the end of the
+ * hold would start them first. If this is interrupted, the preview shows that they start.
  */
 export async function destroyDuringHold(
   { units, origin }: { readonly units: UnitRegistry; readonly origin: Origin },
@@ -19,7 +19,7 @@ export async function destroyDuringHold(
 ): Promise<void> {
   if (!isHeld(snapshot.restore) || destroyed.length === 0) return;
   const { copies } = previewAcceptance(snapshot);
-  // A unit that runs somewhere waits for its successors, and an heir needs its predecessor's record.
+  // Leave running units to the rollout, and those whose record a renamed unit still needs.
   const waiting = new Set(copies.filter((copy) => !startsUnit(copy)).map(({ unit }) => unit));
   const starting = new Set(copies.filter(startsUnit).map(({ unit }) => unit));
   const names = destroyed.filter(
@@ -28,7 +28,7 @@ export async function destroyDuringHold(
       (starting.has(name) && !waiting.has(name) && !predecessors.has(name)),
   );
   await destroyUnits(units, names, origin).catch((error: unknown) => {
-    // Somebody has accepted the restore meanwhile. The revision is stored, so the leader destroys them.
+    // The restore was accepted meanwhile. The revision is stored, so the leader destroys the units.
     if (!(error instanceof RestoreHeldError)) throw error;
   });
 }

@@ -6,7 +6,7 @@ import { outsiderProblem } from '../limits/trespass.ts';
 import type { Draft } from './draft.ts';
 import { textsIn } from './wanted-units.ts';
 
-/** Says why a draft breaks the limits of its project, or takes what a confined project has. Pure. */
+/** Returns why a draft exceeds its project's limits, or uses a confined project's resources. */
 export function limitRefusals(draft: Draft): string[] {
   const { snapshot, limits, wanted, next, due } = draft;
   if (!next.isNeeded) return [];

@@ -19,7 +19,7 @@ export type RevisionOptions = Pick<ProjectRequest, 'prune' | 'adopt' | 'reset'>;
 interface Basis extends RevisionOptions {
   readonly snapshot: ClusterSnapshot;
   readonly project: Project;
-  /** null: the project is new. */
+  /** The project's current revision, or null if the project is new. */
   readonly last: ProjectRevision | null;
   readonly wanted: ReadonlyMap<string, WantedUnit>;
   /** The units that belong to the project. */
@@ -28,7 +28,7 @@ interface Basis extends RevisionOptions {
 
 export interface NextRevision extends RevisionContent {
   readonly number: number;
-  /** false: it says nothing that the present revision does not, and need not be stored. */
+  /** False if it equals the current revision in effect, and so need not be stored. */
   readonly isNeeded: boolean;
 }
 
@@ -45,7 +45,7 @@ export function nextRevision(
   const last = wantedRevision(snapshot, project);
   const own = [...snapshot.units.values()].filter((unit) => unit.project?.name === project.name);
   const basis = { ...options, snapshot, project, last, wanted, own };
-  // Units may be left of an earlier project of this name.
+  // Number it above all units too, since some may remain from an earlier project of this name.
   const number =
     1 + own.reduce((most, unit) => Math.max(most, unit.project?.revision ?? 0), project.revision);
   const recounted = recountedTemplates(basis);
@@ -72,7 +72,7 @@ export function nextRevision(
       (current === undefined && recounted.has(templateOf(name) ?? ''));
     const isKept = before !== undefined && isSame(before, unit) && !isAskedAgain;
     const { hash, desiredState, isCounted } = unit;
-    // A reset does not spare a file the proof that it still owes.
+    // If the instances have not finished rolling to this file, a reset must not skip that.
     const isOwed =
       before?.hasInstances === true &&
       before.hash === hash &&
@@ -91,7 +91,7 @@ export function nextRevision(
   return { ...content, number, isNeeded: differs(basis, content) };
 }
 
-/** An undo during the hold after a restore does not bring back such a unit. */
+/** Whether the unit was destroyed during the hold after a restore. An undo does not recreate it. */
 export function isDestroyedInHold(
   { restore, units, releases }: ClusterSnapshot,
   name: string,
@@ -99,7 +99,7 @@ export function isDestroyedInHold(
   return isHeld(restore) && !units.has(name) && releases.has(name);
 }
 
-/** Whether the last stored revision with exactly these units has an undo after it. */
+/** Whether the latest revision with exactly these units was followed by an undo. */
 export function wasUndone(
   { projectRevisions }: ClusterSnapshot,
   project: string,
@@ -122,7 +122,7 @@ function isSame(a: WantedUnit, b: WantedUnit): boolean {
   return a.hash === b.hash && a.desiredState === b.desiredState;
 }
 
-/** Templates whose instances have to be exactly those of the directory again. */
+/** Returns the templates whose set of instances is to be reset to that of the directory. */
 function recountedTemplates({ last, wanted, reset }: Basis): ReadonlySet<string> {
   const before = last?.units ?? new Map<string, WantedUnit>();
   const names = [...wanted.keys(), ...before.keys()];
@@ -137,7 +137,7 @@ function recountedTemplates({ last, wanted, reset }: Basis): ReadonlySet<string>
   );
 }
 
-/** For a reset: templates with instances that people have added and given another file. */
+/** For `--reset`, returns the templates with hand-added instances that have another file. */
 function templatesToReset({ own, wanted, reset }: Basis): ReadonlySet<string | null> {
   if (reset !== true) return new Set();
   const added = own.filter(({ name }) => !wanted.has(name));
@@ -167,8 +167,8 @@ function unfinishedAdoptions(
 }
 
 /**
- * Whether a unit of somebody else is in the directory, or an instance of one of its templates. An
- * instance that another project has taken over from this one stays there.
+ * Whether the directory claims a unit from outside the project, by its name or its template. An
+ * instance that another project has adopted from this one stays there.
  */
 export function isClaimed(
   { units }: ClusterSnapshot,
@@ -185,19 +185,19 @@ export function isClaimed(
 
 function droppedUnits(basis: Basis, recounted: ReadonlySet<string>): Map<string, Removal> {
   const { snapshot, project, last, wanted, own, prune } = basis;
-  // Besides what the directory lists, instances stay that people have added to its templates.
+  // Instances that were added by hand to a listed template stay too.
   const isStillWanted = (name: string): boolean => {
     if (wanted.has(name)) return true;
     const template = templateOf(name) ?? '';
     if (!wanted.has(template) || recounted.has(template)) return false;
-    // When a template loses its number, its instances are left to people and scalers.
+    // If a template no longer has an instance count, its instances are left to people and scalers.
     const isReleased =
       last?.units.get(template)?.isCounted === true && wanted.get(template)?.isCounted !== true;
     const unit = snapshot.units.get(name);
     const wasDropped = last !== null && unit !== undefined && isDropped(last, unit);
     return isReleased || !(wasDropped || last?.units.has(name) === true);
   };
-  // The leader may create these between this decision and the switch.
+  // Include units not yet created, because the leader may create them before the switch.
   const unwritten = new Set(project.unwritten);
   const owed = [...(last?.units ?? [])]
     .filter(

@@ -2,7 +2,7 @@ import { factsOf, isJobDone, runContentOf, templateOf } from '@muster/core';
 import type { UnitChangeBody } from '@muster/protocol';
 import type { Draft } from './draft.ts';
 
-/** Adds to the changes of a plan what `Once=yes` means for them, or would mean. Pure. */
+/** Adds to a plan's changes the warnings about jobs that will not run, or will run again. */
 export function withOnceNotes(draft: Draft, changes: readonly UnitChangeBody[]): UnitChangeBody[] {
   const hashes = new Map(draft.due.map(({ name, hash }) => [name, hash]));
   let followers: ReadonlyMap<string, string> | undefined;
@@ -34,7 +34,9 @@ export function withOnceNotes(draft: Draft, changes: readonly UnitChangeBody[]):
   });
 }
 
-/** Finds a job that has run this content and leaves the project. Another instance is another job. */
+/**
+ * Finds a dropped job that has run the same content, other than an instance of the same template.
+ */
 function formerName(
   { snapshot, next }: Draft,
   unit: string,
@@ -48,7 +50,7 @@ function formerName(
   return null;
 }
 
-/** Returns unit → a unit of the project that names it in `After=`. */
+/** Maps each unit to a unit of the project that names it in `After=`. */
 function followersOf({ wanted }: Draft): ReadonlyMap<string, string> {
   const followers = new Map<string, string>();
   for (const [name, { hash }] of wanted.units) {

@@ -12,11 +12,11 @@ import type { Draft } from './draft.ts';
 import { planHandovers } from './plan-handovers.ts';
 import type { Place } from './plan-handovers.ts';
 
-/** Each candidate for an early end costs one more preview, in which the whole cluster is planned. */
+/** Bounds the total of units in the previews of `unitsInTheWay`. Each plans the whole cluster. */
 const maxPlannedUnits = 20_000;
 const maxReasons = 3;
 
-/** Returns where the units of a draft would be in the end, if these others were destroyed. */
+/** Previews where a draft's units would be placed if the given units were destroyed. */
 function previewDraft(
   explainer: Explainer,
   { snapshot, project, wanted, due, homes }: Draft,
@@ -34,7 +34,7 @@ function previewDraft(
   }));
   const isDue = new Set(due.map(({ name }) => name));
   const waitingHeirs = [...homes.keys()].filter((name) => !isDue.has(name));
-  // The plan of a rollout that this one takes over does not count any more.
+  // Leave the project out, so that the planned machines of its superseded rollout are ignored.
   const projects = new Map([...snapshot.projects].filter(([name]) => name !== project.name));
   return explainer.preview(
     { ...snapshot, projects },
@@ -53,7 +53,7 @@ function previewDraft(
 export interface Forecast {
   /** The units that are destroyed before the others are up. */
   readonly early: ReadonlySet<string>;
-  /** The early units that only make room. `needRoom` has the units that need it. */
+  /** The units in `early` that are destroyed to make room for the units in `needRoom`. */
   readonly first: ReadonlySet<string>;
   readonly needRoom: readonly string[];
   readonly handovers: readonly Handover[];
@@ -69,7 +69,7 @@ export function forecastOf(explainer: Explainer, draft: Draft): Forecast {
   return { ...room, early, preview: previewDraft(explainer, draft, [...early], late) };
 }
 
-/** Returns the machine of each unit that gets another one. A global unit has no choice. */
+/** Maps each unit to the machine that it would newly get. Units that get several are left out. */
 export function plannedMachines({ units, others }: Preview): Map<string, string> {
   const taken = [
     ...units.map((each) => ({ unit: each.unit, takes: placementOf(each)?.machines ?? [] })),
@@ -83,8 +83,8 @@ export function plannedMachines({ units, others }: Preview): Map<string, string>
 }
 
 /**
- * Finds the units that have to be destroyed first, because others have no place beside them. That
- * is so after a unit with a port or with `Conflicts=` was renamed.
+ * Finds the units that must be destroyed first to make room for others, as after the rename of a
+ * unit with a port or with `Conflicts=`.
  * @param inherited - units that end early in any case, because others take over their data
  */
 function unitsInTheWay(
@@ -94,14 +94,14 @@ function unitsInTheWay(
 ): Pick<Forecast, 'first' | 'needRoom' | 'handovers'> {
   const { snapshot } = draft;
   const nothing = { first: new Set<string>(), needRoom: [], handovers: [] };
-  // A unit without a machine is in the way too, if it would take the place that another one leaves.
+  // An unplaced unit is a candidate too, because it could take the room that another one frees.
   let first = draft.destroyed.filter(
     (name) =>
       (snapshot.assignments.has(name) || snapshot.units.get(name)?.desiredState !== 'inactive') &&
       !draft.predecessors.has(name),
   );
   if (first.length === 0) return nothing;
-  // A rollout that this one takes over may have left units without a place.
+  // Include the units that a superseded rollout has left without a machine.
   const isDue = new Set(draft.due.map(({ name }) => name));
   const isChanged = ({ project }: Unit): boolean =>
     (project?.revision ?? 0) > (draft.project.done.at(-1) ?? 0);
@@ -120,7 +120,7 @@ function unitsInTheWay(
   );
   const without = (destroyed: readonly string[]): readonly Explanation[] =>
     previewDraft(explainer, all, [...inherited, ...destroyed]).units;
-  /** Names a global unit once for each machine that refuses it. */
+  /** Lists the units left unplaced. A global unit appears once for each machine that refuses it. */
   const pending = (destroyed: readonly string[]): string[] =>
     without(destroyed).flatMap(({ unit, status, machines }) => {
       if (!globals.has(unit)) return status === 'pending' ? [unit] : [];
@@ -129,7 +129,7 @@ function unitsInTheWay(
   const most = pending([]);
   const least = most.length === 0 ? [] : pending(first);
   if (least.length >= most.length) return nothing;
-  // Tries to spare half of the candidates at once, then a quarter, and so on.
+  // Shrink the set: try to keep half of the candidates at once, then a quarter, and so on.
   let previews = Math.max(4, maxPlannedUnits / (snapshot.units.size + all.due.length));
   for (let size = first.length; size > 1;) {
     size = Math.ceil(size / 2);
@@ -165,13 +165,13 @@ export function placementOf({
   return { machines: taking.map(({ machine }) => machine), reason: first.reason };
 }
 
-/** The rarest reason is often the one that matters: it is that of the only suitable machine. */
+/** Picks the rarest reasons for refusal, because those tend to come from the suitable machines. */
 function shownRefusals(machines: Explanation['machines']): Explanation['machines'][] {
   const groups = groupReasons(machines.filter(({ verdict }) => verdict === 'refuses'));
   return groups.slice(-maxReasons).map(({ items }) => items);
 }
 
-/** Returns the remedy if a unit that the project does not want any more is in the way, else ''. */
+/** Returns a hint to use `--prune` if a dropped unit blocks the placement, and otherwise ''. */
 export function pruneHint({ machines }: Explanation, revision?: RevisionContent): string {
   const inTheWay = shownRefusals(machines).flatMap(([first]) => first?.blockedBy ?? []);
   const left = inTheWay.find((name) => revision?.dropped.get(name) === 'never');

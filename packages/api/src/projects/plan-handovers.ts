@@ -7,7 +7,7 @@ export interface Place {
   readonly machine: string;
 }
 
-/** Each template or unit that makes room costs one more preview. Beyond this, all take turns. */
+/** Pairing costs a preview for each old unit or template. Above this number, all form one set. */
 const maxPairings = 50;
 
 /**
@@ -48,7 +48,7 @@ export function planHandovers(
     ends.delete('');
     const starts = gained.map(({ unit }) => unit).filter(isIn);
     const places = local.filter(({ unit }) => isIn(unit));
-    // A global unit ends on all its machines at once, and some units make room by letting others move.
+    // Fall back to steps without machines, as for global units or if room is made by moving others.
     const steps =
       (places.length === starts.length ? stepsByMachine(ends, places) : null) ??
       splitStep({ ends: [...ends.values()].flat(), starts });
@@ -56,7 +56,7 @@ export function planHandovers(
   });
 }
 
-/** Compares only numbers, because it is chance which instance gets which place. */
+/** Returns the places gained. Only counts are compared, as any instance may get any place. */
 function placesBeyond(
   after: readonly Place[],
   before: readonly Place[],

@@ -36,7 +36,7 @@ export function planWarnings(draft: Draft): (change: UnitChangeBody) => string[]
     const isPlaced = copies.some((copy) => isHolder(copy) && snapshot.machines.has(copy.machine));
     return isPlaced ? [`no machine can take it with its new file: ${placement.reason}`] : [];
   };
-  // Any other request comes from a client that has the files, and sends them after the plan.
+  // Only an undo can lack trees. Any other client has the files, and uploads them after the plan.
   const ofFiles = ({ unit }: UnitChangeBody): string[] => {
     if (draft.request.undo === undefined) return [];
     return placesOfTrees(wanted.files.get(hashes.get(unit) ?? '') ?? '')

@@ -21,7 +21,7 @@ import type { Forecast } from './placements.ts';
 import { onceProblem } from '../units/once-files.ts';
 import { homeName } from '../units/sticky-files.ts';
 
-/** So many units may always be pruned, even if they are most of a small project. */
+/** This many units may always be pruned, even if they are most of a small project. */
 const fewUnits = 2;
 
 /** Says why a draft must not be applied, in one sentence for each reason. */
@@ -49,7 +49,7 @@ function ignoredFile({ snapshot, due, wanted }: Draft): string | null {
   );
 }
 
-/** A typo that the stored file has already is only a warning, so that later changes still deploy. */
+/** Refuses misspelt options. One that the stored file already has must not block later deploys. */
 function newTypos({ snapshot, due, wanted, request }: Draft): string[] {
   if (request.force === true || request.units === undefined) return [];
   const files = new Map(
@@ -79,7 +79,9 @@ function ignoredHeir({ snapshot, predecessors: [predecessor] }: Draft): string |
     : `a new unit takes over the data of ${predecessor}, but ${problem}`;
 }
 
-/** A unit on a machine must not be ended for an heir that this machine would then refuse. */
+/**
+ * Refuses to end a unit for its renamed replacement if the machine with the data cannot run that.
+ */
 function strandedHeirs({ snapshot, homes, destroyed }: Draft, { units }: Preview): string[] {
   return units.flatMap((explanation) => {
     const { unit, status, machines } = explanation;
@@ -125,7 +127,9 @@ function foreignUnits({ snapshot, project, last, next, request, due, blocked }: 
   return sentences;
 }
 
-/** The leader would never make such a step, as that of a global unit whose port a new one needs. */
+/**
+ * Refuses a handover step that exceeds `MaxUnavailable=`, because the leader would never make it.
+ */
 function beyondBudget({ snapshot, next, wanted }: Draft, { handovers }: Forecast): string | null {
   if (handovers.length === 0 || !next.isNeeded) return null;
   const content = { units: next.units, files: wanted.files };
@@ -136,13 +140,16 @@ function beyondBudget({ snapshot, next, wanted }: Draft, { handovers }: Forecast
   return phrases.find((phrase) => phrase !== null) ?? null;
 }
 
-/** @param first - the units that end early, because new ones need their places */
+/**
+ * Refuses a revision that would destroy more units than `--most` or the default allows.
+ * @param first - the units that end early, because new ones need their places
+ */
 function tooMany(draft: Draft, first: ReadonlySet<string>): string | null {
   const { snapshot, project, request, next, destroyed } = draft;
   if (request.destroy === true || !next.isNeeded) return null;
   const own = [...snapshot.units.values()].filter((unit) => unit.project?.name === project.name);
   const count = destroyed.length;
-  // An older leader would end all those units at once, so a person has to agree.
+  // An older leader would stop all renamed units at once, so they count as destroyed.
   const mayEndAtOnce = first.size > 0 && olderMachines(snapshot, 'checks').length > 0;
   const renamed = mayEndAtOnce ? 0 : renamedCount(draft);
   const allowed = request.most ?? Math.max(fewUnits, own.length / 2) + renamed;
@@ -152,17 +159,16 @@ function tooMany(draft: Draft, first: ReadonlySet<string>): string | null {
 }
 
 /**
- * Counts the destroyed units that have a successor among the new ones. That of a template is a
- * template, that of an instance has the same instance name, and that of any other unit the same
- * file. The file of a template does not count, because it often contains the template's name.
- * Instances count only if their template changes too, and units with a home only if they have an heir.
+ * Counts the destroyed units that were only renamed. A template matches a new template, an instance
+ * one with the same instance name, and any other unit one with the same file. Instances count only
+ * if their template goes too, and sticky units only if their data is taken over.
  */
 function renamedCount({ snapshot, project, last, next, destroyed, predecessors }: Draft): number {
   const keyOf = (name: string, hash: string | undefined): string => {
     const { instance, type } = parseUnitName(name);
     return `${instance === null ? hash : `@${instance}`}.${type}`;
   };
-  // A correction of the rename may come before its rollout is done, so `last` may have the new names.
+  // Compare with the last completed revision, since an unfinished one may have the new names.
   const before = snapshot.projectRevisions.get(project.name)?.get(project.done.at(-1) ?? 0) ?? last;
   const successors = new Map<string, number>();
   for (const [name, { hash, desiredState }] of next.units) {

@@ -18,10 +18,10 @@ type Summary = ProjectsBody['projects'][number];
 type Standing = Pick<Summary, 'state' | 'why' | 'stuckAt'>;
 type Source = Pick<Summary, 'number' | 'origin' | 'subject' | 'restores'>;
 
-/** A rollout can take a model of the whole cluster, and both its list and the causes need it. */
+/** Caches the list, which may need a scheduler model, and is used for the causes too. */
 const rendered = new WeakMap<ClusterSnapshot, ProjectsBody>();
 
-/** A project whose revision cannot be read is left out. `/v1/cluster` reports the record. */
+/** Lists the projects, except those with an unreadable revision, which `/v1/cluster` reports. */
 export function renderProjects(snapshot: ClusterSnapshot, explainer: Explainer): ProjectsBody {
   const known = rendered.get(snapshot);
   if (known !== undefined) return known;
@@ -55,7 +55,7 @@ export function stuckRollingChanges(
   const groups = groupBy([...snapshot.units.values()].filter(isOutside), ({ name }) =>
     groupNameOf(name),
   );
-  // A group in which a unit changes is not stuck. Leaving it out saves a model of the cluster.
+  // Skip groups in which a unit is changing. They are not stuck, and this saves a scheduler model.
   const halted = [...groups.values()].filter((units) => units.some(waits) && !units.some(changes));
   return [
     ...groupBy(changedUnits(snapshot, explainer, halted.flat()), ({ unit }) => groupNameOf(unit)),

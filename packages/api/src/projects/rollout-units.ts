@@ -19,11 +19,11 @@ import { withFailure } from './failed-runs.ts';
 import { placementOf, pruneHint } from './placements.ts';
 
 export type RolloutUnit = RolloutBody['units'][number] & {
-  /** It gets further without a person. */
+  /** True if the unit makes progress without anybody's intervention. */
   readonly isUnderWay: boolean;
 };
 
-/** Says how far each unit of a rollout is. The leader decides from the same `unitProgress`. */
+/** Returns the progress of each unit of a rollout, from the `unitProgress` that the leader uses. */
 export function rolloutUnits(
   stored: ClusterSnapshot,
   explainer: Explainer,
@@ -72,7 +72,7 @@ export function rolloutUnits(
       if (destroyed.every((each) => rows.get(each)?.state === 'done'))
         set(name, 'blocked', `${machine} was cleared for it, but does not take it`, 'launched');
     }
-    // Instances that are all up complete their change by themselves.
+    // Only groups with a unit that is not up count. The others complete their change by themselves.
     const openGroups = new Set([...notUp].map(groupNameOf));
     const onTrial = changed.filter(
       (unit) => openGroups.has(groupNameOf(unit.name)) && isInOpenChange(snapshot, unit),
@@ -126,13 +126,13 @@ export function changedUnits(
   const moving = new Set(moves.flatMap((move) => move.units));
   const rows = units.map((unit) => {
     const row = { unit: unit.name, to: unit.desiredState, ...unitProgress(snapshot, unit) };
-    // After a failure on its new machine, the next one is tried.
+    // A moving unit is not failed yet, because the leader tries the next machine after a failure.
     if (!moving.has(unit.name) || row.state === 'done') return row;
     return { ...row, state: 'changing' as const, reason: 'it moves to another machine' };
   });
   const names = rows.filter(({ state }) => state === 'waiting').map(({ unit }) => unit);
   const waiting = names.length === 0 ? null : explainer.waiting(snapshot, names);
-  // While others change, they may make room, or arrive where a unit has to follow.
+  // An unplaced unit is not blocked while others change, since they may make room for it.
   const isBusy = rows.some(({ state }) => state === 'changing');
   const unplaced = isBusy ? [] : units.filter((_, i) => rows[i]?.state === 'unplaced');
   const refused = refusedEverywhere(snapshot, explainer, unplaced, revision);
@@ -148,7 +148,7 @@ export function changedUnits(
   });
 }
 
-/** Returns those units that will still have no machine when the leader has done all it can → why. */
+/** Maps each unit that the leader cannot place on any machine to the reason. */
 function refusedEverywhere(
   snapshot: ClusterSnapshot,
   explainer: Explainer,

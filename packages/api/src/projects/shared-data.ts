@@ -38,7 +38,7 @@ export function sharedDataWarnings(draft: Draft): (unit: string) => string[] {
   const uses = [...members.values()].flatMap((member) =>
     member.facts.data.map((path) => ({ path, member })),
   );
-  // One instance stands for its template, so that large projects are not compared pair by pair.
+  // Keep one instance of each template, so that large projects are not compared pair by pair.
   const users = new Map(
     [...groupBy(uses, ({ path }) => path)].map(([path, all]) => [
       path,

@@ -59,7 +59,7 @@ export function unitChanges(draft: Draft): UnitChangeBody[] {
   return withOnceNotes(draft, [...changes.values()]).sort((a, b) => (a.unit < b.unit ? -1 : 1));
 }
 
-/** Identifies what would be done to which unit. Where units would go is no part of it. */
+/** Hashes the actions of a plan, so that an apply can detect a change. Placement is left out. */
 export function planId({ project, due }: Draft, changes: readonly UnitChangeBody[]): string {
   const hashes = new Map(due.map(({ name, current, hash }) => [name, [current?.hash, hash]]));
   const acts = changes
@@ -85,7 +85,7 @@ function written(draft: Draft, due: DueUnit, sizes: ReadonlyMap<string, number>)
   const { isGlobal, warnings } = reader.check(name, text);
   const unset = desiredState === 'inactive' ? [] : supplyWarnings(snapshot, name, text);
   const isAdopted = next.adopted.has(name);
-  // An instance that was added by hand stays, but loses a file of its own.
+  // A hand-added instance stays, so it is reported only if it loses a file of its own.
   const byHand = isAdopted ? null : changeByHand(draft, name, hash);
   const common = {
     unit: name,
@@ -130,7 +130,9 @@ function written(draft: Draft, due: DueUnit, sizes: ReadonlyMap<string, number>)
   };
 }
 
-/** After a restore, or a rollout that was not completed, machines have other files than the record. */
+/**
+ * Returns the files that the copies run. After a restore or an unfinished rollout they may be old.
+ */
 function hashesInUse({ snapshot }: Draft, { name, hash }: Unit): string[] {
   const kept = keptCopiesOf(snapshot, name);
   const copies = kept.length > 0 ? kept : [...(snapshot.assignments.get(name)?.values() ?? [])];
@@ -143,7 +145,7 @@ function fileOf({ snapshot, wanted, reader }: Draft, hash: string): UnitFile {
   return parsed instanceof UnitFileSyntaxError ? { options: [] } : parsed.file;
 }
 
-/** Template → how many launched instances it would have. */
+/** Maps each template to the number of launched instances that it would have. */
 function groupSizes({ snapshot, due }: Draft): ReadonlyMap<string, number> {
   const all = new Map(
     [...snapshot.units.values(), ...due].map((unit) => [unit.name, unit.desiredState]),
@@ -157,8 +159,8 @@ function groupSizes({ snapshot, due }: Draft): ReadonlyMap<string, number> {
 }
 
 /**
- * Says how a unit differs from what the last revision made of it. null: it does not.
- * @param hash - the file that it is about to get. A copy that is kept with this one loses nothing.
+ * Describes how a unit was changed by hand since the last revision, or returns null.
+ * @param hash - the file that the unit is about to get. A copy kept with this file loses nothing.
  */
 function changeByHand(
   { snapshot, project, last, next }: Draft,
