@@ -37,7 +37,7 @@ export { readBootId } from './machine/boot-id.ts';
 export { readCapacity } from './machine/capacity.ts';
 export { watchClock } from './machine/clock-watch.ts';
 export { watchDisks } from './machine/disk-watch.ts';
-export { MachineEnvironment } from './machine/env-file-updater.ts';
+export { MachineEnvironment } from './machine/env-file.ts';
 export { usableAddress, watchFacts } from './machine/facts-watch.ts';
 export { readAddress, readFacts, readFeatures, readPodman } from './machine/facts.ts';
 export type { Facts } from './machine/facts.ts';

@@ -20,6 +20,20 @@ export class MetricFactory {
     return new Counter({ name, help, labelNames, registers: this.#registers });
   }
 
+  /** Creates a counter that starts at 0 for every combination of the given label values. */
+  counterFor<T extends string>(
+    name: string,
+    help: string,
+    labels: Record<T, readonly string[]>,
+  ): Counter<T> {
+    const counter = this.counter<string>(name, help, Object.keys(labels));
+    let series: Record<string, string>[] = [{}];
+    for (const [label, values] of Object.entries<readonly string[]>(labels))
+      series = series.flatMap((each) => values.map((value) => ({ ...each, [label]: value })));
+    for (const each of series) counter.inc(each, 0);
+    return counter;
+  }
+
   gauge<T extends string>(name: string, help: string, labelNames: T[] = []): Gauge<T> {
     return new Gauge({ name, help, labelNames, registers: this.#registers });
   }

@@ -2,12 +2,11 @@ import { Registry } from 'prom-client';
 import type { AgentObserver } from '@muster/agent';
 import type { ApiObserver, MetricsPage } from '@muster/api';
 import type { Clock, JobEnd, StoreConnectivity } from '@muster/core';
-import { version } from '@muster/core';
+import { causeCodes, version } from '@muster/core';
 import type { RegistryObserver } from '@muster/registry';
 import type { PlanCounts, SchedulerObserver } from '@muster/scheduler';
 import type { BusObserver } from '@muster/systemd';
 import { apiMetrics } from './api-metrics.ts';
-import { addCauseMetrics } from './cause-metrics.ts';
 import { MetricFactory } from './metric-factory.ts';
 import { addProcessMetrics } from './process-metrics.ts';
 import { addRouteMetrics } from './route-metrics.ts';
@@ -61,14 +60,7 @@ export interface Metrics {
 export function createMetrics(clock: Clock): Metrics {
   const registers = new Registry();
   const factory = new MetricFactory(registers);
-  const sources: {
-    registry: MetricSources['registry'] | null;
-    agent: MetricSources['agent'];
-    causes?: MetricSources['causes'];
-    offlineStart: MetricSources['offlineStart'] | null;
-    servers?: MetricSources['servers'];
-    use?: UseSource;
-  } = { registry: null, agent: null, offlineStart: null };
+  const sources: Partial<MetricSources> = {};
   factory
     .gauge('muster_build_info', 'The version that runs; always 1.', ['version'])
     .set({ version }, 1);
@@ -80,12 +72,12 @@ export function createMetrics(clock: Clock): Metrics {
   factory.computedGauge(
     'muster_machine_registered',
     'Whether this machine is registered: 0 or 1; no value where no unit can run.',
-    () => (sources.agent === null ? null : flag(sources.registry?.agent.session() != null)),
+    () => (sources.agent == null ? null : flag(sources.registry?.agent.session() != null)),
   );
   factory.computedGauge(
     'muster_agent_units_without_store',
     'Units that run by their assignments from before this boot, because etcd has not answered since.',
-    () => (sources.agent === null ? null : (sources.offlineStart?.units() ?? 0)),
+    () => (sources.agent == null ? null : (sources.offlineStart?.units() ?? 0)),
   );
   const hosts = factory.gauge(
     'muster_hosts_file_problem',
@@ -99,7 +91,7 @@ export function createMetrics(clock: Clock): Metrics {
     },
     ...loopMetrics(factory, () => sources.agent, clock),
     registry: registryMetrics(factory),
-    ...systemdMetrics(factory, () => sources.agent !== null),
+    ...systemdMetrics(factory, () => sources.agent != null),
     api: apiMetrics(factory),
     trees: treeMetrics(factory),
     reloaded: reloadMetrics(factory),
@@ -107,9 +99,20 @@ export function createMetrics(clock: Clock): Metrics {
   };
 }
 
+function addCauseMetrics(factory: MetricFactory, read: MetricSources['causes']): void {
+  const help =
+    'Things that are wrong in the cluster, by the code of the cause; only on the leader.';
+  factory.computedGauges('code', { name: 'muster_causes', help }, () => {
+    const causes = read();
+    const counts = new Map(causes && causeCodes.map((code) => [code, 0]));
+    for (const { code } of causes ?? []) counts.set(code, (counts.get(code) ?? 0) + 1);
+    return counts;
+  });
+}
+
 function loopMetrics(
   factory: MetricFactory,
-  agent: () => MetricSources['agent'],
+  agent: () => MetricSources['agent'] | undefined,
   clock: Clock,
 ): { agent: AgentObserver; scheduler: SchedulerObserver } {
   const passes = factory.counter('muster_loop_passes_total', 'Passes of a loop, by result.', [
@@ -126,22 +129,16 @@ function loopMetrics(
       durations.observe({ loop }, ms / 1000);
     };
   };
-  const tasks = factory.counter(
+  const tasks = factory.counterFor(
     'muster_agent_tasks_total',
     'Steps of the agent, for one unit each, by the requested systemd job and the result.',
-    ['job', 'result'],
+    { job: ['start', 'stop', 'restart', 'none'], result: ['done', 'failed'] },
   );
-  for (const job of ['start', 'stop', 'restart', 'none']) {
-    for (const result of ['done', 'failed']) tasks.inc({ job, result }, 0);
-  }
-  const probes = factory.counter(
+  const probes = factory.counterFor(
     'muster_agent_probes_total',
     'Probes of checks, by their type and their result.',
-    ['type', 'result'],
+    { type: ['http', 'tcp', 'exec', 'container'], result: ['passed', 'failed', 'void'] },
   );
-  for (const type of ['http', 'tcp', 'exec', 'container']) {
-    for (const result of ['passed', 'failed', 'void']) probes.inc({ type, result }, 0);
-  }
   addUnitStates(factory, agent);
   return {
     agent: {
@@ -153,7 +150,10 @@ function loopMetrics(
   };
 }
 
-function addUnitStates(factory: MetricFactory, agent: () => MetricSources['agent']): void {
+function addUnitStates(
+  factory: MetricFactory,
+  agent: () => MetricSources['agent'] | undefined,
+): void {
   const states = ['active', 'activating', 'deactivating', 'failed', 'inactive', 'reloading'];
   const none = new Map(states.map((state) => [state, 0]));
   factory.computedGauges(
@@ -185,82 +185,68 @@ function schedulerMetrics(factory: MetricFactory, clock: Clock): Omit<SchedulerO
     'muster_scheduler_elections_won_total',
     'How often this machine became leader.',
   );
-  const changes = factory.counter(
+  const changes = factory.counterFor(
     'muster_scheduler_changes_total',
     'Changes of placement that the leader tried to write, by result.',
-    ['result'],
+    { result: ['committed', 'conflict', 'not-leader'] },
   );
-  for (const result of ['committed', 'conflict', 'not-leader']) changes.inc({ result }, 0);
-  const checks = factory.counter(
+  const checks = factory.counterFor(
     'muster_scheduler_plan_checks_total',
     'Plans that were compared with a plan computed from scratch, by result.',
-    ['result'],
+    { result: ['same', 'different'] },
   );
-  for (const result of ['same', 'different']) checks.inc({ result }, 0);
-  const counts: { last: PlanCounts | null } = { last: null };
-  factory.computedGauge(
-    'muster_scheduler_units',
-    'Units of the cluster, as the leader saw them last; no value on other machines.',
-    () => counts.last?.units ?? null,
-  );
-  factory.computedGauge(
-    'muster_scheduler_machines',
-    'Machines of the cluster, as the leader saw them last; no value on other machines.',
-    () => counts.last?.machines ?? null,
-  );
-  factory.computedGauge(
-    'muster_scheduler_unplaced_units',
-    'Units that the leader could not place; no value on other machines.',
-    () => counts.last?.unplaced ?? null,
-  );
-  factory.computedGauge(
-    'muster_scheduler_absent_machines',
-    'Absent machines that have units; no value on machines that do not lead.',
-    () => counts.last?.absent ?? null,
-  );
-  factory.computedGauge(
-    'muster_scheduler_brake',
-    'Whether units of absent machines are held back, 0 or 1; no value on machines that do not lead.',
-    () => (counts.last === null ? null : flag(counts.last.isBraked)),
-  );
-  factory.computedGauges(
-    'state',
-    {
-      name: 'muster_scheduler_maintenance_machines',
-      help: 'Machines with a cordon or a task, by state; no value on machines that do not lead.',
-    },
-    () => counts.last?.maintenance ?? new Map(),
-  );
-  factory.computedGauge(
-    'muster_scheduler_reboots_needed',
-    'Machines that need a reboot; no value on machines that do not lead.',
-    () => counts.last?.rebootsNeeded ?? null,
-  );
-  factory.computedGauge(
-    'muster_scheduler_reboot_problems',
-    'Machines whose reboot has a problem; no value on machines that do not lead.',
-    () => counts.last?.rebootProblems ?? null,
-  );
-  factory.computedGauge(
-    'muster_scheduler_moves',
-    'Moves of units under way; no value on machines that do not lead.',
-    () => counts.last?.moves ?? null,
-  );
-  addRouteMetrics(factory, () => counts.last?.snapshot, clock);
+  let lastPlan: PlanCounts | null = null;
+  addPlanMetrics(factory, () => lastPlan);
+  addRouteMetrics(factory, () => lastPlan?.snapshot, clock);
   return {
     leads: (isLeading) => {
       leading.set(isLeading ? 1 : 0);
       if (isLeading) won.inc();
-      else counts.last = null;
+      else lastPlan = null;
     },
-    planned: (last) => {
-      counts.last = last;
+    planned: (counts) => {
+      lastPlan = counts;
     },
     committed: (results) => {
       for (const result of results) changes.inc({ result });
     },
     checked: (result) => checks.inc({ result }),
   };
+}
+
+/** @param lastPlan - returns null on a machine that does not lead */
+function addPlanMetrics(factory: MetricFactory, lastPlan: () => PlanCounts | null): void {
+  const gauge = (name: string, help: string, valueOf: (plan: PlanCounts) => number): void =>
+    factory.computedGauge(`muster_scheduler_${name}`, help, () => {
+      const plan = lastPlan();
+      return plan && valueOf(plan);
+    });
+  const others = 'no value on other machines.';
+  const followers = 'no value on machines that do not lead.';
+  gauge('units', `Units of the cluster, as the leader saw them last; ${others}`, (p) => p.units);
+  gauge(
+    'machines',
+    `Machines of the cluster, as the leader saw them last; ${others}`,
+    (p) => p.machines,
+  );
+  gauge('unplaced_units', `Units that the leader could not place; ${others}`, (p) => p.unplaced);
+  gauge('absent_machines', `Absent machines that have units; ${followers}`, (p) => p.absent);
+  gauge('brake', `Whether units of absent machines are held back, 0 or 1; ${followers}`, (p) =>
+    Number(p.isBraked),
+  );
+  const help = `Machines with a cordon or a task, by state; ${followers}`;
+  factory.computedGauges(
+    'state',
+    { name: 'muster_scheduler_maintenance_machines', help },
+    () => lastPlan()?.maintenance ?? new Map(),
+  );
+  gauge('reboots_needed', `Machines that need a reboot; ${followers}`, (p) => p.rebootsNeeded);
+  gauge(
+    'reboot_problems',
+    `Machines whose reboot has a problem; ${followers}`,
+    (p) => p.rebootProblems,
+  );
+  gauge('moves', `Moves of units under way; ${followers}`, (p) => p.moves);
 }
 
 function registryMetrics(factory: MetricFactory): Metrics['registry'] {
@@ -281,12 +267,11 @@ function registryMetrics(factory: MetricFactory): Metrics['registry'] {
     'muster_registry_full_reads_total',
     'Complete reads of the watched data, where a watch could not continue.',
   );
-  const renewals = factory.counter(
+  const renewals = factory.counterFor(
     'muster_machine_lease_renewals_total',
     "Renewals of this machine's lease, by result.",
-    ['result'],
+    { result: ['renewed', 'gone', 'unanswered'] },
   );
-  for (const result of ['renewed', 'gone', 'unanswered']) renewals.inc({ result }, 0);
   return {
     call,
     watchOpened: () => opened.inc(),
@@ -298,7 +283,7 @@ function registryMetrics(factory: MetricFactory): Metrics['registry'] {
 
 function addStoreMetrics(
   factory: MetricFactory,
-  registry: () => MetricSources['registry'] | null,
+  registry: () => MetricSources['registry'] | undefined,
   clock: Clock,
 ): void {
   factory.computedGauge(
@@ -324,8 +309,7 @@ function addStoreMetrics(
 }
 
 function flag(value: boolean | null): number | null {
-  if (value === null) return null;
-  return value ? 1 : 0;
+  return value === null ? null : Number(value);
 }
 
 function systemdMetrics(
@@ -368,12 +352,11 @@ function systemdMetrics(
 }
 
 function reloadMetrics(factory: MetricFactory): Metrics['reloaded'] {
-  const reloads = factory.counter(
+  const reloads = factory.counterFor(
     'muster_config_reloads_total',
     'Reloads of the configuration, by result.',
-    ['result'],
+    { result: ['applied', 'refused'] },
   );
-  for (const result of ['applied', 'refused']) reloads.inc({ result }, 0);
   const last = factory.gauge(
     'muster_config_last_reload_successful',
     'Whether the last reload was applied: 0 or 1; 1 when there was none.',

@@ -13,18 +13,16 @@ export interface TreeObserver {
 
 /** Creates the metrics of this machine's store of files. */
 export function treeMetrics(factory: MetricFactory): TreeObserver {
-  const transferred = factory.counter(
+  const transferred = factory.counterFor(
     'muster_files_transferred_bytes_total',
     'Compressed bytes of files that this machine has fetched or sent.',
-    ['direction'],
+    { direction: directions },
   );
-  for (const direction of directions) transferred.inc({ direction }, 0);
-  const failures = factory.counter(
+  const failures = factory.counterFor(
     'muster_files_failures_total',
     'Failures to fetch or keep a tree, by reason.',
-    ['reason'],
+    { reason: reasons },
   );
-  for (const reason of reasons) failures.inc({ reason }, 0);
   const trees = factory.gauge('muster_files_stored_trees', 'Whole trees on this machine.');
   const size = factory.gauge(
     'muster_files_stored_bytes',

@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import { hostname, networkInterfaces } from 'node:os';
 import type { Machine } from '@muster/core';
-import { errorCode } from '@muster/host';
+import { unlessCode } from '@muster/host';
 import type { MemberLocation } from '@muster/registry';
 
 /**
@@ -15,13 +15,8 @@ export async function localMembers(
 ): Promise<string[]> {
   const interfaces = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
   const own = new Set([published, ...interfaces.map(({ address }) => address)]);
-  const found = members.map(async ({ id, hosts }) => {
-    if (hosts.includes(hostname())) return [id];
-    const addresses = (await Promise.all(hosts.map(addressesOf))).flat();
-    // Debian resolves the name of the machine itself to 127.0.1.1.
-    return addresses.some((address) => own.has(address) || address.startsWith('127.')) ? [id] : [];
-  });
-  return (await Promise.all(found)).flat().sort();
+  // Debian resolves the machine's own name to 127.0.1.1.
+  return findMembers(members, hostname(), (at) => own.has(at) || at.startsWith('127.'));
 }
 
 /**
@@ -35,20 +30,24 @@ export async function membersOn(
   self: string,
 ): Promise<string[]> {
   if (machine.id === self) return localMembers(members, machine.address);
+  return findMembers(members, machine.hostname, (address) => address === machine.address);
+}
+
+async function findMembers(
+  members: readonly MemberLocation[],
+  name: string,
+  isMatch: (address: string) => boolean,
+): Promise<string[]> {
   const found = members.map(async ({ id, hosts }) => {
-    if (hosts.includes(machine.hostname)) return [id];
+    if (hosts.includes(name)) return [id];
     const addresses = (await Promise.all(hosts.map(addressesOf))).flat();
-    return addresses.some((address) => address === machine.address) ? [id] : [];
+    return addresses.some(isMatch) ? [id] : [];
   });
   return (await Promise.all(found)).flat().sort();
 }
 
 async function addressesOf(host: string): Promise<string[]> {
-  try {
-    return (await lookup(host, { all: true })).map(({ address }) => address);
-  } catch (error) {
-    // The members of a separate etcd may have names that only they know.
-    if (errorCode(error) === 'ENOTFOUND') return [];
-    throw error;
-  }
+  // The members of an external etcd may have names that only they can resolve.
+  const found = await lookup(host, { all: true }).catch(unlessCode(['ENOTFOUND'], []));
+  return found.map(({ address }) => address);
 }

@@ -1,7 +1,7 @@
-import { spawn } from 'node:child_process';
 import { Socket } from 'node:net';
 import { formatTimeSpan } from '@muster/core';
 import type { Environment } from '@muster/host';
+import { startProgram } from '@muster/systemd';
 import { phrase } from './phrase.ts';
 
 export interface CommandEnd {
@@ -17,19 +17,17 @@ const outputWaitMs = 100;
 const maxOutput = 4096;
 
 /**
- * Runs a command of the configuration, and kills it with its children after `limitMs`. musterd can
+ * Runs a command of the configuration, and kills it with its children after `timeoutMs`. musterd can
  * end while it runs. Never rejects.
  */
 export function runShellCommand(
   command: string,
-  limitMs: number,
+  timeoutMs: number,
   env: Environment,
 ): Promise<CommandEnd> {
-  // With this variable, programs of systemd would report their state as that of musterd.
-  const { NOTIFY_SOCKET: _socket, ...rest } = env;
   return new Promise<CommandEnd>((resolve, reject) => {
-    const child = spawn('/bin/sh', ['-c', command], {
-      env: rest,
+    const child = startProgram(['/bin/sh', '-c', command], {
+      env,
       detached: true,
       stdio: ['ignore', 'ignore', 'pipe'],
     });
@@ -38,13 +36,13 @@ export function runShellCommand(
     if (pid === undefined) return;
     if (stderr instanceof Socket) stderr.unref();
     let output = '';
-    stderr.setEncoding('utf8').on('data', (text: string) => {
+    stderr?.setEncoding('utf8').on('data', (text: string) => {
       if (output.length < maxOutput) output += text;
     });
     const timer = setTimeout(() => {
       killGroup(pid);
-      resolve({ status: null, text: `did not end within ${formatTimeSpan(limitMs)}` });
-    }, limitMs).unref();
+      resolve({ status: null, text: `did not end within ${formatTimeSpan(timeoutMs)}` });
+    }, timeoutMs).unref();
     child.on('exit', (status, signal) => {
       clearTimeout(timer);
       const how = `ended with ${signal ?? `status ${status}`}`;

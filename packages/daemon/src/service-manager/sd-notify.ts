@@ -3,6 +3,7 @@ import { promisify } from 'node:util';
 import type { Log } from '@muster/core';
 import type { Environment } from '@muster/host';
 
+/** `runProgram` cannot be used here, because it removes NOTIFY_SOCKET from the environment. */
 const run = promisify(execFile);
 
 /**

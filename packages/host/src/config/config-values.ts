@@ -2,7 +2,6 @@ import { isIP } from 'node:net';
 import { isAbsolute, normalize } from 'node:path';
 import { parseByteAmount, parseMilliCpus } from '@muster/core';
 import type { Amount } from '@muster/core';
-import { parseDuration } from './durations.ts';
 
 /**
  * The form of a value: how it is read, and what it looks like. `parse` returns null for a text of
@@ -173,4 +172,18 @@ function isHost(host: string): boolean {
   return bracketed === null
     ? /^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$/.test(host)
     : isIP(bracketed[1] ?? '') === 6;
+}
+
+const unitMs: ReadonlyMap<string, number> = new Map([
+  ['ms', 1],
+  ['s', 1000],
+  ['m', 60_000],
+  ['h', 3_600_000],
+]);
+
+/** Parses `500ms`, `8s`, `10m` or `1h`. Returns milliseconds, or null for any other form. */
+function parseDuration(text: string): number | null {
+  const [, digits = '', unit = ''] = /^(\d{1,9})([a-z]+)$/.exec(text) ?? [];
+  const factor = unitMs.get(unit);
+  return factor === undefined ? null : Number(digits) * factor;
 }

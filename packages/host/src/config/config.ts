@@ -50,7 +50,7 @@ export async function loadConfig(input: Omit<ConfigInput, 'file'>): Promise<Load
   else if (membership?.leaving !== undefined) all.push(leavingProblem);
   else if (membership !== null) {
     all.push(...conflicts);
-    config = withMembership(own, { membership, address: await memberAddress(membership) });
+    config = withMembership(own, membership, await memberAddress(membership));
   }
   all.push(...(await unreadableFiles(config)));
   if (all.length > 0) throw new ConfigError(misread === null ? all : [misread, ...all]);

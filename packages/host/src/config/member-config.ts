@@ -4,14 +4,15 @@ import type { Setting } from './config-sources.ts';
 import { etcdAccess, ports, roleKey, tlsPaths } from './membership.ts';
 import type { ExternalEtcd, Membership } from './membership.ts';
 
-export interface Member {
-  readonly membership: Membership;
-  /** Where it listens now. null: the network is not up, and musterd starts without it. */
-  readonly address: string | null;
-}
-
-/** Adds what follows from `membership.json` to the operator's configuration. */
-export function withMembership(config: Config, { membership, address }: Member): Config {
+/**
+ * Adds the settings that follow from `membership.json` to the operator's configuration.
+ * @param address - where the API listens; null if the network is not up yet, which is no error
+ */
+export function withMembership(
+  config: Config,
+  membership: Membership,
+  address: string | null,
+): Config {
   const { role, prefix } = membership;
   const access = etcdAccess(membership, config.state);
   const tcp = address === null ? [] : [{ type: 'tcp' as const, host: address, port: ports.api }];

@@ -1,11 +1,13 @@
-import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { promisify } from 'node:util';
+import { MusterError } from '@muster/core';
+import { runProgram } from '@muster/systemd';
 import { errorCode } from '../runtime/error-code.ts';
-import { FactsError } from './facts-error.ts';
 
-const run = promisify(execFile);
+/** A required property of this machine is missing, such as its machine-id. */
+export class FactsError extends MusterError {
+  readonly code = 'facts';
+}
 
 /** The private socket of PID 1. It exists only if PID 1 is systemd. */
 const managerSocket = '/run/systemd/private';
@@ -46,11 +48,10 @@ export function composeBootId(kernelId: string, softReboots: string): string {
  */
 async function readSoftReboots(): Promise<string> {
   if (!existsSync(managerSocket) || process.getuid?.() !== 0) return '';
-  const args = ['show', '--property=SoftRebootsCount', '--value'];
-  try {
-    // For root, systemctl connects to PID 1 directly, so this works without the message bus.
-    return (await run('systemctl', args, { timeout: timeoutMs })).stdout.trim();
-  } catch (error) {
-    throw new FactsError('systemd does not say how often it was soft-rebooted', { cause: error });
-  }
+  // For root, systemctl connects to PID 1 directly, so this works without the message bus.
+  const command = ['systemctl', 'show', '--property=SoftRebootsCount', '--value'];
+  const { status, stdout, errorText } = await runProgram(command, { timeoutMs });
+  if (status === 0) return stdout.trim();
+  const cause = new Error(errorText);
+  throw new FactsError('systemd does not say how often it was soft-rebooted', { cause });
 }

@@ -1,5 +1,7 @@
 import { join } from 'node:path';
-import type { Machine, MachineSettings, Metadata } from '@muster/core';
+import { Mutex } from '@muster/core';
+import type { AgentRegistry, Log, Machine, MachineSettings } from '@muster/core';
+import type { MachineFacts } from '@muster/registry';
 import { readFileIfPresent, writeFileAtomically } from '../state-files/atomic-file.ts';
 
 /**
@@ -18,10 +20,7 @@ export function machineEnvironment(
     ['MUSTER_MACHINE_NAME', machine.hostname],
   ]);
   if (machine.address !== null) variables.set('MUSTER_MACHINE_ADDRESS', machine.address);
-  const metadata: Metadata | MachineSettings['metadata'] = {
-    ...machine.metadata,
-    ...settings?.metadata,
-  };
+  const metadata = { ...machine.metadata, ...settings?.metadata };
   for (const key of Object.keys(metadata).toSorted()) {
     const value = metadata[key] ?? null;
     const name = `MUSTER_METADATA_${key.toUpperCase().replaceAll(/[^A-Z0-9_]/g, '_')}`;
@@ -48,5 +47,65 @@ export class MachineEnvFile {
     if ((await readFileIfPresent(this.path)) === content) return false;
     await writeFileAtomically(this.path, content, 0o644);
     return true;
+  }
+}
+
+/**
+ * Keeps `machine.env` up to date. Its metadata comes from the configuration and from `musterctl
+ * metadata`.
+ */
+export class MachineEnvironment {
+  readonly #file: MachineEnvFile;
+  readonly #registry: AgentRegistry;
+  readonly #log: Log;
+  #machine: MachineFacts;
+  /** The inputs of the last successful write. */
+  #written: { machine: MachineFacts; settings: MachineSettings | null } | null = null;
+  readonly #mutex = new Mutex();
+
+  /** @param runtime - the runtime directory, which contains the file */
+  constructor(
+    runtime: string,
+    parts: { registry: AgentRegistry; machine: MachineFacts; log: Log },
+  ) {
+    this.#file = new MachineEnvFile(runtime);
+    this.#machine = parts.machine;
+    this.#registry = parts.registry;
+    this.#log = parts.log;
+  }
+
+  /** Updates the file with a new record of this machine. Never rejects. */
+  setMachine(machine: MachineFacts): Promise<void> {
+    this.#machine = machine;
+    return this.update();
+  }
+
+  /**
+   * Updates the file if necessary. While etcd does not answer, the last known settings are used.
+   * Never rejects.
+   */
+  update(): Promise<void> {
+    return this.#mutex.run(() => this.#update());
+  }
+
+  async #update(): Promise<void> {
+    try {
+      const machine = this.#machine;
+      const settings = this.#settings();
+      if (this.#written?.machine === machine && this.#written.settings === settings) return;
+      await this.#file.update(machineEnvironment(machine, settings));
+      this.#written = { machine, settings };
+    } catch (err) {
+      this.#log.warn({ err }, 'machine.env cannot be written');
+    }
+  }
+
+  #settings(): MachineSettings | null {
+    try {
+      return this.#registry.snapshot().settings;
+    } catch (err) {
+      this.#log.debug({ err }, 'the metadata that was set for this machine is not known yet');
+      return this.#written?.settings ?? null;
+    }
   }
 }

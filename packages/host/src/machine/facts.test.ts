@@ -1,7 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
-import { architectureName } from './architecture.ts';
-import { defaultRouteInterface, parseMachineId, readFacts } from './facts.ts';
+import { architectureName, defaultRouteInterface, parseMachineId, readFacts } from './facts.ts';
 
 const header =
   'Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n';

@@ -1,11 +1,9 @@
-import { hostname, networkInterfaces } from 'node:os';
+import { hostname, machine, networkInterfaces } from 'node:os';
 import type { Machine } from '@muster/core';
 import { generatorPaths, version } from '@muster/core';
 import { podmanVersionReader } from '@muster/systemd';
 import { readFileIfPresent } from '../state-files/atomic-file.ts';
-import { architectureName } from './architecture.ts';
-import { readBootId } from './boot-id.ts';
-import { FactsError } from './facts-error.ts';
+import { FactsError, readBootId } from './boot-id.ts';
 import { readHaproxy } from './haproxy.ts';
 import { readSandboxGaps } from './sandbox-gaps.ts';
 
@@ -91,4 +89,20 @@ export function defaultRouteInterface(routes: string): string | null {
     if (best === null || candidate.metric < best.metric) best = candidate;
   }
   return best?.name ?? null;
+}
+
+const architectureNames: readonly (readonly [RegExp, string])[] = [
+  [/^x86_64$/, 'x86-64'],
+  [/^i[3-6]86$/, 'x86'],
+  [/^aarch64$/, 'arm64'],
+  [/^arm(v\d.*l)?$/, 'arm'],
+  [/^ppc64le$/, 'ppc64-le'],
+];
+
+/**
+ * Returns systemd's name for the architecture, as in `ConditionArchitecture=`.
+ * @param kernel - what `uname -m` prints. The other architectures of Node have the same name in both.
+ */
+export function architectureName(kernel: string = machine()): string {
+  return architectureNames.find(([pattern]) => pattern.test(kernel))?.[1] ?? kernel;
 }

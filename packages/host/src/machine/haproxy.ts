@@ -1,5 +1,5 @@
-import { execFile } from 'node:child_process';
 import { stat } from 'node:fs/promises';
+import { runProgram } from '@muster/systemd';
 
 /** The directories in which systemd looks for a program, in its order. */
 const directories = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin'];
@@ -20,7 +20,7 @@ export function haproxyVersionReader(
     if (found === null) return undefined;
     if (found.stamp !== file.stamp) file = { stamp: found.stamp, failures: 0, pause: 0 };
     if (file.pause-- > 0) return version;
-    const answer = await askVersion(found.path).catch(() => undefined);
+    const answer = await askVersion(found.path);
     file.pause = answer === undefined ? Math.min(maxPause, 2 ** file.failures++ - 1) : Infinity;
     version = answer ?? version;
     return version;
@@ -39,10 +39,7 @@ async function findProgram(
   return null;
 }
 
-function askVersion(path: string): Promise<string | undefined> {
-  return new Promise((resolve) => {
-    execFile(path, ['-v'], { env: {}, timeout: 5_000, killSignal: 'SIGKILL' }, (_, stdout) =>
-      resolve(/^HA-?Proxy version (\d{1,4}(?:\.\d{1,4}){1,2})/.exec(stdout)?.[1]),
-    );
-  });
+async function askVersion(path: string): Promise<string | undefined> {
+  const { stdout } = await runProgram([path, '-v'], { env: {}, timeoutMs: 5_000 });
+  return /^HA-?Proxy version (\d{1,4}(?:\.\d{1,4}){1,2})/.exec(stdout)?.[1];
 }

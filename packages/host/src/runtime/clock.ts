@@ -1,8 +1,6 @@
 import { openSync, readSync } from 'node:fs';
+import { realTimer } from '@muster/core';
 import type { Clock } from '@muster/core';
-
-/** The maximum delay of setTimeout. A longer sleep ends early. */
-const maxTimerMs = 2 ** 31 - 1;
 
 /** Creates the real clock. It keeps one file open until the process ends. */
 export function createClock(): Clock {
@@ -11,7 +9,7 @@ export function createClock(): Clock {
     monotonicMs: () => performance.now(),
     wallMs: Date.now,
   });
-  return { now: () => Date.now(), monotonic, sleep };
+  return { now: () => Date.now(), monotonic, sleep: realTimer.sleep };
 }
 
 /**
@@ -53,20 +51,4 @@ function uptimeReader(): () => number {
     if (!Number.isFinite(seconds)) throw new Error('/proc/uptime does not begin with a number');
     return seconds * 1000;
   };
-}
-
-function sleep(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) {
-      resolve();
-      return;
-    }
-    const wake = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', wake);
-      resolve();
-    };
-    const timer = setTimeout(wake, Math.min(ms, maxTimerMs));
-    signal.addEventListener('abort', wake, { once: true });
-  });
 }

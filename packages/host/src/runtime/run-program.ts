@@ -1,21 +1,20 @@
-import { execFile } from 'node:child_process';
 import { MusterError } from '@muster/core';
+import { runProgram as run } from '@muster/systemd';
 
 class ProgramError extends MusterError {
   readonly code = 'program';
 }
 
-/** Runs a program of the system, and returns its output. @throws {ProgramError} if it fails */
-export function runProgram(program: string, ...args: readonly string[]): Promise<string> {
-  // With NOTIFY_SOCKET, the tools of systemd would report their end on behalf of musterd.
-  const env = { ...process.env, NOTIFY_SOCKET: undefined };
-  return new Promise((resolve, reject) => {
-    execFile(program, args, { env }, (error, stdout, stderr) => {
-      if (error === null) return resolve(stdout.trim());
-      const why = stderr.trim() || error.message;
-      reject(new ProgramError(`${program} ${args.join(' ')} failed: ${why}`, { cause: error }));
-    });
-  });
+/** This is far above the units' own timeouts, for which `systemctl start` and `stop` may wait. */
+const timeoutMs = 3_600_000;
+
+/** Runs a program, and returns its trimmed output. @throws {ProgramError} if it fails */
+export async function runProgram(...command: readonly string[]): Promise<string> {
+  const { status, stdout, stderr, errorCode } = await run(command, { timeoutMs });
+  if (status === 0) return stdout.trim();
+  const line = command.join(' ');
+  const why = errorCode === null ? `Command failed: ${line}\n` : `spawn ${command[0]} ${errorCode}`;
+  throw new ProgramError(`${line} failed: ${stderr.trim() || why}`);
 }
 
 export function systemctl(...args: readonly string[]): Promise<string> {

@@ -65,7 +65,9 @@ export class AssignmentFile implements AssignmentStore {
     const { directory, home } = options;
     this.#options = options;
     this.#home = { ...home, endpoints: home.endpoints.toSorted() };
-    this.#file = new StateFile(join(directory, 'assignments.json'), parseSealed);
+    this.#file = new StateFile(join(directory, 'assignments.json'), (value) =>
+      isSealed(value) ? value : null,
+    );
   }
 
   async load(): Promise<CachedAssignments | null> {
@@ -128,10 +130,6 @@ function formatFor(assignments: readonly Assignment[]): number {
 
 function digest(content: unknown): string {
   return createHash('sha256').update(JSON.stringify(content)).digest('hex');
-}
-
-function parseSealed(value: unknown): Sealed | null {
-  return isSealed(value) ? value : null;
 }
 
 /** A correct digest proves that musterd wrote the content, so the fields are not checked again. */

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { errorCode } from '../runtime/error-code.ts';
+import { unlessCode } from '../runtime/error-code.ts';
 
 /**
  * Replaces a file. After a crash or power cut it has either the old content or the new one.
@@ -48,11 +48,6 @@ export async function syncDirectory(path: string): Promise<void> {
  * Returns null only if the file does not exist. Any other failure throws, because it does not prove
  * that.
  */
-export async function readFileIfPresent(path: string): Promise<string | null> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return null;
-    throw error;
-  }
+export function readFileIfPresent(path: string): Promise<string | null> {
+  return readFile(path, 'utf8').catch(unlessCode(['ENOENT'], null));
 }

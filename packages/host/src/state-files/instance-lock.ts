@@ -1,7 +1,7 @@
-import { spawn } from 'node:child_process';
 import { closeSync, existsSync, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { MusterError } from '@muster/core';
+import { runProgram } from '@muster/systemd';
 import { errorCode } from '../runtime/error-code.ts';
 
 /** Another musterd uses the same directory. */
@@ -60,22 +60,14 @@ function openLockFile(path: string): number {
 }
 
 async function lock(descriptor: number, path: string): Promise<void> {
-  const child = spawn('flock', ['--nonblock', '3'], {
-    stdio: ['ignore', 'ignore', 'pipe', descriptor],
-  });
-  let errorOutput = '';
-  child.stderr?.on('data', (chunk: Buffer) => {
-    errorOutput += chunk.toString();
-  });
-  const status = await new Promise<number | null>((resolve, reject) => {
-    child.once('close', resolve);
-    child.once('error', (error) => {
-      const sentence = `cannot run flock (${errorCode(error)}), which is part of util-linux`;
-      reject(new InstanceLockError(sentence, { cause: error }));
-    });
-  });
+  const options = { sharedFd: descriptor, timeoutMs: 600_000 };
+  const { status, ...flock } = await runProgram(['flock', '--nonblock', '3'], options);
   if (status === 0) return;
-  if (status !== 1) throw new InstanceLockError(`cannot lock ${path}: ${errorOutput.trim()}`);
+  if (flock.errorCode !== null)
+    throw new InstanceLockError(
+      `cannot run flock (${flock.errorCode}), which is part of util-linux`,
+    );
+  if (status !== 1) throw new InstanceLockError(`cannot lock ${path}: ${flock.errorText.trim()}`);
   const holder = readFileSync(path, 'utf8').trim();
   const who = holder === '' ? 'another musterd' : `another musterd (pid ${holder})`;
   throw new AlreadyRunningError(`${who} is running and has locked ${path}`);

@@ -1,7 +1,9 @@
+import { Mutex } from '@muster/core';
+
 /** Runs writes one after the other, and keeps the last one for another attempt if it has failed. */
 export class LastWrite {
   #failed: (() => Promise<void>) | null = null;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #mutex = new Mutex();
 
   run(write: () => Promise<void>): Promise<void> {
     return this.#enqueue(() => write);
@@ -13,14 +15,10 @@ export class LastWrite {
   }
 
   #enqueue(next: () => (() => Promise<void>) | null): Promise<void> {
-    const attempt = async (): Promise<void> => {
+    return this.#mutex.run(async () => {
       this.#failed = next();
       await this.#failed?.();
       this.#failed = null;
-    };
-    const turn = this.#queue.then(attempt);
-    // The caller gets the error. The next write has to be independent of it.
-    this.#queue = turn.catch(() => undefined);
-    return turn;
+    });
   }
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { CredentialFiles } from '@muster/agent';
 import type { Revision } from '@muster/core';
 import type { Config } from '@muster/host';
-import { errorCode, readFileIfPresent, writeFileAtomically } from '@muster/host';
+import { readFileIfPresent, unlessCode, writeFileAtomically } from '@muster/host';
 import { SecretLinks } from '@muster/systemd';
 
 /** systemd looks here for a credential that has no path, besides `/run/credstore`. */
@@ -161,8 +161,4 @@ async function write(directory: string, name: string, content: string | Uint8Arr
 }
 
 const digestOf = (value: Uint8Array): string => createHash('sha256').update(value).digest('hex');
-
-function nullIfMissing(error: unknown): null {
-  if (errorCode(error) === 'ENOENT') return null;
-  throw error;
-}
+const nullIfMissing = unlessCode(['ENOENT'], null);

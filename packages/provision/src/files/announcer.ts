@@ -1,4 +1,4 @@
-import { ReconcileLoop } from '@muster/core';
+import { Mutex, ReconcileLoop } from '@muster/core';
 import type { Digest } from '@muster/core/files';
 import type { TreeParts } from './tree-parts.ts';
 
@@ -12,7 +12,7 @@ export class Announcer {
   readonly #parts: TreeParts;
   readonly #onListed: () => void;
   #listed: readonly Digest[] = [];
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #mutex = new Mutex();
 
   /** @param onListed - is called when the store has other trees than before */
   constructor(parts: TreeParts, onListed: () => void) {
@@ -21,7 +21,7 @@ export class Announcer {
     this.#onListed = onListed;
     this.loop = new ReconcileLoop({
       clock,
-      pass: () => this.#inTurn(() => this.#pass()),
+      pass: () => this.#mutex.run(() => this.#pass()),
       resyncMs: idleMs,
       maxBackoffMs: 5_000,
       onFailure: (err, failures) => {
@@ -36,14 +36,8 @@ export class Announcer {
    * withdrawn is not announced again while it is being removed.
    */
   pause<T>(work: () => Promise<T>, until: Promise<unknown>): Promise<T> {
-    const result = this.#inTurn(work);
-    void this.#inTurn(() => until).then(() => this.loop.kick());
-    return result;
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(work);
-    this.#turn = result.catch(() => undefined);
+    const result = this.#mutex.run(work);
+    void this.#mutex.run(() => until).then(() => this.loop.kick());
     return result;
   }
 

@@ -1,4 +1,4 @@
-import { ReconcileLoop } from '@muster/core';
+import { Mutex, ReconcileLoop, untilAborted } from '@muster/core';
 import { isSpareCopy } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { Announcer } from './announcer.ts';
@@ -27,7 +27,7 @@ export class Janitor {
   #saved = '{}';
   #surveyedAt = -Infinity;
   #prunedAt = -Infinity;
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #surveys = new Mutex();
 
   constructor(parts: TreeParts, announcer: Announcer) {
     const { clock, log } = parts;
@@ -87,9 +87,7 @@ export class Janitor {
 
   /** Removes the trees that have been spare for this long. Surveys do not overlap. */
   #survey(spareMs: number): Promise<void> {
-    const result = this.#turn.then(() => this.#removeSpare(spareMs)).then(() => this.#save());
-    this.#turn = result.catch(() => undefined);
-    return result;
+    return this.#surveys.run(() => this.#removeSpare(spareMs).then(() => this.#save()));
   }
 
   async #removeSpare(spareMs: number): Promise<void> {
@@ -139,7 +137,7 @@ export class Janitor {
   async #remove(digest: Digest): Promise<void> {
     const { store, registry, machine, log } = this.#parts;
     const over = new AbortController();
-    const ended = new Promise((resolve) => over.signal.addEventListener('abort', resolve));
+    const ended = untilAborted(over.signal);
     const withdraw = async (): Promise<boolean> => {
       const standing = await registry.standing(digest);
       if (!isSpareCopy(machine, standing) || this.#isClaimed(digest)) return false;

@@ -78,13 +78,9 @@ export class MachineTrees implements TreeSupply {
   async #fetch(digest: Digest, progress: Progress, signal: AbortSignal): Promise<Manifest> {
     const { log, observer } = this.#parts;
     const store: Pick<TreeStore, 'add'> = { add: (...call) => this.#add(...call) };
+    const transfer = new TreeFetch({ ...this.#parts, store }, digest, progress, signal);
     try {
-      const manifest = await new TreeFetch(
-        { ...this.#parts, store },
-        digest,
-        progress,
-        signal,
-      ).run();
+      const manifest = await transfer.run();
       log.info({ tree: digest, bytes: manifest.bytes }, 'fetched a tree');
       return manifest;
     } catch (error) {

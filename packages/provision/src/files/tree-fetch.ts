@@ -6,12 +6,7 @@ import { PaceWatch } from './pace.ts';
 import type { Pace } from './pace.ts';
 import type { TreeParts, TreePeer } from './tree-parts.ts';
 
-export interface FetchParts extends Pick<TreeParts, 'machine' | 'registry' | 'peers'> {
-  readonly store: Pick<TreeStore, 'add'>;
-  readonly clock: TreeParts['clock'];
-  readonly log: TreeParts['log'];
-  readonly observer?: TreeParts['observer'];
-}
+type FetchParts = Omit<TreeParts, 'store'> & { readonly store: Pick<TreeStore, 'add'> };
 
 export type Progress = (bytes: number, totalBytes: number) => void;
 

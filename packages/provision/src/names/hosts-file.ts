@@ -1,12 +1,12 @@
-import { lstatSync, renameSync } from 'node:fs';
+import { existsSync, lstatSync, renameSync } from 'node:fs';
 import type { Stats } from 'node:fs';
 import { open, realpath, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { errorCode, syncDirectory } from '@muster/host';
+import { runProgram } from '@muster/systemd';
 import { hasLines, linesIn, withLateEdit, withLines } from './hosts-text.ts';
 import { isUnchanged, openHosts, readHosts, writeInPlace } from './open-hosts.ts';
 import type { OpenHosts } from './open-hosts.ts';
-import { copyLabel, hasSelinux } from './selinux-label.ts';
 import type { Watch } from './watches.ts';
 
 /** The file is a mount point, its directory is read-only, or there is no room for a second copy. */
@@ -26,7 +26,7 @@ export class HostsFile {
   #replaced: OpenHosts[] = [];
 
   /** @param hasLabel - the file has an SELinux label; keeping it costs a process for each change */
-  constructor(path: string, hasLabel = hasSelinux()) {
+  constructor(path: string, hasLabel = existsSync('/sys/fs/selinux/enforce')) {
     this.#hasLabel = hasLabel;
     this.path = path;
   }
@@ -113,7 +113,7 @@ async function replace(
   const file = await open(temporary, 'wx', 0o600);
   try {
     // This comes first, because Go programs notice a change by the time of the last write.
-    if (hasLabel) await copyLabel(path, file);
+    if (hasLabel) await copyLabel(path, file.fd);
     await file.writeFile(text, 'latin1');
     if (before !== undefined) await file.chown(before.uid, before.gid);
     await file.chmod(before === undefined ? 0o644 : before.mode & 0o7777);
@@ -127,4 +127,14 @@ async function replace(
   }
   await syncDirectory(dirname(path));
   return true;
+}
+
+/**
+ * Copies the SELinux label, times and other attributes of `source` to an open file, which Node
+ * cannot do itself. If `cp` fails, the file keeps its directory's label, which does less harm than
+ * stale names.
+ */
+async function copyLabel(source: string, sharedFd: number): Promise<void> {
+  const command = ['cp', '--attributes-only', '--preserve=all', '--', source, '/dev/fd/3'];
+  await runProgram(command, { sharedFd, timeoutMs: 5_000 });
 }

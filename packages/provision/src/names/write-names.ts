@@ -1,12 +1,16 @@
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '@muster/core';
+import { unlessCode } from '@muster/host';
 import type { Config } from '@muster/host';
-import { findContainerHosts, ifGone } from './container-hosts.ts';
 import { HostsFile } from './hosts-file.ts';
 import { containerLimits, writeInPlace } from './open-hosts.ts';
 import type { Watch } from './watches.ts';
 
 const attempts = 5;
+/** The errors for a file that is gone. A container can be removed at any moment. */
+const goneCodes = ['ENOENT', 'ENOTDIR'];
+const containerHostsPath = ['containers', 'storage', /-containers$/, /^/, 'userdata', 'hosts'];
 
 /**
  * Sets musterd's lines in the hosts file and in podman's copies. A file that fails does not hold up
@@ -34,13 +38,13 @@ export async function writeNames(
     await attempt(file.path, () => file.update(lines, watch));
   if (rootHosts !== undefined)
     await attempt(rootHosts, () =>
-      writeInPlace(rootHosts, lines).catch((error) => ifGone(error, true)),
+      writeInPlace(rootHosts, lines).catch(unlessCode(goneCodes, true)),
     );
   if (run !== null) {
     await attempt('the hosts files of containers', async () => {
       for (const path of await findContainerHosts(run, watch))
         await attempt(path, () =>
-          writeInPlace(path, lines, containerLimits).catch((error) => ifGone(error, true)),
+          writeInPlace(path, lines, containerLimits).catch(unlessCode(goneCodes, true)),
         );
       return true;
     });
@@ -71,4 +75,25 @@ export function podmanRunOf({ agent, dev }: Config): string | null {
 function reasonOf(error: unknown): string {
   const message = messageOf(error);
   return /^E[A-Z]+: ([^,]+),/.exec(message)?.[1] ?? message;
+}
+
+/**
+ * Finds the copies of the hosts file that podman has made for its containers, and watches each
+ * directory in which the next one can appear.
+ * @param run - `/run`
+ */
+async function findContainerHosts(run: string, watch?: Watch): Promise<string[]> {
+  let paths = [run];
+  for (const step of containerHostsPath) {
+    const isName = typeof step === 'string';
+    const found = paths.map(async (directory) => {
+      watch?.(directory, isName ? step : undefined);
+      const entries = await readdir(directory).catch(unlessCode(goneCodes, []));
+      return entries
+        .filter((entry) => (isName ? entry === step : step.test(entry)))
+        .map((entry) => join(directory, entry));
+    });
+    paths = (await Promise.all(found)).flat();
+  }
+  return paths;
 }
