@@ -14,16 +14,16 @@ import { isHeld, rebootsAsPlanned } from '@muster/core/recovery';
 import { createExplainer } from '@muster/scheduler';
 import type { ServerWatch } from '@muster/servers';
 import type { Metrics } from '@muster/telemetry';
-import { nothingNotified } from './plan-changes.ts';
-import type { Look } from './plan-changes.ts';
-import { reportCauses } from './reporter.ts';
-import { createSender } from './sender.ts';
-import { subjectsOf, withoutNames } from './subjects.ts';
-import { vanishedMachines } from './vanished-machines.ts';
+import { emptyNotifiedRecord } from './plan-changes.ts';
+import type { CauseObservation } from './plan-changes.ts';
+import { runAlertLoop } from './reporter.ts';
+import { createAlertSender } from './sender.ts';
+import { groupCausesBySubject, replaceServerNamesWithIds } from './subjects.ts';
+import { absentMachineCauses } from './vanished-machines.ts';
 
-interface AlertsOptions extends Pick<Parameters<typeof createSender>[0], 'runUnit'> {
+interface AlertsOptions extends Pick<Parameters<typeof createAlertSender>[0], 'runUnit'> {
   readonly units: UnitRegistry;
-  /** null: the cluster was set up by hand. */
+  /** Null if the cluster was configured by hand, without `musterctl init`. */
   readonly access: AccessRegistry | null;
   readonly servers: Pick<ServerWatch, 'isManaged' | 'last' | 'recent'>;
   readonly metrics: Pick<Metrics, 'setSources'>;
@@ -52,14 +52,14 @@ export function createAlerts(options: AlertsOptions): Alerts {
   const { units, access, servers, metrics, runUnit, clock, log } = options;
   const clusterName = async (): Promise<string> =>
     (await access?.authorities())?.cluster ?? (await units.cluster()).snapshot().clusterId;
-  const sender = createSender({ registry: units.notify, clusterName, runUnit });
+  const sender = createAlertSender({ registry: units.notify, clusterName, runUnit });
   return {
     test: async (signal) => {
       const { hasWebhook, unit, hasHeartbeat } = (await units.notify.read())?.settings ?? {};
-      const { open } = (await units.cluster()).snapshot().notified ?? nothingNotified;
+      const { open } = (await units.cluster()).snapshot().notified ?? emptyNotifiedRecord;
       const calls: Awaited<ReturnType<NotifyTest>>[number][] = [];
       if (hasWebhook || unit) {
-        const failure = await sender.send({ ...nothingNotified, open }, signal);
+        const failure = await sender.send({ ...emptyNotifiedRecord, open }, signal);
         calls.push({ target: hasWebhook ? 'webhook' : 'unit', failure });
       }
       if (hasHeartbeat) calls.push({ target: 'heartbeat', failure: await sender.beat(signal) });
@@ -67,8 +67,9 @@ export function createAlerts(options: AlertsOptions): Alerts {
     },
     whileLeading: async ({ view, leadership, placesAll }, signal) => {
       const full = createExplainer();
-      // Units that are about to be placed are no cause. Finding that out takes a plan from scratch,
-      // which in a large launch can block the leader until it loses its lease.
+      // `pending` needs a full plan to tell unplaceable units from those about to be placed. In a
+      // large launch that can block the leader until it loses its lease, so skip it if all are
+      // placed.
       const explainer: Explainer = {
         ...full,
         pending: (snapshot) => (placesAll() ? [] : full.pending(snapshot)),
@@ -84,8 +85,8 @@ export function createAlerts(options: AlertsOptions): Alerts {
           return snapshot && findCauses({ ...known, snapshot }, explainer);
         },
       });
-      const look = (): Promise<Look> => lookAt(view, explainer, options);
-      await reportCauses({ view, leadership, look, sender, clock, log }, signal);
+      const look = (): Promise<CauseObservation> => lookAt(view, explainer, options);
+      await runAlertLoop({ view, leadership, look, sender, clock, log }, signal);
       metrics.setSources({ causes: () => null });
     },
   };
@@ -95,7 +96,7 @@ async function lookAt(
   view: View,
   explainer: Explainer,
   { access, servers, clock }: AlertsOptions,
-): Promise<Look> {
+): Promise<CauseObservation> {
   const seen = await servers.recent(surveyLimitMs);
   const holders = [...((await access?.follow())?.holders().values() ?? [])];
   const snapshot = view.snapshot();
@@ -104,11 +105,11 @@ async function lookAt(
     ...[...(snapshot.hostnames ?? [])].map(([id, hostname]) => ({ id, hostname })),
     ...holders.flatMap(({ name: id, hostname, revoked }) => (revoked ? [] : { id, hostname })),
   ]);
-  const survey = seen === null ? undefined : withoutNames(seen);
+  const survey = seen === null ? undefined : replaceServerNamesWithIds(seen);
   const causes = findCauses({ snapshot, now: clock.now(), silentSince: null, survey }, explainer);
-  if (!isHeld(snapshot.restore)) causes.push(...vanishedMachines(snapshot, access && holders));
+  if (!isHeld(snapshot.restore)) causes.push(...absentMachineCauses(snapshot, access && holders));
   return {
-    subjects: subjectsOf(causes, names, (machine) => rebootsAsPlanned(snapshot, machine)),
+    subjects: groupCausesBySubject(causes, names, (machine) => rebootsAsPlanned(snapshot, machine)),
     isPartial: isHeld(snapshot.restore) || (servers.isManaged && seen === null),
   };
 }

@@ -1,10 +1,10 @@
 import type { Notified, NotifySettings } from '@muster/core';
 
-/** ntfy makes an attachment of more than 4,096 bytes. Titles are ASCII. */
+/** ntfy turns messages over 4,096 bytes into attachments. Titles have one byte per character. */
 const maxTextLength = 3800;
 
-/** Returns the body of a call. One without changes is a test. */
-export function messageFor(
+/** Returns the body of a notification. A record without changes gives the test message. */
+export function formatAlertBody(
   cluster: string,
   record: Notified,
   format: NotifySettings['format'],

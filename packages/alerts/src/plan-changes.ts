@@ -1,41 +1,44 @@
 import type { CauseChange, Notified, OpenCause, Revision } from '@muster/core';
-import type { Subject } from './subjects.ts';
+import type { AlertSubject } from './subjects.ts';
 
-/** What is wrong at one moment. */
-export interface Look {
-  readonly subjects: ReadonlyMap<string, Subject>;
-  /** Some causes cannot be seen now, so none may end. */
+/** The problems of the cluster at one moment, by subject key. */
+export interface CauseObservation {
+  readonly subjects: ReadonlyMap<string, AlertSubject>;
+  /** True if some causes cannot be observed now. No open cause is then reported as ended. */
   readonly isPartial: boolean;
 }
 
-/** For each key, how long it has held in total, and for how long it is gone. null: it is there. */
-export type Times = ReadonlyMap<
+/**
+ * For each subject key: the total time for which the problem has been present, and the time since
+ * it disappeared. `goneMs` is null while the problem is present.
+ */
+export type CauseTimes = ReadonlyMap<
   string,
   { readonly heldMs: number; readonly goneMs: number | null }
 >;
 
-/** The record that a call has sent, and why the call has failed. */
-export interface CallResult {
+/** The outcome of sending a notification. `failure` is null if it was delivered. */
+export interface DeliveryResult {
   readonly sent: Notified;
   readonly failure: string | null;
 }
 
-export const nothingNotified: Notified = { open: [], unsent: [], dropped: 0, modRevision: 0 };
+export const emptyNotifiedRecord: Notified = { open: [], unsent: [], dropped: 0, modRevision: 0 };
 
 const endAfterMs = 120_000;
 const maxUnsent = 200;
-/** Further changes wait for the next look, so that none is dropped while the receiver works. */
+/** Further changes wait for the next pass, so that none is dropped while the receiver works. */
 const maxChangesAtOnce = 25;
-/** The record has to fit into a request to etcd. Units leave room for the other causes. */
+/** Limits open causes, so that the record fits into etcd. Units may use only part of the limit. */
 const maxOpen = { units: 500, all: 1000 };
 
-/** Adds the time since the last look, during which things count as they were seen then. */
-export function countTimes(
-  times: Times,
-  look: Look,
+/** Adds the `ms` since the previous observation, assuming that nothing changed in between. */
+export function updateCauseTimes(
+  times: CauseTimes,
+  look: CauseObservation,
   open: readonly OpenCause[],
   ms: number,
-): Times {
+): CauseTimes {
   const openKeys = new Set(open.map(({ key }) => key));
   const keys = new Set([...times.keys(), ...openKeys, ...look.subjects.keys()]);
   return new Map(
@@ -51,16 +54,16 @@ export function countTimes(
 }
 
 interface Moment {
-  readonly look: Look;
-  readonly times: Times;
+  readonly look: CauseObservation;
+  readonly times: CauseTimes;
   readonly afterMs: number;
-  /** Ids begin with it. It is that of a snapshot with the record, so each write has a higher one. */
+  /** The snapshot's revision. It prefixes the ids of changes, and is higher for each write. */
   readonly revision: Revision;
   readonly now: number;
 }
 
-/** Adds the beginnings and ends that are due. Without any, it returns the same object. */
-export function withChanges(record: Notified, moment: Moment): Notified {
+/** Queues the `began` and `ended` changes that are due. Returns `record` itself if none is. */
+export function addDueChanges(record: Notified, moment: Moment): Notified {
   const { look, times, afterMs, revision, now } = moment;
   const open = new Map(record.open.map((cause) => [cause.key, cause]));
   const changes: CauseChange[] = [];
@@ -84,14 +87,14 @@ export function withChanges(record: Notified, moment: Moment): Notified {
   return { ...record, open: [...open.values()], unsent, dropped };
 }
 
-/** Removes what a call has delivered, or notes its failure. Without news it returns the same object. */
-export function withResult(record: Notified, { sent, failure }: CallResult, now: number): Notified {
+/** Removes delivered changes or stores the failure. Returns `record` itself if nothing changes. */
+export function applyDeliveryResult(record: Notified, { sent, failure }: DeliveryResult, now: number): Notified {
   if (record.unsent.length === 0 || failure === record.failure?.why) return record;
   if (failure !== null)
     return { ...record, failure: { why: failure, since: record.failure?.since ?? now } };
   const ids = new Set(sent.unsent.map(({ id }) => id));
   const unsent = record.unsent.filter(({ id }) => !ids.has(id));
-  // The changes that were dropped during the call have arrived nevertheless, if it had them.
+  // Changes that were dropped from the queue while they were being sent have still arrived.
   const dropped = Math.max(0, record.dropped - sent.dropped - ids.size);
   return { ...record, unsent, dropped, failure: undefined };
 }

@@ -3,9 +3,9 @@ import { VirtualClock } from '@muster/core/testing';
 import { MemoryKnownStore, MemoryStore, openRegistryOn } from '@muster/registry';
 import type { Registry, Store } from '@muster/registry';
 import { silentLog } from '../../registry/src/fake-registry.ts';
-import { messageFor } from './message.ts';
-import { reportCauses } from './reporter.ts';
-import { subjectsOf } from './subjects.ts';
+import { formatAlertBody } from './message.ts';
+import { runAlertLoop } from './reporter.ts';
+import { groupCausesBySubject } from './subjects.ts';
 
 jest.setTimeout(60_000);
 
@@ -31,7 +31,7 @@ class Leaders {
   /** A step is the moment before or after a write or a call. */
   steps = 0;
   killAt = 0;
-  #causes: Parameters<typeof subjectsOf>[0] = [];
+  #causes: Parameters<typeof groupCausesBySubject>[0] = [];
   #stop = new AbortController();
   readonly #registries: Registry[] = [];
 
@@ -103,7 +103,7 @@ class Leaders {
     await view.atLeast(leadership.fence, 60_000);
     const look = async () => {
       this.looks += 1;
-      const subjects = subjectsOf(this.#causes, new Map(), () => this.isRebooting);
+      const subjects = groupCausesBySubject(this.#causes, new Map(), () => this.isRebooting);
       return { subjects, isPartial: this.isPartial };
     };
     const send = async (record: Notified) => {
@@ -117,7 +117,7 @@ class Leaders {
       this.beats += 1;
       return null;
     };
-    await reportCauses({ ...parts, view, leadership, look, sender: { send, beat } }, signal);
+    await runAlertLoop({ ...parts, view, leadership, look, sender: { send, beat } }, signal);
   }
 }
 
@@ -204,7 +204,7 @@ test('a broken receiver is tried for ever, and stops the heartbeat until it work
   await c.pass(900);
   expect(c.calls.slice(7)).toMatchObject([{ dropped: 30, unsent: { length: 200 } }]);
   expect(c.beats).toBeGreaterThan(15);
-  for (const call of c.calls) expect(messageFor('c', call, 'text').length).toBeLessThan(4096);
+  for (const call of c.calls) expect(formatAlertBody('c', call, 'text').length).toBeLessThan(4096);
 });
 
 test('nothing is looked at while notifications are off, and nothing is written at rest', async () => {

@@ -1,28 +1,31 @@
 import { backoffMs, ConflictError, linkSignals, untilSnapshot } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView, Leadership, Log, Notified } from '@muster/core';
 import { isHeld } from '@muster/core/recovery';
-import { countTimes, nothingNotified, withChanges, withResult } from './plan-changes.ts';
-import type { CallResult, Look, Times } from './plan-changes.ts';
-import type { Sender } from './sender.ts';
+import { updateCauseTimes, emptyNotifiedRecord, addDueChanges, applyDeliveryResult } from './plan-changes.ts';
+import type { DeliveryResult, CauseObservation, CauseTimes } from './plan-changes.ts';
+import type { AlertSender } from './sender.ts';
 
 interface ReporterOptions {
   readonly view: Pick<ClusterView, 'snapshot' | 'atLeast' | 'onChange'>;
   readonly leadership: Pick<Leadership, 'writeNotified'>;
-  readonly look: () => Promise<Look>;
-  readonly sender: Sender;
+  readonly look: () => Promise<CauseObservation>;
+  readonly sender: AlertSender;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 const passMs = 5000;
-/** Some causes begin without a write, such as an expiring certificate or a silent member of etcd. */
+/**
+ * Causes are also recomputed this often, because some appear without any write to etcd, such as an
+ * expiring certificate or an unresponsive etcd member.
+ */
 const lookAgainMs = 60_000;
 const callPauseMs = { least: 30_000, most: 300_000 };
 const beatMs = 60_000;
 const beatWhileFailingMs = 300_000;
 
-/** Sends notifications for one leadership. While they are off, it has no timer. Never rejects. */
-export async function reportCauses(options: ReporterOptions, signal: AbortSignal): Promise<void> {
+/** Sends alerts until the signal aborts. While they are off, no timer runs. Never rejects. */
+export async function runAlertLoop(options: ReporterOptions, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     await untilSnapshot(options.view, ({ notify }) => notify !== null, signal);
     const off = new AbortController();
@@ -33,16 +36,16 @@ export async function reportCauses(options: ReporterOptions, signal: AbortSignal
   }
 }
 
-/** Only a pass writes. Calls run beside the passes, so that a slow receiver delays no look. */
+/** Only passes write to etcd. Sending runs in the background, so a slow receiver delays no pass. */
 class Reporter {
   readonly #options: ReporterOptions;
   readonly #signal: AbortSignal;
-  #last: { look: Look; snapshot: ClusterSnapshot; at: number } | null = null;
-  #times: Times = new Map();
+  #last: { look: CauseObservation; snapshot: ClusterSnapshot; at: number } | null = null;
+  #times: CauseTimes = new Map();
   #countedAt = 0;
   #isCalling = false;
-  /** The result stays here until it is stored. */
-  #result: CallResult | null = null;
+  /** The result of the last delivery, until a pass has stored it in etcd. */
+  #result: DeliveryResult | null = null;
   #lastCall = { at: -Infinity, failures: 0, settings: 0 };
   #beatAt = -Infinity;
   #beatFailure: string | null = null;
@@ -68,7 +71,7 @@ class Reporter {
     }
   }
 
-  /** A pass that fails sends no heartbeat, because no cause would be reported either. */
+  /** A failed pass sends no heartbeat, so that the receiver notices that alerts are not working. */
   async #pass(): Promise<void> {
     const { view, clock } = this.#options;
     const { notify } = view.snapshot();
@@ -78,13 +81,14 @@ class Reporter {
     if (this.#signal.aborted) return;
     if (notified !== null && notified.unsent.length > 0)
       void this.#call(notified, notify.modRevision);
-    // A held cluster replaces no lost unit, and a trial restore must not speak for the real cluster.
+    // Send no heartbeat during the hold after a restore: lost units are not replaced then, and a
+    // trial restore must not make the real cluster look alive.
     if (isHeld(restore)) return;
     const failingMs = notified?.failure ? Math.abs(clock.now() - notified.failure.since) : 0;
     if (notify.hasHeartbeat && failingMs < beatWhileFailingMs) void this.#beat();
   }
 
-  async #look(): Promise<Look> {
+  async #look(): Promise<CauseObservation> {
     const { view, clock, look } = this.#options;
     const [last, snapshot, at] = [this.#last, view.snapshot(), clock.monotonic()];
     if (last?.snapshot === snapshot && at < last.at + lookAgainMs) return last.look;
@@ -92,17 +96,17 @@ class Reporter {
     return this.#last.look;
   }
 
-  async #note(look: Look): Promise<void> {
+  async #note(look: CauseObservation): Promise<void> {
     const { view, leadership, clock } = this.#options;
     const { notify, notified, revision } = view.snapshot();
     if (notify === null) return;
-    const [stored, result, now] = [notified ?? nothingNotified, this.#result, clock.now()];
-    // Nothing is known about the time in which passes have failed, so it does not count.
+    const [stored, result, now] = [notified ?? emptyNotifiedRecord, this.#result, clock.now()];
+    // Cap the elapsed time, because nothing was observed while passes were failing.
     const ms = Math.min(clock.monotonic() - this.#countedAt, 3 * passMs);
     this.#countedAt = clock.monotonic();
-    this.#times = countTimes(this.#times, look, stored.open, ms);
+    this.#times = updateCauseTimes(this.#times, look, stored.open, ms);
     const moment = { look, times: this.#times, afterMs: notify.afterMs, revision, now };
-    const next = withChanges(result === null ? stored : withResult(stored, result, now), moment);
+    const next = addDueChanges(result === null ? stored : applyDeliveryResult(stored, result, now), moment);
     if (next !== stored) {
       const written = await leadership.writeNotified(next, notify.modRevision);
       if (written === null) throw new ConflictError('the notifications or the leader have changed');
@@ -111,7 +115,7 @@ class Reporter {
     if (result !== null) [this.#result, this.#isCalling] = [null, false];
   }
 
-  /** @param settings - their mod revision. New settings may have mended the receiver. */
+  /** @param settings - the settings' mod revision. A change resets the retry backoff. */
   async #call(sent: Notified, settings: number): Promise<void> {
     const { sender, clock, log } = this.#options;
     const at = clock.monotonic();

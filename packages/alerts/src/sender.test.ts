@@ -1,11 +1,11 @@
 import { once } from 'node:events';
-import { messageFor } from './message.ts';
+import { formatAlertBody } from './message.ts';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import type { NotifyRegistry } from '@muster/core';
-import { nothingNotified } from './plan-changes.ts';
-import { createSender } from './sender.ts';
+import { emptyNotifiedRecord } from './plan-changes.ts';
+import { createAlertSender } from './sender.ts';
 
 const unsent = Array.from({ length: 40 }, (_, i) => {
   const about = { key: `unit/${i}`, code: 'unit-failed', title: `worker-${i} has failed` };
@@ -27,19 +27,19 @@ test.each([
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const webhook = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
   const stored = { settings: { unit: null, format: 'text' }, urls: { webhook } };
-  const sender = createSender({
+  const sender = createAlertSender({
     registry: { read: async () => stored } as unknown as NotifyRegistry,
     clusterName: async () => 'shop',
     runUnit: () => Promise.reject(new Error('no unit is set')),
   });
-  const sent = sender.send({ ...nothingNotified, unsent }, new AbortController().signal);
+  const sent = sender.send({ ...emptyNotifiedRecord, unsent }, new AbortController().signal);
   expect(await sent.finally(() => server.close())).toBe(result);
   expect(lines).toEqual(unsent.slice(0, arrived).map(({ title }) => `Began: ${title}`));
 });
 
 test('the format chat has only a text, which names the cluster', () => {
   const record = { open: [], unsent: [], dropped: 0, modRevision: 1 };
-  expect(JSON.parse(messageFor('c1', record, 'chat'))).toEqual({
+  expect(JSON.parse(formatAlertBody('c1', record, 'chat'))).toEqual({
     text: expect.stringMatching(/^Cluster c1\nTest/),
   });
 });

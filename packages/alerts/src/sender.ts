@@ -2,7 +2,7 @@ import type { OwnCommand } from '@muster/api';
 import { exchange } from '@muster/client';
 import { messageOf } from '@muster/core';
 import type { Notified, NotifyRegistry, RunResult } from '@muster/core';
-import { messageFor } from './message.ts';
+import { formatAlertBody } from './message.ts';
 
 interface SenderOptions {
   readonly registry: Pick<NotifyRegistry, 'read'>;
@@ -10,8 +10,8 @@ interface SenderOptions {
   readonly runUnit: (command: OwnCommand) => Promise<RunResult>;
 }
 
-/** Each method resolves with null, or with why it has failed. That text has no part of a URL. */
-export interface Sender {
+/** Each method resolves with null on success, or else with a reason that never reveals the URL. */
+export interface AlertSender {
   send(record: Notified, signal: AbortSignal): Promise<string | null>;
   beat(signal: AbortSignal): Promise<string | null>;
 }
@@ -24,24 +24,26 @@ const contentTypes = {
   text: 'text/plain; charset=utf-8',
 };
 
-/** The URLs are read for each call. A heartbeat therefore also proves that etcd answers. */
-export function createSender({ registry, clusterName, runUnit }: SenderOptions): Sender {
-  const send: Sender['send'] = async (record, signal) => {
+/**
+ * The sender reads its URLs from etcd for each call, so a heartbeat also proves that etcd works.
+ */
+export function createAlertSender({ registry, clusterName, runUnit }: SenderOptions): AlertSender {
+  const send: AlertSender['send'] = async (record, signal) => {
     const stored = await registry.read();
     if (stored === null) return 'notifications are off';
     const { unit, format } = stored.settings;
     const cluster = await clusterName();
     if (unit !== null) {
-      const input = messageFor(cluster, record, format);
+      const input = formatAlertBody(cluster, record, format);
       return failureOf(unit, await runUnit({ unit, input, timeoutMs: unitLimitMs, signal }));
     }
     const headers = { 'content-type': contentTypes[format] };
     return postInParts(record, (part) => {
-      const body = messageFor(cluster, part, format);
+      const body = formatAlertBody(cluster, part, format);
       return call('webhook', stored.urls.webhook, { method: 'POST', headers, body, signal });
     });
   };
-  const beat: Sender['beat'] = async (signal) => {
+  const beat: AlertSender['beat'] = async (signal) => {
     const url = (await registry.read())?.urls.heartbeat ?? null;
     return (await call('heartbeat', url, { method: 'GET', signal }))?.why ?? null;
   };
@@ -56,7 +58,7 @@ interface Failure {
   readonly status?: number;
 }
 
-/** Receivers have limits of size, such as Discord's 2,000 characters. A refused call is halved. */
+/** Splits a rejected message in halves, as receivers limit sizes (Discord: 2,000 characters). */
 async function postInParts(
   record: Notified,
   post: (part: Notified) => Promise<Failure | null>,
@@ -88,13 +90,13 @@ async function call(
 ): Promise<Failure | null> {
   if (url === null) return { why: `no ${what} is set` };
   try {
-    // The body of the answer is not shown, because it may repeat the URL.
+    // The response body is never shown, because it may contain the secret URL.
     const { status } = await exchange(new URL(url), { ...request, limitMs });
     if (status >= 200 && status < 300) return null;
     const hint = status < 400 ? ', and redirects are not followed' : '';
     return { why: `the ${what} has answered with status ${status}${hint}`, status };
   } catch (error) {
-    // Node's own errors have a code, and their messages name the host.
+    // Prefer the code of Node's errors, because their messages reveal the host.
     return { why: `the call of the ${what} has failed: ${Object(error).code ?? messageOf(error)}` };
   }
 }

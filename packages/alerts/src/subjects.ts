@@ -4,38 +4,38 @@ import type { ServerSurvey } from '@muster/core/recovery';
 
 type Cause = ReturnType<typeof causesOf>[number];
 
-/** A subject is a machine, a template or another thing with which something is wrong. */
-export interface Subject extends OpenCause {
+/** What an alert is about: a machine, a template or anything else that has a problem. */
+export interface AlertSubject extends OpenCause {
   readonly why: string;
-  /** All its machines reboot as planned. It then neither begins nor ends. */
+  /** True if all affected machines are in a planned reboot. The alert neither begins nor ends. */
   readonly isExcused: boolean;
 }
 
-/** A lesser cause of a machine has a key of its own, or it would hide the loss of that machine. */
+/** Only these causes share the key `machine/ID`, so that a minor one cannot hide a lost machine. */
 const lostMachineCodes = new Set(['machine-absent', 'server-down', 'server-address']);
 const maxLength = { title: 200, why: 500 };
 
 /**
- * Returns one subject for all causes that are about the same thing, with the texts of the first.
- * @param names - checked host names, by machine id
+ * Merges causes about the same thing into one subject, which gets the first cause's texts.
+ * @param names - validated host names, by machine id
  */
-export function subjectsOf(
+export function groupCausesBySubject(
   causes: readonly Cause[],
   names: ReadonlyMap<string, string>,
   isRebooting: (machine: string) => boolean,
-): ReadonlyMap<string, Subject> {
+): ReadonlyMap<string, AlertSubject> {
   const named = (text: string): string =>
     text.replaceAll(/\b[\da-f]{32}\b/g, (id) => names.get(id) ?? id);
-  const subjects = new Map<string, Subject>();
+  const subjects = new Map<string, AlertSubject>();
   for (const cause of causes) {
     const { code, machines = [] } = cause;
     const key = keyOf(cause);
-    // A message about undelivered messages would arrive only when it is no longer true.
+    // Skip `notify-failing`: that alert could only be delivered once it is no longer true.
     if (code === 'notify-failing' || subjects.get(key)?.isExcused === false) continue;
     subjects.set(key, {
       key,
       code,
-      // Chat programs make links and mentions of other characters.
+      // Replace characters that chat programs could turn into links or mentions.
       title: named(cause.title)
         .replaceAll(/[^\w .,:@*/\\'()[\]-]/g, '?')
         .slice(0, maxLength.title),
@@ -52,8 +52,8 @@ function keyOf({ code, key, units: [unit] = [], machines: [machine] = [] }: Caus
   return key.replaceAll(' ', '/');
 }
 
-/** Servers choose their names themselves. With ids in their place, titles get only checked ones. */
-export function withoutNames(survey: ServerSurvey): ServerSurvey {
+/** Servers' own names are untrusted. Using ids instead puts only validated names into titles. */
+export function replaceServerNamesWithIds(survey: ServerSurvey): ServerSurvey {
   const servers = survey.servers.map((server) => ({
     ...server,
     name: server.machine ?? server.address,

@@ -1,15 +1,15 @@
 import type { Machine } from '@muster/core';
-import { nothingNotified } from './plan-changes.ts';
-import { vanishedMachines } from './vanished-machines.ts';
+import { emptyNotifiedRecord } from './plan-changes.ts';
+import { absentMachineCauses } from './vanished-machines.ts';
 
 test('a machine without units is missed until it is back or no member', () => {
   const open = [{ key: 'machine/reported', code: 'machine-absent', title: '' }];
   const snapshot = {
     machines: new Map([['back', {} as Machine]]),
     gone: new Map(['back', 'seen', 'left'].map((id) => [id, 'missed' as const])),
-    notified: { ...nothingNotified, open },
+    notified: { ...emptyNotifiedRecord, open },
   };
-  const found = vanishedMachines(snapshot, [
+  const found = absentMachineCauses(snapshot, [
     ...['back', 'seen', 'reported', 'agentless'].map((name) => ({ name, role: 'server' as const })),
     { name: 'unseen', role: 'worker' },
     { name: 'left', role: 'worker', revoked: { by: 'test' } },

@@ -1,11 +1,12 @@
 import type { causesOf, ClusterSnapshot, Holder } from '@muster/core';
 
 /**
- * `machine-absent` ends with the failover, often within seconds. People have to hear of a dead
- * machine all the same, so for notifications it lasts until the machine is back or is no member.
- * @param holders - null: the cluster was set up by hand, and has no list of its members
+ * Returns a `machine-absent` cause for each missing machine. The regular cause ends with the
+ * failover, often within seconds, but operators still have to learn of a dead machine. So this one
+ * lasts until the machine is back or has been removed from the cluster.
+ * @param holders - the certificate identities; null if the cluster was configured by hand
  */
-export function vanishedMachines(
+export function absentMachineCauses(
   snapshot: Pick<ClusterSnapshot, 'machines' | 'gone' | 'notified'>,
   holders: readonly Pick<Holder, 'name' | 'role' | 'revoked'>[] | null,
 ): ReturnType<typeof causesOf> {
@@ -13,7 +14,7 @@ export function vanishedMachines(
   const seen = new Set(snapshot.gone?.keys());
   for (const open of snapshot.notified?.open ?? [])
     if (open.code === code) seen.add(open.key.slice('machine/'.length));
-  // A server without an agent is never present. `server-down` says when it is gone.
+  // A server without an agent never registers, so only `server-down` reports its loss.
   const members = holders
     ?.filter(({ name, role, revoked }) => !revoked && (role === 'worker' || seen.has(name)))
     .map(({ name }) => name);

@@ -1,5 +1,5 @@
 import type { Log } from '@muster/core';
-import { checkCertificates, hostOf, publishedUrl, readAddress } from '@muster/host';
+import { checkCertificates, hostOf, advertisedApiUrl, readAddress } from '@muster/host';
 import type { CertificateReport, ComponentContext, Config } from '@muster/host';
 import { formatListenAddress } from './daemon-api.ts';
 
@@ -11,7 +11,7 @@ const checkEveryMs = 24 * 3_600_000;
  */
 export async function checkConfiguredCertificates(config: Config): Promise<CertificateReport> {
   const listen = config.api.listen.map(formatListenAddress);
-  const url = publishedUrl(listen, await readAddress(config.machine.address), true);
+  const url = advertisedApiUrl(listen, await readAddress(config.machine.address), true);
   return checkCertificates(config, { host: certifiedHost(config, url), now: Date.now() });
 }
 

@@ -1,4 +1,4 @@
-import { parseCommandLine, usage } from './command-line.ts';
+import { parseCommandLine, usageText } from './command-line.ts';
 
 const none = { config: null, dev: false, user: false, state: null, acceptStore: false };
 
@@ -34,6 +34,6 @@ test.each([
 
 test('the help names every option', () => {
   for (const option of ['config', 'dev', 'user', 'state', 'accept-store', 'check', 'version']) {
-    expect(usage).toContain(`  --${option} `);
+    expect(usageText).toContain(`  --${option} `);
   }
 });

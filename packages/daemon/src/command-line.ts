@@ -1,14 +1,14 @@
 import { parseArgs } from 'node:util';
 import { closestWord } from '@muster/core';
-import type { Flags } from '@muster/host';
+import type { DaemonFlags } from '@muster/host';
 
-/** `misuse`: the caller prints the message and exits with status 2. */
-export type CommandLine =
-  | { readonly type: 'run' | 'check' | 'remove-names'; readonly flags: Flags }
+/** The parsed arguments. For `misuse`, the caller prints the message and exits with status 2. */
+type CommandLine =
+  | { readonly type: 'run' | 'check' | 'remove-names'; readonly flags: DaemonFlags }
   | { readonly type: 'help' | 'version' }
   | { readonly type: 'misuse'; readonly message: string };
 
-export const usage = `Usage: musterd [options]
+export const usageText = `Usage: musterd [options]
 
 Runs the units that are assigned to this machine, and serves the API for musterctl. While
 this machine is the leader, it also assigns units to machines.
@@ -71,7 +71,7 @@ function tokenize(args: readonly string[]) {
   return parseArgs({ args: [...args], options, strict: false, tokens: true });
 }
 
-/** Returns what is wrong with one argument; null: nothing is. */
+/** Returns what is wrong with one argument, or null if it is valid. */
 function misuse(token: Token): string | null {
   if (token.kind === 'positional') {
     return `it takes no arguments, but was given "${token.value}"; see musterd --help`;

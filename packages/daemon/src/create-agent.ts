@@ -4,7 +4,7 @@ import { Agent, OwnAddresses } from '@muster/agent';
 import { linkSignals } from '@muster/core';
 import type { Log } from '@muster/core';
 import type { Config } from '@muster/host';
-import { MachineEnvironment, PortFile } from '@muster/host';
+import { MachineEnvUpdater, AutoPortsFile } from '@muster/host';
 import { createProxyController } from '@muster/ingress';
 import {
   createCredentialController,
@@ -16,13 +16,13 @@ import {
 import type { MachineFacts } from '@muster/registry';
 import { FileCheckpointStore, openSystemd, Podman } from '@muster/systemd';
 import { OutageLog } from '@muster/telemetry';
-import { createUpdates } from '@muster/updates';
+import { createOsUpdates } from '@muster/updates';
 import type { ApiBackends } from './create-api.ts';
-import type { OfflineComponent } from './create-offline-start.ts';
+import type { OfflineStartComponent } from './create-offline-start.ts';
 import type { DaemonContext } from './daemon-context.ts';
-import { leaveCluster, untilClientsLeft, untilMayEnd } from './presence/leave-cluster.ts';
+import { announceDeparture, waitForClientsOnLeave, waitForUnitsOnShutdown } from './presence/leave-cluster.ts';
 import { registerMachine } from './presence/register.ts';
-import { Retirement } from './presence/retirement.ts';
+import { MachineRetirement } from './presence/retirement.ts';
 
 /** Registers this machine, and runs its units. */
 export interface AgentComponent {
@@ -39,7 +39,7 @@ export interface AgentComponent {
 }
 
 interface AgentOptions extends Pick<ApiBackends, 'files' | 'runner'> {
-  readonly offline: OfflineComponent;
+  readonly offline: OfflineStartComponent;
   /** Called with the reason when this process can no longer register the machine. */
   readonly fail: (error: unknown) => void;
 }
@@ -69,13 +69,13 @@ function assembleAgent(context: DaemonContext, { files, runner, offline }: Agent
   const { machine } = running;
   const log = context.log.child({ component: 'agent' });
   const { systemd, outage } = connectSystemd(context);
-  const environment = new MachineEnvironment(config.runtime, {
+  const environment = new MachineEnvUpdater(config.runtime, {
     registry: registry.agent,
     machine,
     log,
   });
   const checkpoints = openCheckpoints(config, machine.bootId, log);
-  const retirement = new Retirement({
+  const retirement = new MachineRetirement({
     registry: registry.agent,
     openView: () => registry.units.cluster(),
     systemd,
@@ -97,7 +97,7 @@ function assembleAgent(context: DaemonContext, { files, runner, offline }: Agent
     unitHost: openUnitHost(context),
     hostClash: createHostClashCheck(context),
     prober,
-    portStore: new PortFile(config.state, log),
+    portStore: new AutoPortsFile(config.state, log),
     trees: files.trees,
     proxy: createProxyController(context, credentialFetcher(config, registry)),
     credentials: createCredentialController(context, { kept: keptFiles, runs: runner, log }),
@@ -150,7 +150,7 @@ async function runAgent(
 ): Promise<void> {
   const { config, running, registry, leaseStore, admission, clock } = context;
   const { agent, systemd, environment, checkpoints, retirement, runner, offline, log } = parts;
-  const updates = await createUpdates(context, { systemd, runner, clients: agent.leaving });
+  const updates = await createOsUpdates(context, { systemd, runner, clients: agent.leaving });
   const registration = {
     presence: registry.presence,
     machine: () => running.machine,
@@ -178,14 +178,14 @@ async function runAgent(
 
   runner.hangUp();
   const leaving = { agent, checkpoints, systemd, registry, config: running.config, log };
-  await untilClientsLeft(context, agent.leaving, running.config);
-  const end = retirement.isOver ? 'ended' : await untilMayEnd(context, leaving);
+  await waitForClientsOnLeave(context, agent.leaving, running.config);
+  const end = retirement.isOver ? 'ended' : await waitForUnitsOnShutdown(context, leaving);
   loops.abort();
   await work;
   parts.containers.close();
   await parts.prober.close();
   unsubscribe();
-  await leaveCluster(leaving, end);
+  await announceDeparture(leaving, end);
   await systemd.close();
   parts.outage.close();
 }

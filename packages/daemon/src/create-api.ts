@@ -1,12 +1,12 @@
 import { hostname } from 'node:os';
 import type { Alerts } from '@muster/alerts';
-import { KeptFilesOnDisk } from '@muster/host';
+import { KeptUnitsFile } from '@muster/host';
 import type { TreeService } from '@muster/provision';
 import { createExplainer } from '@muster/scheduler';
 import type { MemberComponent, ServerHealthComponent } from '@muster/servers';
 import { openInspector, QueuedLinter } from '@muster/systemd';
 import type { MachineRunner, UseMeter } from '@muster/systemd';
-import { membersOn } from '@muster/updates';
+import { etcdMemberIdsOn } from '@muster/updates';
 import { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
 
@@ -37,7 +37,7 @@ export function createApi(
     servers: health.watch,
     testNotify: alerts.test,
     maintenance: health.maintainer,
-    membersOn: async (machine) => membersOn(await registry.members.locate(), machine, id),
+    membersOn: async (machine) => etcdMemberIdsOn(await registry.members.locate(), machine, id),
     inspector: openInspector({ manager: config.agent.manager, env }),
     runner,
     explainer: createExplainer(),
@@ -63,7 +63,7 @@ export function createApi(
     fleetTokenLimit: config.api.tokenLimit,
     standing: () => status.text(),
     ownUnits: () => registry.agent.snapshot().assignments.map(({ unit }) => unit),
-    keptFiles: new KeptFilesOnDisk(config.state),
+    keptFiles: new KeptUnitsFile(config.state),
     metrics: metrics.page,
     observer: metrics.api,
     audit: log.audit,

@@ -1,10 +1,10 @@
 import { AssignmentCache, KeptFiles, OfflineStart, offlineStartBarrier } from '@muster/agent';
-import { AssignmentFile, DuplicateMachineFile, KeptFilesOnDisk } from '@muster/host';
+import { AssignmentFile, DuplicateMachineFile, KeptUnitsFile } from '@muster/host';
 import { expiryProblem } from '@muster/servers';
 import type { DaemonContext } from './daemon-context.ts';
 
 /** Starts the units of this machine if etcd is unreachable after a boot. */
-export interface OfflineComponent {
+export interface OfflineStartComponent {
   readonly offlineStart: OfflineStart;
   readonly assignmentCache: AssignmentCache;
   readonly keptFiles: KeptFiles;
@@ -15,7 +15,7 @@ export interface OfflineComponent {
 }
 
 /** Has to be called before this machine is registered. */
-export async function createOfflineStart(context: DaemonContext): Promise<OfflineComponent> {
+export async function createOfflineStart(context: DaemonContext): Promise<OfflineStartComponent> {
   const { config, registry, leaseStore, clock } = context;
   const { bootId } = context.running.machine;
   const log = context.log.child({ component: 'agent' });
@@ -33,7 +33,7 @@ export async function createOfflineStart(context: DaemonContext): Promise<Offlin
   const expiry =
     config.membership === undefined ? null : await expiryProblem(config.state, clock.now());
   if (expiry !== null) offlineStart.forbid(expiry);
-  const store = new KeptFilesOnDisk(config.state);
+  const store = new KeptUnitsFile(config.state);
   const keptFiles = new KeptFiles({ registry: registry.agent, store, assignments, log });
   const assignmentCache = new AssignmentCache({
     registry: registry.agent,

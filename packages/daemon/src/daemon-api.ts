@@ -9,24 +9,21 @@ import type {
 } from '@muster/api';
 import type { RunResult } from '@muster/core';
 import type { Config, ListenAddress } from '@muster/host';
-import { isNoRoom, publishedUrl, readApiTls } from '@muster/host';
+import { isDiskFullError, advertisedApiUrl, readApiTls } from '@muster/host';
 
-export interface DaemonApiOptions extends Omit<ApiServerOptions, 'forward' | 'peers'> {
+interface DaemonApiOptions extends Omit<ApiServerOptions, 'forward' | 'peers'> {
   readonly inherited: readonly InheritedSocket[];
   /** The path of the socket for the group `muster-read`. */
   readonly readSocket: string;
 }
 
-/**
- * The API server of this musterd. The same certificates are used to serve and to call other
- * machines.
- */
+/** The API server. It uses the same certificates to serve requests and to call other machines. */
 export class DaemonApi {
   readonly #inherited: readonly InheritedSocket[];
   readonly #readSocket: string;
-  /** Calls other machines for their files, with the certificates that this machine has then. */
+  /** Returns a client for another machine, with this machine's current certificates. */
   readonly peers: Peers;
-  /** See `ApiServerOptions.outageReason`. */
+  /** The likely cause of an etcd outage, for error responses. Null if none is known. */
   outageReason: string | null = null;
   readonly #server: ApiServer;
   #tls: TlsMaterial | null = null;
@@ -66,7 +63,7 @@ export class DaemonApi {
     const readSocket = { path: this.#readSocket, group: 'muster-read' };
     const all = config.listen.map(formatListenAddress);
     const tcp = config.listen.filter(({ type }) => type === 'tcp').map(formatListenAddress);
-    // A unix socket needs an inode. Without one, musterd still has to run its units.
+    // Creating a unix socket fails on a full disk. musterd must run its units anyway.
     const complete = await this.#server.listen(all, { ...options, readSocket }).catch(nullIfNoRoom);
     this.#bound =
       complete ??
@@ -77,17 +74,14 @@ export class DaemonApi {
     return this.urlAt(address);
   }
 
-  /** Whether `listen` has left out unix sockets, because their file system had no room for them. */
+  /** Whether `listen` has skipped unix sockets because their file system was full. */
   get lacksSockets(): boolean {
     return this.#lacksSockets;
   }
 
-  /**
-   * Returns the URL for other machines if this machine has the given address; null if there is
-   * none.
-   */
+  /** Returns the URL at which other machines would reach the API at `address`, or null if none. */
   urlAt(address: string | null): string | null {
-    return publishedUrl(this.#bound, address, this.#tls !== null);
+    return advertisedApiUrl(this.#bound, address, this.#tls !== null);
   }
 
   runOwnCommand(command: OwnCommand): Promise<RunResult> {
@@ -104,7 +98,7 @@ export class DaemonApi {
 }
 
 function nullIfNoRoom(error: unknown): null {
-  if (error instanceof Error && isNoRoom(error.cause)) return null;
+  if (error instanceof Error && isDiskFullError(error.cause)) return null;
   throw error;
 }
 

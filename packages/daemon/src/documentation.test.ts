@@ -5,12 +5,12 @@ import { countersOf } from '../../core/src/testing/counters.ts';
 import { RoutedCluster } from '../../api/src/testing/routed-cluster.ts';
 import { MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
 import { createClock } from '../../host/src/runtime/clock.ts';
-import { configKeyNames, configKeys, environmentName } from '../../host/src/config/config-keys.ts';
-import { readYaml } from '../../host/src/config/config-sources.ts';
+import { configKeyNames, configKeys, environmentVariableOf } from '../../host/src/config/config-keys.ts';
+import { readYamlSettings } from '../../host/src/config/config-sources.ts';
 import { healthOf, seenServer } from '../../core/src/testing/servers.ts';
 import { createMetrics } from '../../telemetry/src/metrics.ts';
 import type { Metrics } from '../../telemetry/src/metrics.ts';
-import { restartKeys } from './reload/reload-plan.ts';
+import { keysNeedingRestart } from './reload/reload-plan.ts';
 
 const text = readFileSync(join(__dirname, '../../../docs/reference/configuration.md'), 'utf8');
 
@@ -33,7 +33,7 @@ test('docs/reference/configuration.md says how variables are named', () => {
     /`MUSTER_` and the key in upper case, as in\s+`MUSTER_MACHINE_TTL` for\s+`machine.ttl`/,
   );
   const names = configKeyNames.map((key) => `MUSTER_${key.replaceAll('.', '_').toUpperCase()}`);
-  expect(configKeyNames.map(environmentName)).toEqual(names);
+  expect(configKeyNames.map(environmentVariableOf)).toEqual(names);
 });
 
 test.each([
@@ -42,14 +42,14 @@ test.each([
 ])('the example file in docs/%s is valid', (name, count) => {
   const page = readFileSync(join(__dirname, '../../../docs', name), 'utf8');
   const [, example = ''] = /```yaml\n([\s\S]*?)```/.exec(page) ?? [];
-  const { settings, problems } = readYaml('example', example);
+  const { settings, problems } = readYamlSettings('example', example);
   expect(problems).toEqual([]);
   expect(settings.size).toBe(count);
 });
 
 test('docs/reference/configuration.md says which keys need a restart', () => {
   const [, listed = ''] = /\*\*These keys wait for a restart\*\*: ([^]*?)\. When/.exec(text) ?? [];
-  expect(listed.split(/,\s+/)).toEqual([...restartKeys]);
+  expect(listed.split(/,\s+/)).toEqual([...keysNeedingRestart]);
 });
 
 describe('docs/reference/metrics.md', () => {

@@ -11,14 +11,14 @@ import {
   readBootId,
   StoreIdentityFile,
 } from '@muster/host';
-import type { Config, Flags, InstanceLock } from '@muster/host';
+import type { Config, DaemonFlags, InstanceLock } from '@muster/host';
 import { removeNames } from '@muster/provision';
 import { runSetupProcess } from '@muster/setup';
 import { defaultUnitDirectory } from '@muster/systemd';
 import { createLog } from '@muster/telemetry';
 import type { RootLog } from '@muster/telemetry';
 import { checkConfiguredCertificates } from './certificate-warnings.ts';
-import { parseCommandLine, usage } from './command-line.ts';
+import { parseCommandLine, usageText } from './command-line.ts';
 import { openCheckpoints } from './create-agent.ts';
 import { forgetInheritedSockets, inheritedSockets } from './service-manager/inherited-sockets.ts';
 import { createSdNotifier } from './service-manager/sd-notify.ts';
@@ -32,7 +32,7 @@ const exitMisuse = 2;
 const restartWithinMs = 1000;
 
 async function main(): Promise<number> {
-  // `musterctl init`, `join` and `leave` start musterd in this way.
+  // `musterctl init`, `join` and `leave` start `musterd setup` as a child with an IPC channel.
   if (process.argv[2] === 'setup' && process.send !== undefined) return runSetupProcess();
   const command = parseCommandLine(process.argv.slice(2));
   switch (command.type) {
@@ -40,7 +40,7 @@ async function main(): Promise<number> {
       process.stderr.write(`${command.message}\n`);
       return exitMisuse;
     case 'help':
-      process.stdout.write(usage);
+      process.stdout.write(usageText);
       return 0;
     case 'version':
       process.stdout.write(`musterd ${version}\n`);
@@ -60,14 +60,14 @@ async function main(): Promise<number> {
   }
 }
 
-const load = (flags: Flags): ReturnType<typeof loadConfig> =>
+const load = (flags: DaemonFlags): ReturnType<typeof loadConfig> =>
   loadConfig({ flags, env: process.env, home: homedir() });
 
 /**
  * Checks the configuration and the certificates.
  * @throws {ConfigError} also for problems that are only warnings when musterd starts
  */
-async function check(flags: Flags): Promise<void> {
+async function check(flags: DaemonFlags): Promise<void> {
   const { config, misread } = await load(flags);
   const { faults, warnings } = await checkConfiguredCertificates(config);
   for (const warning of warnings) process.stderr.write(`musterd: warning: ${warning}\n`);
@@ -75,13 +75,13 @@ async function check(flags: Flags): Promise<void> {
   if (problems.length > 0) throw new ConfigError(problems);
 }
 
-async function run(flags: Flags): Promise<void> {
+async function run(flags: DaemonFlags): Promise<void> {
   const { acceptStore } = flags;
   const stop = new AbortController();
   const reloads = new ReloadRequests();
-  // This comes first, because without a handler SIGHUP ends the process.
+  // Install this handler first, because SIGHUP ends a process that has none.
   onReloadSignal(() => reloads.request());
-  // Without a handler Node opens its debugger, and any local user could connect to it.
+  // Without a handler, SIGUSR1 opens Node's debugger, to which any local user could connect.
   process.on('SIGUSR1', () => undefined);
   const inherited = inheritedSockets(process.env, process.pid);
   forgetInheritedSockets(process.env);
@@ -125,7 +125,8 @@ async function run(flags: Flags): Promise<void> {
         inherited,
         restart: () => {
           stopFor({ reason: 'restart' });
-          // The old store is mostly gone, and a graceful stop would wait for it.
+          // A restart follows a restore. The old etcd is usually gone, and a graceful stop would
+          // hang.
           setTimeout(() => process.exit(0), restartWithinMs).unref();
         },
         reloads,
@@ -157,8 +158,8 @@ function exitLate(log: RootLog): void {
 }
 
 /**
- * Locks the unit directory. A second musterd with its own state directory would control the same
- * systemd.
+ * Locks the unit directory, so that a second musterd with another state directory cannot control
+ * the same systemd.
  */
 async function lockUnits(config: Config): Promise<InstanceLock> {
   const directory = defaultUnitDirectory(config.agent.manager, process.env);

@@ -2,12 +2,12 @@ import { setMaxListeners } from 'node:events';
 import { createAlerts } from '@muster/alerts';
 import { linkSignals, untilAborted } from '@muster/core';
 import type { RunResult } from '@muster/core';
-import { readCapacity, readFacts, readFeatures } from '@muster/host';
+import { readCapacity, readFacts, readMachineFeatures } from '@muster/host';
 import type { Facts, UpdateMachine } from '@muster/host';
 import { createHostsController, createTreeService } from '@muster/provision';
 import { createMember, createServerHealth, startDevEtcd } from '@muster/servers';
 import { UseMeter } from '@muster/systemd';
-import { createMetrics, unitProjects } from '@muster/telemetry';
+import { createMetrics, createProjectLookup } from '@muster/telemetry';
 import { assertOwnMembership, createAdmission } from './admission.ts';
 import {
   checkConfiguredCertificates,
@@ -25,7 +25,7 @@ import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext, DaemonOptions } from './daemon-context.ts';
 import { openStore } from './open-store.ts';
 import { serveReloads } from './serve-reloads.ts';
-import { watchMachine, watchMachineFacts } from './watch-machine.ts';
+import { watchMachineProblems, watchMachineFacts } from './watch-machine.ts';
 
 interface Services extends ApiBackends {
   readonly api: DaemonApi;
@@ -66,7 +66,7 @@ export async function runDaemon(options: DaemonOptions, signal: AbortSignal): Pr
     logCertificateProblems(await checkConfiguredCertificates(config), log);
     const apiUrl = await api.listen(config.api, facts.address);
     log.info({ listen: api.bound }, 'the API listens');
-    context.running.machine = { ...machine, ...(await readFeatures(config.agent.manager)), apiUrl };
+    context.running.machine = { ...machine, ...(await readMachineFeatures(config.agent.manager)), apiUrl };
     await services.member?.notices.begin();
     await runLoops(context, services, signal);
   } finally {
@@ -95,7 +95,7 @@ function createServices(context: DaemonContext, facts: Facts, signal: AbortSigna
   });
   const runner = createRunner(context, files);
   const meter = new UseMeter({ manager: config.agent.manager, env, clock, signal });
-  metrics.setSources({ use: { meter, projectsOf: unitProjects(registry.units, clock) } });
+  metrics.setSources({ use: { meter, projectsOf: createProjectLookup(registry.units, clock) } });
   const alerts = createAlerts({
     units: registry.units,
     access: member === null ? null : registry.access,
@@ -138,7 +138,7 @@ async function runLoops(
   const loops = Promise.all([
     names.run(stop),
     files.run(updateMachine, stop),
-    watchMachine(context, { ...services, updateMachine }, stop),
+    watchMachineProblems(context, { ...services, updateMachine }, stop),
     agent?.run(stop),
     member?.run(offlineStart, stop),
     admission.whileAdmitted((admitted) => scheduler?.run(admitted) ?? untilAborted(admitted), stop),

@@ -6,7 +6,7 @@ import { warnOfCertificates } from './certificate-warnings.ts';
 import type { AgentComponent } from './create-agent.ts';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
-import { reload } from './reload/reload.ts';
+import { reloadConfig } from './reload/reload.ts';
 import type { ReloadTargets } from './reload/reload.ts';
 import type { StatusLine } from './service-manager/status-line.ts';
 
@@ -47,7 +47,7 @@ export function serveReloads(
   };
   reloads.serveWith(async () => {
     await sdNotify.reloading();
-    await reload({ running, sources, targets, log, onEnd: metrics.reloaded });
+    await reloadConfig({ running, sources, targets, log, onEnd: metrics.reloaded });
     names.changed();
     await sdNotify.ready(statusLine.text());
   });

@@ -3,8 +3,8 @@ import { untilAborted } from '@muster/core';
 import {
   lostAddressProblem,
   readApiTls,
-  readHaproxy,
-  readPodman,
+  readHaproxyVersion,
+  podmanVersionReaders,
   watchClock,
   watchDisks,
   watchFacts,
@@ -22,7 +22,7 @@ interface WatchOptions extends Pick<ApiBackends, 'member' | 'health'> {
 }
 
 /** Publishes problems with this machine's disks, clock and address, until the signal aborts. */
-export async function watchMachine(
+export async function watchMachineProblems(
   { running, registry, knownStore, leaseStore, status, clock, log }: DaemonContext,
   { api, member, health, updateMachine }: WatchOptions,
   signal: AbortSignal,
@@ -86,6 +86,6 @@ export function watchMachineFacts(
   signal: AbortSignal,
 ): Promise<void> {
   const urlAt = (address: string | null): string | null => api.urlAt(address);
-  const programs = { podman: readPodman[config.agent.manager], haproxy: readHaproxy };
+  const programs = { podman: podmanVersionReaders[config.agent.manager], haproxy: readHaproxyVersion };
   return watchFacts({ running, clock, log, urlAt, ...programs, publish }, signal);
 }

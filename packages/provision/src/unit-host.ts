@@ -2,11 +2,11 @@ import type { HostClash } from '@muster/agent';
 import { factsOf, parseUnitFile } from '@muster/core';
 import { ownDirectories } from '@muster/core/confinement';
 import type { UnitHost } from '@muster/core/files';
-import { readSandboxGaps } from '@muster/host';
+import { readMissingSandboxFeatures } from '@muster/host';
 import type { ComponentContext } from '@muster/host';
 import { directoryClash, localUnitHost, unitClash } from '@muster/systemd';
 import { openCredentialFiles } from './credentials/credential-files.ts';
-import { rootHostsOf } from './names/write-names.ts';
+import { treeRootHostsPath } from './names/write-names.ts';
 
 /** Returns access to the parts of this machine that units with `Files=` depend on. */
 export function openUnitHost({
@@ -18,7 +18,7 @@ export function openUnitHost({
     manager: config.agent.manager,
     env,
     ownDirectories: [config.state, config.runtime],
-    hostsFile: rootHostsOf(config),
+    hostsFile: treeRootHostsPath(config),
     namesFile: () => running.config.machine.hosts,
   });
 }
@@ -29,7 +29,7 @@ export function openUnitHost({
  */
 export function createHostClashCheck({ config, env }: ComponentContext): HostClash {
   return async (project, unit, text) => {
-    if ((await readSandboxGaps(config.agent.manager)).cannotConfine)
+    if ((await readMissingSandboxFeatures(config.agent.manager)).cannotConfine)
       return "the systemd of this machine is a user's, or too old for confined units";
     for (const { name } of factsOf(unit, text).credentials) {
       if (await openCredentialFiles(config, env)?.isOfHost(name))

@@ -4,4 +4,4 @@ export { createMetrics } from './metrics.ts';
 export type { Metrics } from './metrics.ts';
 export { OutageLog } from './outage-log.ts';
 export type { TreeObserver } from './tree-metrics.ts';
-export { unitProjects } from './unit-projects.ts';
+export { createProjectLookup } from './unit-projects.ts';

@@ -19,7 +19,7 @@ export interface DaemonLog extends Log {
 export interface RootLog extends DaemonLog {
   /** Sets the level of this log and of all its children. */
   setLevel(level: Config['log']['level']): void;
-  /** While on, lines about errors with this code are logged at the level `debug`. */
+  /** While `isOn`, lines with an error of this code are demoted to the level `debug`. */
   mute(code: string, isOn: boolean): void;
   /** Writes a line with the message `audit`, whatever the level is. */
   readonly audit: (fields: object) => void;
@@ -71,8 +71,7 @@ export function createLog(
 
 function describeError(thrown: Error): unknown {
   if (!(thrown instanceof MusterError)) return withoutTypes(stdSerializers.errWithCause(thrown));
-  // The message already explains the problem. The stack would only show where muster has detected
-  // it.
+  // A MusterError's message explains the problem, so its stack would only add noise.
   const { code, message, cause } = thrown;
   const why = cause instanceof Error ? cause.message : null;
   return { code, message, ...(why === null || message.includes(why) ? {} : { cause: why }) };

@@ -2,13 +2,10 @@ import type { CallObserver } from '@muster/core';
 import { Counter, Gauge, Histogram } from 'prom-client';
 import type { Registry } from 'prom-client';
 
-/**
- * The limits of histogram buckets in seconds, from a local call to a delay that a person finds
- * long.
- */
+/** The upper bounds of histogram buckets in seconds, from a local call to a noticeable delay. */
 const buckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.25, 1, 5];
 
-/** Creates metrics for one page of metrics. */
+/** Creates Prometheus metrics in one registry. */
 export class MetricFactory {
   readonly #registers: [Registry];
 

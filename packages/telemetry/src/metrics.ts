@@ -11,11 +11,11 @@ import { MetricFactory } from './metric-factory.ts';
 import { addProcessMetrics } from './process-metrics.ts';
 import { addRouteMetrics } from './route-metrics.ts';
 import { addServerMetrics } from './server-metrics.ts';
-import type { ServerFigures } from './server-metrics.ts';
+import type { ServerMetricSource } from './server-metrics.ts';
 import { treeMetrics } from './tree-metrics.ts';
 import type { TreeObserver } from './tree-metrics.ts';
 import { unitMetrics } from './unit-metrics.ts';
-import type { UseSource } from './unit-metrics.ts';
+import type { UsageSource } from './unit-metrics.ts';
 
 /** Values that are read only when the metrics are requested. */
 interface MetricSources {
@@ -25,17 +25,17 @@ interface MetricSources {
     revision(): number | null;
     isTrusted(): boolean;
   };
-  /** null if no units run on this machine. */
+  /** Null if this machine has no agent. */
   readonly agent: {
     activeStates(): ReadonlyMap<string, number>;
     flapping(): readonly string[];
     unhealthy(): number;
   } | null;
   readonly offlineStart: { units(): number | null };
-  readonly use: UseSource;
+  readonly use: UsageSource;
   /** Returns null on a machine that does not lead. */
   readonly causes: () => readonly { readonly code: string }[] | null;
-  readonly servers: () => ServerFigures;
+  readonly servers: () => ServerMetricSource;
 }
 
 /**

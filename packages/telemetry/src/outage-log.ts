@@ -3,7 +3,7 @@ import type { Clock, Log } from '@muster/core';
 /** The `code` of the errors that an outage causes. */
 type OutageCode = 'store-unavailable' | 'systemd-unavailable';
 
-export interface OutageOptions {
+interface OutageOptions {
   readonly code: OutageCode;
   /** The name of the service at the beginning of a sentence, such as `etcd`. */
   readonly name: string;
@@ -12,19 +12,19 @@ export interface OutageOptions {
 }
 
 /**
- * An outage is over after this time without errors. Calls that began during the outage fail until
- * then.
+ * An outage counts as over after this long without errors. Until then, calls that began during the
+ * outage may still fail.
  */
 const steadyMs = 3_000;
 
 /**
- * Logs the begin and the end of an outage once. In between, errors with the same cause are hidden,
- * because each part of musterd tries again and would log each attempt.
+ * Logs the start and the end of an outage once. In between, errors with the same cause are hidden,
+ * because each component of musterd retries and would log each attempt.
  */
 export class OutageLog {
   readonly #options: OutageOptions;
   readonly #closed = new AbortController();
-  /** The begin of the outage in ms of the monotonic clock; null if there is none. */
+  /** The start of the outage in ms of the monotonic clock; null if there is none. */
   #since: number | null = null;
   #isSilent = false;
   #pendingEnd: AbortController | null = null;

@@ -54,7 +54,7 @@ export function addRouteMetrics(
   );
 }
 
-/** All gauges of a page are collected in one go, and so share one result. */
+/** Caches the routes' status for one scrape, whose gauges are all collected in the same tick. */
 function routeReader(
   latest: () => ClusterSnapshot | undefined,
   clock: Clock,

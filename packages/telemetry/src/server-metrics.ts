@@ -2,8 +2,8 @@ import { countVotes, isMemberDown, spareVotes } from '@muster/core/recovery';
 import type { ServerHealth, ServerSurvey, Votes } from '@muster/core/recovery';
 import type { MetricFactory } from './metric-factory.ts';
 
-/** Both are null on machines that run no etcd of muster's. */
-export interface ServerFigures {
+/** This server's health, and its view of all servers. Both are null without a managed etcd. */
+export interface ServerMetricSource {
   readonly own: ServerHealth | null;
   readonly survey: ServerSurvey | null;
 }
@@ -48,7 +48,7 @@ const ofOwn: Gauges<ServerHealth> = {
 /** Creates the metrics that a server has about itself and about the members of etcd. */
 export function addServerMetrics(
   factory: MetricFactory,
-  read: () => ServerFigures | undefined,
+  read: () => ServerMetricSource | undefined,
 ): void {
   const add = <T>(gauges: Gauges<T>, source: () => T | null | undefined): void => {
     for (const [name, [help, valueOf]] of Object.entries(gauges)) {

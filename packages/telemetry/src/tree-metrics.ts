@@ -4,7 +4,7 @@ const directions = ['fetched', 'sent'] as const;
 const reasons = ['holder', 'unavailable', 'no-space', 'damaged'] as const;
 
 export interface TreeObserver {
-  /** Counts the bytes of streams, as they travel. */
+  /** Counts the compressed bytes that were fetched from or sent to other machines. */
   readonly transferred: (direction: (typeof directions)[number], bytes: number) => void;
   readonly failed: (reason: (typeof reasons)[number]) => void;
   /** @param bytes - the sum of the sizes of those trees that have a record */

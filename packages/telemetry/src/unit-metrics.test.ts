@@ -2,7 +2,7 @@ import type { UseSample } from '@muster/core';
 import { countersOf } from '../../core/src/testing/counters.ts';
 import { VirtualClock } from '../../core/src/testing/virtual-clock.ts';
 import { createMetrics } from './metrics.ts';
-import { unitProjects } from './unit-projects.ts';
+import { createProjectLookup } from './unit-projects.ts';
 
 function open() {
   const clock = new VirtualClock();
@@ -18,7 +18,7 @@ function open() {
     return new Map(names.map((name) => [name, { unit }]));
   };
   const metrics = createMetrics(clock);
-  metrics.setSources({ use: { meter: world, projectsOf: unitProjects({ units: read }, clock) } });
+  metrics.setSources({ use: { meter: world, projectsOf: createProjectLookup({ units: read }, clock) } });
   const scrape = async () => (await metrics.page.render()).match(/^muster_unit_.*/gm) ?? [];
   return { clock, world, scrape };
 }

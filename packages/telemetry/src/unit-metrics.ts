@@ -1,10 +1,10 @@
 import type { UseSample } from '@muster/core';
 import type { MetricFactory } from './metric-factory.ts';
-import type { ProjectsOf } from './unit-projects.ts';
+import type { ProjectLookup } from './unit-projects.ts';
 
-export interface UseSource {
+export interface UsageSource {
   readonly meter: { sample(): Promise<UseSample> };
-  readonly projectsOf: ProjectsOf;
+  readonly projectsOf: ProjectLookup;
 }
 
 const figures = [
@@ -17,14 +17,14 @@ const figures = [
   ['oomKills', 'counter', 'muster_unit_oom_kills_total', 'OOM kills in a unit since the boot.'],
 ] as const;
 
-/** Creates the metrics of this machine's units. @returns a function that measures them for a scrape */
-export function unitMetrics(factory: MetricFactory): (source?: UseSource) => Promise<void> {
+/** Creates the usage metrics of units. Returns a function that samples them before a scrape. */
+export function unitMetrics(factory: MetricFactory): (source?: UsageSource) => Promise<void> {
   const metrics = figures.map(([field, type, name, help]) => ({
     field,
     metric: factory[type](name, help, ['unit', 'project']),
   }));
   return async (source) => {
-    // A failure leaves these metrics without values, and must not take the others with it.
+    // A failed sample leaves these metrics empty, and must not fail the whole scrape.
     const units = (await source?.meter.sample().catch(() => null))?.units;
     const projects =
       units === undefined ? undefined : await source?.projectsOf(units.map(({ unit }) => unit));

@@ -1,12 +1,15 @@
 import { withTimeout } from '@muster/core';
 import type { Clock, Unit } from '@muster/core';
 
-/** A project can adopt a unit without any change on its machine, which notices that after this time. */
+/** The cache's lifetime. A project can adopt a unit without any event on the unit's machine. */
 const freshForMs = 600_000;
 const patienceMs = 1000;
 
-/** Returns the project of each unit, or '' for one without. A unit is missing until etcd has told. */
-export type ProjectsOf = (units: readonly string[]) => Promise<ReadonlyMap<string, string>>;
+/**
+ * Returns the project of each unit, or '' for one without. Units not yet read from etcd are
+ * omitted.
+ */
+export type ProjectLookup = (units: readonly string[]) => Promise<ReadonlyMap<string, string>>;
 
 interface UnitReader {
   units(
@@ -14,8 +17,8 @@ interface UnitReader {
   ): Promise<ReadonlyMap<string, { readonly unit: Pick<Unit, 'project'> }>>;
 }
 
-/** Remembers the projects of units, so that a scrape seldom reads etcd, and outlasts its outage. */
-export function unitProjects(registry: UnitReader, clock: Clock): ProjectsOf {
+/** Caches the projects of units, so that scrapes rarely read etcd and work during its outages. */
+export function createProjectLookup(registry: UnitReader, clock: Clock): ProjectLookup {
   const known = new Map<string, string>();
   let freshUntil = -Infinity;
   let isReading = false;

@@ -1,20 +1,20 @@
 import { join } from 'node:path';
 import { rebootNeeds } from '@muster/core';
 import { isRecord, StateFile } from '@muster/host';
-import type { Need } from './reboot-need.ts';
+import type { RebootNeedReport } from './reboot-need.ts';
 
-/** Facts about the system, saved for the next musterd of the same boot. */
+/** The state of the operating system that survives a restart of musterd, but not a reboot. */
 export interface BootNotes {
   readonly bootId: string;
-  /** As the first musterd of this boot has read it. An update may change os-release later. */
+  /** The OS version that was booted. It is saved because an update may change os-release. */
   readonly version: string | null;
-  readonly need: Need | null;
-  /** In ms since the epoch. null: no reboot is needed. */
+  readonly need: RebootNeedReport | null;
+  /** Since when a reboot has been needed, in ms since the epoch. Null if none is needed. */
   readonly neededSince: number | null;
   readonly goesDown: boolean;
 }
 
-export function bootNotesFile(runtimeDirectory: string): StateFile<BootNotes> {
+export function openBootStateFile(runtimeDirectory: string): StateFile<BootNotes> {
   return new StateFile(join(runtimeDirectory, 'system.json'), (value) => {
     if (!isRecord(value)) return null;
     const { bootId, version, need, neededSince, goesDown } = value;
@@ -29,7 +29,7 @@ export function bootNotesFile(runtimeDirectory: string): StateFile<BootNotes> {
   });
 }
 
-function parseNeed(value: unknown): Need | null {
+function parseNeed(value: unknown): RebootNeedReport | null {
   if (!isRecord(value)) return null;
   const { source, nextVersion } = value;
   const rebootNeed = rebootNeeds.find((word) => word === value['rebootNeed']);

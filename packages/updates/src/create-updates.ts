@@ -5,19 +5,19 @@ import type { ComponentContext } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import { BusHostSystem } from '@muster/systemd';
 import type { MachineRunner } from '@muster/systemd';
-import { bootNotesFile } from './boot-notes.ts';
-import { localMembers } from './local-members.ts';
+import { openBootStateFile } from './boot-notes.ts';
+import { localEtcdMemberIds } from './local-members.ts';
 import { readOsVersion } from './os-version.ts';
 import { rebootRequiredFile } from './reboot-need.ts';
 import { runShellCommand } from './shell-command.ts';
-import type { CommandEnd } from './shell-command.ts';
+import type { ShellCommandResult } from './shell-command.ts';
 import { SystemLoop } from './system-loop.ts';
-import type { SystemLoopOptions } from './system-loop.ts';
+import type { RebootControllerOptions } from './system-loop.ts';
 import { SystemState } from './system-state.ts';
 
 const commandTimeoutMs = { needed: 30_000, reboot: 10 * 60_000 };
 
-interface UpdatesOptions extends Pick<SystemLoopOptions, 'systemd' | 'clients'> {
+interface UpdatesOptions extends Pick<RebootControllerOptions, 'systemd' | 'clients'> {
   readonly runner: MachineRunner;
 }
 
@@ -26,7 +26,7 @@ interface UpdatesOptions extends Pick<SystemLoopOptions, 'systemd' | 'clients'> 
  * before the machine registers. `run` never rejects.
  * @returns null with a user's systemd, because that musterd is not in charge of the machine
  */
-export async function createUpdates(
+export async function createOsUpdates(
   context: ComponentContext & { readonly registry: Registry },
   { systemd, runner, clients }: UpdatesOptions,
 ): Promise<{ run(signal: AbortSignal): Promise<void> } | null> {
@@ -36,14 +36,14 @@ export async function createUpdates(
   const state = new SystemState({
     bootId: running.machine.bootId,
     kernel: release(),
-    file: bootNotesFile(config.runtime),
+    file: openBootStateFile(config.runtime),
     readVersion: readOsVersion,
     reporter: registry.presence.system,
     log,
   });
   await state.restore();
   runner.refuseWhile(() => state.notes.goesDown);
-  const runCommand = (key: 'needed' | 'reboot'): Promise<CommandEnd> | null => {
+  const runCommand = (key: 'needed' | 'reboot'): Promise<ShellCommandResult> | null => {
     const command = running.config.updates[key];
     return command === null ? null : runShellCommand(command, commandTimeoutMs[key], env);
   };
@@ -58,7 +58,7 @@ export async function createUpdates(
       runs: () => runner.blockers(),
       maintenance: () => registry.maintenance(),
       localMembers: async () =>
-        localMembers(await registry.members.locate(), running.machine.address),
+        localEtcdMemberIds(await registry.members.locate(), running.machine.address),
       hasFile: () => existsSync(rebootRequiredFile),
       askCommand: () => runCommand('needed'),
       rebootCommand: () => runCommand('reboot'),

@@ -6,10 +6,10 @@ import type { MemberLocation } from '@muster/registry';
 
 /**
  * Returns the ids of the members of etcd that run on this machine, sorted.
- * @param published - the address of this machine for others, which no interface has behind a NAT
+ * @param published - the address of this machine for others; behind NAT, no local interface has it
  * @throws if the name service does not answer
  */
-export async function localMembers(
+export async function localEtcdMemberIds(
   members: readonly MemberLocation[],
   published: string | null,
 ): Promise<string[]> {
@@ -20,16 +20,17 @@ export async function localMembers(
 }
 
 /**
- * Like `localMembers` for any machine. Of another one, only the name and one address are known.
+ * Returns the ids of the etcd members that run on any machine. For a remote machine, only its host
+ * name and published address can be compared.
  * @param self - the id of this machine
  * @throws if the name service does not answer
  */
-export async function membersOn(
+export async function etcdMemberIdsOn(
   members: readonly MemberLocation[],
   machine: Pick<Machine, 'id' | 'hostname' | 'address'>,
   self: string,
 ): Promise<string[]> {
-  if (machine.id === self) return localMembers(members, machine.address);
+  if (machine.id === self) return localEtcdMemberIds(members, machine.address);
   return findMembers(members, machine.hostname, (address) => address === machine.address);
 }
 

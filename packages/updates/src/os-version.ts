@@ -1,6 +1,6 @@
 import { readFileIfPresent } from '@muster/host';
 
-/** Returns the version of the installed operating system. null: it does not name one. */
+/** Returns the version of the installed operating system, or null if os-release has none. */
 export async function readOsVersion(): Promise<string | null> {
   const text =
     (await readFileIfPresent('/etc/os-release')) ??
@@ -12,7 +12,7 @@ export async function readOsVersion(): Promise<string | null> {
 export function parseOsVersion(text: string): string | null {
   const lines = [...text.matchAll(/^(\w+)=["']?([^"'\s]+)["']?\s*$/gm)];
   const values = new Map(lines.map(([, name, value]) => [name, value]));
-  // update_engine names what will be VERSION_ID, also if an image has a version of its own.
+  // On Flatcar use VERSION_ID, because that is the version that update_engine reports.
   const image = values.get('ID') === 'flatcar' ? undefined : values.get('IMAGE_VERSION');
   return image ?? values.get('VERSION_ID') ?? values.get('BUILD_ID') ?? null;
 }

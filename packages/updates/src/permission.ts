@@ -1,28 +1,28 @@
 import type { AgentSnapshot, Maintenance, RebootTask, Revision } from '@muster/core';
 import type { Inhibitor } from '@muster/systemd';
-import { phrase } from './phrase.ts';
+import { toShortLine } from './phrase.ts';
 
-/** The leader's permission to end this boot. */
-export interface Permission {
+/** The leader's permission to reboot, which is valid for the current boot only. */
+export interface RebootPermission {
   readonly task: RebootTask;
   readonly revision: Revision;
 }
 
-export function permissionIn(record: Maintenance | null, bootId: string): Permission | null {
+export function rebootPermissionOf(record: Maintenance | null, bootId: string): RebootPermission | null {
   if (record?.task?.type !== 'reboot') return null;
   const { task, modRevision: revision } = record;
   return task.state === 'rebooting' && task.bootId === bootId ? { task, revision } : null;
 }
 
 interface Circumstances extends Pick<AgentSnapshot, 'assignments'> {
-  /** By the clock of this machine, in ms since the epoch. */
+  /** The time on this machine's clock, in ms since the epoch. */
   readonly now: number;
   readonly blockers: readonly Inhibitor[];
 }
 
-/** Says why the machine does not use its permission, even a forced one. null: it reboots. */
-export function reasonToStayUp(
-  { task: { window }, revision }: Permission,
+/** Returns why the machine must not reboot now, even if the reboot is forced. Null if it may. */
+export function findRebootBlocker(
+  { task: { window }, revision }: RebootPermission,
   { assignments, now, blockers }: Circumstances,
 ): string | null {
   const late = assignments.find(({ createRevision = 0 }) => createRevision > revision);
@@ -33,5 +33,5 @@ export function reasonToStayUp(
   const [lock] = blockers;
   return lock === undefined
     ? null
-    : `${phrase(lock.who)} blocks the shutdown (${phrase(lock.why)})`;
+    : `${toShortLine(lock.who)} blocks the shutdown (${toShortLine(lock.why)})`;
 }

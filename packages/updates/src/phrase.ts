@@ -1,8 +1,8 @@
 import { messageOf } from '@muster/core';
 const maxLength = 200;
 
-/** Makes one short line of an error, or of the words of another program. */
-export function phrase(words: unknown): string {
+/** Turns an error or a program's output into one printable line of at most 200 characters. */
+export function toShortLine(words: unknown): string {
   const text = messageOf(words);
   return text
     .slice(0, maxLength)

@@ -2,38 +2,41 @@ import { isDeepStrictEqual } from 'node:util';
 import { anyOtherVersion } from '@muster/core';
 import type { Clock, MachineSystem } from '@muster/core';
 import type { HostSystem } from '@muster/systemd';
-import { phrase } from './phrase.ts';
-import type { CommandEnd } from './shell-command.ts';
+import { toShortLine } from './phrase.ts';
+import type { ShellCommandResult } from './shell-command.ts';
 
-export type Need = Pick<MachineSystem, 'rebootNeed' | 'source' | 'nextVersion'>;
+export type RebootNeedReport = Pick<MachineSystem, 'rebootNeed' | 'source' | 'nextVersion'>;
 
-/** `cause` says which source has failed, and how. Its message may differ each time. */
-type Finding = Need & { readonly cause?: string };
+/** `cause` identifies a failure of a source. Unlike the message, it is stable across polls. */
+type Finding = RebootNeedReport & { readonly cause?: string };
 
 export const rebootRequiredFile = '/run/reboot-required';
 
-export interface NeedSources {
+export interface RebootNeedSources {
   readonly host: Pick<HostSystem, 'stagedVersion'>;
   /** Whether `rebootRequiredFile` exists. */
   readonly hasFile: () => boolean;
-  /** Runs `updates.needed`. null: it is not set. */
-  readonly askCommand: () => Promise<CommandEnd> | null;
+  /** Runs the command `updates.needed`. Returns null if none is configured. */
+  readonly askCommand: () => Promise<ShellCommandResult> | null;
 }
 
-export interface NeedWatch extends NeedSources {
+interface NeedWatch extends RebootNeedSources {
   readonly clock: Clock;
-  /** The need that an earlier musterd has found in this boot. null: nothing. */
-  readonly known: Need | null;
-  readonly onChange: (need: Need) => void;
+  /** The result that an earlier musterd has found in this boot, or null. */
+  readonly known: RebootNeedReport | null;
+  readonly onChange: (need: RebootNeedReport) => void;
 }
 
 const lookEveryMs = 10_000;
-/** While nothing changes, only the file is looked at more often than this. */
+/** How often update_engine and `updates.needed` are polled while the result is stable. */
 const askEveryMs = 60_000;
-const no: Need = { rebootNeed: 'no' };
+const no: RebootNeedReport = { rebootNeed: 'no' };
 
-/** Reports a need when two looks in a row agree on it. The first `no` of a boot counts at once. */
-export async function watchNeed(watch: NeedWatch, signal: AbortSignal): Promise<void> {
+/**
+ * Polls whether a reboot is needed, and reports a result once two polls in a row agree on it. The
+ * first `no` of a boot is reported at once.
+ */
+export async function watchRebootNeed(watch: NeedWatch, signal: AbortSignal): Promise<void> {
   const { clock } = watch;
   let { known } = watch;
   let last = { need: known ?? no, hasFile: false, at: -Infinity };
@@ -55,33 +58,33 @@ export async function watchNeed(watch: NeedWatch, signal: AbortSignal): Promise<
   }
 }
 
-/** One `yes` is enough. update_engine comes first, because it knows the version. */
-async function look(sources: NeedSources, hasFile: boolean): Promise<Finding> {
+/** Asks all sources. Any `yes` wins, and update_engine comes first because it knows the version. */
+async function look(sources: RebootNeedSources, hasFile: boolean): Promise<Finding> {
   const needs: Finding[] = [
     await askEngine(sources),
     hasFile ? { rebootNeed: 'yes', source: rebootRequiredFile } : no,
     needOfCommand(await sources.askCommand()),
   ];
-  const first = (word: Need['rebootNeed']): Finding | undefined =>
+  const first = (word: RebootNeedReport['rebootNeed']): Finding | undefined =>
     needs.find(({ rebootNeed }) => rebootNeed === word);
   return first('yes') ?? first('unknown') ?? no;
 }
 
-async function askEngine({ host }: NeedSources): Promise<Finding> {
+async function askEngine({ host }: RebootNeedSources): Promise<Finding> {
   try {
     const staged = await host.stagedVersion();
     if (staged === null) return no;
-    // VERSION_ID of os-release has no build id.
-    const version = phrase(staged).replace(/\+.*/, '');
+    // Strip the build id, so that the version can be compared with VERSION_ID of os-release.
+    const version = toShortLine(staged).replace(/\+.*/, '');
     const nextVersion = /^[0.]*$/.test(version) ? anyOtherVersion : version;
     return { rebootNeed: 'yes', source: 'update_engine', nextVersion };
   } catch (error) {
-    const source = `update_engine cannot be asked: ${phrase(error)}`;
+    const source = `update_engine cannot be asked: ${toShortLine(error)}`;
     return { rebootNeed: 'unknown', source, cause: 'engine' };
   }
 }
 
-function needOfCommand(end: CommandEnd | null): Finding {
+function needOfCommand(end: ShellCommandResult | null): Finding {
   if (end === null || end.status === 1) return no;
   if (end.status === 0) return { rebootNeed: 'yes', source: 'updates.needed' };
   return {

@@ -2,10 +2,10 @@ import type { Agent } from '@muster/agent';
 import { SystemdRefusedError } from '@muster/core';
 import type { AgentRegistry, Clock, Log } from '@muster/core';
 import type { HostSystem, Inhibitor } from '@muster/systemd';
-import { reasonToStayUp } from './permission.ts';
-import type { Permission } from './permission.ts';
-import { phrase } from './phrase.ts';
-import type { CommandEnd } from './shell-command.ts';
+import { findRebootBlocker } from './permission.ts';
+import type { RebootPermission } from './permission.ts';
+import { toShortLine } from './phrase.ts';
+import type { ShellCommandResult } from './shell-command.ts';
 import type { SystemState } from './system-state.ts';
 
 export interface RebooterOptions {
@@ -13,30 +13,30 @@ export interface RebooterOptions {
   readonly agent: Pick<AgentRegistry, 'snapshot'>;
   readonly clients: Pick<Agent['leaving'], 'mayGoDown' | 'staysUp'>;
   readonly host: Pick<HostSystem, 'blockers' | 'isGoingDown' | 'reboot'>;
-  /** The commands of `musterctl run` count as locks. None begins while `goesDown` is noted. */
+  /** The running `musterctl run` commands, which block a reboot. None starts after `goesDown`. */
   readonly runs?: () => readonly Inhibitor[];
-  /** Runs `updates.reboot`. null: it is not set. */
-  readonly rebootCommand: () => Promise<CommandEnd> | null;
+  /** Runs the command `updates.reboot`. Returns null if none is configured. */
+  readonly rebootCommand: () => Promise<ShellCommandResult> | null;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 interface Failure {
   readonly text: string;
-  /** false: there was no answer, so the machine may still reboot. */
+  /** False if the request got no response, so that the machine may still reboot. */
   readonly isCertain: boolean;
 }
 
 const retryMs = 60_000;
 
 /**
- * Uses the permission to reboot: it says in etcd that the machine goes down, lets the clients of
- * its units leave, and then requests the reboot. If musterd dies in between, the next one checks
- * everything again.
+ * Carries out a permitted reboot: it sets `goesDown` in etcd, waits until clients are no longer
+ * sent to this machine's units, and then requests the reboot. If musterd dies in between, the next
+ * one checks everything again.
  */
 export class Rebooter {
   readonly #options: RebooterOptions;
-  /** The last request. `since` identifies its permission, and `retryAt` is by the boot clock. */
+  /** The last reboot request. `since` identifies its permission, and `retryAt` is monotonic. */
   #last: { readonly since: number; readonly retryAt: number } | null = null;
 
   constructor(options: RebooterOptions) {
@@ -44,7 +44,7 @@ export class Rebooter {
   }
 
   /** @throws if etcd or the system does not answer; no reboot is requested after that */
-  async follow(permission: Permission | null): Promise<void> {
+  async follow(permission: RebootPermission | null): Promise<void> {
     const { state, clients, clock, log } = this.#options;
     if (permission === null) {
       this.#last = null;
@@ -53,11 +53,11 @@ export class Rebooter {
     const { since, origin } = permission.task;
     if (this.#last?.since === since && clock.monotonic() < this.#last.retryAt) return;
     if (!(await this.#mayReboot(permission))) return;
-    // `goesDown` comes first, or the leader would withdraw the permission when the copies leave.
-    // After a wait for clients, etcd confirms it once more.
+    // Set `goesDown` before draining clients, or the leader would withdraw the permission when the
+    // copies stop serving. After waiting for clients, confirm the permission in etcd again.
     if (state.notes.goesDown && !clients.mayGoDown()) return;
     if (!(await this.#confirm(permission)) || !clients.mayGoDown()) return;
-    // A run may have begun while etcd was asked.
+    // A `musterctl run` command may have started during the call to etcd.
     if (this.#runs().length > 0) return;
     log.info({ by: origin.by }, 'rebooting this machine');
     const failure = await this.#request();
@@ -72,22 +72,22 @@ export class Rebooter {
     return this.#options.runs?.() ?? [];
   }
 
-  async #confirm({ revision }: Permission): Promise<boolean> {
+  async #confirm({ revision }: RebootPermission): Promise<boolean> {
     const { state, log } = this.#options;
     try {
       return await state.goDown(revision);
     } catch (error) {
-      log.debug({ reason: phrase(error) }, 'etcd has not confirmed the permission to reboot');
+      log.debug({ reason: toShortLine(error) }, 'etcd has not confirmed the permission to reboot');
       throw error;
     }
   }
 
-  async #mayReboot(permission: Permission): Promise<boolean> {
+  async #mayReboot(permission: RebootPermission): Promise<boolean> {
     const { state, host, agent, clock } = this.#options;
     try {
       if (await host.isGoingDown()) return false;
       const blockers = [...(await host.blockers()), ...this.#runs()];
-      const reason = reasonToStayUp(permission, {
+      const reason = findRebootBlocker(permission, {
         ...agent.snapshot(),
         now: clock.now(),
         blockers,
@@ -96,13 +96,13 @@ export class Rebooter {
       return reason === null;
     } catch (error) {
       state.found({
-        staysUp: `it cannot tell whether anything blocks the shutdown: ${phrase(error)}`,
+        staysUp: `it cannot tell whether anything blocks the shutdown: ${toShortLine(error)}`,
       });
       throw error;
     }
   }
 
-  /** Takes `goesDown` back only when systemd and logind say that no shutdown is under way. */
+  /** Clears `goesDown`, but only if systemd and logind say that no shutdown is under way. */
   async #stayUp(staysUp: string | null): Promise<void> {
     const { state, host, clients } = this.#options;
     if (state.notes.goesDown && (await host.isGoingDown())) return;
@@ -120,7 +120,7 @@ export class Rebooter {
       await host.reboot();
       return null;
     } catch (error) {
-      return { text: phrase(error), isCertain: error instanceof SystemdRefusedError };
+      return { text: toShortLine(error), isCertain: error instanceof SystemdRefusedError };
     }
   }
 }

@@ -2,30 +2,30 @@ import { Socket } from 'node:net';
 import { formatTimeSpan } from '@muster/core';
 import type { Environment } from '@muster/host';
 import { startProgram } from '@muster/systemd';
-import { phrase } from './phrase.ts';
+import { toShortLine } from './phrase.ts';
 
-export interface CommandEnd {
-  /** null: it did not end by itself. */
+export interface ShellCommandResult {
+  /** The exit status. Null if the command was killed, timed out or could not be started. */
   readonly status: number | null;
-  /** How it ended, as a phrase that follows the name of the command. */
+  /** How the command ended, as words that can follow its name, such as "ended with status 1". */
   readonly text: string;
 }
 
-/** A process that the command has left behind may keep its error output open. */
+/** How long to wait for stderr to close after the exit. A leftover child may keep it open. */
 const outputWaitMs = 100;
-/** A message may arrive in pieces. Only its beginning is shown, so later ones are not kept. */
+/** Limits the collected stderr. Only its beginning is shown anyway. */
 const maxOutput = 4096;
 
 /**
- * Runs a command of the configuration, and kills it with its children after `timeoutMs`. musterd can
- * end while it runs. Never rejects.
+ * Runs a configured shell command, and kills it with its children after `timeoutMs`. The command
+ * does not keep musterd from exiting. Never rejects.
  */
 export function runShellCommand(
   command: string,
   timeoutMs: number,
   env: Environment,
-): Promise<CommandEnd> {
-  return new Promise<CommandEnd>((resolve, reject) => {
+): Promise<ShellCommandResult> {
+  return new Promise<ShellCommandResult>((resolve, reject) => {
     const child = startProgram(['/bin/sh', '-c', command], {
       env,
       detached: true,
@@ -47,19 +47,19 @@ export function runShellCommand(
       clearTimeout(timer);
       const how = `ended with ${signal ?? `status ${status}`}`;
       const end = (): void => {
-        const said = phrase(output);
+        const said = toShortLine(output);
         resolve({ status, text: said === '' ? how : `${how}: ${said}` });
       };
       child.on('close', end);
       setTimeout(end, outputWaitMs).unref();
     });
-  }).catch((error: unknown) => ({ status: null, text: `could not be started: ${phrase(error)}` }));
+  }).catch((error: unknown) => ({ status: null, text: `could not be started: ${toShortLine(error)}` }));
 }
 
 function killGroup(pid: number): void {
   try {
     process.kill(-pid, 'SIGKILL');
   } catch {
-    // It has just ended.
+    // The process group has already exited.
   }
 }

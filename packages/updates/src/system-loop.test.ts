@@ -4,7 +4,7 @@ import { VirtualClock } from '@muster/core/testing';
 import { MemoryLeaseStore, MemoryStore, openFakeRegistry } from '@muster/registry';
 import type { Inhibitor } from '@muster/systemd';
 import type { BootNotes } from './boot-notes.ts';
-import type { CommandEnd } from './shell-command.ts';
+import type { ShellCommandResult } from './shell-command.ts';
 import { SystemLoop } from './system-loop.ts';
 import { SystemState } from './system-state.ts';
 
@@ -37,7 +37,7 @@ class TestMachine {
   runs = (): Inhibitor[] => [];
   hasFile = false;
   staged: string | null = null;
-  needed: CommandEnd | null = null;
+  needed: ShellCommandResult | null = null;
   blockers: Inhibitor[] = [];
   isGoingDown = false;
   failure: Error | null = null;

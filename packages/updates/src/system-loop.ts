@@ -1,17 +1,17 @@
 import { ReconcileLoop, StoreUnavailableError } from '@muster/core';
 import type { AgentRegistry, Maintenance, Systemd } from '@muster/core';
 import type { HostSystem } from '@muster/systemd';
-import { permissionIn } from './permission.ts';
-import { watchNeed } from './reboot-need.ts';
-import type { Need, NeedSources } from './reboot-need.ts';
+import { rebootPermissionOf } from './permission.ts';
+import { watchRebootNeed } from './reboot-need.ts';
+import type { RebootNeedReport, RebootNeedSources } from './reboot-need.ts';
 import { Rebooter } from './rebooter.ts';
 import type { RebooterOptions } from './rebooter.ts';
 
-export interface SystemLoopOptions extends RebooterOptions, NeedSources {
+export interface RebootControllerOptions extends RebooterOptions, RebootNeedSources {
   readonly host: HostSystem;
   readonly agent: Pick<AgentRegistry, 'snapshot' | 'onChange'>;
   readonly systemd: Pick<Systemd, 'files'>;
-  /** See `Registry.maintenance`. */
+  /** Returns this machine's maintenance record, which contains its reboot task, or null. */
   readonly maintenance: () => Maintenance | null;
   readonly localMembers: () => Promise<readonly string[]>;
 }
@@ -19,17 +19,17 @@ export interface SystemLoopOptions extends RebooterOptions, NeedSources {
 /** The pause between two passes, with and without a reboot task. */
 const resyncMs = { busy: 1000, idle: 60_000 };
 const membersMaxAgeMs = 30_000;
-/** Keeps the presence small. A socket can leave a failed unit behind for each connection. */
+/** Keeps the machine's record small. A socket can leave a failed unit for each connection. */
 const maxFailedUnits = 200;
 
-/** The machine's part in reboots: it reports on its system, and follows its task. */
+/** Reports the state of the operating system to the leader, and carries out its reboot task. */
 export class SystemLoop {
-  readonly #options: SystemLoopOptions;
+  readonly #options: RebootControllerOptions;
   readonly #loop: ReconcileLoop;
   readonly #rebooter: Rebooter;
   #membersReadAt = -Infinity;
 
-  constructor(options: SystemLoopOptions) {
+  constructor(options: RebootControllerOptions) {
     const { clock, log } = options;
     this.#options = options;
     this.#rebooter = new Rebooter(options);
@@ -50,15 +50,15 @@ export class SystemLoop {
   async run(signal: AbortSignal): Promise<void> {
     const { agent, state } = this.#options;
     const unsubscribe = agent.onChange(() => this.#loop.kick());
-    const onChange = (need: Need): void => this.#onNeed(need);
+    const onChange = (need: RebootNeedReport): void => this.#onNeed(need);
     await Promise.all([
-      watchNeed({ ...this.#options, known: state.notes.need, onChange }, signal),
+      watchRebootNeed({ ...this.#options, known: state.notes.need, onChange }, signal),
       this.#loop.run(signal),
     ]);
     unsubscribe();
   }
 
-  #onNeed(need: Need): void {
+  #onNeed(need: RebootNeedReport): void {
     const { state, clock, log } = this.#options;
     const isNeeded = need.rebootNeed === 'yes';
     if (isNeeded) log.info({ ...need }, 'this machine needs a reboot');
@@ -79,20 +79,20 @@ export class SystemLoop {
     try {
       state.found({ failedUnits: hasTask ? await this.#failedUnits() : null });
     } catch (error) {
-      // With the old list, a machine whose systemd hangs would pass its check.
+      // Clear the stale list, or a machine whose systemd hangs would pass the check after a reboot.
       state.found({ failedUnits: null });
       throw error;
     }
     if (hasTask || state.notes.need?.rebootNeed === 'yes') await this.#readMembers();
     else state.found({ etcdMembers: null });
-    await this.#rebooter.follow(permissionIn(maintenance(), state.notes.bootId));
+    await this.#rebooter.follow(rebootPermissionOf(maintenance(), state.notes.bootId));
   }
 
   async #readMembers(): Promise<void> {
     const { state, clock, localMembers } = this.#options;
     const isFresh = clock.monotonic() - this.#membersReadAt < membersMaxAgeMs;
     if (isFresh && state.findings.etcdMembers !== null) return;
-    // If the read fails, a list that is already known serves until the next one is due.
+    // Set the time first, so that after a failed read the cached list is used until the next poll.
     this.#membersReadAt = clock.monotonic();
     state.found({ etcdMembers: await localMembers() });
   }

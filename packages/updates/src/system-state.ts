@@ -4,7 +4,7 @@ import type { StateFile } from '@muster/host';
 import type { SystemReporter } from '@muster/registry';
 import type { BootNotes } from './boot-notes.ts';
 
-/** The facts that each musterd finds out anew. null: it is not known, or does not apply. */
+/** The facts that are not saved across restarts. Each is null if unknown or not applicable. */
 interface Findings {
   readonly bootedAt: number | null;
   readonly staysUp: string | null;
@@ -12,9 +12,9 @@ interface Findings {
   readonly failedUnits: readonly string[] | null;
 }
 
-export interface SystemStateOptions {
+interface OsStateReporterOptions {
   readonly bootId: string;
-  /** As in `MachineSystem`. */
+  /** The release of the running kernel, as `uname -r` prints it. */
   readonly kernel: string;
   readonly file: Pick<StateFile<BootNotes>, 'load' | 'save'>;
   readonly readVersion: () => Promise<string | null>;
@@ -22,13 +22,13 @@ export interface SystemStateOptions {
   readonly log: Log;
 }
 
-/** The known state of the machine's system. Each change is published. */
+/** Holds the state of the operating system, and publishes each change in the machine's record. */
 export class SystemState {
-  readonly #options: SystemStateOptions;
+  readonly #options: OsStateReporterOptions;
   #notes: BootNotes;
   #findings: Findings = { bootedAt: null, staysUp: null, etcdMembers: null, failedUnits: null };
 
-  constructor(options: SystemStateOptions) {
+  constructor(options: OsStateReporterOptions) {
     this.#options = options;
     this.#notes = {
       bootId: options.bootId,
@@ -47,7 +47,7 @@ export class SystemState {
     return this.#findings;
   }
 
-  /** Has to end before the machine registers, or `goesDown` would be missing. Never rejects. */
+  /** Loads the saved state. Await it before registering, or `goesDown` is lost. Never rejects. */
   async restore(): Promise<void> {
     const { file, bootId, readVersion, reporter, log } = this.#options;
     const warn = (err: unknown): null => {
@@ -60,7 +60,10 @@ export class SystemState {
     reporter.report(this.#system());
   }
 
-  /** Never rejects: a full /run must not prevent the reboot that empties it. */
+  /**
+   * Saves and publishes a change. Never rejects: a full /run must not prevent the reboot that
+   * empties it.
+   */
   async note(change: Partial<BootNotes>): Promise<void> {
     const { file, reporter, log } = this.#options;
     const notes = { ...this.#notes, ...change };
@@ -79,7 +82,7 @@ export class SystemState {
     this.#options.reporter.report(this.#system());
   }
 
-  /** See `SystemReporter.goDown`. */
+  /** Sets `goesDown` in etcd if the permission still has this revision. Returns whether it did. */
   async goDown(permission: Revision): Promise<boolean> {
     const { staysUp: _staysUp, ...system } = this.#system();
     if (!(await this.#options.reporter.goDown(system, permission))) return false;

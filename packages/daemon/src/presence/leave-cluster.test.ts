@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import type { CheckpointStore } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { FakeSystemd } from '@muster/systemd';
-import { leaveCluster, untilClientsLeft, untilMayEnd } from './leave-cluster.ts';
+import { announceDeparture, waitForClientsOnLeave, waitForUnitsOnShutdown } from './leave-cluster.ts';
 import { writeMembership } from '../../../host/src/state-files/membership-file.ts';
 
-type Leaving = Parameters<typeof leaveCluster>[0];
+type Leaving = Parameters<typeof announceDeparture>[0];
 
 const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
@@ -43,7 +43,7 @@ async function setUp(config: { dev?: boolean; hasNoBus?: boolean } = {}) {
   } as unknown as Leaving;
   const stopDeadline = { extend: () => {} };
   const end = async (): Promise<void> => {
-    await leaveCluster(leaving, await untilMayEnd({ clock, stopDeadline }, leaving));
+    await announceDeparture(leaving, await waitForUnitsOnShutdown({ clock, stopDeadline }, leaving));
     calls.push('ends');
   };
   return { clock, systemd, calls, end };
@@ -149,7 +149,7 @@ test.each([
   let questions = 0;
   const clock = { now: () => 0, monotonic: () => 0, sleep: () => Promise.resolve() };
   const clients = { mayGoDown: () => (questions += 1) === 3 };
-  await untilClientsLeft({ clock, stopDeadline: { extend: () => {} } }, clients, { state });
+  await waitForClientsOnLeave({ clock, stopDeadline: { extend: () => {} } }, clients, { state });
   await rm(state, { recursive: true });
   expect(questions).toBe(expected);
 });

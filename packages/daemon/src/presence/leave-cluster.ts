@@ -18,9 +18,9 @@ interface Leaving {
 }
 
 /**
- * The time limits for systemd's answer whether the machine shuts down. Without an answer musterd
- * assumes that only itself is stopped. A systemd that is busy with a shutdown was seen to take 2 s.
- * A message bus that is gone refuses at once, which has the shorter limit.
+ * How long musterd keeps asking systemd whether the machine is shutting down. Without a response it
+ * assumes that only musterd is being stopped. A systemd that is busy with a shutdown was seen to
+ * take 2 s. The shorter timeout applies if calls fail at once, as when the message bus is gone.
  */
 const answerLimitMs = { slow: 15_000, refused: 3_000 };
 const extendEveryMs = 1_000;
@@ -31,13 +31,13 @@ interface Clocks {
 }
 
 /**
- * Runs when musterd is told to stop. If the machine shuts down, this waits until its units have
- * ended. Until then the agent reports their states, and the lease keeps the leader from starting
- * them elsewhere.
+ * Called when musterd is told to stop. If the machine is shutting down, this waits until its units
+ * have stopped. Meanwhile the agent reports their states, and the lease keeps the leader from
+ * starting them elsewhere.
  * @returns `cancelled` also if only musterd is stopped
  */
-export async function untilMayEnd(parts: Clocks, leaving: Leaving): Promise<ShutdownEnd> {
-  // etcd ends together with this musterd, so no other machine can take the units.
+export async function waitForUnitsOnShutdown(parts: Clocks, leaving: Leaving): Promise<ShutdownEnd> {
+  // With --dev, etcd stops together with musterd, so no other machine can take over the units.
   if (leaving.config.dev) return 'cancelled';
   // After `poweroff --force`, PID 1 kills all processes and answers no more requests.
   if (readFileSync('/proc/1/comm', 'utf8').startsWith('systemd-shutdow')) return 'unknown';
@@ -63,10 +63,10 @@ export async function untilMayEnd(parts: Clocks, leaving: Leaving): Promise<Shut
 }
 
 /**
- * Runs when musterd is told to stop. If that is for `musterctl leave`, which stops the remaining
- * units next, this waits until their clients have left. Never rejects.
+ * Called when musterd is told to stop. During `musterctl leave`, which stops the remaining units
+ * next, this waits until clients are no longer sent to them. Never rejects.
  */
-export async function untilClientsLeft(
+export async function waitForClientsOnLeave(
   { clock, stopDeadline }: Clocks,
   clients: Pick<Agent['leaving'], 'mayGoDown'>,
   config: Pick<Config, 'state'>,
@@ -80,7 +80,7 @@ export async function untilClientsLeft(
   }
 }
 
-/** Asks systemd for more time, so that it does not kill musterd while it waits. */
+/** Keeps extending the stop timeout, so that systemd does not kill musterd while it waits. */
 async function keepExtending(
   { clock, stopDeadline }: Clocks,
   status: { readonly text: string },
@@ -94,8 +94,8 @@ async function keepExtending(
 }
 
 /**
- * Repeats the request until systemd answers. To assume "no" too early would keep the units of this
- * machine down for the whole `agent.away`.
+ * Retries until systemd responds or the timeout passes. Assuming "no" too early would keep the
+ * units of this machine down for the whole `agent.away`.
  */
 async function isShuttingDown({ clock }: Clocks, systemd: Systemd): Promise<boolean> {
   const never = new AbortController().signal;
@@ -133,22 +133,22 @@ async function removeEndedCheckpoints(
 }
 
 /** Tells the cluster whether the units run on or have ended. Never rejects. */
-export async function leaveCluster(
+export async function announceDeparture(
   { agent, registry, config, log }: Leaving,
   end: ShutdownEnd,
 ): Promise<void> {
-  // Units may still be active. The leader starts them elsewhere when the lease has expired.
+  // Units may still be running, so announce nothing. The leader moves them when the lease expires.
   if (registry.agent.session() === null || end === 'unknown') return;
   try {
     if (end === 'cancelled') return await registry.presence.park(config.agent.awaySeconds);
-    // The message bus may be gone already. The hand-over below works without it.
+    // The message bus may be gone already. The handover below does not need it.
     await agent.report().catch((err: unknown) => {
       log.debug({ err }, 'cannot report how the last units have ended');
     });
     await registry.presence.handOver();
     log.info({}, 'all units have ended here and may be started elsewhere');
   } catch (err) {
-    // With the error itself, the line would be left out while etcd is away.
+    // Log only the message, because lines with this error are muted during an outage of etcd.
     const reason = messageOf(err);
     log.warn(
       { reason },

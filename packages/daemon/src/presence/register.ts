@@ -3,7 +3,7 @@ import type { Clock, Log } from '@muster/core';
 import type { MachineFacts, RegisterOptions, Registry } from '@muster/registry';
 import type { Admission } from '@muster/servers';
 
-export interface RegisterPlan {
+interface RegistrationOptions {
   readonly presence: Pick<Registry['presence'], 'register'>;
   /** Returns the current record of this machine. */
   readonly machine: () => MachineFacts;
@@ -13,7 +13,7 @@ export interface RegisterPlan {
   readonly log: Log;
   /** Called when another machine with the same machine-id is alive. Never rejects. */
   readonly onDuplicate: () => Promise<void>;
-  /** Called when a refused machine is registered after all. Never rejects. */
+  /** Called when a machine that was refused has now been registered. Never rejects. */
   readonly onAccepted: () => Promise<void>;
   /** Called when this process cannot register the machine any more. */
   readonly fail: (error: unknown) => void;
@@ -22,11 +22,11 @@ export interface RegisterPlan {
 const retryMs = 10_000;
 
 /**
- * Registers this machine. While another machine with the same machine-id is alive, this one counts
- * as refused, and the attempt is repeated. If the machine is refused after its registration,
- * musterd has to be restarted. Never rejects.
+ * Registers this machine. While another machine with the same machine-id is alive, this one is
+ * marked as refused and keeps retrying. If the machine is refused after its registration, musterd
+ * has to be restarted. Never rejects.
  */
-export async function registerMachine(plan: RegisterPlan, signal: AbortSignal): Promise<void> {
+export async function registerMachine(plan: RegistrationOptions, signal: AbortSignal): Promise<void> {
   const { presence, admission, clock, log, onDuplicate, fail } = plan;
   const onRefused = async (error: unknown): Promise<void> => {
     if (error instanceof DuplicateMachineError) await onDuplicate();

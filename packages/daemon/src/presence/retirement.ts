@@ -9,13 +9,13 @@ import type {
 } from '@muster/core';
 import { untilAborted } from '@muster/core';
 
-/** The data about the cluster that a retirement needs. */
+/** The part of the cluster view that tells which machine leads. */
 interface LeaderView {
   snapshot(): { readonly leader: Leader | null };
   close(): Promise<void>;
 }
 
-export interface RetirementOptions {
+interface RetirementOptions {
   readonly registry: AgentRegistry;
   readonly systemd: Pick<Systemd, 'files'>;
   readonly checkpoints: Pick<CheckpointStore, 'load'>;
@@ -25,10 +25,7 @@ export interface RetirementOptions {
 }
 
 const checkEveryMs = 500;
-/**
- * If the leader moves no unit for this time, it runs an older version that does not know about
- * retirement.
- */
+/** A leader that moves no unit for this long is assumed to be too old to support retirement. */
 const leaderTimeoutMs = 30_000;
 
 /**
@@ -41,18 +38,18 @@ const leaderTimeoutMs = 30_000;
  * Nothing is stopped while etcd does not answer or no machine leads. After a crash, the next
  * musterd begins again.
  */
-export class Retirement {
+export class MachineRetirement {
   readonly #options: RetirementOptions;
   readonly #requested = new AbortController();
   #isWithdrawn = false;
-  /** The last snapshot and the one derived from it. The agent compares snapshots by identity. */
+  /** Caches the snapshot without assignments, because the agent compares snapshots by identity. */
   #last: { readonly source: AgentSnapshot; readonly derived: AgentSnapshot } | null = null;
 
   constructor(options: RetirementOptions) {
     this.#options = options;
   }
 
-  /** true when no unit of muster is left on this machine. */
+  /** True when no unit of muster is left on this machine. */
   isOver = false;
 
   begin(): void {
@@ -60,8 +57,8 @@ export class Retirement {
   }
 
   /**
-   * Returns the registry for the agent. From a certain point on it contains no assignments, so that
-   * the agent stops all units.
+   * Returns the registry for the agent. Once the leader has moved the units away or has timed out,
+   * it shows no assignments, so that the agent stops all units.
    */
   agentRegistry(): AgentRegistry {
     const { registry } = this.#options;
@@ -122,7 +119,7 @@ export class Retirement {
     await view?.close();
   }
 
-  /** The agent removes the file and the checkpoint of a unit when the unit has ended. */
+  /** Whether all units are gone. The agent removes a unit's file and checkpoint once it stops. */
   async #isEmpty(): Promise<boolean> {
     const { systemd, checkpoints, log } = this.#options;
     try {
@@ -137,7 +134,7 @@ export class Retirement {
     const source = this.#options.registry.snapshot();
     if (!this.#isWithdrawn) return source;
     if (this.#last?.source !== source) {
-      // Kept units have to end as well.
+      // Units that were kept after a restore have to stop as well.
       const { keepsUnits: _, ...rest } = source;
       this.#last = { source, derived: { ...rest, assignments: [] } };
     }
@@ -146,8 +143,8 @@ export class Retirement {
 }
 
 /**
- * Returns a text that changes when the leader changes or makes progress. null means that there is
- * nothing to wait for: no machine leads, or all units are already leaving.
+ * Returns a fingerprint that changes when the leader changes or moves a unit. Null if the timeout
+ * should not run, because no machine leads or all units are already leaving.
  */
 function progressOf(
   leader: Leader | null,

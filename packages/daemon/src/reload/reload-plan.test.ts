@@ -1,14 +1,14 @@
-import type { Flags } from '../../../host/src/config/resolve-config.ts';
+import type { DaemonFlags } from '../../../host/src/config/resolve-config.ts';
 import { configKeyNames } from '../../../host/src/config/config-keys.ts';
 import type { ConfigKey } from '../../../host/src/config/config-keys.ts';
 import type { Config } from '../../../host/src/config/config-model.ts';
-import { planReload, restartKeys } from './reload-plan.ts';
+import { planReload, keysNeedingRestart } from './reload-plan.ts';
 import { resolveConfig } from '../../../host/src/config/resolve-config.ts';
 
-const noFlags: Flags = { config: null, dev: false, user: false, state: null, acceptStore: false };
+const noFlags: DaemonFlags = { config: null, dev: false, user: false, state: null, acceptStore: false };
 
 /** Reads a configuration from flags, environment and these lines of the file. */
-function read(text: string, flags: Partial<Flags> = {}): Config {
+function read(text: string, flags: Partial<DaemonFlags> = {}): Config {
   const { config, problems } = resolveConfig({
     flags: { ...noFlags, ...flags },
     env: { XDG_RUNTIME_DIR: '/run/user/1' },
@@ -142,5 +142,5 @@ test('flags from the start keep their precedence', () => {
 });
 
 test('all keys that need a restart exist', () => {
-  expect(configKeyNames.filter((key) => restartKeys.has(key))).toEqual([...restartKeys]);
+  expect(configKeyNames.filter((key) => keysNeedingRestart.has(key))).toEqual([...keysNeedingRestart]);
 });

@@ -4,7 +4,7 @@ import { configKeyNames } from '@muster/host';
 import type { Config, ConfigKey, ListenAddress } from '@muster/host';
 
 /** The effect of a reload on a running musterd. */
-export interface ReloadPlan {
+interface ReloadPlan {
   /** The new configuration, but with the old values of keys that need a restart. */
   readonly config: Config;
   /** The keys whose new values apply at once, in the order of the documentation. */
@@ -14,10 +14,10 @@ export interface ReloadPlan {
 }
 
 /**
- * The keys that need a restart. They determine connections, leases or directories that cannot be
- * replaced while musterd runs.
+ * The keys whose changes need a restart of musterd. They determine connections, leases or
+ * directories that cannot be replaced while musterd runs.
  */
-export const restartKeys: ReadonlySet<ConfigKey> = new Set<ConfigKey>([
+export const keysNeedingRestart: ReadonlySet<ConfigKey> = new Set<ConfigKey>([
   'etcd.endpoints',
   'etcd.prefix',
   'etcd.tls.ca',
@@ -77,7 +77,7 @@ export function planReload(running: Config, next: Config): ReloadPlan {
   return {
     config,
     changed: differ(running, config),
-    waiting: differ(config, next).filter((key) => restartKeys.has(key)),
+    waiting: differ(config, next).filter((key) => keysNeedingRestart.has(key)),
   };
 }
 
@@ -88,12 +88,12 @@ export function planReload(running: Config, next: Config): ReloadPlan {
 function merge(running: Config, next: Config): Config {
   const { dev, state, runtime, scheduler } = running;
   const { prefix, tls } = running.etcd;
-  // A member follows its servers by itself.
+  // With muster's own etcd, musterd switches to new endpoints without a restart.
   const { endpoints } = running.membership?.etcd === null ? next.etcd : running.etcd;
   const { manager } = running.agent;
   // An agent can be turned off at any time, but turned on only by a restart.
   const enabled = running.agent.enabled && next.agent.enabled;
-  // Its default depends on the manager.
+  // The default of `machine.hosts` depends on `agent.manager`, which needs a restart.
   const { hosts } = manager === next.agent.manager ? next.machine : running.machine;
   return {
     ...next,
@@ -108,7 +108,7 @@ function merge(running: Config, next: Config): Config {
   };
 }
 
-/** Until a restart, sockets in the runtime directory stay in the old one, as the directory does. */
+/** A change of `runtime` needs a restart, so this maps sockets in the new directory to the old. */
 function keepInDirectory(
   runtime: string,
   nextRuntime: string,

@@ -1,7 +1,7 @@
 /**
  * Collects requests to reload the configuration. They may arrive before the daemon is ready, or
- * during another reload. Reloads never overlap, and all requests that arrive during one lead to one
- * more.
+ * during another reload. Reloads never overlap, and all requests that arrive during a reload are
+ * merged into one further reload.
  */
 export class ReloadRequests {
   #isRequested = false;
@@ -9,7 +9,7 @@ export class ReloadRequests {
   #serving: Promise<void> = Promise.resolve();
   #isServing = false;
 
-  /** Requests a reload that reads the configuration as it is now or later. */
+  /** Requests a reload. It will read the configuration after this call, never before. */
   request(): void {
     this.#isRequested = true;
     if (this.#isServing || this.#serve === null) return;
@@ -17,13 +17,13 @@ export class ReloadRequests {
     this.#serving = this.#run();
   }
 
-  /** Starts to serve requests, including an earlier one. @param reload - must not reject */
+  /** Starts to serve requests, including a pending one. @param reload - must not reject */
   serveWith(reload: () => Promise<void>): void {
     this.#serve = reload;
     if (this.#isRequested) this.request();
   }
 
-  /** Serves no more requests. Resolves when the current reload has ended. */
+  /** Stops serving requests. Resolves when the current reload has ended. */
   async end(): Promise<void> {
     this.#serve = null;
     await this.#serving;

@@ -3,7 +3,7 @@ import type { MachineFacts } from '@muster/registry';
 import { ConfigError } from '../../../host/src/config/config.ts';
 import type { Config } from '../../../host/src/config/config-model.ts';
 import { createLog } from '../../../telemetry/src/log.ts';
-import { reload } from './reload.ts';
+import { reloadConfig } from './reload.ts';
 import type { ReloadOptions } from './reload.ts';
 import { resolveConfig } from '../../../host/src/config/resolve-config.ts';
 
@@ -63,7 +63,7 @@ class Daemon {
       log: createLog('info', { write: (line) => void this.lines.push(JSON.parse(line)) }),
       onEnd: (result, waiting) => void this.did.push(`${result} ${waiting}`),
     };
-    return reload(options);
+    return reloadConfig(options);
   }
 }
 

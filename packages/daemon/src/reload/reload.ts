@@ -1,5 +1,5 @@
 import type { Capacity, Log } from '@muster/core';
-import { ConfigError, usableAddress } from '@muster/host';
+import { ConfigError, addressUnlessLost } from '@muster/host';
 import type { Config, RunningConfig } from '@muster/host';
 import type { MachineFacts } from '@muster/registry';
 import { planReload } from './reload-plan.ts';
@@ -22,7 +22,7 @@ export interface ReloadTargets {
    * @returns the URL for other machines at `address`; null if they cannot reach this API
    */
   readonly listen: (config: Config, address: string | null) => Promise<string | null>;
-  /** Applies all other values. It must not fail, and has no effect on values that are the same. */
+  /** Applies all other values. It must not fail, and must ignore unchanged values. */
   readonly apply: (config: Config) => void;
   /** Publishes the machine's record to the cluster and to its units. Never rejects. */
   readonly publish: (machine: MachineFacts) => Promise<void>;
@@ -42,16 +42,16 @@ export interface ReloadOptions {
  * which these are. Steps that can fail come first, so a failed reload changes nothing. Never
  * rejects.
  */
-export async function reload(options: ReloadOptions): Promise<void> {
+export async function reloadConfig(options: ReloadOptions): Promise<void> {
   const { running, sources, targets, log, onEnd } = options;
   try {
     const next = await sources.config();
-    // The API has to check certificates as the role demands with which it was started.
+    // The API has to check certificates according to the role with which it was started.
     if (next.membership?.role !== running.config.membership?.role) {
       throw new ConfigError(['this machine has joined or left a cluster; restart musterd']);
     }
     const { config, changed, waiting } = planReload(running.config, next);
-    const address = await sources.address(usableAddress(config.machine.address, running.machine));
+    const address = await sources.address(addressUnlessLost(config.machine.address, running.machine));
     const capacity = await sources.capacity(config);
     const apiUrl = await targets.listen(config, address);
     running.config = config;

@@ -1,4 +1,4 @@
-import { forgetInheritedSockets, handedDescriptors, socketPaths } from './inherited-sockets.ts';
+import { forgetInheritedSockets, parseListenFds, parseUnixSocketPaths } from './inherited-sockets.ts';
 
 test.each([
   ['nothing', {}, []],
@@ -22,11 +22,11 @@ test.each([
     ],
   ],
 ])('reads an environment with %s', (_, env, expected) => {
-  expect(handedDescriptors(env, 7)).toEqual(expected);
+  expect(parseListenFds(env, 7)).toEqual(expected);
 });
 
 test.each(['', 'three', '-1', '1.5', '99999'])('refuses %p as the number of sockets', (count) => {
-  expect(() => handedDescriptors({ LISTEN_PID: '7', LISTEN_FDS: count }, 7)).toThrow(
+  expect(() => parseListenFds({ LISTEN_PID: '7', LISTEN_FDS: count }, 7)).toThrow(
     `LISTEN_FDS is "${count}" where the number of sockets belongs`,
   );
 });
@@ -44,7 +44,7 @@ test("reads the paths of sockets from the kernel's table", () => {
 0000000025f8c2a1: 00000002 00000000 00010000 0001 01  7003 @abstract
 00000000aa000001: 00000002 00000000 00010000 0001 01   441 /run/a b.sock
 `;
-  expect([...socketPaths(table)]).toEqual([
+  expect([...parseUnixSocketPaths(table)]).toEqual([
     ['19842', '/run/muster/muster.sock'],
     ['441', '/run/a b.sock'],
   ]);

@@ -18,9 +18,9 @@ const firstDescriptor = 3;
  * @throws {ActivationError}
  */
 export function inheritedSockets(env: Environment, pid: number): readonly InheritedSocket[] {
-  const handed = handedDescriptors(env, pid);
+  const handed = parseListenFds(env, pid);
   if (handed.length === 0) return [];
-  const paths = socketPaths(readFileSync('/proc/self/net/unix', 'utf8'));
+  const paths = parseUnixSocketPaths(readFileSync('/proc/self/net/unix', 'utf8'));
   return handed.map(({ fd, name }) => ({ fd, name, path: paths.get(inodeOf(fd, name)) ?? null }));
 }
 
@@ -29,8 +29,11 @@ export function forgetInheritedSockets(env: NodeJS.ProcessEnv): void {
   for (const name of ['LISTEN_PID', 'LISTEN_FDS', 'LISTEN_FDNAMES']) delete env[name];
 }
 
-/** Reads the descriptors from the environment, without checking them. @throws {ActivationError} */
-export function handedDescriptors(
+/**
+ * Parses `LISTEN_FDS` and its companions, without checking that the descriptors are open. @throws
+ * {ActivationError}
+ */
+export function parseListenFds(
   env: Environment,
   pid: number,
 ): readonly { readonly fd: number; readonly name: string }[] {
@@ -52,7 +55,7 @@ export function handedDescriptors(
  * Returns the paths of unix sockets by inode.
  * @param table - the contents of /proc/net/unix
  */
-export function socketPaths(table: string): ReadonlyMap<string, string> {
+export function parseUnixSocketPaths(table: string): ReadonlyMap<string, string> {
   const paths = new Map<string, string>();
   for (const line of table.split('\n').slice(1)) {
     const [, inode, path] = /^\S+: \S+ \S+ \S+ \S+ \S+ +(\d+) (\/.*)$/.exec(line) ?? [];

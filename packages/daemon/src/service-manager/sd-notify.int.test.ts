@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { startUserManager, noUserManagerReason } from '@muster/systemd/testing';
 import type { UserManager } from '@muster/systemd/testing';
 import { createClock } from '../../../host/src/runtime/clock.ts';
-import { machineEnvironment, MachineEnvFile } from '../../../host/src/machine/env-file.ts';
+import { formatMachineEnvFile, MachineEnvFile } from '../../../host/src/machine/env-file.ts';
 import { bundleScript } from '../../../host/src/testing/test-process.ts';
 
 const run = promisify(execFile);
@@ -156,7 +156,7 @@ function suite(): void {
     const file = new MachineEnvFile(manager.scratch);
     const odd = 'a "b" \\n \\ $HOME ${HOME} `x` # ; \' é %h\nnext line ';
     const machine = { id: '3d12', hostname: 'web-1', address: '10.0.0.5' };
-    await file.update(machineEnvironment({ ...machine, metadata: { odd, 'a.b': '1' } }, null));
+    await file.update(formatMachineEnvFile({ ...machine, metadata: { odd, 'a.b': '1' } }, null));
     const output = join(manager.scratch, 'printed');
     const unit = `[Service]\nType=oneshot\nEnvironmentFile=${file.path}\nExecStart=/usr/bin/env -0\nStandardOutput=truncate:${output}\n`;
     writeFileSync(join(manager.unitDirectory, 'env.service'), unit);

@@ -16,7 +16,7 @@ export interface SdNotifier {
    * runs.
    */
   ready(status: string): Promise<void>;
-  /** Reports that a reload has begun; `ready` ends it. */
+  /** Reports that a reload has begun. Call `ready` when it has finished. */
   reloading(): Promise<void>;
   /** Sets the status line of `systemctl status`. */
   status(text: string): Promise<void>;
@@ -78,8 +78,8 @@ export function createSdNotifier(options: {
 }
 
 /**
- * Returns a third of the watchdog timeout, so that one message may be late. null means that systemd
- * does not monitor this process.
+ * Returns the interval of watchdog messages: a third of the timeout, so that one may be late. Null
+ * if systemd does not monitor this process.
  */
 export function watchdogIntervalMs(env: Environment, pid: number): number | null {
   const allowedMs = Number(env['WATCHDOG_USEC'] ?? '0') / 1000;

@@ -17,15 +17,15 @@ export interface StatusFacts {
   /** The number of units that are assigned to this machine; null if it is unknown. */
   readonly units: number | null;
   /**
-   * The number of units that run by their assignments from before the boot, because etcd has not
-   * answered since then; null otherwise.
+   * The number of units started from cached assignments because etcd has not responded since the
+   * boot. Null if there was no such offline start.
    */
   readonly unitsWithoutStore: number | null;
   /** The reason why the cluster refuses this machine; null if it accepts it. */
   readonly refusal?: string | null;
-  /** As in `Machine`. */
+  /** The address with which this machine has joined, if it no longer has that address. */
   readonly lostAddress?: string | undefined;
-  /** true while units are leaving the machine, because `agent.enabled` is false. */
+  /** True while units are leaving the machine, because `agent.enabled` is false. */
   readonly isRetiring?: boolean;
 }
 
@@ -53,15 +53,15 @@ function countOf(units: number): string {
   return units === 1 ? '1 unit' : `${units} units`;
 }
 
-export interface StatusLineOptions {
+interface StatusLineOptions {
   readonly notifier: SdNotifier;
   readonly clock: Clock;
   readonly facts: () => StatusFacts;
 }
 
-/** The minimum time between two messages, because each one needs a process. */
+/** The minimum time between two messages, because each one starts a process. */
 const minIntervalMs = 5_000;
-/** A new number of units is reported when it has been the same for this long. */
+/** A changed number of units is reported only after it has been stable for this long. */
 const steadyMs = 1_000;
 
 /** Keeps the status line up to date. There is no polling: other parts call `changed`. */
@@ -77,7 +77,7 @@ export class StatusLine {
     this.#options = options;
   }
 
-  /** Returns the current line. The caller has to report it. */
+  /** Returns the current line and marks it as sent, so the caller has to send it to systemd. */
   text(): string {
     const facts = this.#options.facts();
     this.#reported = statusText(facts);
@@ -95,7 +95,7 @@ export class StatusLine {
     this.#closed.abort();
   }
 
-  /** Waits while only the number of units changes: a new process would delay their starts. */
+  /** Waits while only the unit count keeps changing, as running systemd-notify delays starts. */
   async #untilSteady(): Promise<void> {
     const { facts, clock } = this.#options;
     for (let units = this.#reportedUnits; units !== null && !this.#closed.signal.aborted;) {

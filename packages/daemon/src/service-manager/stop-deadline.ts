@@ -1,6 +1,6 @@
 import type { SdNotifier } from './sd-notify.ts';
 
-/** The time limit for a graceful stop. After that musterd exits, which is as safe as a crash. */
+/** The timeout for a graceful stop. After that musterd exits, which is as safe as a crash. */
 export const stopWithinMs = 5_000;
 /** The extra time that musterd requests from systemd, and how often it does so. */
 const extendByMs = 30_000;
@@ -23,7 +23,7 @@ export class StopDeadline {
     this.#timer = setTimeout(this.#onLate, stopWithinMs).unref();
   }
 
-  /** Restarts the time limit, here and in systemd. Has to be repeated before the time is over. */
+  /** Restarts the timeout, here and in systemd. Call it again before the timeout expires. */
   extend(status: string): void {
     this.#timer?.refresh();
     const now = performance.now();

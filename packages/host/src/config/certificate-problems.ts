@@ -2,7 +2,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import { messageOf } from '@muster/core';
-import { readLimited } from '../runtime/read-file.ts';
+import { readFileWithSizeLimit } from '../runtime/read-file.ts';
 import type { ConfigKey } from './config-keys.ts';
 import type { Config } from './config-model.ts';
 
@@ -10,9 +10,9 @@ const endLine = '-----END CERTIFICATE-----';
 
 /** Problems with certificates. Each is a sentence that names the key and its file. */
 export interface CertificateReport {
-  /** Other machines or etcd refuse this machine now. */
+  /** Problems for which other machines or etcd already refuse this machine. */
   readonly faults: readonly string[];
-  /** They will refuse it soon. */
+  /** Certificates that expire within 14 days. */
   readonly warnings: readonly string[];
 }
 
@@ -31,7 +31,8 @@ const usages = {
 /**
  * Checks certificates in the same way as other machines and etcd do. Files that cannot be read are
  * skipped, because `loadConfig` reports them.
- * @param host - the name or address of this machine for other daemons; null: it is not known
+ * @param host - the name or address of this machine that its certificate has to cover; null to skip
+ *   that check
  */
 export async function checkCertificates(
   { api, etcd }: Pick<Config, 'api' | 'etcd'>,
@@ -64,7 +65,7 @@ export async function checkCertificates(
   return { faults: check.faults, warnings: check.warnings };
 }
 
-/** Collects problems. A missing certificate is one, and its other checks are skipped. */
+/** Collects problems. A missing certificate is reported once, and its other checks are skipped. */
 class Check {
   readonly faults: string[] = [];
   readonly warnings: string[] = [];
@@ -77,7 +78,7 @@ class Check {
   async certificates(file: PemFile): Promise<readonly X509Certificate[]> {
     const text = await readText(file);
     if (text === null) return [];
-    // Each beginning behind the last end would be searched to the end of the text.
+    // Cut off after the last END line, or the regex takes quadratic time on unmatched BEGIN lines.
     const ended = text.slice(0, text.lastIndexOf(endLine) + endLine.length);
     const blocks = ended.match(/-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g);
     if (blocks === null) {
@@ -144,7 +145,7 @@ class Check {
       seen.add(each.fingerprint256);
       const isRoot = isIssuedBy(each, each);
       if (isRoot && authorities.some((a) => a.fingerprint256 === each.fingerprint256)) {
-        // `validity` has checked the certificate itself.
+        // Check the CA's dates. Those of the machine's own certificate are checked by `validity`.
         const problem = each === own ? null : this.#timeProblem(each);
         return problem === null ? undefined : this.#fault(ca, problem);
       }
@@ -197,7 +198,7 @@ function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): bool
 
 /** Returns null if the file cannot be read. */
 async function readText({ path }: PemFile): Promise<string | null> {
-  return path === '' ? null : readLimited(path).then(String, () => null);
+  return path === '' ? null : readFileWithSizeLimit(path).then(String, () => null);
 }
 
 function dateOf(time: string): string {

@@ -1,12 +1,12 @@
 import type { ConfigKey } from './config-keys.ts';
 import type { Config } from './config-model.ts';
-import type { Setting } from './config-sources.ts';
+import type { RawSetting } from './config-sources.ts';
 import { maxSocketPathBytes } from './config-values.ts';
 
 /** Finds values that are valid by themselves but contradict each other. */
-export function contradictions(
+export function findConfigContradictions(
   config: Config,
-  settings: ReadonlyMap<ConfigKey, Setting>,
+  settings: ReadonlyMap<ConfigKey, RawSetting>,
 ): readonly string[] {
   const problems: string[] = [];
   const report = (key: ConfigKey, problem: string): void => {

@@ -1,39 +1,42 @@
 import { closestWord } from '@muster/core';
 import {
-  amount,
-  cpus,
-  directoryPath,
-  duration,
+  byteAmountFormat,
+  cpuCountFormat,
+  directoryPathFormat,
+  durationFormat,
   endpoint,
-  filePath,
-  flag,
-  ipAddress,
-  keyPrefix,
-  listenAddress,
-  metadatum,
-  numberWithin,
-  oneOf,
-  orOff,
-  seconds,
-  shellCommand,
+  filePathFormat,
+  booleanFormat,
+  ipAddressFormat,
+  keyPrefixFormat,
+  listenAddressFormat,
+  metadataEntryFormat,
+  integerFormat,
+  enumFormat,
+  formatOrOff,
+  wholeSecondsFormat,
+  shellCommandFormat,
 } from './config-values.ts';
-import type { Form } from './config-values.ts';
+import type { ValueFormat } from './config-values.ts';
 
-/** Describes one key. `Value` is the type of its value in `Config`. */
+/** Describes one configuration key. `Value` is the type of its value in `Config`. */
 interface KeySpec<Value> {
   /** `text` is one value, `list` several, `map` names with values. */
   readonly kind: 'text' | 'list' | 'map';
   /** What a correct value looks like; completes the sentence "expected …". */
   readonly expected: string;
-  /** Written as in an environment variable. null: there is none, or it depends on the machine. */
+  /**
+   * The default in the syntax of an environment variable. Null if there is none or it depends on
+   * the machine.
+   */
   readonly default: string | null;
-  /** @param refuse - is called with each text that has another form */
+  /** Parses the configured texts, and calls `refuse` for each invalid one. */
   readonly read: (texts: readonly string[], refuse: (text: string) => void) => Value;
 }
 
-function one<T>(form: Form<T>, fallback: string): KeySpec<T>;
-function one<T>(form: Form<T>): KeySpec<T | null>;
-function one<T>({ expected, parse }: Form<T>, fallback?: string): KeySpec<T | null> {
+function one<T>(form: ValueFormat<T>, fallback: string): KeySpec<T>;
+function one<T>(form: ValueFormat<T>): KeySpec<T | null>;
+function one<T>({ expected, parse }: ValueFormat<T>, fallback?: string): KeySpec<T | null> {
   const ifWrong = fallback === undefined ? null : parse(fallback);
   return {
     kind: 'text',
@@ -49,7 +52,7 @@ function one<T>({ expected, parse }: Form<T>, fallback?: string): KeySpec<T | nu
 
 function several<T>(
   kind: 'list' | 'map',
-  { expected, parse }: Form<T>,
+  { expected, parse }: ValueFormat<T>,
   fallback: string | null = null,
 ): KeySpec<readonly T[]> {
   const read: KeySpec<readonly T[]>['read'] = (texts, refuse) =>
@@ -67,37 +70,37 @@ function several<T>(
  */
 export const configKeys = {
   'etcd.endpoints': several('list', endpoint, 'http://127.0.0.1:2379'),
-  'etcd.prefix': one(keyPrefix, '/muster'),
-  'etcd.compact': one(orOff(duration({ min: '1m', max: '720h', example: '1h' })), '1h'),
-  'etcd.tls.ca': one(filePath),
-  'etcd.tls.cert': one(filePath),
-  'etcd.tls.key': one(filePath),
-  'machine.address': one(ipAddress),
-  'machine.hosts': one(orOff(filePath)),
-  'machine.metadata': several('map', metadatum),
-  'machine.reserve.cpu': one(cpus, '0'),
-  'machine.reserve.memory': one(amount('512M or 10%')),
-  'machine.reserve.disk': one(amount('10G or 5%'), '5%'),
-  'machine.tasks': one(numberWithin(1, 999_999_999)),
-  'machine.ttl': one(seconds({ min: '4s', max: '10m', example: '8s' }), '8s'),
-  'agent.enabled': one(flag, 'true'),
-  'agent.poll': one(duration({ min: '100ms', max: '1m', example: '1s' }), '1s'),
-  'agent.away': one(seconds({ min: '1s', max: '24h', example: '10m' }), '10m'),
-  'agent.offline': one(orOff(duration({ min: '1s', max: '24h', example: '3m' })), '3m'),
-  'agent.manager': one(oneOf('system', 'user'), 'system'),
-  'scheduler.enabled': one(flag, 'true'),
-  'api.listen': several('list', listenAddress),
-  'api.insecure': one(flag, 'false'),
-  'api.tls.ca': one(filePath),
-  'api.tls.cert': one(filePath),
-  'api.tls.key': one(filePath),
-  'api.tokenlimit': one(numberWithin(1, 65_535), '100'),
-  'updates.needed': one(shellCommand),
-  'updates.reboot': one(shellCommand),
-  'backups.enabled': one(flag, 'true'),
-  'log.level': one(oneOf('debug', 'info', 'warn', 'error'), 'info'),
-  state: one(directoryPath),
-  runtime: one(directoryPath),
+  'etcd.prefix': one(keyPrefixFormat, '/muster'),
+  'etcd.compact': one(formatOrOff(durationFormat({ min: '1m', max: '720h', example: '1h' })), '1h'),
+  'etcd.tls.ca': one(filePathFormat),
+  'etcd.tls.cert': one(filePathFormat),
+  'etcd.tls.key': one(filePathFormat),
+  'machine.address': one(ipAddressFormat),
+  'machine.hosts': one(formatOrOff(filePathFormat)),
+  'machine.metadata': several('map', metadataEntryFormat),
+  'machine.reserve.cpu': one(cpuCountFormat, '0'),
+  'machine.reserve.memory': one(byteAmountFormat('512M or 10%')),
+  'machine.reserve.disk': one(byteAmountFormat('10G or 5%'), '5%'),
+  'machine.tasks': one(integerFormat(1, 999_999_999)),
+  'machine.ttl': one(wholeSecondsFormat({ min: '4s', max: '10m', example: '8s' }), '8s'),
+  'agent.enabled': one(booleanFormat, 'true'),
+  'agent.poll': one(durationFormat({ min: '100ms', max: '1m', example: '1s' }), '1s'),
+  'agent.away': one(wholeSecondsFormat({ min: '1s', max: '24h', example: '10m' }), '10m'),
+  'agent.offline': one(formatOrOff(durationFormat({ min: '1s', max: '24h', example: '3m' })), '3m'),
+  'agent.manager': one(enumFormat('system', 'user'), 'system'),
+  'scheduler.enabled': one(booleanFormat, 'true'),
+  'api.listen': several('list', listenAddressFormat),
+  'api.insecure': one(booleanFormat, 'false'),
+  'api.tls.ca': one(filePathFormat),
+  'api.tls.cert': one(filePathFormat),
+  'api.tls.key': one(filePathFormat),
+  'api.tokenlimit': one(integerFormat(1, 65_535), '100'),
+  'updates.needed': one(shellCommandFormat),
+  'updates.reboot': one(shellCommandFormat),
+  'backups.enabled': one(booleanFormat, 'true'),
+  'log.level': one(enumFormat('debug', 'info', 'warn', 'error'), 'info'),
+  state: one(directoryPathFormat),
+  runtime: one(directoryPathFormat),
 } as const;
 
 export type ConfigKey = keyof typeof configKeys;
@@ -121,22 +124,25 @@ export const configSections: ReadonlySet<string> = new Set(
 );
 
 /** `machine.ttl` → `MUSTER_MACHINE_TTL` */
-export function environmentName(key: ConfigKey): string {
+export function environmentVariableOf(key: ConfigKey): string {
   return `MUSTER_${key.toUpperCase().replaceAll('.', '_')}`;
 }
 
-/** Guesses the intended key: one with the same last word, else one with a similar spelling. */
-export function nearestKey(unknown: string): string {
+/**
+ * Suggests a key for an unknown one: a key with the same last word, else one with a similar
+ * spelling.
+ */
+export function suggestConfigKey(unknown: string): string {
   const word = unknown.split('.').at(-1);
   const [first, ...more] = configKeyNames.filter((key) => key.split('.').at(-1) === word);
   if (first !== undefined) return closestWord(unknown, [first, ...more]);
   return closestWord(unknown, ['state', ...configKeyNames, ...configSections]);
 }
 
-/** The same for the name of an environment variable. */
-export function nearestEnvironmentName(unknown: string): string {
+/** Suggests a variable for an unknown `MUSTER_…` variable, as `suggestConfigKey` does for keys. */
+export function suggestEnvironmentVariable(unknown: string): string {
   const word = unknown.replace(/^MUSTER_/, '');
-  const names = configKeyNames.map(environmentName);
+  const names = configKeyNames.map(environmentVariableOf);
   const [first, ...more] = names.filter((name) => name.endsWith(`_${word}`));
   if (first !== undefined) return closestWord(unknown, [first, ...more]);
   return closestWord(unknown, ['MUSTER_STATE', ...names]);

@@ -5,11 +5,11 @@ import type { Membership } from './membership.ts';
 /** Paths of PEM files. */
 export interface EtcdTls {
   readonly ca: string;
-  /** The certificate that this machine shows to etcd. null: it shows none. */
+  /** The client certificate that this machine presents to etcd. Null if it has none. */
   readonly client: { readonly cert: string; readonly key: string } | null;
 }
 
-/** Paths of PEM files. Clients and servers show each other a certificate that `ca` has signed. */
+/** Paths of PEM files. With mutual TLS, both sides need a certificate signed by `ca`. */
 export interface ApiTls {
   readonly ca: string;
   readonly cert: string;
@@ -20,31 +20,31 @@ export interface ApiTls {
 export interface Config {
   /** Set by `--dev`: musterd starts its own etcd, and `etcd.endpoints` is empty. */
   readonly dev: boolean;
-  /** Absent: the machine was set up by hand. */
+  /** Written by `musterctl init` or `join`. Absent if the machine was configured by hand. */
   readonly membership?: Membership;
   readonly etcd: {
-    /** Either all of them begin with `https:`, or none does. */
+    /** Either all URLs begin with `https:`, or none does. */
     readonly endpoints: readonly string[];
     readonly prefix: string;
-    /** The leader compacts older revisions. null: others compact etcd. */
+    /** The leader compacts revisions older than this. Null if etcd is compacted externally. */
     readonly compactMs: number | null;
     readonly tls: EtcdTls | null;
   };
   readonly machine: {
-    /** null: musterd takes the address of the default route. */
+    /** The published IP address. Null means the address of the default route's interface. */
     readonly address: string | null;
-    /** The file that gets the names of units. null: none does. */
+    /** The hosts file to which the names of units are written. Null if that is turned off. */
     readonly hosts: string | null;
     readonly metadata: Metadata;
-    /** Resources that units cannot have. */
+    /** Resources reserved for the operating system, which the scheduler does not give to units. */
     readonly reserve: {
       /** Thousandths of a CPU. */
       readonly milliCpus: number;
-      /** null: a tenth of the memory, at most 1 GiB. */
+      /** Null means a tenth of the memory, at most 1 GiB. */
       readonly memory: Amount | null;
       readonly disk: Amount;
     };
-    /** Limit for the sum of all `TasksMax=`. null: there is none. */
+    /** The limit for the sum of all units' `TasksMax=`. Null if there is no limit. */
     readonly tasks: number | null;
     readonly ttlSeconds: number;
   };
@@ -52,7 +52,7 @@ export interface Config {
     readonly enabled: boolean;
     readonly pollMs: number;
     readonly awaySeconds: number;
-    /** How long units wait for etcd after a boot. null: until it answers. */
+    /** How long after a boot to wait for etcd before starting cached units. Null means forever. */
     readonly offlineMs: number | null;
     readonly manager: 'system' | 'user';
   };
@@ -63,10 +63,10 @@ export interface Config {
     readonly listen: readonly ListenAddress[];
     readonly insecure: boolean;
     readonly tls: ApiTls | null;
-    /** Items on a page of fleet's API. */
+    /** The page size of lists in fleet's API. */
     readonly tokenLimit: number;
   };
-  /** Commands for /bin/sh that tell whether a reboot is needed, and that reboot. */
+  /** Shell commands: `needed` tells whether a reboot is needed, and `reboot` performs it. */
   readonly updates: { readonly needed: string | null; readonly reboot: string | null };
   readonly log: { readonly level: 'debug' | 'info' | 'warn' | 'error' };
   /** Directory for files that survive a reboot. */

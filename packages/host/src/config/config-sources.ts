@@ -6,47 +6,49 @@ import {
   configKeyNames,
   configKeys,
   configSections,
-  environmentName,
+  environmentVariableOf,
   isConfigKey,
-  nearestEnvironmentName,
-  nearestKey,
+  suggestEnvironmentVariable,
+  suggestConfigKey,
 } from './config-keys.ts';
 import type { ConfigKey } from './config-keys.ts';
 
-/** The texts that a source has for one key, before they are parsed. */
-export interface Setting {
-  /** `FILE:LINE`, the name of a variable, or a command-line option. */
+/** The unparsed value of one key, from the file, the environment or the command line. */
+export interface RawSetting {
+  /**
+   * The origin for error messages: `FILE:LINE`, the name of a variable, or a command-line option.
+   */
   readonly where: string;
   /** One item for `text`, any number for `list`, `NAME=VALUE` items for `map`. */
   readonly items: readonly string[];
 }
 
 /** The settings of one source, and errors such as unknown keys. */
-export interface Settings {
-  readonly settings: ReadonlyMap<ConfigKey, Setting>;
-  /** One sentence each. */
+export interface RawSettings {
+  readonly settings: ReadonlyMap<ConfigKey, RawSetting>;
+  /** The error messages, one sentence each. */
   readonly problems: readonly string[];
 }
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** The library takes quadratic time to find keys that appear twice. An entry has three words. */
+/** Limits the file, as yaml's duplicate-key check is quadratic. An entry counts as three words. */
 const maxWords = 30_000;
 
-/** Variables of musterctl. */
+/** `MUSTER_…` variables that belong to musterctl, and so are not reported as unknown. */
 const foreignVariables: ReadonlySet<string> = new Set(['MUSTER_ENDPOINT']);
 
 /** Reads `MUSTER_…` variables. Commas separate items. An empty variable counts as not set. */
-export function readEnvironment(env: Environment): Settings {
-  const keyOf = new Map(configKeyNames.map((key) => [environmentName(key), key]));
-  const settings = new Map<ConfigKey, Setting>();
+export function readEnvironmentSettings(env: Environment): RawSettings {
+  const keyOf = new Map(configKeyNames.map((key) => [environmentVariableOf(key), key]));
+  const settings = new Map<ConfigKey, RawSetting>();
   const problems: string[] = [];
   for (const name of Object.keys(env).toSorted()) {
     const value = env[name];
     if (!name.startsWith('MUSTER_') || foreignVariables.has(name)) continue;
     const key = keyOf.get(name);
     if (key === undefined) {
-      problems.push(`${name}: unknown variable; the nearest is ${nearestEnvironmentName(name)}`);
+      problems.push(`${name}: unknown variable; the nearest is ${suggestEnvironmentVariable(name)}`);
     } else if (value !== undefined && value !== '') {
       const isText = configKeys[key].kind === 'text';
       const items = isText ? [value] : value.split(',').map((item) => item.trim());
@@ -61,7 +63,7 @@ export function readEnvironment(env: Environment): Settings {
  * without a value count as not set.
  * @param path - the file's name in messages
  */
-export function readYaml(path: string, text: string): Settings {
+export function readYamlSettings(path: string, text: string): RawSettings {
   const excess = yamlExcess(yaml, text, maxWords);
   if (excess !== null) return { settings: new Map(), problems: [`${path}: ${excess}`] };
   const lines = new LineCounter();
@@ -113,8 +115,8 @@ export function isDamagedInCommentsOnly(text: string): boolean {
 }
 
 /** Collects settings and problems while it walks through a document. */
-class YamlWalk implements Settings {
-  readonly settings = new Map<ConfigKey, Setting>();
+class YamlWalk implements RawSettings {
+  readonly settings = new Map<ConfigKey, RawSetting>();
   readonly problems: string[] = [];
   readonly #aliases: ReadonlyMap<unknown, Node>;
   readonly #lineAt: (offset: number) => string;
@@ -124,7 +126,7 @@ class YamlWalk implements Settings {
     this.#lineAt = lineAt;
   }
 
-  /** @param name - '' for the whole file */
+  /** Reads a map of keys. @param name - the dotted path of the section, or '' for the whole file */
   section(name: string, node: unknown, where: string): void {
     const value = this.#resolve(node);
     if (isEmpty(value)) return;
@@ -143,7 +145,7 @@ class YamlWalk implements Settings {
   #entry(path: string, node: unknown, where: string): void {
     if (isConfigKey(path)) this.#setting(path, node, where);
     else if (configSections.has(path)) this.section(path, node, where);
-    else this.problems.push(`${where}: unknown key ${path}; the nearest is ${nearestKey(path)}`);
+    else this.problems.push(`${where}: unknown key ${path}; the nearest is ${suggestConfigKey(path)}`);
   }
 
   #setting(key: ConfigKey, node: unknown, where: string): void {
@@ -159,7 +161,7 @@ class YamlWalk implements Settings {
     this.problems.push(`${where}: ${key} is ${describe(value)}; expected ${shape}${expected}`);
   }
 
-  /** Returns null if the value is of another kind. */
+  /** Returns the node's texts, or null if the node is not of the expected kind. */
   #items(kind: 'text' | 'list' | 'map', node: Node | null): readonly string[] | null {
     if (kind === 'text') return isScalar(node) ? [String(node.value)] : null;
     if (kind === 'list') {

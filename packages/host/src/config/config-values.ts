@@ -4,10 +4,10 @@ import { parseByteAmount, parseMilliCpus } from '@muster/core';
 import type { Amount } from '@muster/core';
 
 /**
- * The form of a value: how it is read, and what it looks like. `parse` returns null for a text of
- * another form. `expected` completes the sentence "expected …".
+ * Parses one type of configuration value. `parse` returns null for an invalid text. `expected`
+ * completes the error message "expected …".
  */
-export interface Form<T> {
+export interface ValueFormat<T> {
   readonly expected: string;
   readonly parse: (text: string) => T | null;
 }
@@ -20,48 +20,48 @@ export type ListenAddress =
   | { readonly type: 'unix'; readonly path: string }
   | { readonly type: 'tcp'; readonly host: string; readonly port: number };
 
-export const flag: Form<boolean> = {
+export const booleanFormat: ValueFormat<boolean> = {
   expected: 'true or false',
   parse: (text) => (text === 'true' ? true : text === 'false' ? false : null),
 };
 
-export const filePath: Form<string> = {
+export const filePathFormat: ValueFormat<string> = {
   expected: 'the absolute path of a file',
   parse: parsePath,
 };
 
-export const directoryPath: Form<string> = {
+export const directoryPathFormat: ValueFormat<string> = {
   expected: 'the absolute path of a directory',
   parse: parsePath,
 };
 
-export const shellCommand: Form<string> = {
+export const shellCommandFormat: ValueFormat<string> = {
   expected: 'a command for /bin/sh',
-  // An empty command would succeed, which says that a reboot is needed.
+  // An empty command would succeed, which for `updates.needed` means that a reboot is needed.
   parse: (text) => (text.trim() === '' || text.includes('\0') ? null : text),
 };
 
-export const ipAddress: Form<string> = {
+export const ipAddressFormat: ValueFormat<string> = {
   expected: 'an IP address',
   parse: (text) => (isIP(text) === 0 ? null : text),
 };
 
-export const keyPrefix: Form<string> = {
+export const keyPrefixFormat: ValueFormat<string> = {
   expected: 'a path that begins with / and does not end with it, such as /muster',
   parse: (text) => (/^(\/[A-Za-z0-9_.-]+)+$/.test(text) ? text : null),
 };
 
-/** Thousandths of a CPU. */
-export const cpus: Form<number> = {
+/** Parses an amount of CPU into thousandths of a CPU. */
+export const cpuCountFormat: ValueFormat<number> = {
   expected: 'a number of CPUs or a percentage of one, such as 0.5 or 50%',
   parse: parseMilliCpus,
 };
 
-export function amount(examples: string): Form<Amount> {
+export function byteAmountFormat(examples: string): ValueFormat<Amount> {
   return { expected: `an amount or a percentage, such as ${examples}`, parse: parseByteAmount };
 }
 
-export function oneOf<const Word extends string>(...words: readonly Word[]): Form<Word> {
+export function enumFormat<const Word extends string>(...words: readonly Word[]): ValueFormat<Word> {
   const last = words.at(-1) ?? '';
   return {
     expected: `${words.slice(0, -1).join(', ')} or ${last}`,
@@ -69,8 +69,8 @@ export function oneOf<const Word extends string>(...words: readonly Word[]): For
   };
 }
 
-/** A whole number in decimal digits. Both limits are included. */
-export function numberWithin(min: number, max: number): Form<number> {
+/** Parses a decimal integer from `min` to `max`, inclusive. */
+export function integerFormat(min: number, max: number): ValueFormat<number> {
   return {
     expected: `a whole number from ${min} to ${max}`,
     parse: (text) => {
@@ -86,8 +86,8 @@ interface DurationLimits {
   readonly example: string;
 }
 
-/** In milliseconds. Both limits are included. */
-export function duration({ min, max, example }: DurationLimits): Form<number> {
+/** Parses a duration from `min` to `max`, inclusive, into milliseconds. */
+export function durationFormat({ min, max, example }: DurationLimits): ValueFormat<number> {
   const [minMs, maxMs] = [parseDuration(min) ?? 0, parseDuration(max) ?? 0];
   return {
     expected: `a duration from ${min} to ${max}, such as ${example}`,
@@ -98,9 +98,9 @@ export function duration({ min, max, example }: DurationLimits): Form<number> {
   };
 }
 
-/** In whole seconds, because etcd counts the time of a lease in seconds. */
-export function seconds({ min, max, example }: DurationLimits): Form<number> {
-  const { parse } = duration({ min, max, example });
+/** Parses a duration into whole seconds, which is the unit of etcd's lease TTLs. */
+export function wholeSecondsFormat({ min, max, example }: DurationLimits): ValueFormat<number> {
+  const { parse } = durationFormat({ min, max, example });
   return {
     expected: `a duration of whole seconds from ${min} to ${max}, such as ${example}`,
     parse: (text) => {
@@ -110,12 +110,12 @@ export function seconds({ min, max, example }: DurationLimits): Form<number> {
   };
 }
 
-export function orOff<T>({ expected, parse }: Form<T>): Form<T | 'off'> {
+export function formatOrOff<T>({ expected, parse }: ValueFormat<T>): ValueFormat<T | 'off'> {
   return { expected: `off or ${expected}`, parse: (text) => (text === 'off' ? text : parse(text)) };
 }
 
-/** The address of a member of etcd, as the registry takes it: without a slash at its end. */
-export const endpoint: Form<string> = {
+/** Parses the URL of an etcd member, and drops a trailing slash as the registry requires. */
+export const endpoint: ValueFormat<string> = {
   expected: 'addresses of the form http://HOST:PORT, https://HOST:PORT or unix:/PATH',
   parse: (text) => {
     if (text.startsWith('unix:')) return isSocketPath(text.slice('unix:'.length)) ? text : null;
@@ -126,7 +126,7 @@ export const endpoint: Form<string> = {
   },
 };
 
-export const listenAddress: Form<ListenAddress> = {
+export const listenAddressFormat: ValueFormat<ListenAddress> = {
   expected: `addresses of the form unix:/PATH (at most ${maxSocketPathBytes} bytes) or tcp:HOST:PORT`,
   parse: (text) => {
     if (text.startsWith('unix:')) {
@@ -143,7 +143,7 @@ export const listenAddress: Form<ListenAddress> = {
   },
 };
 
-export const metadatum: Form<readonly [name: string, value: string]> = {
+export const metadataEntryFormat: ValueFormat<readonly [name: string, value: string]> = {
   expected:
     'NAME=VALUE with a name of letters, digits, _ . - and a value that is not empty and has no control characters',
   parse: (text) => {

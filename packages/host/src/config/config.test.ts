@@ -1,11 +1,11 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Flags } from './resolve-config.ts';
+import type { DaemonFlags } from './resolve-config.ts';
 import { ConfigError, loadConfig } from './config.ts';
 import type { Environment } from './config-sources.ts';
 
-const noFlags: Flags = { config: null, dev: false, user: false, state: null, acceptStore: false };
+const noFlags: DaemonFlags = { config: null, dev: false, user: false, state: null, acceptStore: false };
 
 let directory: string;
 beforeEach(async () => {
@@ -13,7 +13,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true }));
 
-const load = (flags: Partial<Flags>, env: Environment = {}) =>
+const load = (flags: Partial<DaemonFlags>, env: Environment = {}) =>
   loadConfig({ flags: { ...noFlags, ...flags }, env, home: directory });
 
 test('a default file that does not exist is no error', async () => {

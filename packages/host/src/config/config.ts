@@ -5,11 +5,11 @@ import type { ConfigKey } from './config-keys.ts';
 import type { Config } from './config-model.ts';
 import { isDamagedInCommentsOnly } from './config-sources.ts';
 import type { Environment } from './config-sources.ts';
-import { withMembership } from './member-config.ts';
+import { applyMembership } from './member-config.ts';
 import { leavingProblem, readMembership, restoreMarkPath, restoringProblem } from './membership.ts';
 import { memberAddress } from './own-address.ts';
 import { errorCode } from '../runtime/error-code.ts';
-import { readLimited } from '../runtime/read-file.ts';
+import { readFileWithSizeLimit } from '../runtime/read-file.ts';
 import { resolveConfig } from './resolve-config.ts';
 import type { ConfigInput } from './resolve-config.ts';
 
@@ -24,20 +24,20 @@ export class ConfigError extends MusterError {
   }
 }
 
-export interface LoadedConfig {
+interface LoadedConfig {
   readonly config: Config;
-  /** null: there is none. */
+  /** The path of the configuration file that was read. Null if there is none. */
   readonly file: string | null;
   /**
-   * One sentence about a value with characters that could not be decoded; null: there is none. This
-   * is no error, because earlier versions started with such a file.
+   * A warning about a value with characters that could not be decoded, or null. This is not an
+   * error, because earlier versions started with such a file.
    */
   readonly misread: string | null;
 }
 
 /**
- * Reads the configuration. Options take precedence over variables, these over the file, and it over
- * the defaults. `membership.json` adds etcd, certificates and the TCP address.
+ * Reads the configuration. The precedence is: command line, environment, file, defaults.
+ * `membership.json` adds etcd, certificates and the TCP address.
  * @throws {ConfigError} with all problems
  */
 export async function loadConfig(input: Omit<ConfigInput, 'file'>): Promise<LoadedConfig> {
@@ -50,7 +50,7 @@ export async function loadConfig(input: Omit<ConfigInput, 'file'>): Promise<Load
   else if (membership?.leaving !== undefined) all.push(leavingProblem);
   else if (membership !== null) {
     all.push(...conflicts);
-    config = withMembership(own, membership, await memberAddress(membership));
+    config = applyMembership(own, membership, await memberAddress(membership));
   }
   all.push(...(await unreadableFiles(config)));
   if (all.length > 0) throw new ConfigError(misread === null ? all : [misread, ...all]);
@@ -64,7 +64,10 @@ export async function loadSystemConfig(env: Environment): Promise<Config> {
   return (await loadConfig({ flags: noFlags, env, home: '/root' })).config;
 }
 
-/** Reads the system's configuration without `membership.json`, and checks it as for a member. */
+/**
+ * Reads the system's configuration without applying `membership.json`. Settings that conflict with
+ * `musterctl init` or `join` are returned as problems.
+ */
 export async function loadOperatorConfig(
   env: Environment,
 ): Promise<{ config: Config; problems: readonly string[] }> {
@@ -91,7 +94,7 @@ type DecodedConfig = Pick<LoadedConfig, 'misread'> & { readonly text: string };
 /** Returns null if there is no file and `--config` names none. */
 async function readConfigFile(path: string, required: boolean): Promise<DecodedConfig | null> {
   try {
-    return decodeConfig(path, await readLimited(path));
+    return decodeConfig(path, await readFileWithSizeLimit(path));
   } catch (error) {
     if (error instanceof ConfigError) throw error;
     const code = errorCode(error);
@@ -117,8 +120,8 @@ function decodeConfig(path: string, bytes: Uint8Array): DecodedConfig {
 }
 
 /**
- * Carriage returns end lines if the file has no line feeds. Otherwise one within a line is left
- * alone, because earlier versions accepted it in comments.
+ * Converts line ends to LF. A lone CR ends a line only if the file has no LF at all, because
+ * earlier versions accepted it within comments.
  */
 function unifyLineEnds(text: string): string {
   return text.includes('\n') ? text.replace(/\r\r?\n/g, '\n') : text.replaceAll('\r', '\n');
@@ -138,7 +141,7 @@ async function unreadableFiles(config: Config): Promise<readonly string[]> {
   for (const [key, path] of files) {
     if (path === undefined || path === '') continue;
     try {
-      await readLimited(path);
+      await readFileWithSizeLimit(path);
     } catch (error) {
       problems.push(`${key} names ${path}, which cannot be read (${errorCode(error)})`);
     }

@@ -1,6 +1,6 @@
 import type { ConfigKey } from './config-keys.ts';
 import type { Config, EtcdTls } from './config-model.ts';
-import type { Setting } from './config-sources.ts';
+import type { RawSetting } from './config-sources.ts';
 import { etcdAccess, ports, roleKey, tlsPaths } from './membership.ts';
 import type { ExternalEtcd, Membership } from './membership.ts';
 
@@ -8,7 +8,7 @@ import type { ExternalEtcd, Membership } from './membership.ts';
  * Adds the settings that follow from `membership.json` to the operator's configuration.
  * @param address - where the API listens; null if the network is not up yet, which is no error
  */
-export function withMembership(
+export function applyMembership(
   config: Config,
   membership: Membership,
   address: string | null,
@@ -31,7 +31,7 @@ export function withMembership(
       listen: [...config.api.listen, ...tcp],
       tls: tlsPaths(config.state, 'api'),
     },
-    // `init` has taken over the data of --dev.
+    // --dev is ignored, because `musterctl init` has taken over the data of its etcd.
     dev: false,
   };
 }
@@ -41,8 +41,8 @@ export function etcdTlsOf({ ca, cert, key }: ExternalEtcd): EtcdTls | null {
   return { ca, client: cert === null || key === null ? null : { cert, key } };
 }
 
-/** Returns a sentence for each setting of the operator that a member cannot have. */
-export function membershipConflicts(settings: ReadonlyMap<ConfigKey, Setting>): string[] {
+/** Returns an error for each setting that `musterctl init` and `join` manage themselves. */
+export function membershipConflicts(settings: ReadonlyMap<ConfigKey, RawSetting>): string[] {
   return [...settings].flatMap(([key, { where, items }]) => {
     const isTcp = key === 'api.listen' && items.some((item) => item.startsWith('tcp:'));
     const isInsecure = key === 'api.insecure' && items[0] !== 'false';

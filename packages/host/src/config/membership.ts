@@ -8,7 +8,10 @@ export const ports = { api: 7450, etcd: 7451, peers: 7452 } as const;
 /** The metadata key that says whether a machine is a server or a worker. */
 export const roleKey = 'muster-role';
 
-/** An etcd that the operator runs. `ca`, `cert` and `key` are paths of PEM files. */
+/**
+ * How to connect to an etcd, usually the operator's own. `ca`, `cert` and `key` are paths of PEM
+ * files.
+ */
 export interface ExternalEtcd {
   readonly endpoints: readonly string[];
   readonly ca: string | null;
@@ -16,12 +19,12 @@ export interface ExternalEtcd {
   readonly key: string | null;
 }
 
-/** Where the data of a cluster is. */
+/** Says which etcd stores the cluster's data, and under which key prefix. */
 export interface EtcdLocation {
   readonly prefix: string;
-  /** The addresses of the servers whose API and etcd are used. musterd keeps them up to date. */
+  /** The addresses of the servers whose API and etcd are used. musterd keeps the list current. */
   readonly servers: readonly string[];
-  /** null: the servers run etcd. */
+  /** The operator's own etcd. Null if muster runs etcd on its servers. */
   readonly etcd: ExternalEtcd | null;
 }
 
@@ -30,13 +33,13 @@ export interface Membership extends EtcdLocation {
   readonly role: 'server' | 'worker';
   /** The machine-id for which the certificates were issued. */
   readonly machine: string;
-  /** Where the machine listens. null: at the address from which it reaches the servers. */
+  /** The address to listen on. Null means the local address of the route to the servers. */
   readonly address: string | null;
   /** The command that has made the machine a member. */
   readonly by: 'init' | 'join';
   /**
-   * How far `musterctl leave` is. `released`: the cluster has taken the machine out. `alone`: the
-   * machine goes without that, so its data may be the last copy.
+   * The progress of `musterctl leave`. `released` means that the cluster has removed the machine.
+   * `alone` means that the machine leaves without that, so its data may be the last copy.
    */
   readonly leaving?: (typeof leavingSteps)[number];
 }
@@ -46,7 +49,7 @@ const leavingSteps = ['begun', 'released', 'alone'] as const;
 export const leavingProblem =
   'this machine is leaving its cluster; "musterctl leave" completes that';
 
-/** While this file exists, a restore is replacing the machine's files. muster-etcd.service names it, too. */
+/** Returns the file that marks a restore in progress. muster-etcd.service checks this path, too. */
 export function restoreMarkPath(state: string): string {
   return join(state, 'restore/ready.json');
 }
@@ -71,7 +74,7 @@ export function tlsPaths(
   return { ca: path('ca'), cert: path('cert'), key: join(state, 'tls/key.pem') };
 }
 
-/** Writes an address as it stands before a port. */
+/** Puts an IPv6 address in brackets, so that a port can follow it. */
 export function bracketed(address: string): string {
   return isIP(address) === 6 ? `[${address}]` : address;
 }
@@ -90,7 +93,7 @@ export function etcdAccess({ etcd, servers }: EtcdLocation, state: string): Exte
   return etcd ?? { endpoints, ...tlsPaths(state, 'etcd') };
 }
 
-/** Returns null if the machine is no member, and a sentence if the file cannot be used. */
+/** Returns null if the machine has not joined, and an error message if the file is unusable. */
 export async function readMembership(state: string): Promise<Membership | string | null> {
   const path = membershipPath(state);
   const damaged = `${path} is damaged; run musterctl leave --force, and join again`;
@@ -99,7 +102,7 @@ export async function readMembership(state: string): Promise<Membership | string
     return isMembership(value) ? value : damaged;
   } catch (error) {
     if (error instanceof SyntaxError) return damaged;
-    // Users who may not enter the directory can check a configuration, but not run musterd there.
+    // EACCES is ignored so that unprivileged users can run --check. They cannot run musterd here.
     if (['ENOENT', 'ENOTDIR', 'EACCES'].includes(errorCode(error))) return null;
     return `cannot read ${path} (${errorCode(error)})`;
   }

@@ -13,19 +13,19 @@ export function lostAddressProblem(address: string): string {
   return `this machine no longer has its address ${address}: give it back, or run "musterctl set-address" here`;
 }
 
-/** Returns the address from which this machine reaches another one; null: there is no route. */
+/** Returns the local address of the route to another machine, or null if there is no route. */
 export function addressTowards(other: string): Promise<string | null> {
   return localEnd(other, (socket, done) => socket.connect(ports.api, other, done));
 }
 
-/** Returns where a member listens; null: it does not have such an address now. */
+/** Returns the address to listen on, or null if the machine does not currently have it. */
 export async function memberAddress({ address, servers }: Membership): Promise<string | null> {
   if (address !== null) return (await isOwnAddress(address)) ? address : null;
   const found = await Promise.all(servers.map(addressTowards));
   return found.find((own) => own !== null) ?? null;
 }
 
-/** Asks the kernel by means of a UDP socket. No packet is sent. */
+/** Returns the local address of a UDP socket after `open`, or null on failure. Sends no packet. */
 function localEnd(
   address: string,
   open: (socket: Socket, done: (error?: Error) => void) => void,

@@ -1,12 +1,12 @@
-import type { Flags } from './resolve-config.ts';
-import { configKeyNames, environmentName } from './config-keys.ts';
+import type { DaemonFlags } from './resolve-config.ts';
+import { configKeyNames, environmentVariableOf } from './config-keys.ts';
 import type { Environment } from './config-sources.ts';
 import { resolveConfig } from './resolve-config.ts';
 
-const noFlags: Flags = { config: null, dev: false, user: false, state: null, acceptStore: false };
+const noFlags: DaemonFlags = { config: null, dev: false, user: false, state: null, acceptStore: false };
 
 interface Given {
-  readonly flags?: Partial<Flags>;
+  readonly flags?: Partial<DaemonFlags>;
   readonly env?: Environment;
   readonly yaml?: string;
 }
@@ -168,7 +168,7 @@ describe('what a configuration says', () => {
       MUSTER_STATE: '/srv/muster',
       MUSTER_RUNTIME: '/run/m',
     };
-    expect(Object.keys(env)).toEqual(configKeyNames.map(environmentName));
+    expect(Object.keys(env)).toEqual(configKeyNames.map(environmentVariableOf));
     expect(valid({ env })).toEqual(valid({ yaml: everything }));
   });
 

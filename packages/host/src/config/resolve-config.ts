@@ -1,15 +1,15 @@
 import { join, resolve } from 'node:path';
-import { contradictions } from './config-contradictions.ts';
+import { findConfigContradictions } from './config-contradictions.ts';
 import { configKeys } from './config-keys.ts';
 import type { ConfigKey, ConfigValues } from './config-keys.ts';
 import type { Config, EtcdTls } from './config-model.ts';
-import { readEnvironment, readYaml } from './config-sources.ts';
-import type { Environment, Setting, Settings } from './config-sources.ts';
+import { readEnvironmentSettings, readYamlSettings } from './config-sources.ts';
+import type { Environment, RawSetting, RawSettings } from './config-sources.ts';
 import { membershipConflicts } from './member-config.ts';
 
 /** The options on musterd's command line. */
-export interface Flags {
-  /** null: musterd reads the default file, if it exists. */
+export interface DaemonFlags {
+  /** The value of `--config`. If null, musterd reads the default file if that exists. */
   readonly config: string | null;
   readonly dev: boolean;
   readonly user: boolean;
@@ -18,9 +18,9 @@ export interface Flags {
 }
 
 export interface ConfigInput {
-  readonly flags: Flags;
+  readonly flags: DaemonFlags;
   readonly env: Environment;
-  /** null: there is none. */
+  /** The configuration file. Null if there is none. */
   readonly file: { readonly path: string; readonly text: string } | null;
   readonly home: string;
 }
@@ -32,12 +32,12 @@ export interface ConfigInput {
 export function resolveConfig(input: ConfigInput): {
   readonly config: Config;
   readonly problems: readonly string[];
-  /** Further problems if the machine is set up by `musterctl init` or `join`. */
+  /** Further problems that apply only if `musterctl init` or `join` has set up the machine. */
   readonly conflicts: readonly string[];
 } {
   const { flags, env, home } = input;
-  const file = input.file === null ? empty : readYaml(input.file.path, input.file.text);
-  const environment = readEnvironment(env);
+  const file = input.file === null ? empty : readYamlSettings(input.file.path, input.file.text);
+  const environment = readEnvironmentSettings(env);
   const settings = new Map([
     ...file.settings,
     ...environment.settings,
@@ -46,14 +46,14 @@ export function resolveConfig(input: ConfigInput): {
   ]);
   const reader = new Reader(settings, [...file.problems, ...environment.problems]);
   const config = readConfig(reader, { env, home, dev: flags.dev });
-  reader.problems.push(...contradictions(config, settings));
+  reader.problems.push(...findConfigContradictions(config, settings));
   return { config, problems: reader.problems, conflicts: membershipConflicts(settings) };
 }
 
-const empty: Settings = { settings: new Map(), problems: [] };
+const empty: RawSettings = { settings: new Map(), problems: [] };
 
-function flagSettings(flags: Flags): [ConfigKey, Setting][] {
-  const settings: [ConfigKey, Setting][] = [];
+function flagSettings(flags: DaemonFlags): [ConfigKey, RawSetting][] {
+  const settings: [ConfigKey, RawSetting][] = [];
   if (flags.user) settings.push(['agent.manager', { where: '--user', items: ['user'] }]);
   if (flags.state !== null) {
     settings.push(['state', { where: '--state', items: [resolve(flags.state)] }]);
@@ -61,7 +61,7 @@ function flagSettings(flags: Flags): [ConfigKey, Setting][] {
   return settings;
 }
 
-const devSettings: readonly [ConfigKey, Setting][] = (
+const devSettings: readonly [ConfigKey, RawSetting][] = (
   ['etcd.endpoints', 'etcd.tls.ca', 'etcd.tls.cert', 'etcd.tls.key'] as const
 ).map((key) => [key, { where: '--dev', items: [] }]);
 
@@ -75,9 +75,9 @@ type KeySpecs = {
 /** Reads the value of each key. A wrong value is reported, and the default takes its place. */
 class Reader {
   readonly problems: string[];
-  readonly #settings: ReadonlyMap<ConfigKey, Setting>;
+  readonly #settings: ReadonlyMap<ConfigKey, RawSetting>;
 
-  constructor(settings: ReadonlyMap<ConfigKey, Setting>, problems: string[]) {
+  constructor(settings: ReadonlyMap<ConfigKey, RawSetting>, problems: string[]) {
     this.#settings = settings;
     this.problems = problems;
   }

@@ -1,6 +1,6 @@
 import type { TlsMaterial } from '@muster/api';
 import { decodeLeniently } from '@muster/core';
-import { readLimited } from '../runtime/read-file.ts';
+import { readFileWithSizeLimit } from '../runtime/read-file.ts';
 import type { ApiTls, EtcdTls } from './config-model.ts';
 
 export async function readApiTls(paths: ApiTls): Promise<TlsMaterial> {
@@ -21,7 +21,7 @@ export async function readEtcdTls(
   return { ca, cert: Buffer.from(cert), key: Buffer.from(key) };
 }
 
-/** Converts UTF-16, which PowerShell writes and OpenSSL cannot read. */
+/** Reads a PEM file. It decodes UTF-16, which PowerShell writes and OpenSSL cannot read. */
 async function readPem(path: string): Promise<string> {
-  return decodeLeniently(await readLimited(path));
+  return decodeLeniently(await readFileWithSizeLimit(path));
 }

@@ -11,7 +11,7 @@ export class FactsError extends MusterError {
 
 /** The private socket of PID 1. It exists only if PID 1 is systemd. */
 const managerSocket = '/run/systemd/private';
-/** During a boot PID 1 can be busy for seconds. */
+/** The timeout is long, because PID 1 can be busy for seconds during a boot. */
 const timeoutMs = 20_000;
 
 /**
@@ -31,18 +31,15 @@ export async function readBootId(): Promise<string> {
   }
 }
 
-/**
- * Without soft reboots the result is the kernel's boot id, which older versions of muster have
- * stored.
- */
+/** Without soft reboots this returns the plain kernel boot id, as older versions stored it. */
 export function composeBootId(kernelId: string, softReboots: string): string {
   return /^0*$/.test(softReboots) ? kernelId : `${kernelId}+${softReboots}`;
 }
 
 /**
  * Returns the number of soft reboots as systemd prints it, or '' if it is unknown or not needed:
- * - Before systemd 256 there is no such property. There it has to suffice that musterd removes the
- *   checkpoints of units that a shutdown ends.
+ * - Before systemd 256 there is no such property. There musterd relies on removing the checkpoints
+ *   of units that a shutdown ends.
  * - PID 1 may not be systemd.
  * - The runtime directory of users other than root does not survive a soft reboot.
  */

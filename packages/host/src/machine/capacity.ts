@@ -6,7 +6,7 @@ import type { Config } from '../config/config-model.ts';
 
 /**
  * Returns the resources of this machine, and how much of them is reserved for other things than
- * units. Values that cannot be determined are missing.
+ * units. Values that cannot be determined are omitted.
  */
 export async function readCapacity({
   machine,
@@ -46,7 +46,7 @@ function defaultMemory(all: number): number {
   return Math.min(1024 ** 3, Math.floor(all / 10));
 }
 
-/** Returns at most the total amount. */
+/** Converts an absolute or relative amount to a number, which is capped at the total `all`. */
 function amountOf(amount: Amount, all: number): number {
   if (amount.type === 'count') return Math.min(all, amount.count);
   return Math.floor((all * amount.permyriad) / 10_000);

@@ -1,13 +1,13 @@
 import type { Clock, ClockSkew, Leader, Log } from '@muster/core';
 
-export interface ClockWatchOptions {
+interface ClockWatchOptions {
   /** The id of this machine. */
   readonly machine: string;
   readonly clock: Clock;
   readonly log: Log;
-  /** Reads the leader's record. null: there is no leader. */
+  /** Reads the leader's record. Null if there is no leader. */
   readonly leader: () => Promise<Pick<Leader, 'machine' | 'apiUrl'> | null>;
-  /** Asks an API for its time, in ms since the epoch. null: it does not answer. */
+  /** Asks an API for its time, in ms since the epoch. Null if it does not respond. */
   readonly timeAt: (url: string) => Promise<number | null>;
   /** Called when the wall clock of this machine was set. */
   readonly onStep: () => void;
@@ -16,15 +16,14 @@ export interface ClockWatchOptions {
 }
 
 const stepsEveryMs = 10_000;
-/** Nothing tells this machine when the leader's clock is set, so it has to ask again. */
+/** The leader's clock is polled, because this machine is not told when that clock is set. */
 const compareEveryMs = 60_000;
-/** A skew begins above twice this difference and ends below it, so that it does not come and go. */
+/** A skew is reported above twice this value, and cleared below it. The gap prevents flapping. */
 const toleranceMs = 30_000;
 
 /**
  * Compares the wall clock with the leader's, and notices when it is set. It asks the leader's API,
- * because a time in etcd would have to be written again and again. Ends with the signal and never
- * rejects.
+ * because a timestamp in etcd would need constant writes. Ends with the signal and never rejects.
  */
 export async function watchClock(options: ClockWatchOptions, signal: AbortSignal): Promise<void> {
   const { clock, log, onStep, onSkew } = options;
@@ -46,7 +45,7 @@ export async function watchClock(options: ClockWatchOptions, signal: AbortSignal
         log.debug({ err }, 'cannot compare the clock with that of the leader');
         return null;
       });
-      // Without an answer the last result stands, unless the clock was set since.
+      // Without a response, keep the last result, unless the local clock has just been set.
       const kept = isSet ? undefined : reported;
       const skew = measured === null ? kept : skewToReport(measured, reported);
       if (skew !== reported && !signal.aborted) {
@@ -64,7 +63,7 @@ interface Measured {
   readonly aheadMs: number;
 }
 
-/** null: there is no leader, or its API cannot be asked. */
+/** Measures how far this clock is ahead of the leader's. Null if no leader can be asked. */
 async function measure(options: ClockWatchOptions): Promise<Measured | null> {
   const { machine, clock } = options;
   const leader = await options.leader();
@@ -72,12 +71,12 @@ async function measure(options: ClockWatchOptions): Promise<Measured | null> {
   if (leader === null || leader.apiUrl === null) return null;
   const began = clock.monotonic();
   const time = await options.timeAt(leader.apiUrl);
-  // After a pause of this process, the answer is too old to compare.
+  // A slow response, as after a pause of this process, is too stale to compare.
   if (time === null || clock.monotonic() - began > toleranceMs / 2) return null;
   return { leader: leader.machine, aheadMs: clock.now() - time };
 }
 
-/** Returns `reported` itself while it is about right, so that nothing is written. */
+/** Returns `reported` itself while it is within the tolerance, which avoids a write to etcd. */
 function skewToReport(
   { leader, aheadMs }: Measured,
   reported: ClockSkew | undefined,

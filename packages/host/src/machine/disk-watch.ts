@@ -5,22 +5,22 @@ import { messageOf } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
 import { CannotWriteError } from '@muster/systemd';
 
-export interface DiskWatchOptions {
+interface DiskWatchOptions {
   /** The directories that musterd writes to. */
   readonly directories: readonly string[];
   readonly clock: Clock;
   readonly log: Log;
   /** Called when `Machine.diskProblem` changes. */
   readonly onProblem: (problem: string | undefined) => void;
-  /** Repeats the writes that have failed. It is called at each check. */
+  /** Retries earlier writes that have failed. It is called before each check. */
   readonly catchUp: () => Promise<void>;
 }
 
 const everyMs = 10_000;
-/** A file system with more free space is not written to, so that an idle disk stays idle. */
+/** With this much free space the test write is skipped, so that an idle disk stays idle. */
 const plentyBytes = 64 << 20;
 const plentyInodes = 1000;
-/** The end of a problem needs more room than its absence, so that it does not come and go. */
+/** The size of the test write. It is larger after a failure, which prevents flapping. */
 const probeBytes = { usual: 4096, afterProblem: 256 << 10 };
 
 /** Reports whether musterd can write to its directories. Ends with the signal and never rejects. */
@@ -47,7 +47,7 @@ export async function watchDisks(options: DiskWatchOptions, signal: AbortSignal)
   }
 }
 
-/** Returns why a new file of this size cannot be written in the directory. null: it can. */
+/** Returns why a new file of this size cannot be written in the directory, or null if it can. */
 async function writeProblem(directory: string, bytes: number): Promise<string | null> {
   const path = join(directory, '.write-test');
   let hasNoInodes = false;

@@ -11,7 +11,7 @@ import { readFileIfPresent, writeFileAtomically } from '../state-files/atomic-fi
  * keys give the same name, the first in the alphabet counts.
  * @param settings - metadata set with musterctl, which has precedence; null if there is none
  */
-export function machineEnvironment(
+export function formatMachineEnvFile(
   machine: Pick<Machine, 'id' | 'hostname' | 'address' | 'metadata'>,
   settings: Pick<MachineSettings, 'metadata'> | null,
 ): string {
@@ -54,7 +54,7 @@ export class MachineEnvFile {
  * Keeps `machine.env` up to date. Its metadata comes from the configuration and from `musterctl
  * metadata`.
  */
-export class MachineEnvironment {
+export class MachineEnvUpdater {
   readonly #file: MachineEnvFile;
   readonly #registry: AgentRegistry;
   readonly #log: Log;
@@ -93,7 +93,7 @@ export class MachineEnvironment {
       const machine = this.#machine;
       const settings = this.#settings();
       if (this.#written?.machine === machine && this.#written.settings === settings) return;
-      await this.#file.update(machineEnvironment(machine, settings));
+      await this.#file.update(formatMachineEnvFile(machine, settings));
       this.#written = { machine, settings };
     } catch (err) {
       this.#log.warn({ err }, 'machine.env cannot be written');

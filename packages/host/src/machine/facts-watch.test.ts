@@ -2,7 +2,7 @@ import type { Clock } from '@muster/core';
 import type { MachineFacts } from '@muster/registry';
 import { createLog } from '../../../telemetry/src/log.ts';
 import { watchFacts } from './facts-watch.ts';
-import { publishedUrl } from './published-url.ts';
+import { advertisedApiUrl } from './published-url.ts';
 
 /** The properties of the machine at one check. */
 interface Check {
@@ -35,7 +35,7 @@ async function watch([first, ...checks]: readonly [Check, ...Check[]]): Promise<
       else now = next;
     },
   };
-  const urlAt = (address: string | null) => publishedUrl(['tcp:0.0.0.0:49153'], address, false);
+  const urlAt = (address: string | null) => advertisedApiUrl(['tcp:0.0.0.0:49153'], address, false);
   const address = first.address instanceof Error ? null : first.address;
   const machine: MachineFacts = {
     id: 'a'.repeat(32),

@@ -4,24 +4,21 @@ import type { MachineFacts } from '@muster/registry';
 import type { Config } from '../config/config-model.ts';
 import { readAddress } from './facts.ts';
 
-export interface FactsWatchOptions {
-  /** The current configuration and machine record. The watch replaces `machine`. */
+interface FactsWatchOptions {
+  /** The current configuration and machine record. `watchFacts` replaces `machine`. */
   readonly running: {
     readonly config: { readonly machine: Pick<Config['machine'], 'address'> };
     machine: MachineFacts;
   };
   readonly clock: Clock;
   readonly log: Log;
-  /**
-   * Returns the URL for other machines if this machine has the given address; null if there is
-   * none.
-   */
+  /** Returns the URL at which other machines would reach the API at `address`, or null if none. */
   readonly urlAt: (address: string | null) => string | null;
   /** Publishes the machine's record to the cluster and to its units. Never rejects. */
   readonly publish: (machine: MachineFacts) => Promise<void>;
-  /** Returns `Machine.podman`. */
+  /** Returns the installed version of podman, if any. */
   readonly podman?: () => Promise<string | undefined>;
-  /** Returns `Machine.haproxy`. */
+  /** Returns the installed version of HAProxy, if any. */
   readonly haproxy?: () => Promise<string | undefined>;
   readonly sources?: FactsSources;
 }
@@ -43,14 +40,14 @@ const system: FactsSources = {
 };
 
 const checkEveryMs = 30_000;
-/** The interval while no address is known. Other machines cannot connect until there is one. */
+/** Poll faster while no address is known, because other machines cannot connect until then. */
 const searchEveryMs = 3_000;
 
 /**
- * Publishes the address, host name, podman and HAProxy of this machine when they change. The network
- * may start after musterd, and DHCP may assign another address later.
- * Nothing is written while they stay the same. A failed read changes nothing and is repeated. Ends
- * with the signal and never rejects.
+ * Publishes the address, host name and versions of podman and HAProxy when they change. The network
+ * may start after musterd, and DHCP may assign another address later. Nothing is written while they
+ * stay the same. A failed read changes nothing and is retried. Ends with the signal and never
+ * rejects.
  */
 export async function watchFacts(options: FactsWatchOptions, signal: AbortSignal): Promise<void> {
   const { running, clock, log } = options;
@@ -66,7 +63,7 @@ export async function watchFacts(options: FactsWatchOptions, signal: AbortSignal
 }
 
 /** Returns the configured address, unless the machine has lost it. */
-export function usableAddress(
+export function addressUnlessLost(
   configured: string | null,
   { lostAddress }: Pick<MachineFacts, 'lostAddress'>,
 ): string | null {
@@ -85,7 +82,7 @@ async function publishChanges({
   const podman = await readPodman?.();
   const haproxy = await readHaproxy?.();
   const found = await sources.address(
-    usableAddress(running.config.machine.address, running.machine),
+    addressUnlessLost(running.config.machine.address, running.machine),
   );
   // There must be no `await` between here and the assignment below, because a reload may replace
   // `machine`.

@@ -4,8 +4,8 @@ import { generatorPaths, version } from '@muster/core';
 import { podmanVersionReader } from '@muster/systemd';
 import { readFileIfPresent } from '../state-files/atomic-file.ts';
 import { FactsError, readBootId } from './boot-id.ts';
-import { readHaproxy } from './haproxy.ts';
-import { readSandboxGaps } from './sandbox-gaps.ts';
+import { readHaproxyVersion } from './haproxy.ts';
+import { readMissingSandboxFeatures } from './sandbox-gaps.ts';
 
 /** The properties that musterd reads from the system, without configuration and metadata. */
 export type Facts = Pick<Machine, 'id' | 'bootId' | 'hostname' | 'address' | 'version'> & {
@@ -28,17 +28,17 @@ export async function readFacts(configuredAddress: string | null): Promise<Facts
 }
 
 /** For each kind of systemd manager, a function that returns the installed version of podman. */
-export const readPodman = {
+export const podmanVersionReaders = {
   system: podmanVersionReader(generatorPaths('system')),
   user: podmanVersionReader(generatorPaths('user')),
 };
 
 /** Reads which optional features this machine offers to units: podman, HAProxy and confinement. */
-export async function readFeatures(manager: 'system' | 'user') {
+export async function readMachineFeatures(manager: 'system' | 'user') {
   return {
-    podman: await readPodman[manager](),
-    haproxy: await readHaproxy(),
-    ...(await readSandboxGaps(manager)),
+    podman: await podmanVersionReaders[manager](),
+    haproxy: await readHaproxyVersion(),
+    ...(await readMissingSandboxFeatures(manager)),
   };
 }
 
@@ -101,7 +101,7 @@ const architectureNames: readonly (readonly [RegExp, string])[] = [
 
 /**
  * Returns systemd's name for the architecture, as in `ConditionArchitecture=`.
- * @param kernel - what `uname -m` prints. The other architectures of Node have the same name in both.
+ * @param kernel - what `uname -m` prints. Node's other architectures need no translation.
  */
 export function architectureName(kernel: string = machine()): string {
   return architectureNames.find(([pattern]) => pattern.test(kernel))?.[1] ?? kernel;

@@ -3,12 +3,13 @@ import { runProgram } from '@muster/systemd';
 
 /** The directories in which systemd looks for a program, in its order. */
 const directories = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin'];
-/** The most calls that pass before a program that did not answer is run again. */
+/** The maximum backoff after `haproxy -v` has failed, counted in skipped calls of the reader. */
 const maxPause = 120;
 
 /**
- * Returns a function that returns `Machine.haproxy`, and never rejects. It runs the program only when
- * its file has changed. While a new file does not answer, as during an upgrade, the last version counts.
+ * Returns a function that reads the installed version of HAProxy, and never rejects. It runs
+ * `haproxy -v` only when the binary has changed. While a new binary fails, as during an upgrade,
+ * the previous version is returned.
  */
 export function haproxyVersionReader(
   searched: readonly string[],
@@ -27,7 +28,7 @@ export function haproxyVersionReader(
   };
 }
 
-export const readHaproxy = haproxyVersionReader(directories);
+export const readHaproxyVersion = haproxyVersionReader(directories);
 
 async function findProgram(
   searched: readonly string[],

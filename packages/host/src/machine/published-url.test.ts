@@ -1,4 +1,4 @@
-import { hostOf, publishedUrl } from './published-url.ts';
+import { hostOf, advertisedApiUrl } from './published-url.ts';
 
 test.each<[string, readonly string[], string | null, boolean, string | null]>([
   ['only a unix socket', ['unix:/run/muster/muster.sock'], '10.0.0.5', false, null],
@@ -7,7 +7,7 @@ test.each<[string, readonly string[], string | null, boolean, string | null]>([
   ['every IPv6 address', ['tcp:[::]:49153'], 'fd00::5', true, 'https://[fd00::5]:49153'],
   ['every address of a machine without one', ['tcp:0.0.0.0:49153'], null, true, null],
 ])('the URL for other machines if the API listens on %s', (_name, bound, address, isTls, url) => {
-  expect(publishedUrl(bound, address, isTls)).toBe(url);
+  expect(advertisedApiUrl(bound, address, isTls)).toBe(url);
 });
 
 test.each([
@@ -16,5 +16,5 @@ test.each([
   ['tcp:[fd00::5]:49153', 'fd00::5'],
   ['tcp:[fe80::5%eth0]:49153', 'fe80::5'],
 ])('the host of %s for a certificate is %s', (bound, host) => {
-  expect(hostOf(publishedUrl([bound], null, true) ?? '')).toBe(host);
+  expect(hostOf(advertisedApiUrl([bound], null, true) ?? '')).toBe(host);
 });

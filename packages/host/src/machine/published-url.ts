@@ -3,7 +3,7 @@
  * if the machine has no address.
  * @param bound - the server's listeners, such as `unix:/path` or `tcp:host:port`
  */
-export function publishedUrl(
+export function advertisedApiUrl(
   bound: readonly string[],
   address: string | null,
   isTls: boolean,

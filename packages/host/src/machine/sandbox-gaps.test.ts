@@ -1,4 +1,4 @@
-import { sandboxGaps } from './sandbox-gaps.ts';
+import { missingSandboxFeatures } from './sandbox-gaps.ts';
 
 test.each([
   [['systemd/libsystemd-shared-257.so', 'libbpf.so.1.5.0'], {}],
@@ -7,9 +7,9 @@ test.each([
   [[], { lacksPortFilter: true }],
 ])('a systemd that has loaded %j has the gaps %j', (libraries, gaps) => {
   const maps = libraries.map((name) => `7f00-7f10 r--p 00000000 fe:01 42 /usr/lib/${name}\n`);
-  expect(sandboxGaps(maps.join(''))).toEqual(gaps);
+  expect(missingSandboxFeatures(maps.join(''))).toEqual(gaps);
 });
 
 test('a container does not count as filtering ports', () => {
-  expect(sandboxGaps('/usr/lib/libbpf.so.1', true)).toEqual({ lacksPortFilter: true });
+  expect(missingSandboxFeatures('/usr/lib/libbpf.so.1', true)).toEqual({ lacksPortFilter: true });
 });

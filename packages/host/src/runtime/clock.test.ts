@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { bootClock, createClock } from './clock.ts';
+import { suspendAwareClock, createClock } from './clock.ts';
 
 test.each([
   ['nothing happened', { bootMs: 5000, monotonicMs: 2000 }, 5000],
@@ -9,7 +9,7 @@ test.each([
   ['the process stood between the two reads', { bootMs: 5000, monotonicMs: 9000 }, 12_000],
 ])('%s', (_situation, later, expected) => {
   let now = { bootMs: 5000, monotonicMs: 2000 };
-  const clock = bootClock({
+  const clock = suspendAwareClock({
     bootMs: () => now.bootMs,
     monotonicMs: () => now.monotonicMs,
     wallMs: () => now.bootMs,
@@ -21,7 +21,7 @@ test.each([
 
 test('the clock never goes back, and keeps counting the time in suspend', () => {
   let now = { bootMs: 0, monotonicMs: 0 };
-  const clock = bootClock({
+  const clock = suspendAwareClock({
     bootMs: () => now.bootMs,
     monotonicMs: () => now.monotonicMs,
     wallMs: () => -now.bootMs,

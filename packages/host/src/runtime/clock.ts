@@ -4,7 +4,7 @@ import type { Clock } from '@muster/core';
 
 /** Creates the real clock. It keeps one file open until the process ends. */
 export function createClock(): Clock {
-  const monotonic = bootClock({
+  const monotonic = suspendAwareClock({
     bootMs: uptimeReader(),
     monotonicMs: () => performance.now(),
     wallMs: Date.now,
@@ -13,19 +13,19 @@ export function createClock(): Clock {
 }
 
 /**
- * Returns a monotonic clock in ms that also counts the time in suspend.
- * Node offers only CLOCK_MONOTONIC, which stands still during suspend, so an expired lease would
- * seem valid after a resume. /proc/uptime is CLOCK_BOOTTIME, but in steps of 10 ms. This clock adds
- * the difference between the two to the finer one.
- * The first call after a resume has to be right. A resume moves the wall clock, too, so the file is
- * read whenever that has gone on by a step.
+ * Returns a monotonic clock in ms that also counts the time in suspend. Node offers only
+ * CLOCK_MONOTONIC, which stands still during suspend, so an expired lease would seem valid after a
+ * resume. /proc/uptime is CLOCK_BOOTTIME, but in steps of 10 ms. This clock adds the difference
+ * between the two to the finer one. The first call after a resume must already be correct. A resume
+ * also advances the wall clock, so /proc/uptime is read again whenever the wall clock has moved by
+ * 10 ms.
  */
-export function bootClock(sources: {
+export function suspendAwareClock(sources: {
   readonly bootMs: () => number;
   readonly monotonicMs: () => number;
   readonly wallMs: () => number;
 }): () => number {
-  // Two steps of /proc/uptime. Smaller differences are not significant.
+  // This is twice the resolution of /proc/uptime, so smaller differences are rounding errors.
   const toleranceMs = 20;
   let suspendedMs = sources.bootMs() - sources.monotonicMs();
   let readAt = -Infinity;

@@ -4,12 +4,12 @@ import { buffer } from 'node:stream/consumers';
 const maxMebibytes = 16;
 
 /**
- * Reads a file that the operator has named, which may also be a device that never ends.
+ * Reads at most 16 MiB, because a configured path may name an endless device such as /dev/zero.
  * @throws an error of node:fs, or one whose code says that the file is too large
  */
-export async function readLimited(path: string): Promise<Buffer> {
+export async function readFileWithSizeLimit(path: string): Promise<Buffer> {
   const maxBytes = maxMebibytes * 1024 ** 2;
-  // The byte at `end` is read as well.
+  // `end` is inclusive, so one extra byte is read, which reveals a file that is too large.
   const bytes = await buffer(createReadStream(path, { end: maxBytes }));
   if (bytes.length <= maxBytes) return bytes;
   const code = `larger than ${maxMebibytes} MiB`;

@@ -9,7 +9,7 @@ import type {
   Log,
   CachedAssignments,
 } from '@muster/core';
-import { isNoRoom } from './no-room.ts';
+import { isDiskFullError } from './no-room.ts';
 import { isRecord, StateFile, StateFileDamagedError } from './state-file.ts';
 
 /**
@@ -23,7 +23,7 @@ export interface AssignmentOwner {
   readonly endpoints: readonly string[];
 }
 
-export interface AssignmentFileOptions {
+interface AssignmentFileOptions {
   readonly directory: string;
   readonly home: AssignmentOwner;
   /** The identity of the cluster to which this machine belongs. */
@@ -93,7 +93,7 @@ export class AssignmentFile implements AssignmentStore {
 
   async save({ assignments, files, acceptedAt }: CachedAssignments): Promise<void> {
     const known = await this.#options.knownStore.load();
-    // Without a known cluster there cannot be any assignments.
+    // A machine that has never connected to a cluster has no assignments to save.
     if (known === null) return;
     const content: Content = {
       format: formatFor(assignments),
@@ -106,8 +106,8 @@ export class AssignmentFile implements AssignmentStore {
     try {
       await this.#file.save({ sha256: digest(content), content });
     } catch (error) {
-      // With the outdated file, a boot without etcd would start units that were stopped since.
-      if (isNoRoom(error)) await rm(this.#file.path, { force: true });
+      // Remove the stale file, or a boot without etcd would start units that were stopped since.
+      if (isDiskFullError(error)) await rm(this.#file.path, { force: true });
       throw error;
     }
   }

@@ -34,7 +34,7 @@ export async function writeFileAtomically(
   await syncDirectory(dirname(path));
 }
 
-/** Makes the names in a directory survive a power cut. */
+/** Calls fsync on a directory, so that its new and renamed entries survive a power cut. */
 export async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, 'r');
   try {
@@ -44,10 +44,7 @@ export async function syncDirectory(path: string): Promise<void> {
   }
 }
 
-/**
- * Returns null only if the file does not exist. Any other failure throws, because it does not prove
- * that.
- */
+/** Returns null only if the file does not exist. Any other failure throws. */
 export function readFileIfPresent(path: string): Promise<string | null> {
   return readFile(path, 'utf8').catch(unlessCode(['ENOENT'], null));
 }

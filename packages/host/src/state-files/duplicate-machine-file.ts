@@ -20,7 +20,7 @@ export class DuplicateMachineFile {
   }
 
   /**
-   * Returns the boot in which the machine was refused, or null.
+   * Returns the id of the boot in which the machine was refused, or null.
    * @param bootId - the current boot; returned for a damaged file, because a boot empties the
    *   directory
    */

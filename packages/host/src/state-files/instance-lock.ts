@@ -9,7 +9,7 @@ export class AlreadyRunningError extends MusterError {
   readonly code = 'already-running';
 }
 
-/** It could not be determined whether the directory is locked. */
+/** The attempt to lock the directory has failed for another reason than an existing lock. */
 class InstanceLockError extends MusterError {
   readonly code = 'instance-lock';
 }
@@ -43,14 +43,13 @@ function notePid(descriptor: number): void {
     ftruncateSync(descriptor);
     writeSync(descriptor, `${process.pid}\n`, 0);
   } catch {
-    // The disk is full or read-only. The pid is only for the message of a second musterd.
+    // The disk is full or read-only. The pid only improves a second musterd's error message.
   }
 }
 
 function openLockFile(path: string): number {
   try {
-    // This mode does not empty the file, which may contain the pid of the musterd that holds the
-    // lock.
+    // Append mode does not truncate the file, which may contain the pid of the lock's owner.
     return openSync(path, 'a+', 0o600);
   } catch (error) {
     if (errorCode(error) === 'EROFS' && existsSync(path)) return openSync(path, 'r');

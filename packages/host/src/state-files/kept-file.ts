@@ -4,8 +4,10 @@ import { isRecord, StateFile } from './state-file.ts';
 
 type Content = Readonly<Record<string, KeptFile>>;
 
-/** Stores the files of kept units in `kept.json` in the state directory. */
-export class KeptFilesOnDisk implements KeptFileStore {
+/**
+ * Stores the files of units that are kept after a restore, in `kept.json` in the state directory.
+ */
+export class KeptUnitsFile implements KeptFileStore {
   readonly #file: StateFile<Content>;
 
   constructor(stateDirectory: string) {

@@ -1,7 +1,7 @@
 import { Mutex } from '@muster/core';
 
-/** Runs writes one after the other, and keeps the last one for another attempt if it has failed. */
-export class LastWrite {
+/** Runs writes one at a time. If the latest one has failed, `catchUp` can retry it. */
+export class RetryableWriteQueue {
   #failed: (() => Promise<void>) | null = null;
   readonly #mutex = new Mutex();
 
@@ -9,7 +9,7 @@ export class LastWrite {
     return this.#enqueue(() => write);
   }
 
-  /** Repeats the last write if it has failed. */
+  /** Retries the last write if it has failed. */
   catchUp(): Promise<void> {
     return this.#enqueue(() => this.#failed);
   }

@@ -2,19 +2,19 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LeaseRecord, LeaseStore, Log } from '@muster/core';
 import type { Config } from '../config/config-model.ts';
-import { LastWrite } from './last-write.ts';
+import { RetryableWriteQueue } from './last-write.ts';
 import { isRecord, StateFile, StateFileDamagedError } from './state-file.ts';
 
 /**
- * Stores the lease of this machine, so that musterd can continue it after a restart. The record
- * counts only in its own boot. So the runtime directory can take it while the state directory
- * cannot be written.
+ * Stores the lease of this machine, so that musterd can continue it after a restart. The record is
+ * only valid within one boot, so the runtime directory serves as a fallback while the state
+ * directory cannot be written.
  */
 export class FileLeaseStore implements LeaseStore {
   readonly #file: StateFile<LeaseRecord>;
-  /** If this file exists, it is the newer one. */
+  /** Written when `#file` cannot be. If it exists, it is newer than `#file`. */
   readonly #fallback: StateFile<LeaseRecord>;
-  readonly #writes = new LastWrite();
+  readonly #writes = new RetryableWriteQueue();
   readonly #log: Log;
 
   constructor({ state, runtime }: Pick<Config, 'state' | 'runtime'>, log: Log) {
@@ -43,7 +43,7 @@ export class FileLeaseStore implements LeaseStore {
     );
   }
 
-  /** Repeats the last `save` if it has failed. */
+  /** Retries the last `save` if it has failed. */
   catchUp(): Promise<void> {
     return this.#writes.catchUp();
   }

@@ -3,7 +3,7 @@ import { open } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { overwriteJson } from './no-room.ts';
+import { overwriteJsonInPlace } from './no-room.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'muster-no-room-'));
 const path = join(directory, 'record.json');
@@ -29,11 +29,11 @@ test.each([
   ['longer', '{"n":10000}', ['{"n":100}  ', '{"n":10000}']],
 ])('a %s text does not change the size and the record in one step', async (_, json, steps) => {
   const texts = await syncedTexts();
-  expect(await overwriteJson(path, json)).toBe(true);
+  expect(await overwriteJsonInPlace(path, json)).toBe(true);
   expect(texts).toEqual(steps);
 });
 
 test('a text that needs more blocks leaves the file as it is', async () => {
-  expect(await overwriteJson(path, JSON.stringify('x'.repeat(1 << 20)))).toBe(false);
+  expect(await overwriteJsonInPlace(path, JSON.stringify('x'.repeat(1 << 20)))).toBe(false);
   expect(readFileSync(path, 'utf8')).toBe('{"n":100}');
 });

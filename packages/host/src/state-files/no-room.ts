@@ -2,24 +2,24 @@ import { open } from 'node:fs/promises';
 import { errorCode } from '../runtime/error-code.ts';
 
 /** Whether a write has failed because the file system has no free block or inode for this user. */
-export function isNoRoom(error: unknown): boolean {
+export function isDiskFullError(error: unknown): boolean {
   return ['ENOSPC', 'EDQUOT'].includes(errorCode(error));
 }
 
 /**
- * Writes a JSON text into the blocks that its file has already, which most file systems allow when
- * they are full. Spaces fill the rest of the file. After a power cut, a text of more than one sector
- * may be partly old.
- * @returns false: the text does not fit, and the file is unchanged
+ * Overwrites a JSON file within its allocated blocks, which most file systems allow even when they
+ * are full. The rest of the file is padded with spaces. After a power cut, a text that spans
+ * several sectors may be partly old.
+ * @returns false if the text does not fit, in which case the file is unchanged
  */
-export async function overwriteJson(path: string, json: string): Promise<boolean> {
+export async function overwriteJsonInPlace(path: string, json: string): Promise<boolean> {
   const file = await open(path, 'r+');
   try {
     const { size, blocks } = await file.stat();
     const length = Buffer.byteLength(json);
     if (length > Math.max(size, blocks * 512)) return false;
     if (length > size) {
-      // The size reaches the disk after the data. A power cut in between would cut the text off.
+      // Grow the file first. Its size is synced after its data, so a power cut could truncate JSON.
       await file.write(' '.repeat(length - size), size);
       await file.sync();
     }

@@ -6,7 +6,7 @@ import { isRecord, StateFile, StateFileDamagedError } from './state-file.ts';
 type Content = Readonly<Record<string, number>>;
 
 /** Stores the ports of `Ports=auto` in `ports.json` in the state directory. */
-export class PortFile implements PortStore {
+export class AutoPortsFile implements PortStore {
   readonly #file: StateFile<Content>;
   readonly #log: Pick<Log, 'warn'>;
 

@@ -1,7 +1,7 @@
 import { MusterError } from '@muster/core';
 import { readFileIfPresent, writeFileAtomically } from './atomic-file.ts';
-import { LastWrite } from './last-write.ts';
-import { isNoRoom, overwriteJson } from './no-room.ts';
+import { RetryableWriteQueue } from './last-write.ts';
+import { isDiskFullError, overwriteJsonInPlace } from './no-room.ts';
 
 /** The content of a state file is invalid. */
 export class StateFileDamagedError extends MusterError {
@@ -20,7 +20,7 @@ export class StateFileDamagedError extends MusterError {
 export class StateFile<T> {
   readonly path: string;
   readonly #parse: (value: unknown) => T | null;
-  readonly #writes = new LastWrite();
+  readonly #writes = new RetryableWriteQueue();
 
   /** @param parse - returns null if the value is not a valid record */
   constructor(path: string, parse: (value: unknown) => T | null) {
@@ -47,12 +47,12 @@ export class StateFile<T> {
     return record;
   }
 
-  /** Replaces the record, in place if the disk is full. Concurrent calls are written in their order. */
+  /** Replaces the record atomically, or in place if the disk is full. Calls are serialized. */
   save(record: T): Promise<void> {
     return this.#writes.run(() => this.#write(`${JSON.stringify(record)}\n`));
   }
 
-  /** Repeats the last `save` if it has failed. */
+  /** Retries the last `save` if it has failed. */
   catchUp(): Promise<void> {
     return this.#writes.catchUp();
   }
@@ -62,7 +62,7 @@ export class StateFile<T> {
       await writeFileAtomically(this.path, text, 0o600);
     } catch (error) {
       const isWritten =
-        isNoRoom(error) && (await overwriteJson(this.path, text).catch(() => false));
+        isDiskFullError(error) && (await overwriteJsonInPlace(this.path, text).catch(() => false));
       if (!isWritten) throw error;
     }
   }

@@ -18,8 +18,8 @@ export class StoreIdentityFile implements StoreIdentityStore {
 
   /**
    * Returns null if this machine has never connected to a cluster.
-   * @throws {StateFileDamagedError} if the record is damaged. That must not count as a machine
-   *   without a cluster.
+   * @throws {StateFileDamagedError} if the record is damaged. Returning null would make musterd
+   *   trust any etcd.
    */
   async load(): Promise<StoreIdentityRecord | null> {
     try {
@@ -38,7 +38,7 @@ export class StoreIdentityFile implements StoreIdentityStore {
     if (!this.#isHandedOver) await this.#file.save(state);
   }
 
-  /** Saves the record for the next musterd. If that succeeds, this one saves no other. */
+  /** Saves the record for the next musterd process. After a success, `save` does nothing. */
   async handOver(state: StoreIdentityRecord): Promise<void> {
     this.#isHandedOver = true;
     await this.#file.save(state).catch((error: unknown) => {
@@ -47,7 +47,7 @@ export class StoreIdentityFile implements StoreIdentityStore {
     });
   }
 
-  /** Repeats the last `save` if it has failed. */
+  /** Retries the last `save` if it has failed. */
   catchUp(): Promise<void> {
     return this.#file.catchUp();
   }

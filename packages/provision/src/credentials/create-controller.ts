@@ -5,15 +5,15 @@ import type { ComponentContext, Config } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import type { MachineRunner } from '@muster/systemd';
 import { openCredentialFiles } from './credential-files.ts';
-import { fetchFromServers } from './fetch-from-servers.ts';
+import { serverCredentialFetcher } from './fetch-from-servers.ts';
 
 export function credentialFetcher(config: Config, registry: Registry): FetchValue {
   return config.membership?.role === 'worker'
-    ? fetchFromServers(config.state, registry.members.hostInUse)
+    ? serverCredentialFetcher(config.state, registry.members.hostInUse)
     : fetchFromStore(registry.units.credentials);
 }
 
-/** Returns undefined if this musterd gives its units no credentials. */
+/** Returns undefined with --user or --dev, where units get no credentials. */
 export function createCredentialController(
   { config, registry, env, clock }: ComponentContext & { readonly registry: Registry },
   { kept, runs, log }: { kept: KeptFiles; runs: MachineRunner; log: Log },

@@ -8,7 +8,7 @@ import type { Config } from '@muster/host';
 import { readFileIfPresent, unlessCode, writeFileAtomically } from '@muster/host';
 import { SecretLinks } from '@muster/systemd';
 
-/** systemd looks here for a credential that has no path, besides `/run/credstore`. */
+/** Where systemd also searches for a credential without a path, besides `/run/credstore`. */
 const hostStores = [
   'etc/credstore',
   'usr/local/lib/credstore',
@@ -17,10 +17,13 @@ const hostStores = [
   'run/host/credentials',
 ];
 
-/** No credential has this name. It is always the same, so that crashes do not pile up secrets. */
+/**
+ * The temporary file for atomic writes. Its name is no valid credential name, and is fixed so that
+ * crashes do not leave more and more secrets behind.
+ */
 const temporaryName = '.muster-new';
 
-/** Returns null for a musterd that is not in charge of the machine: it gives no credentials. */
+/** Returns null with --user or --dev, because such a musterd installs no credentials. */
 export function openCredentialFiles(
   config: Config,
   env: NodeJS.ProcessEnv,
@@ -38,10 +41,11 @@ interface DiskOptions {
 }
 
 /**
- * Writes credentials to `/run/credstore`, and copies to the state directory.
+ * Writes credentials to `/run/credstore`, and keeps copies for the next boot in the state
+ * directory.
  *
- * The operator may have files in `/run/credstore`, too. So the digest of each value is noted before it
- * is written, and only a file with such a digest is ever replaced or removed.
+ * The operator may have files in `/run/credstore`, too. So the digest of each value is recorded
+ * before it is written, and only a file with such a digest is ever replaced or removed.
  */
 export class DiskCredentialFiles implements CredentialFiles {
   readonly #root: string;
@@ -49,7 +53,7 @@ export class DiskCredentialFiles implements CredentialFiles {
   readonly #digests: string;
   readonly #copies: string;
   readonly #revisions: string;
-  /** It has an empty file for each secret that podman may have got, so that others cost no call. */
+  /** A directory with a marker for each podman secret created here. Others need no podman call. */
   readonly #linked: string;
   readonly #links: SecretLinks;
 
@@ -86,7 +90,7 @@ export class DiskCredentialFiles implements CredentialFiles {
   }
 
   async keep(name: string, value: Uint8Array, revision: Revision): Promise<void> {
-    // In this order, a crash cannot make an old value look new.
+    // Write the value before its revision, so that a crash cannot make an old value look new.
     await write(this.#copies, name, value);
     await write(this.#revisions, name, String(revision));
   }
@@ -101,9 +105,9 @@ export class DiskCredentialFiles implements CredentialFiles {
     return hostStores.some((store) => existsSync(join(this.#root, store, name)));
   }
 
-  /** Whether systemd could find a value of this name that is not the cluster's. */
+  /** Whether systemd could find a credential of this name that muster has not installed. */
   async isOfHost(name: string): Promise<boolean> {
-    // A digest is noted before a value and removed after it, so a change in between does no harm.
+    // This cannot race with muster's own writes: a digest file always outlives its value.
     const isForeign =
       existsSync(join(this.#installed, name)) && !existsSync(join(this.#digests, name));
     return isForeign || this.hostHas(name);
@@ -120,7 +124,7 @@ export class DiskCredentialFiles implements CredentialFiles {
   }
 
   async remove(name: string): Promise<void> {
-    // A broken podman must not keep the value here. The note stays, so the next musterd tries again.
+    // Remove the value even if podman fails. The marker stays, so the next musterd retries.
     await this.#unlinkSecret(name).catch(() => undefined);
     const isOwn = (await this.#ownDigest(name)) !== 'foreign';
     for (const directory of [this.#installed, this.#revisions, this.#copies, this.#digests]) {
@@ -141,7 +145,9 @@ export class DiskCredentialFiles implements CredentialFiles {
     await rm(join(this.#linked, name));
   }
 
-  /** Returns the digest of the installed file, `missing`, or `foreign` if another has written it. */
+  /**
+   * Returns the digest of the installed file, `missing`, or `foreign` if muster did not write it.
+   */
   async #ownDigest(name: string): Promise<string> {
     const path = join(this.#installed, name);
     const stats = await lstat(path).catch(nullIfMissing);

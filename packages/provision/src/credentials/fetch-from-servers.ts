@@ -7,12 +7,13 @@ import { serverName } from '@muster/trust';
 const timeoutMs = 3_000;
 
 /**
- * Gets values for a worker. A server that refuses or fails may be cut off from the others, so the
- * next one is asked. Servers and certificates are read each time, because they change.
- * @param reachable - returns the server whose etcd is in use. It changes when that server dies, and
- * the new one is asked first.
+ * Fetches credential values from the servers' API, as a worker has to. A server that refuses or
+ * fails may be cut off from the others, so the next one is asked. Servers and certificates are read
+ * each time, because they change.
+ * @param reachable - returns the server whose etcd is in use. When that changes, the new server is
+ *   asked first.
  */
-export function fetchFromServers(state: string, reachable: () => string | null): FetchValue {
+export function serverCredentialFetcher(state: string, reachable: () => string | null): FetchValue {
   let lastReachable: string | null = null;
   let lastGood: string | null = null;
   return async (name) => {

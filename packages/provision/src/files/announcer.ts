@@ -2,19 +2,19 @@ import { Mutex, ReconcileLoop } from '@muster/core';
 import type { Digest } from '@muster/core/files';
 import type { TreeParts } from './tree-parts.ts';
 
-/** How often a store with trees is listed, because a person may have emptied it. */
+/** How often a non-empty store is listed, to notice trees that someone has deleted by hand. */
 const listEveryMs = 10_000;
-export const idleMs = 24 * 3600_000;
+export const idleResyncMs = 24 * 3600_000;
 
-/** Keeps this machine's `copy/` keys equal to the whole trees on its disk. */
-export class Announcer {
+/** Keeps this machine's `copy/` keys in etcd in sync with the complete trees on its disk. */
+export class TreeAnnouncer {
   readonly loop: ReconcileLoop;
   readonly #parts: TreeParts;
   readonly #onListed: () => void;
   #listed: readonly Digest[] = [];
   readonly #mutex = new Mutex();
 
-  /** @param onListed - is called when the store has other trees than before */
+  /** @param onListed - is called when the set of stored trees has changed */
   constructor(parts: TreeParts, onListed: () => void) {
     const { clock, log } = parts;
     this.#parts = parts;
@@ -22,7 +22,7 @@ export class Announcer {
     this.loop = new ReconcileLoop({
       clock,
       pass: () => this.#mutex.run(() => this.#pass()),
-      resyncMs: idleMs,
+      resyncMs: idleResyncMs,
       maxBackoffMs: 5_000,
       onFailure: (err, failures) => {
         const level = failures === 5 && this.#listed.length > 0 ? 'warn' : 'debug';
@@ -44,7 +44,7 @@ export class Announcer {
   async #pass(): Promise<void> {
     const { store, registry, observer } = this.#parts;
     const listed = await store.list().catch(async (error: unknown) => {
-      // Other machines must not rely on a disk that cannot be read.
+      // Withdraw all copies, because other machines must not rely on an unreadable disk.
       await registry.announce([]);
       throw error;
     });

@@ -7,7 +7,7 @@ import type { Registry } from '@muster/registry';
 import { defaultUnitDirectory } from '@muster/systemd';
 import type { Metrics } from '@muster/telemetry';
 import { MachineTrees } from './machine-trees.ts';
-import { openTreeNotes, storeDirectory } from './store-files.ts';
+import { openTreeTimestampsFile, storeDirectory } from './store-files.ts';
 import type { TreeParts } from './tree-parts.ts';
 import { assignedTrees, installedTrees, mountedTrees } from './trees-in-use.ts';
 
@@ -45,7 +45,7 @@ export function createTreeService(
       installed: async () => installedTrees(defaultUnitDirectory(config.agent.manager, env)),
       mounted: mountedTrees,
     },
-    notes: openTreeNotes(config.state),
+    notes: openTreeTimestampsFile(config.state),
     roomBytes: async () => {
       // The store's directory may be a separate file system, or may not exist yet.
       const { bavail, bsize } = await statfs(directory).catch(() => statfs(config.state));

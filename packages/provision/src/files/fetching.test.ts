@@ -3,7 +3,7 @@ import { StoreUnavailableError } from '@muster/core';
 import { selectedFiles } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
 import { hour, minute, TreeCluster, treeOf } from '../testing/tree-cluster.ts';
-import { PaceWatch } from './pace.ts';
+import { TransferRateMonitor } from './pace.ts';
 
 const shop = treeOf('shop', [1_000_000, 1_000_000, 1_000_000]);
 let cluster: TreeCluster;
@@ -145,7 +145,7 @@ describe('a tree for a unit', () => {
 test('a holder is not blamed for the time that the disk takes', async () => {
   const clock = new VirtualClock({ turns: 1 });
   const { signal } = new AbortController();
-  const watch = new PaceWatch({ bytes: 500_000, ms: 5000 }, clock, signal);
+  const watch = new TransferRateMonitor({ bytes: 500_000, ms: 5000 }, clock, signal);
   const chunks = watch.stream(
     (async function* () {
       yield new Uint8Array(1);

@@ -1,42 +1,42 @@
 import { Mutex, ReconcileLoop, untilAborted } from '@muster/core';
 import { isSpareCopy } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
-import type { Announcer } from './announcer.ts';
-import type { TreeNote, TreeParts } from './tree-parts.ts';
+import type { TreeAnnouncer } from './announcer.ts';
+import type { TreeTimestamps, TreeParts } from './tree-parts.ts';
 
 const hourMs = 3600_000;
 const dayMs = 24 * hourMs;
 const weekMs = 7 * dayMs;
-/** Each pass reads one tree at most, so that the disk is not kept busy. */
+/** Each pass verifies at most one tree, so that the disk is not kept busy. */
 const passEveryMs = 10 * 60_000;
 /**
- * A tree stays this long after a claim, and after musterd's start. By then its upload has written the
- * record, or the unit's assignment has been seen.
+ * A tree is protected for this long after a claim ends, and after musterd starts. By then its
+ * upload has written the tree's record, or the unit's assignment has arrived.
  */
 const claimMs = 60_000;
 
-/** Removes the trees and files that nothing needs, and reads the others once a week. */
-export class Janitor {
+/** Garbage-collects unneeded trees and files, and verifies the remaining trees once a week. */
+export class TreeJanitor {
   readonly #parts: TreeParts;
-  readonly #announcer: Announcer;
+  readonly #announcer: TreeAnnouncer;
   readonly #loop: ReconcileLoop;
   readonly #startedAt: number;
   readonly #claims = new Map<Digest, { open: number; endedAt: number }>();
   readonly #removals = new Map<Digest, Promise<unknown>>();
-  #notes: Map<Digest, TreeNote> | null = null;
+  #notes: Map<Digest, TreeTimestamps> | null = null;
   #saved = '{}';
   #surveyedAt = -Infinity;
   #prunedAt = -Infinity;
   readonly #surveys = new Mutex();
 
-  constructor(parts: TreeParts, announcer: Announcer) {
+  constructor(parts: TreeParts, announcer: TreeAnnouncer) {
     const { clock, log } = parts;
     this.#parts = parts;
     this.#announcer = announcer;
     this.#startedAt = clock.monotonic();
     const onFailure = (err: unknown): void =>
       log.warn({ err }, 'cannot tidy the store of files now');
-    // A failed pass is not repeated early.
+    // Catch failures here, so that the loop waits its usual interval instead of retrying.
     const pass = (signal: AbortSignal): Promise<void> => this.#pass(signal).catch(onFailure);
     this.#loop = new ReconcileLoop({ clock, pass, resyncMs: passEveryMs, onFailure });
   }
@@ -46,7 +46,7 @@ export class Janitor {
     await this.#loop.run(signal);
   }
 
-  /** Runs work that relies on a tree. The tree is not removed meanwhile, nor just after it. */
+  /** Protects a tree from removal while `work` runs, and for `claimMs` afterwards. */
   async claim<T>(digest: Digest, work: () => Promise<T>): Promise<T> {
     const claim = this.#claims.get(digest) ?? { open: 0, endedAt: 0 };
     this.#claims.set(digest, claim);
@@ -60,7 +60,7 @@ export class Janitor {
     }
   }
 
-  /** Removes all that is spare, however young. Never rejects. */
+  /** Removes all unneeded trees and files now, without the usual grace period. Never rejects. */
   async makeRoom(): Promise<void> {
     const { store, log } = this.#parts;
     const failed = (err: unknown): void => log.debug({ err }, 'cannot make room for files');
@@ -85,7 +85,7 @@ export class Janitor {
     if (hasTrees) await this.#verifyOne(signal);
   }
 
-  /** Removes the trees that have been spare for this long. Surveys do not overlap. */
+  /** Removes the trees that have been unneeded for at least `spareMs`. Calls never overlap. */
   #survey(spareMs: number): Promise<void> {
     return this.#surveys.run(() => this.#removeSpare(spareMs).then(() => this.#save()));
   }
@@ -113,7 +113,7 @@ export class Janitor {
     const { registry, machine } = this.#parts;
     if (digests.length === 0) return [];
     const { keepers, trees } = registry.snapshot();
-    // This only saves reads, and errs on the side of keeping.
+    // A keeper needs every tree that has a record. Skipping those here only saves reads of etcd.
     const others = digests.filter((digest) => !(keepers.includes(machine) && trees.has(digest)));
     const spare: Digest[] = [];
     for (const digest of await this.#unused(others)) {
@@ -122,7 +122,10 @@ export class Janitor {
     return spare;
   }
 
-  /** A use passes from the assignment to the unit file and then to a process, so this order misses none. */
+  /**
+   * Returns the trees that nothing uses. A reference moves from assignment to unit file to process,
+   * so checking in this order cannot miss one.
+   */
   async #unused(digests: readonly Digest[]): Promise<readonly Digest[]> {
     const { registry, inUse } = this.#parts;
     if (registry.snapshot().hasUnreadable) throw new Error('a record about trees does not parse');
@@ -142,11 +145,11 @@ export class Janitor {
       const standing = await registry.standing(digest);
       if (!isSpareCopy(machine, standing) || this.#isClaimed(digest)) return false;
       if (!(await registry.withdraw(digest, standing)) || this.#isClaimed(digest)) return false;
-      // From here on a claim comes too late, and has to wait until the tree is gone.
+      // From here on, a new claim cannot stop the removal, and waits until the tree is gone.
       this.#removals.set(digest, ended);
       return true;
     };
-    // The store may have waited for other work, so everything is read again.
+    // The store may queue the removal behind other work, so check again right before it.
     const mayRemove = async (): Promise<boolean> =>
       (await this.#unused([digest])).length > 0 && this.#announcer.pause(withdraw, ended);
     try {
@@ -169,7 +172,7 @@ export class Janitor {
     const notes = await this.#currentNotes();
     const now = clock.now();
     const ageOf = (digest: Digest): number => Math.abs(now - (notes.get(digest)?.checkedAt ?? now));
-    // A store may have more trees than a week has passes, so the one that has waited longest is next.
+    // Verify the most overdue tree, because there may be more trees than passes in a week.
     const due = (await store.list()).filter((digest) => ageOf(digest) >= weekMs);
     const [digest] = due.sort((a, b) => ageOf(b) - ageOf(a));
     try {
@@ -177,7 +180,7 @@ export class Janitor {
     } catch (error) {
       if (!signal.aborted) throw error;
     } finally {
-      // A tree that cannot be read must not keep the others from their turn.
+      // Record the check even after a failure, so that an unreadable tree cannot starve the others.
       if (digest !== undefined && !signal.aborted) {
         const spareSince = notes.get(digest)?.spareSince ?? null;
         notes.set(digest, { spareSince, checkedAt: clock.now() });
@@ -186,8 +189,8 @@ export class Janitor {
     }
   }
 
-  /** Returns a note for each tree in the store, also for the damaged ones. */
-  async #currentNotes(): Promise<Map<Digest, TreeNote>> {
+  /** Returns the timestamps of each tree in the store, also for the damaged ones. */
+  async #currentNotes(): Promise<Map<Digest, TreeTimestamps>> {
     const { store, clock, log } = this.#parts;
     const digests = new Set([...(await store.list()), ...(await store.damaged())]);
     if (this.#notes === null) {

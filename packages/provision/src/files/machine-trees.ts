@@ -2,36 +2,36 @@ import { Listeners } from '@muster/core';
 import type { Unsubscribe } from '@muster/core';
 import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
 import type { Digest, Manifest, Selection, TreeStore, TreeSupply } from '@muster/core/files';
-import { Announcer } from './announcer.ts';
-import { Janitor } from './janitor.ts';
-import { Replicator } from './replicator.ts';
-import { Transfers } from './transfers.ts';
+import { TreeAnnouncer } from './announcer.ts';
+import { TreeJanitor } from './janitor.ts';
+import { TreeReplicator } from './replicator.ts';
+import { SharedTransfers } from './transfers.ts';
 import { TreeFetch } from './tree-fetch.ts';
-import type { Progress } from './tree-fetch.ts';
+import type { ProgressCallback } from './tree-fetch.ts';
 import type { TreeParts } from './tree-parts.ts';
 
 /**
- * Looks after the trees of one machine: it fetches, announces, checks and removes them. Each of these
+ * Manages the trees of one machine: it fetches, announces, checks and removes them. Each of these
  * has a loop of its own, so that a long transfer or a refused write does not hold up the others.
  */
 export class MachineTrees implements TreeSupply {
   readonly architecture: string;
-  /** The store as the API has to use it, so that no tree is removed before its upload is recorded. */
+  /** The store for the API. It protects an uploaded tree from removal until its record exists. */
   readonly served: TreeStore;
   readonly #parts: TreeParts;
-  readonly #announcer: Announcer;
-  readonly #replicator: Replicator;
-  readonly #janitor: Janitor;
-  readonly #transfers = new Transfers((...call) => this.#fetch(...call));
+  readonly #announcer: TreeAnnouncer;
+  readonly #replicator: TreeReplicator;
+  readonly #janitor: TreeJanitor;
+  readonly #transfers = new SharedTransfers((...call) => this.#fetch(...call));
   readonly #changed: Listeners;
 
   constructor(parts: TreeParts) {
     this.architecture = parts.architecture;
     this.#parts = parts;
     this.#changed = new Listeners(parts.log);
-    this.#announcer = new Announcer(parts, () => this.#mayBeAvailable());
-    this.#janitor = new Janitor(parts, this.#announcer);
-    this.#replicator = new Replicator(parts, (digest, signal) =>
+    this.#announcer = new TreeAnnouncer(parts, () => this.#mayBeAvailable());
+    this.#janitor = new TreeJanitor(parts, this.#announcer);
+    this.#replicator = new TreeReplicator(parts, (digest, signal) =>
       this.provide(digest, () => undefined, signal),
     );
     this.served = this.#serve(parts.store);
@@ -55,7 +55,7 @@ export class MachineTrees implements TreeSupply {
     return this.#parts.store.pathOf(digest);
   }
 
-  provide(digest: Digest, progress: Progress, signal: AbortSignal): Promise<Manifest> {
+  provide(digest: Digest, progress: ProgressCallback, signal: AbortSignal): Promise<Manifest> {
     return this.#janitor.claim(digest, async () => {
       const manifest = await this.#parts.store.manifest(digest);
       return manifest ?? this.#transfers.join(digest, progress, signal);
@@ -75,7 +75,7 @@ export class MachineTrees implements TreeSupply {
     this.#changed.call();
   }
 
-  async #fetch(digest: Digest, progress: Progress, signal: AbortSignal): Promise<Manifest> {
+  async #fetch(digest: Digest, progress: ProgressCallback, signal: AbortSignal): Promise<Manifest> {
     const { log, observer } = this.#parts;
     const store: Pick<TreeStore, 'add'> = { add: (...call) => this.#add(...call) };
     const transfer = new TreeFetch({ ...this.#parts, store }, digest, progress, signal);
@@ -89,7 +89,9 @@ export class MachineTrees implements TreeSupply {
     }
   }
 
-  /** Adds a tree, and makes room for it if that is needed. A stream cannot be opened twice. */
+  /**
+   * Adds a tree. On a full disk it frees space, and retries unless the stream was already opened.
+   */
   async #add(...[manifest, open, options]: Parameters<TreeStore['add']>): Promise<void> {
     const { store, observer } = this.#parts;
     const stream = { isOpen: false };
@@ -114,7 +116,7 @@ export class MachineTrees implements TreeSupply {
     try {
       await this.#add(...call);
     } catch (error) {
-      // A tree that is merely too large does not make a keeper full.
+      // Report the machine as full only if it has no room at all, not if this tree is too large.
       const isFull = error instanceof FilesNoSpaceError && (await this.#parts.roomBytes()) <= 0;
       if (isFull) this.#replicator.foundFull();
       throw error;

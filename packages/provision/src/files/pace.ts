@@ -1,8 +1,8 @@
 import { linkSignals } from '@muster/core';
 import type { Clock } from '@muster/core';
 
-/** A holder has to send `bytes` while it is waited for `ms`. */
-export interface Pace {
+/** A source machine has to send at least `bytes` for each `ms` that is spent waiting for it. */
+export interface MinTransferRate {
   readonly bytes: number;
   readonly ms: number;
 }
@@ -10,28 +10,28 @@ export interface Pace {
 const tickMs = 500;
 
 /**
- * Ends the calls to a holder that is too slow. It counts ticks during which the holder is waited for,
- * so neither the time of this machine's disk nor a pause of this process counts against the holder.
+ * Aborts a download whose source is too slow. It counts only timer ticks spent waiting for the
+ * source, so neither a slow local disk nor a pause of this process is blamed on the source.
  */
-export class PaceWatch {
-  /** Aborts when the holder is too slow, with the outer signal, and after `end`. */
+export class TransferRateMonitor {
+  /** Aborts when the source is too slow, when the outer signal aborts, or after `end`. */
   readonly signal: AbortSignal;
   isTooSlow = false;
   totalBytes = 0;
-  readonly #pace: Pace;
+  readonly #pace: MinTransferRate;
   readonly #over = new AbortController();
   #isWaiting = false;
   #leftMs: number;
   #bytes = 0;
 
-  constructor(pace: Pace, clock: Clock, outer: AbortSignal) {
+  constructor(pace: MinTransferRate, clock: Clock, outer: AbortSignal) {
     this.#pace = pace;
     this.#leftMs = pace.ms;
     this.signal = linkSignals([outer, this.#over.signal]).signal;
     void this.#tick(clock);
   }
 
-  /** @param extraMs - is allowed beyond the usual time, for an answer whose bytes cannot be counted */
+  /** Awaits a response whose bytes cannot be counted, and extends its timeout by `extraMs`. */
   async answer<T>(call: Promise<T>, extraMs: number): Promise<T> {
     this.#leftMs += extraMs;
     this.#isWaiting = true;
@@ -61,7 +61,7 @@ export class PaceWatch {
   }
 
   async #tick(clock: Clock): Promise<void> {
-    // A tick may come just after the time has begun anew, so one more is allowed.
+    // `>=` allows one extra tick, because a tick may come right after the timeout was reset.
     while (this.#leftMs >= 0) {
       await clock.sleep(tickMs, this.signal);
       if (this.signal.aborted) return;

@@ -1,31 +1,33 @@
 import { backoffMs, ReconcileLoop } from '@muster/core';
 import { FilesNoSpaceError } from '@muster/core/files';
 import type { Digest, Tree } from '@muster/core/files';
-import { idleMs } from './announcer.ts';
+import { idleResyncMs } from './announcer.ts';
 import type { TreeParts } from './tree-parts.ts';
 
-/** An upload waits for a tree that is not safe, so such trees do not queue behind the others. */
+/**
+ * Concurrency limits. `unsafe` trees still lack enough copies, and an upload is waiting for them,
+ * so they have their own limit and never queue behind the others.
+ */
 const transfersAtOnce = { safe: 2, unsafe: 4 };
-/** A machine may lack inodes and not bytes, so it does not claim to have room sooner. */
+/** How long a full machine stays marked as full. Free bytes prove little, as inodes may be out. */
 const roomCheckMs = 10 * 60_000;
 
 /**
- * Fetches the trees that this machine should have without being asked: on a keeper all, and elsewhere
- * those to which a unit file points, if they were lost or damaged. It also decides
- * `Machine.lacksRoomForTrees`.
+ * Fetches trees in the background: all trees on a keeper, and on other machines the lost or damaged
+ * ones that an installed unit file refers to. It also sets `Machine.lacksRoomForTrees`.
  */
-export class Replicator {
+export class TreeReplicator {
   readonly loop: ReconcileLoop;
   readonly #parts: TreeParts;
   readonly #fetch: (digest: Digest, signal: AbortSignal) => Promise<unknown>;
-  /** A transfer that has failed stays here until it may be repeated. */
+  /** The running transfers, and the failed ones that are waiting for their retry. */
   readonly #attempts = new Map<Digest, { tree: Tree; isWaiting: boolean; stop: AbortController }>();
   readonly #failures = new Map<Digest, number>();
   #whole = new Set<Digest>();
   #damaged = new Set<Digest>();
-  /** null: the unit files have to be read, because a tree may have been lost. */
+  /** The trees that installed unit files refer to. Null if that has to be read again. */
   #installed: ReadonlySet<Digest> | null = null;
-  /** Boot-clock ms of the last lack of room. null: the machine does not lack room. */
+  /** When the store was last found full, in ms of the monotonic clock. Null if it has room. */
   #fullAt: number | null = null;
 
   constructor(parts: TreeParts, fetch: (digest: Digest, signal: AbortSignal) => Promise<unknown>) {
@@ -35,7 +37,7 @@ export class Replicator {
     this.loop = new ReconcileLoop({
       clock,
       pass: (signal) => this.#pass(signal),
-      resyncMs: idleMs,
+      resyncMs: idleResyncMs,
       maxBackoffMs: 2_000,
       onFailure: (err) => log.debug({ err }, 'cannot tell now which trees to fetch'),
     });
@@ -43,12 +45,12 @@ export class Replicator {
 
   /** Runs until the signal aborts, which also ends the transfers. Never rejects. */
   run(signal: AbortSignal): Promise<void> {
-    // They share one listener, because Node warns about more than 10.
+    // All transfers share one listener, because Node warns about more than 10.
     signal.addEventListener('abort', () => this.#attempts.forEach(({ stop }) => stop.abort()));
     return this.loop.run(signal);
   }
 
-  /** Takes note that the store has refused a tree. */
+  /** Marks this machine as full, after the store has rejected a tree for lack of space. */
   foundFull(): void {
     if (this.#fullAt === null) this.#parts.onRoom(true);
     this.#fullAt = this.#parts.clock.monotonic();
@@ -61,7 +63,7 @@ export class Replicator {
     if (trees.size === 0 && this.#attempts.size === 0 && this.#fullAt === null) return;
     await this.#readStore();
     const lacking = [...trees.values()].filter(({ digest }) => !this.#whole.has(digest));
-    // A keeper that is cut off for a moment goes on with its transfers.
+    // Being listed is enough, so a keeper that is briefly disconnected continues its transfers.
     const isListed = keepers.includes(this.#parts.machine);
     if (!isListed && lacking.length > 0) this.#installed ??= new Set(await inUse.installed());
     const wanted = lacking.filter(({ digest }) => isListed || this.#installed?.has(digest));
@@ -69,7 +71,7 @@ export class Replicator {
     for (const digest of this.#failures.keys())
       if (!digests.has(digest)) this.#failures.delete(digest);
     for (const [digest, { tree, isWaiting, stop }] of this.#attempts) {
-      // The API writes the record again when somebody has sent the tree.
+      // A new upload rewrites the tree's record. The fetch is then retried without its backoff.
       const isSentAgain = isWaiting && trees.get(digest)?.modRevision !== tree.modRevision;
       const isEnding = !isWaiting && this.#whole.has(digest);
       if ((!digests.has(digest) && !isEnding) || isSentAgain) stop.abort();
@@ -125,8 +127,8 @@ export class Replicator {
   }
 
   /**
-   * A passing read error may have marked the only copy of a tree as damaged. A tree can be large, so
-   * it is read only after the first, second, fourth, eighth failure to fetch it, and so on.
+   * Verifies a damaged tree again, because a transient read error may have marked the only copy as
+   * damaged. Trees can be large, so this happens only after 1, 2, 4, 8, … failed fetches.
    */
   async #readAgain(digest: Digest, failures: number, signal: AbortSignal): Promise<void> {
     if (!this.#damaged.has(digest) || !Number.isInteger(Math.log2(failures))) return;
@@ -136,7 +138,7 @@ export class Replicator {
       .catch((err: unknown) => log.debug({ err, tree: digest }, 'cannot read a damaged tree'));
   }
 
-  /** The machine has room again if it could be a keeper. */
+  /** Clears the mark as full once all missing trees would fit, as they must on a keeper. */
   async #checkRoom(lacking: readonly Tree[]): Promise<void> {
     const { clock, roomBytes, onRoom } = this.#parts;
     const fullAt = this.#fullAt;

@@ -8,7 +8,7 @@ export function storeDirectory(state: string): string {
   return join(state, 'files');
 }
 
-/** Lists the whole trees while musterd may run. Opening its store would clear its transfers. */
+/** Lists the complete trees without opening the store, which would wipe musterd's transfers. */
 export async function storedTrees(state: string): Promise<string[]> {
   const trees = join(storeDirectory(state), 'trees');
   return (await namesIn(trees)).filter((digest) => existsSync(join(trees, digest, 'manifest')));
@@ -19,8 +19,8 @@ function namesIn(path: string): Promise<string[]> {
 }
 
 /**
- * Removes the store and its notes. musterd must not run, nor any unit.
- * @param mayHaveOnlyCopies - a store with trees stays as it is
+ * Removes the tree store and its timestamps. Neither musterd nor any unit may be running.
+ * @param mayHaveOnlyCopies - if true, a store that contains trees is kept
  */
 export async function removeStore(
   state: string,
@@ -32,11 +32,11 @@ export async function removeStore(
     await rm(join(directory, name), { recursive: true, force: true });
   // The directory may be a mount point, or a link to another disk.
   await rmdir(directory).catch(unlessCode(['ENOENT', 'EBUSY', 'ENOTDIR'], undefined));
-  await rm(openTreeNotes(state).path, { force: true });
+  await rm(openTreeTimestampsFile(state).path, { force: true });
   return 'removed';
 }
 
-export function openTreeNotes(state: string): StateFile<TreeNotes> {
+export function openTreeTimestampsFile(state: string): StateFile<TreeNotes> {
   return new StateFile(join(state, 'files.json'), (value) => (areNotes(value) ? value : null));
 }
 

@@ -1,19 +1,19 @@
 import { Listeners } from '@muster/core';
 import type { Digest, Manifest } from '@muster/core/files';
-import type { Progress } from './tree-fetch.ts';
+import type { ProgressCallback } from './tree-fetch.ts';
 
-type Fetch = (digest: Digest, progress: Progress, signal: AbortSignal) => Promise<Manifest>;
+type Fetch = (digest: Digest, progress: ProgressCallback, signal: AbortSignal) => Promise<Manifest>;
 
 interface Transfer {
   readonly result: Promise<Manifest>;
   readonly stop: AbortController;
-  /** Has one listener for each caller that waits. */
+  /** Contains one progress listener for each waiting caller. */
   readonly waiting: Listeners;
-  progress: Parameters<Progress> | null;
+  progress: Parameters<ProgressCallback> | null;
 }
 
-/** Lets all who want the same tree share one transfer, which ends when nobody waits for it. */
-export class Transfers {
+/** Shares one download among all callers who want a tree, and cancels it when none is left. */
+export class SharedTransfers {
   readonly #fetch: Fetch;
   readonly #running = new Map<Digest, Transfer>();
 
@@ -21,7 +21,7 @@ export class Transfers {
     this.#fetch = fetch;
   }
 
-  join(digest: Digest, progress: Progress, signal: AbortSignal): Promise<Manifest> {
+  join(digest: Digest, progress: ProgressCallback, signal: AbortSignal): Promise<Manifest> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
       const transfer = this.#running.get(digest) ?? this.#begin(digest);
@@ -44,7 +44,7 @@ export class Transfers {
 
   #begin(digest: Digest): Transfer {
     const stop = new AbortController();
-    const report: Progress = (...progress) => {
+    const report: ProgressCallback = (...progress) => {
       transfer.progress = progress;
       transfer.waiting.call();
     };

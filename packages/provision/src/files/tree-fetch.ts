@@ -2,38 +2,40 @@ import { createHash } from 'node:crypto';
 import { MusterError } from '@muster/core';
 import { FilesMismatchError, FilesUnavailableError, treeLimits } from '@muster/core/files';
 import type { Digest, Manifest, Selection, TreeSource, TreeStore } from '@muster/core/files';
-import { PaceWatch } from './pace.ts';
-import type { Pace } from './pace.ts';
+import { TransferRateMonitor } from './pace.ts';
+import type { MinTransferRate } from './pace.ts';
 import type { TreeParts, TreePeer } from './tree-parts.ts';
 
 type FetchParts = Omit<TreeParts, 'store'> & { readonly store: Pick<TreeStore, 'add'> };
 
-export type Progress = (bytes: number, totalBytes: number) => void;
+export type ProgressCallback = (bytes: number, totalBytes: number) => void;
 
 const usualPace = { bytes: 500_000, ms: 5_000 };
-/** If all holders are slow, the cause is more likely this machine's network. A keeper then gets this. */
+/**
+ * The rate for a last attempt at the keepers. If all sources are slow, the local network may be.
+ */
 const lastPace = { bytes: 30_000, ms: 30_000 };
-/** A manifest has about 100 bytes for each file when it travels. */
+/** The extra timeout for a manifest, which has about 100 bytes for each file on the wire. */
 const manifestMsPerFile = 2;
 /**
- * How long busy holders are waited for if no further machine gets the tree. A keeper may be sending
- * large trees, while a worker may only say so.
+ * How long to keep retrying busy sources while no new source appears. A keeper gets longer, because
+ * it may be sending large trees, whereas a worker may only claim to be busy.
  */
 const patienceMs = { keeper: 30 * 60_000, other: 2 * 60_000 };
 const pauseMs = { first: 250, max: 5_000 };
 
-/** One transfer of a tree, from whichever machine gives it. */
+/** Downloads one tree, trying the machines that have it until one delivers. */
 export class TreeFetch {
   readonly #parts: FetchParts;
   readonly #digest: Digest;
-  readonly #progress: Progress;
+  readonly #progress: ProgressCallback;
   readonly #signal: AbortSignal;
   readonly #failed = new Set<string>();
   readonly #slow = new Set<string>();
   #keepers: readonly TreeSource[] = [];
   #manifest: Manifest | null = null;
 
-  constructor(parts: FetchParts, digest: Digest, progress: Progress, signal: AbortSignal) {
+  constructor(parts: FetchParts, digest: Digest, progress: ProgressCallback, signal: AbortSignal) {
     this.#parts = parts;
     this.#digest = digest;
     this.#progress = progress;
@@ -67,9 +69,9 @@ export class TreeFetch {
   }
 
   /**
-   * Yields the machines to ask in one round. After a round in which somebody was busy, a sample of
-   * other holders comes before the keepers, so that each new holder takes its share. The whole cluster
-   * is searched only if nobody is busy.
+   * Yields the machines to ask in one round. From the second round on, a sample of other machines
+   * with a copy comes before the keepers, which spreads the load. The whole cluster is searched
+   * only if no source is busy.
    */
   async *#sources(round: number, isAnyBusy: () => boolean): AsyncGenerator<TreeSource> {
     const { registry, machine } = this.#parts;
@@ -81,7 +83,7 @@ export class TreeFetch {
     try {
       const keepers = (this.#keepers = await registry.keepers(this.#digest));
       const withCopy = order(keepers.filter(({ hasCopy }) => hasCopy));
-      // The keeper that has taken an upload may write the tree's record before its copy.
+      // Keepers without a `copy/` key are asked too: after an upload, that key may be written last.
       const later = [...(round > 0 ? withCopy : []), ...order(keepers.filter((k) => !k.hasCopy))];
       if (round === 0) yield* withCopy;
       for await (const holders of registry.holders(this.#digest, shuffleKey(machine, round))) {
@@ -103,11 +105,11 @@ export class TreeFetch {
     throw new FilesUnavailableError('no machine with it answers');
   }
 
-  /** It throws only for faults that no other holder could mend. */
-  async #ask(source: TreeSource, pace: Pace): Promise<Manifest | 'busy' | 'failed'> {
+  /** Tries one source. It throws only for local errors, which another source would not fix. */
+  async #ask(source: TreeSource, pace: MinTransferRate): Promise<Manifest | 'busy' | 'failed'> {
     const { store, peers, clock, log, observer } = this.#parts;
     const { machine, apiUrl } = source;
-    const watch = new PaceWatch(pace, clock, this.#signal);
+    const watch = new TransferRateMonitor(pace, clock, this.#signal);
     const { signal } = watch;
     const fault: { error?: unknown } = {};
     const blame = (error: unknown): never => {
@@ -140,7 +142,7 @@ export class TreeFetch {
     }
   }
 
-  #readManifest(peer: TreePeer, watch: PaceWatch): Promise<Manifest> {
+  #readManifest(peer: TreePeer, watch: TransferRateMonitor): Promise<Manifest> {
     const call = peer.treeManifest(this.#digest, watch.signal);
     return watch.answer(call, this.#countFiles() * manifestMsPerFile);
   }
@@ -149,12 +151,14 @@ export class TreeFetch {
     try {
       return this.#parts.registry.snapshot().trees.get(this.#digest)?.files ?? 0;
     } catch {
-      // The watch has not read the records yet, so the tree may have any size.
+      // The trees' records have not been read from etcd yet, so assume the largest size.
       return treeLimits.entries;
     }
   }
 
-  /** A stream of gzip can go on for ever without any content. */
+  /**
+   * Fails if the stream far exceeds the tree's size, as gzip can stream forever without content.
+   */
   async *#bounded(
     chunks: AsyncIterable<Uint8Array>,
     { bytes, files }: Manifest,

@@ -10,9 +10,9 @@ import type { TreeStore } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
 import { openTreeStore, packFiles } from '@muster/files';
 import { MemoryAssignmentStore, MemoryStore, openFakeRegistry } from '@muster/registry';
-import { Announcer } from './announcer.ts';
-import { Janitor } from './janitor.ts';
-import { openTreeNotes, removeStore, storeDirectory } from './store-files.ts';
+import { TreeAnnouncer } from './announcer.ts';
+import { TreeJanitor } from './janitor.ts';
+import { openTreeTimestampsFile, removeStore, storeDirectory } from './store-files.ts';
 import { assignedTrees, installedTrees, mountedTrees, treesAtPaths } from './trees-in-use.ts';
 
 const ignore = (): void => undefined;
@@ -62,13 +62,13 @@ test('a tree stays on the disk while a process has it mounted, or a unit file na
       installed: () => installedTrees(units),
       mounted: mountedTrees,
     },
-    notes: openTreeNotes(state),
+    notes: openTreeTimestampsFile(state),
     roomBytes: async () => 0,
     onRoom: ignore,
     clock,
     log,
   };
-  const janitor = new Janitor(parts, new Announcer(parts, ignore));
+  const janitor = new TreeJanitor(parts, new TreeAnnouncer(parts, ignore));
   await clock.advance(120_000);
   // The mount exists only in the namespace of this process, as that of a unit does.
   const unshare = ['--mount', ...(process.getuid?.() === 0 ? [] : ['--map-root-user'])];
@@ -91,7 +91,7 @@ test('a tree stays on the disk while a process has it mounted, or a unit file na
     await closed;
     await janitor.makeRoom();
     expect(await store.list()).toEqual([named]);
-    expect(Object.keys((await openTreeNotes(state).load()) ?? {})).toEqual([named]);
+    expect(Object.keys((await openTreeTimestampsFile(state).load()) ?? {})).toEqual([named]);
   } finally {
     unit.kill();
     await Promise.all([store.close(), registry.close()]);

@@ -5,7 +5,7 @@ import { storedImageRepository, treesNamedIn } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import { unlessCode } from '@muster/host';
 
-/** See `TreesInUse.assigned`. */
+/** Returns the trees that the assignments in etcd or in the disk cache name. Throws if unsure. */
 export async function assignedTrees(
   registry: Pick<AgentRegistry, 'snapshot' | 'unitFiles'>,
   onDisk: Pick<AssignmentStore, 'load'>,
@@ -24,12 +24,12 @@ const treeInUse = new RegExp(
   'g',
 );
 
-/** Returns the trees to whose path in a store, or to whose image, a text points. */
+/** Returns the digests of the trees whose store path or container image appears in a text. */
 export function treesAtPaths(text: string): Digest[] {
   return [...new Set(text.match(treeInUse))];
 }
 
-/** See `TreesInUse.installed`. @param directory - where the agent writes unit files */
+/** Returns the trees that the unit files in `directory` refer to. */
 export async function installedTrees(directory: string): Promise<Digest[]> {
   const entries = await readdir(directory, { withFileTypes: true }).catch(
     unlessCode(['ENOENT'], []),
@@ -42,14 +42,15 @@ export async function installedTrees(directory: string): Promise<Digest[]> {
 }
 
 /**
- * See `TreesInUse.mounted`. The root of a mount is relative to its file system, so only the end of
- * the path is compared. A process may have ended (ENOENT, ESRCH), be a zombie (EINVAL), or belong to
- * another user, who cannot enter this musterd's store (EACCES, EPERM).
+ * Returns the trees that any process has mounted. The root of a mount is relative to its file
+ * system, so only the end of the path is compared. A process may have ended (ENOENT, ESRCH), be a
+ * zombie (EINVAL), or belong to another user, who cannot enter this musterd's store (EACCES,
+ * EPERM).
  */
 export async function mountedTrees(proc = '/proc'): Promise<Digest[]> {
   const found = new Set<Digest>();
   const seen = new Set<string>();
-  // A process may hand its mounts to a child and end, so the list is read a second time.
+  // List the processes twice, because one may pass its mounts to a child and exit in between.
   for (let round = 0; round < 2; round += 1) {
     const pids = (await readdir(proc)).filter((name) => /^\d+$/.test(name) && !seen.has(name));
     for (const pid of pids) seen.add(pid);

@@ -2,14 +2,14 @@ import { hostsLines, MusterError, StoreUnavailableError } from '@muster/core';
 import type { ComponentContext, UpdateMachine } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import type { Metrics } from '@muster/telemetry';
-import { HostsKeeper } from './hosts-keeper.ts';
-import { podmanRunOf, rootHostsOf } from './write-names.ts';
+import { HostsController } from './hosts-keeper.ts';
+import { podmanRunDirectory, treeRootHostsPath } from './write-names.ts';
 
 /** Creates the controller that writes the names of the cluster's units to the hosts files. */
 export function createHostsController(
   context: ComponentContext & { readonly registry: Registry; readonly metrics: Metrics },
   updateMachine: UpdateMachine,
-): HostsKeeper {
+): HostsController {
   const { config, running, registry, metrics, clock, log } = context;
   // During the hold after a restore, etcd has the backup's addresses. The hosts files are newer.
   const mayWriteNames = (): boolean => {
@@ -20,10 +20,10 @@ export function createHostsController(
       throw error;
     }
   };
-  const controller = new HostsKeeper({
+  const controller = new HostsController({
     path: () => running.config.machine.hosts,
-    run: podmanRunOf(config),
-    rootHosts: rootHostsOf(config),
+    run: podmanRunDirectory(config),
+    rootHosts: treeRootHostsPath(config),
     lines: () => {
       if (!mayWriteNames())
         throw new StoreUnavailableError('the names of the cluster are not known yet');

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import fc from 'fast-check';
 import { HostsFile } from './hosts-file.ts';
-import { linesIn, patchesFor } from './hosts-text.ts';
-import { writeInPlace } from './open-hosts.ts';
-import { writeNames } from './write-names.ts';
+import { musterLinesIn, inPlacePatchesFor } from './hosts-text.ts';
+import { writeHostsInPlace } from './open-hosts.ts';
+import { updateHostsFiles } from './write-names.ts';
 
 const local = '127.0.0.1 localhost\n';
 const db = '10.0.0.1 a.machine.muster db.muster';
@@ -27,7 +27,7 @@ afterEach(async () => {
 
 const put = (text: string): void => fs.writeFileSync(path, text, 'latin1');
 const read = (): string => fs.readFileSync(path, 'latin1');
-const set = (...lines: string[]): Promise<string | null> => writeNames({ file, run: null }, lines);
+const set = (...lines: string[]): Promise<string | null> => updateHostsFiles({ file, run: null }, lines);
 
 test.each([
   ['nothing', ''],
@@ -119,9 +119,9 @@ test('in place, no line of others moves, and the file does not keep growing', as
     const text = lines.join('').slice(0, isCut ? -1 : undefined);
     put(text);
     for (const size of sizes) {
-      await writeInPlace(path, many(size));
+      await writeHostsInPlace(path, many(size));
       const now = read();
-      expect(linesIn(now)).toEqual(many(size));
+      expect(musterLinesIn(now)).toEqual(many(size));
       for (const { 0: line, index } of text.matchAll(/^(?:127|#).*/gm))
         expect(now.slice(index).split(/[\r\n]/, 1)).toEqual([line]);
       expect(now.length).toBeLessThan(text.length + many(size).join('\n').length + 100);
@@ -131,7 +131,7 @@ test('in place, no line of others moves, and the file does not keep growing', as
 });
 
 test('in place, each page ends with a whole line', () => {
-  const text = local + patchesFor(local, many(250)).tail.text;
+  const text = local + inPlacePatchesFor(local, many(250)).tail.text;
   expect([text[4095], text[8191]]).toEqual(['\n', '\n']);
 });
 
@@ -142,7 +142,7 @@ test.each([
   const copy = join(directory, 'containers/storage/overlay-containers/ab12/userdata/hosts');
   fs.mkdirSync(dirname(copy), { recursive: true });
   fs.writeFileSync(copy, '::2 a.muster\n'.repeat(count) + local);
-  expect(await writeNames({ file, run: directory }, [db])).toBe(`cannot write ${copy}: ${reason}`);
+  expect(await updateHostsFiles({ file, run: directory }, [db])).toBe(`cannot write ${copy}: ${reason}`);
   expect(read()).toBe(`${db}\n`);
 });
 

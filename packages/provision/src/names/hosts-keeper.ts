@@ -1,13 +1,13 @@
 import { MusterError, ReconcileLoop } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
 import { HostsFile } from './hosts-file.ts';
-import { Watches } from './watches.ts';
-import { writeNames } from './write-names.ts';
+import { InotifyWatches } from './watches.ts';
+import { updateHostsFiles } from './write-names.ts';
 
-export interface HostsKeeperOptions {
-  /** Returns `machine.hosts`. null: it is `off`. */
+interface HostsControllerOptions {
+  /** Returns the path of the hosts file, or null if `machine.hosts` is `off`. */
   readonly path: () => string | null;
-  /** As in `writeNames`. */
+  /** The directory below which podman keeps its containers' hosts files. Null to skip them. */
   readonly run: string | null;
   readonly rootHosts?: string;
   /** @throws {MusterError} while the names of the cluster are not known */
@@ -18,31 +18,31 @@ export interface HostsKeeperOptions {
   readonly log: Log;
 }
 
-/** Another writer gets this time to finish. */
+/** The delay after another program has changed a hosts file, which lets it finish writing. */
 const settleMs = 200;
-/** Changes within this time are written together. */
+/** Changes of names within this time are written together. */
 const restMs = 100;
 const pollMs = 1_000;
 const retryMs = 10_000;
-/** Replaced files are closed when nothing has happened for this time. */
+/** Replaced hosts files are closed after this long without activity. */
 const releaseMs = 30_000;
 const idleMs = 24 * 3_600_000;
 
 /**
- * Keeps the names of the cluster in this machine's hosts files. While they are not known, it keeps
- * the last ones, or those that it has found in the file. The lines stay when musterd ends.
+ * Keeps the names of the cluster in this machine's hosts files. While etcd cannot provide them, it
+ * keeps the last known names, or those found in the file. They stay when musterd stops.
  */
-export class HostsKeeper {
-  readonly #options: HostsKeeperOptions;
+export class HostsController {
+  readonly #options: HostsControllerOptions;
   readonly #loop: ReconcileLoop;
   #file: HostsFile | null = null;
   #lines: readonly string[] | null = null;
-  #watches: Watches | null = null;
+  #watches: InotifyWatches | null = null;
   #isSettling = false;
   #activeAt = 0;
   #problem: string | null = null;
 
-  constructor(options: HostsKeeperOptions) {
+  constructor(options: HostsControllerOptions) {
     this.#options = options;
     this.#loop = new ReconcileLoop({
       clock: options.clock,
@@ -70,11 +70,11 @@ export class HostsKeeper {
     const file = await this.#configuredFile();
     const lines = file === null ? null : await this.#wantedLines(file);
     const before = this.#watches;
-    const watches = new Watches(() => void this.#settle(signal));
+    const watches = new InotifyWatches(() => void this.#settle(signal));
     this.#watches = watches;
     const watch = lines?.length === 0 && file?.needsRelease !== true ? undefined : watches.add;
     const isWanted = file !== null && lines !== null;
-    const problem = isWanted ? await writeNames({ file, run, rootHosts }, lines, watch) : null;
+    const problem = isWanted ? await updateHostsFiles({ file, run, rootHosts }, lines, watch) : null;
     before?.close();
     this.#report(problem);
     this.#loop.setResync(this.#pauseMs());
@@ -87,7 +87,9 @@ export class HostsKeeper {
     return this.#file?.needsRelease === true ? releaseMs + pollMs : idleMs;
   }
 
-  /** Lines in a file that is no longer configured would go stale, so they are removed. */
+  /**
+   * Returns the configured hosts file. If the path has changed, the old file's lines are removed.
+   */
   async #configuredFile(): Promise<HostsFile | null> {
     const { clock, log, run, rootHosts } = this.#options;
     const path = this.#options.path();
@@ -96,7 +98,7 @@ export class HostsKeeper {
     if (path === file?.path) return file;
     if (file !== null) {
       const copies = path === null ? { run, rootHosts } : { run: null };
-      const problem = await writeNames({ file, ...copies }, []);
+      const problem = await updateHostsFiles({ file, ...copies }, []);
       if (problem !== null) log.warn({ problem }, 'names stay in the former hosts file');
       await file.release();
     }

@@ -1,6 +1,6 @@
 /**
- * Pure edits of a hosts file. A text has one character for each byte (`latin1`), so that the lines of
- * others stay the same in any encoding.
+ * Pure edits of a hosts file. A text has one character for each byte (`latin1`), so that foreign
+ * lines are preserved in any encoding.
  */
 
 /** A line whose names all end in `.muster`. */
@@ -12,12 +12,12 @@ interface OwnLine {
   readonly entry: string;
 }
 
-export interface Patch {
+export interface FilePatch {
   readonly position: number;
   readonly text: string;
 }
 
-/** A write that is interrupted ends at a multiple of this, and glibc reads in such pieces. */
+/** The page size. An interrupted write ends at a page boundary, and glibc reads page by page. */
 const pageBytes = 4096;
 
 function ownLines(text: string): OwnLine[] {
@@ -25,7 +25,7 @@ function ownLines(text: string): OwnLine[] {
   for (let at = text.indexOf('.muster'); at >= 0;) {
     const start = text.lastIndexOf('\n', at) + 1;
     const end = text.indexOf('\n', at) + 1 || text.length;
-    // If lines end in a mere CR, a comment must not hide the operator's lines behind it.
+    // `.` stops at a CR, so in a file with CR line ends a comment cannot hide the lines after it.
     const content = text.slice(start, end).replace(/#.*/, '');
     const [address = '', ...names] = content.match(/[^ \t\r\n]+/g) ?? [];
     if (names.length > 0 && names.every((name) => name.endsWith('.muster')))
@@ -36,20 +36,20 @@ function ownLines(text: string): OwnLine[] {
 }
 
 /** Returns musterd's lines, without their newlines. */
-export function linesIn(text: string): string[] {
+export function musterLinesIn(text: string): string[] {
   return ownLines(text).map(({ entry }) => entry);
 }
 
-/** Spacing does not count, because podman changes it in its copies. */
-export function hasLines(text: string, lines: readonly string[]): boolean {
-  return linesIn(text).join('\n') === lines.join('\n');
+/** Whether the `.muster` lines equal `lines`. Spacing is ignored, because podman changes it. */
+export function hasMusterLines(text: string, lines: readonly string[]): boolean {
+  return musterLinesIn(text).join('\n') === lines.join('\n');
 }
 
 /**
- * Replaces musterd's lines. They come last, so that the operator's names for an address win. Only a
- * last line without a newline stays behind them, because it would need one.
+ * Replaces musterd's lines. They come last, so that the operator's names for an address win. A
+ * final line without a newline stays at the end, so that it need not be changed.
  */
-export function withLines(text: string, lines: readonly string[]): string {
+export function replaceMusterLines(text: string, lines: readonly string[]): string {
   let others = '';
   let from = 0;
   for (const { start, end } of ownLines(text)) {
@@ -62,14 +62,14 @@ export function withLines(text: string, lines: readonly string[]): string {
 }
 
 /**
- * Replaces musterd's lines in a file that is written in place. No line of others moves, so that
+ * Replaces musterd's lines in a file that is written in place. Foreign lines never move, so that
  * neither a reader nor a crash finds one damaged.
- * @returns the new end of the file, and spaces for the old lines that lie before it
+ * @returns the new tail of the file, and blanks that overwrite musterd's old lines before it
  */
-export function patchesFor(
+export function inPlacePatchesFor(
   text: string,
   lines: readonly string[],
-): { tail: Patch; blanks: Patch[] } {
+): { tail: FilePatch; blanks: FilePatch[] } {
   const own = ownLines(text);
   let position = text.length;
   for (const { start, end } of own.toReversed()) {
@@ -78,7 +78,7 @@ export function patchesFor(
   }
   let tail = lines.length > 0 && position > 0 && text[position - 1] !== '\n' ? '\n' : '';
   for (const line of lines) {
-    // Half a line would count as the operator's, so none reaches into the next page.
+    // Pad so that no line crosses a page boundary. A torn line would look like the operator's.
     const room = pageBytes - ((position + tail.length) % pageBytes);
     tail += `${line.length < room ? '' : blankLine(room)}${line}\n`;
   }
@@ -94,8 +94,8 @@ const blankLine = (bytes: number): string => '\n'.padStart(bytes);
  * Carries over an edit that was made to a file after musterd had replaced it. If the present file was
  * edited as well, only lines that were appended are carried over.
  */
-export function withLateEdit(present: string, before: string, after: string): string {
-  if (withLines(present, []) === withLines(before, [])) return after;
+export function mergeLateEdit(present: string, before: string, after: string): string {
+  if (replaceMusterLines(present, []) === replaceMusterLines(before, [])) return after;
   if (!after.startsWith(before)) return present;
   return present + (present.endsWith('\n') ? '' : '\n') + after.slice(before.length);
 }

@@ -1,7 +1,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { openHosts } from './open-hosts.ts';
+import { openHostsFile } from './open-hosts.ts';
 
 let directory: string;
 beforeEach(async () => {
@@ -12,5 +12,5 @@ afterEach(() => rm(directory, { recursive: true }));
 test('a file with too many names of muster is refused', async () => {
   const path = join(directory, 'hosts');
   await writeFile(path, '::1 a.muster\n'.repeat(1_000_001));
-  await expect(openHosts(path, 'O_RDONLY')).rejects.toThrow('more than 1000000 names');
+  await expect(openHostsFile(path, 'O_RDONLY')).rejects.toThrow('more than 1000000 names');
 });

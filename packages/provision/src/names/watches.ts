@@ -2,21 +2,21 @@ import { watch } from 'node:fs';
 import type { FSWatcher } from 'node:fs';
 import { errorCode } from '@muster/host';
 
-/** Watches a file, a directory, or one entry of a directory. It is called before that is read. */
-export type Watch = (path: string, entry?: string) => void;
+/** Starts to watch a file, a directory, or one entry of it. Call it before reading the path. */
+export type AddFileWatch = (path: string, entry?: string) => void;
 
-/** The inotify watches of one pass. Each pass makes its own, because files get replaced. */
-export class Watches {
+/** The inotify watches of one pass. Each pass creates new ones, because files get replaced. */
+export class InotifyWatches {
   readonly #onChange: () => void;
   readonly #watchers: FSWatcher[] = [];
-  /** false: the kernel has refused a watch, and the caller has to poll. */
+  /** False if the kernel has refused a watch, in which case the caller has to poll. */
   isComplete = true;
 
   constructor(onChange: () => void) {
     this.#onChange = onChange;
   }
 
-  readonly add: Watch = (path, entry) => {
+  readonly add: AddFileWatch = (path, entry) => {
     try {
       const watcher = watch(path, (_, name) => {
         if (entry === undefined || name === entry) this.#onChange();

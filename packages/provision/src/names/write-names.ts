@@ -4,8 +4,8 @@ import { messageOf } from '@muster/core';
 import { unlessCode } from '@muster/host';
 import type { Config } from '@muster/host';
 import { HostsFile } from './hosts-file.ts';
-import { containerLimits, writeInPlace } from './open-hosts.ts';
-import type { Watch } from './watches.ts';
+import { containerHostsLimits, writeHostsInPlace } from './open-hosts.ts';
+import type { AddFileWatch } from './watches.ts';
 
 const attempts = 5;
 /** The errors for a file that is gone. A container can be removed at any moment. */
@@ -15,14 +15,14 @@ const containerHostsPath = ['containers', 'storage', /-containers$/, /^/, 'userd
 /**
  * Sets musterd's lines in the hosts file and in podman's copies. A file that fails does not hold up
  * the others.
- * @param run - the directory below which podman has its copies; null: they are left alone
- * @param rootHosts - see `rootHostsOf`
- * @returns the first problem, as a phrase for people; null: there is none
+ * @param run - the directory below which podman has its copies; null to skip them
+ * @param rootHosts - see `treeRootHostsPath`
+ * @returns the first problem, as a message for people, or null
  */
-export async function writeNames(
+export async function updateHostsFiles(
   { file, run, rootHosts }: { file: HostsFile; run: string | null; rootHosts?: string | undefined },
   lines: readonly string[],
-  watch?: Watch,
+  watch?: AddFileWatch,
 ): Promise<string | null> {
   const problems: string[] = [];
   const attempt = async (path: string, write: () => Promise<boolean>): Promise<void> => {
@@ -33,18 +33,18 @@ export async function writeNames(
       problems.push(`cannot write ${path}: ${reasonOf(error)}`);
     }
   };
-  // A cluster without names has no problem with a file that musterd cannot use.
+  // Skip the file if there is nothing to add or remove, so that an unusable one is no problem.
   if (lines.length > 0 || file.needsRelease || (await file.lines()).length > 0)
     await attempt(file.path, () => file.update(lines, watch));
   if (rootHosts !== undefined)
     await attempt(rootHosts, () =>
-      writeInPlace(rootHosts, lines).catch(unlessCode(goneCodes, true)),
+      writeHostsInPlace(rootHosts, lines).catch(unlessCode(goneCodes, true)),
     );
   if (run !== null) {
     await attempt('the hosts files of containers', async () => {
       for (const path of await findContainerHosts(run, watch))
         await attempt(path, () =>
-          writeInPlace(path, lines, containerLimits).catch(unlessCode(goneCodes, true)),
+          writeHostsInPlace(path, lines, containerHostsLimits).catch(unlessCode(goneCodes, true)),
         );
       return true;
     });
@@ -52,22 +52,22 @@ export async function writeNames(
   return problems[0] ?? null;
 }
 
-/** Takes musterd's lines out of all files. musterd must not run. @returns as `writeNames` */
+/** Removes the `.muster` lines while musterd is stopped. Returns the first problem, or null. */
 export async function removeNames(config: Config): Promise<string | null> {
   if (config.machine.hosts === null) return null;
   const file = new HostsFile(config.machine.hosts);
-  const problem = await writeNames({ file, run: podmanRunOf(config) }, []);
+  const problem = await updateHostsFiles({ file, run: podmanRunDirectory(config) }, []);
   await file.release();
   return problem;
 }
 
-/** Returns the hosts file of units whose root is a tree. The agent creates it for the first of them. */
-export function rootHostsOf({ runtime }: Config): string {
+/** Returns the hosts file for units whose root directory is a tree. The agent creates it. */
+export function treeRootHostsPath({ runtime }: Config): string {
   return join(runtime, 'hosts');
 }
 
-/** Only the musterd that is in charge of the machine changes the files of its containers. */
-export function podmanRunOf({ agent, dev }: Config): string | null {
+/** Returns null with --user or --dev, where musterd must not edit containers' hosts files. */
+export function podmanRunDirectory({ agent, dev }: Config): string | null {
   return agent.manager === 'system' && !dev ? '/run' : null;
 }
 
@@ -82,7 +82,7 @@ function reasonOf(error: unknown): string {
  * directory in which the next one can appear.
  * @param run - `/run`
  */
-async function findContainerHosts(run: string, watch?: Watch): Promise<string[]> {
+async function findContainerHosts(run: string, watch?: AddFileWatch): Promise<string[]> {
   let paths = [run];
   for (const step of containerHostsPath) {
     const isName = typeof step === 'string';

@@ -4,11 +4,11 @@ import { exitText, expandSpecifiers, messageOf } from '@muster/core';
 import type { CheckFault, ProbeRequest, ProbeResult, Prober } from '@muster/core';
 import { CheckCommands, ContainerHealth } from '@muster/systemd';
 import type { CheckCommandOptions, CommandEnd } from '@muster/systemd';
-import { cutShort, excerptOf, noAnswerIn, probeNetwork, questionOf } from './network-probe.ts';
+import { truncateText, outputExcerpt, timeoutMessage, probeNetwork, describeProbe } from './network-probe.ts';
 import type { NetworkProbe } from './network-probe.ts';
 
-export interface MachineProberOptions extends CheckCommandOptions {
-  /** Returns the address on which clients reach this machine. null: it has none. */
+interface MachineProberOptions extends CheckCommandOptions {
+  /** Returns the address on which clients reach this machine, or null if it has none. */
   readonly address: () => string | null;
 }
 
@@ -23,7 +23,7 @@ const containerFaults = {
   absent: { code: 'no-verdict', answer: 'podman does not list the container' },
 };
 
-/** Probes the units of this machine. */
+/** Runs the health checks of this machine's units: commands, podman's checks, HTTP and TCP. */
 export class MachineProber implements Prober {
   readonly #options: MachineProberOptions;
   readonly #commands: CheckCommands;
@@ -58,9 +58,9 @@ export class MachineProber implements Prober {
     const end = await this.#commands.run({ ...request, command }, signal);
     if (end.type === 'exited' && end.exit.code === 'exited' && end.exit.status === 0)
       return { type: 'passed' };
-    const question = cutShort(expandSpecifiers(command, request.unit), maxQuestionLength);
+    const question = truncateText(expandSpecifiers(command, request.unit), maxQuestionLength);
     const fault = { question, ...answerOf(end, request.timeoutMs) };
-    const excerpt = excerptOf(end.output);
+    const excerpt = outputExcerpt(end.output);
     return { type: 'failed', fault, ...(excerpt === '' ? {} : { excerpt }) };
   }
 
@@ -76,7 +76,7 @@ export class MachineProber implements Prober {
     signal: AbortSignal,
   ): Promise<ProbeResult> {
     const published = this.#options.address();
-    // Behind NAT, the published address is that of a router.
+    // Behind NAT the published address belongs to a router, so loopback is probed instead.
     const usual = published !== null && this.#isOwn(published) ? published : '127.0.0.1';
     const named = probe.address;
     const address = named === '::' ? '::1' : (named ?? usual);
@@ -84,7 +84,7 @@ export class MachineProber implements Prober {
     const answer = 'that is no address of this machine';
     return {
       type: 'failed',
-      fault: { code: 'connection', question: questionOf(probe, address), answer },
+      fault: { code: 'connection', question: describeProbe(probe, address), answer },
     };
   }
 
@@ -103,7 +103,7 @@ export class MachineProber implements Prober {
 }
 
 function answerOf(end: CommandEnd, timeoutMs: number): Omit<CheckFault, 'question'> {
-  if (end.type === 'timeout') return { code: 'timeout', answer: noAnswerIn(timeoutMs) };
+  if (end.type === 'timeout') return { code: 'timeout', answer: timeoutMessage(timeoutMs) };
   const answer =
     end.type === 'exited' ? exitText(end.exit) : `systemd cannot run it (${end.reason})`;
   return { code: 'exit', answer };

@@ -9,7 +9,7 @@ import { errorCode } from '@muster/host';
 
 export type NetworkProbe = Extract<Probe, { port: number }>;
 
-/** A result without its question. */
+/** A probe's result, before the description of the request is added. */
 type Answer =
   | Exclude<ProbeResult, { type: 'failed' }>
   | { readonly type: 'failed'; code: string; answer: string; excerpt?: string };
@@ -21,10 +21,10 @@ const maxBodyMs = 200;
 const excerptBytes = 200;
 const maxLocationLength = 100;
 
-/** These errors say that this machine lacks something, and nothing about the unit. */
+/** These errors mean that this machine is short of resources, so the probe does not count. */
 const shortages = ['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL'];
 
-export function questionOf(probe: NetworkProbe, address: string): string {
+export function describeProbe(probe: NetworkProbe, address: string): string {
   const target = `${isIPv6(address) ? `[${address}]` : address}:${probe.port}`;
   if (probe.type === 'tcp') return `connect to ${target}`;
   const host = probe.host === null ? '' : ` (Host: ${probe.host})`;
@@ -36,9 +36,9 @@ interface Target extends Pick<ProbeRequest, 'timeoutMs' | 'route'> {
 }
 
 /**
- * Opens a new connection to `address`, and closes it again. Never rejects. A unit with a route is
- * asked as the proxy would ask it. Some serve their check only outside of their public host, so a
- * plain request follows if they refuse that.
+ * Runs one TCP or HTTP health check on a new connection. Never rejects. A unit with a route first
+ * gets the request that the proxy would send. Some services do not serve their health check under
+ * their public host name, so a plain request follows if the first is rejected.
  */
 export async function probeNetwork(
   probe: NetworkProbe,
@@ -59,7 +59,7 @@ async function probeOnce(
   signal: AbortSignal,
 ): Promise<ProbeResult> {
   const { promise, end } = outcome();
-  const timeOut = (): void => end(failed('timeout', noAnswerIn(timeoutMs)));
+  const timeOut = (): void => end(failed('timeout', timeoutMessage(timeoutMs)));
   let timer = setTimeout(timeOut, timeoutMs);
   const connection =
     probe.type === 'tcp'
@@ -77,7 +77,7 @@ async function probeOnce(
   connection.destroy();
   if (result.type !== 'failed') return result;
   const { type, code, answer, excerpt = '' } = result;
-  const fault = { code, question: questionOf(probe, address), answer };
+  const fault = { code, question: describeProbe(probe, address), answer };
   return excerpt === '' ? { type, fault } : { type, fault, excerpt };
 }
 
@@ -89,7 +89,8 @@ function outcome(): { promise: Promise<Answer>; end: (answer: Answer) => void } 
 
 function open(host: string, port: number, end: (answer: Answer) => void): Socket {
   const socket = connect({ host, port }, () => {
-    // If Linux picks the unused port itself as the source, the socket connects to itself.
+    // If nothing listens, Linux may pick that port as the source, and the socket connects to
+    // itself.
     const isSelf = socket.localPort === port && socket.localAddress === socket.remoteAddress;
     end(isSelf ? failed('refused', 'connection refused') : { type: 'passed' });
     // A normal close would leave the port in TIME_WAIT, and the unit might fail to bind it.
@@ -109,13 +110,13 @@ function get(
     ...(route && { 'x-forwarded-proto': route.isPlain ? 'http' : 'https' }),
   };
   const options = { host: address, port, path, headers, agent: false };
-  // The connection never leaves this machine, and the certificate is for the names of clients.
+  // Skip verification: the connection is local, and the certificate is for public host names.
   const tls = { rejectUnauthorized: false, servername: host === null || isIP(host) ? '' : host };
   const request = isTls ? httpsRequest({ ...options, ...tls }) : httpRequest(options);
   return request.on('response', onResponse).end();
 }
 
-/** Judges the status, and reads the body. @returns a function that ends the reading early */
+/** Evaluates the status, and reads the body. @returns a function that ends the reading early */
 function readAnswer(response: IncomingMessage, end: (answer: Answer) => void): () => void {
   const { statusCode: status = 0, headers } = response;
   let first = Buffer.alloc(0);
@@ -128,7 +129,7 @@ function readAnswer(response: IncomingMessage, end: (answer: Answer) => void): (
       : failed('status', String(status));
     end({
       ...answer,
-      excerpt: excerptOf(first),
+      excerpt: outputExcerpt(first),
     });
   };
   response.on('data', (chunk: Buffer) => {
@@ -140,24 +141,24 @@ function readAnswer(response: IncomingMessage, end: (answer: Answer) => void): (
   return finish;
 }
 
-export function excerptOf(answer: Buffer): string {
+export function outputExcerpt(answer: Buffer): string {
   return printable(answer.toString().replace(/\s+/g, ' ').trim());
 }
 
-export function noAnswerIn(timeoutMs: number): string {
+export function timeoutMessage(timeoutMs: number): string {
   return `no answer in ${formatTimeSpan(timeoutMs)}`;
 }
 
-/** Readers see the location, and its query or user may hold a secret. */
+/** Strips query and user from a redirect's URL, as read-only users must not see secrets there. */
 function harmless(location: string): string {
   const plain = location
     .replace(/[?#].*/s, '')
     .replace(/\/\/[^/]*@/, '//')
     .replace(/[^!-~]/g, '?');
-  return cutShort(plain, maxLocationLength);
+  return truncateText(plain, maxLocationLength);
 }
 
-export function cutShort(text: string, length: number): string {
+export function truncateText(text: string, length: number): string {
   return text.length > length ? `${text.slice(0, length)}...` : text;
 }
 

@@ -1,5 +1,5 @@
 import { HostsFile } from '../names/hosts-file.ts';
-import { writeNames } from '../names/write-names.ts';
+import { updateHostsFiles } from '../names/write-names.ts';
 
 /**
  * A program for tests: `PATH COUNT` writes that many lines to a hosts file and prints the problem, if
@@ -12,7 +12,7 @@ async function main(path: string, counts: readonly number[]): Promise<void> {
     for (const length of counts) {
       if (counts.length > 1) console.log();
       const lines = Array.from({ length }, (_, i) => `fd00::${i} of-${length}.muster`);
-      const problem = await writeNames({ file, run: null }, lines);
+      const problem = await updateHostsFiles({ file, run: null }, lines);
       if (problem !== null) console.log(problem);
     }
   } while (counts.length > 1);
