@@ -19,7 +19,7 @@ import type { CauseObservation } from './plan-changes.ts';
 import { runAlertLoop } from './reporter.ts';
 import { createAlertSender } from './sender.ts';
 import { groupCausesBySubject, replaceServerNamesWithIds } from './subjects.ts';
-import { absentMachineCauses } from './vanished-machines.ts';
+import { absentMachineCauses } from './absent-machines.ts';
 
 interface AlertsOptions extends Pick<Parameters<typeof createAlertSender>[0], 'runUnit'> {
   readonly units: UnitRegistry;
@@ -46,7 +46,7 @@ export interface Alerts {
   whileLeading(access: Leading, signal: AbortSignal): Promise<void>;
 }
 
-const surveyLimitMs = 1000;
+const surveyTimeoutMs = 1000;
 
 export function createAlerts(options: AlertsOptions): Alerts {
   const { units, access, servers, metrics, runUnit, clock, log } = options;
@@ -67,9 +67,8 @@ export function createAlerts(options: AlertsOptions): Alerts {
     },
     whileLeading: async ({ view, leadership, placesAll }, signal) => {
       const full = createExplainer();
-      // `pending` needs a full plan to tell unplaceable units from those about to be placed. In a
-      // large launch that can block the leader until it loses its lease, so skip it if all are
-      // placed.
+      // `pending` computes a full plan, which during a large launch can block the leader until it
+      // loses its lease. So skip it if the scheduler has found a machine for every unit.
       const explainer: Explainer = {
         ...full,
         pending: (snapshot) => (placesAll() ? [] : full.pending(snapshot)),
@@ -85,19 +84,19 @@ export function createAlerts(options: AlertsOptions): Alerts {
           return snapshot && findCauses({ ...known, snapshot }, explainer);
         },
       });
-      const look = (): Promise<CauseObservation> => lookAt(view, explainer, options);
-      await runAlertLoop({ view, leadership, look, sender, clock, log }, signal);
+      const observe = (): Promise<CauseObservation> => observeCauses(view, explainer, options);
+      await runAlertLoop({ view, leadership, observe, sender, clock, log }, signal);
       metrics.setSources({ causes: () => null });
     },
   };
 }
 
-async function lookAt(
+async function observeCauses(
   view: View,
   explainer: Explainer,
   { access, servers, clock }: AlertsOptions,
 ): Promise<CauseObservation> {
-  const seen = await servers.recent(surveyLimitMs);
+  const seen = await servers.recent(surveyTimeoutMs);
   const holders = [...((await access?.follow())?.holders().values() ?? [])];
   const snapshot = view.snapshot();
   const names = machineNames([

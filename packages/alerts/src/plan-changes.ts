@@ -27,24 +27,32 @@ export const emptyNotifiedRecord: Notified = { open: [], unsent: [], dropped: 0,
 
 const endAfterMs = 120_000;
 const maxUnsent = 200;
-/** Further changes wait for the next pass, so that none is dropped while the receiver works. */
+/**
+ * Limits the changes queued in one pass, so that the queue cannot overflow while delivery works.
+ */
 const maxChangesAtOnce = 25;
 /** Limits open causes, so that the record fits into etcd. Units may use only part of the limit. */
 const maxOpen = { units: 500, all: 1000 };
 
-/** Adds the `ms` since the previous observation, assuming that nothing changed in between. */
+/** Advances each problem's timers by `ms`, assuming no change since the previous observation. */
 export function updateCauseTimes(
   times: CauseTimes,
-  look: CauseObservation,
+  observation: CauseObservation,
   open: readonly OpenCause[],
   ms: number,
 ): CauseTimes {
   const openKeys = new Set(open.map(({ key }) => key));
-  const keys = new Set([...times.keys(), ...openKeys, ...look.subjects.keys()]);
+  const keys = new Set([...times.keys(), ...openKeys, ...observation.subjects.keys()]);
   return new Map(
     [...keys].flatMap((key) => {
-      const [last, subject, isOpen] = [times.get(key), look.subjects.get(key), openKeys.has(key)];
-      const holds = isOpen ? subject !== undefined || look.isPartial : subject?.isExcused === false;
+      const [last, subject, isOpen] = [
+        times.get(key),
+        observation.subjects.get(key),
+        openKeys.has(key),
+      ];
+      const holds = isOpen
+        ? subject !== undefined || observation.isPartial
+        : subject?.isExcused === false;
       const heldMs = (last?.heldMs ?? 0) + (last?.goneMs === null ? ms : 0);
       const goneMs = last?.goneMs == null ? 0 : last.goneMs + ms;
       if (!holds && !isOpen && goneMs >= endAfterMs) return [];
@@ -54,7 +62,7 @@ export function updateCauseTimes(
 }
 
 interface Moment {
-  readonly look: CauseObservation;
+  readonly observation: CauseObservation;
   readonly times: CauseTimes;
   readonly afterMs: number;
   /** The snapshot's revision. It prefixes the ids of changes, and is higher for each write. */
@@ -64,7 +72,7 @@ interface Moment {
 
 /** Queues the `began` and `ended` changes that are due. Returns `record` itself if none is. */
 export function addDueChanges(record: Notified, moment: Moment): Notified {
-  const { look, times, afterMs, revision, now } = moment;
+  const { observation, times, afterMs, revision, now } = moment;
   const open = new Map(record.open.map((cause) => [cause.key, cause]));
   const changes: CauseChange[] = [];
   const add = (state: CauseChange['state'], cause: OpenCause, why: string): void => {
@@ -73,7 +81,7 @@ export function addDueChanges(record: Notified, moment: Moment): Notified {
     if (state === 'began') open.set(cause.key, cause);
     else open.delete(cause.key);
   };
-  for (const { key, code, title, why, isExcused } of look.subjects.values()) {
+  for (const { key, code, title, why, isExcused } of observation.subjects.values()) {
     const isDue = !open.has(key) && !isExcused && (times.get(key)?.heldMs ?? 0) >= afterMs;
     const hasRoom = open.size < maxOpen[key.startsWith('unit/') ? 'units' : 'all'];
     if (isDue && hasRoom) add('began', { key, code, title }, why);
@@ -88,7 +96,11 @@ export function addDueChanges(record: Notified, moment: Moment): Notified {
 }
 
 /** Removes delivered changes or stores the failure. Returns `record` itself if nothing changes. */
-export function applyDeliveryResult(record: Notified, { sent, failure }: DeliveryResult, now: number): Notified {
+export function applyDeliveryResult(
+  record: Notified,
+  { sent, failure }: DeliveryResult,
+  now: number,
+): Notified {
   if (record.unsent.length === 0 || failure === record.failure?.why) return record;
   if (failure !== null)
     return { ...record, failure: { why: failure, since: record.failure?.since ?? now } };

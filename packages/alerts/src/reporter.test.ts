@@ -101,7 +101,7 @@ class Leaders {
       .lead(signal);
     if (leadership === null) return;
     await view.atLeast(leadership.fence, 60_000);
-    const look = async () => {
+    const observe = async () => {
       this.looks += 1;
       const subjects = groupCausesBySubject(this.#causes, new Map(), () => this.isRebooting);
       return { subjects, isPartial: this.isPartial };
@@ -117,7 +117,7 @@ class Leaders {
       this.beats += 1;
       return null;
     };
-    await runAlertLoop({ ...parts, view, leadership, look, sender: { send, beat } }, signal);
+    await runAlertLoop({ ...parts, view, leadership, observe, sender: { send, beat } }, signal);
   }
 }
 

@@ -16,8 +16,8 @@ export interface AlertSender {
   beat(signal: AbortSignal): Promise<string | null>;
 }
 
-const limitMs = 10_000;
-const unitLimitMs = 60_000;
+const httpTimeoutMs = 10_000;
+const unitTimeoutMs = 60_000;
 const contentTypes = {
   json: 'application/json',
   chat: 'application/json',
@@ -35,7 +35,7 @@ export function createAlertSender({ registry, clusterName, runUnit }: SenderOpti
     const cluster = await clusterName();
     if (unit !== null) {
       const input = formatAlertBody(cluster, record, format);
-      return failureOf(unit, await runUnit({ unit, input, timeoutMs: unitLimitMs, signal }));
+      return failureOf(unit, await runUnit({ unit, input, timeoutMs: unitTimeoutMs, signal }));
     }
     const headers = { 'content-type': contentTypes[format] };
     return postInParts(record, (part) => {
@@ -76,7 +76,7 @@ async function postInParts(
 
 function failureOf(unit: string, result: RunResult): string | null {
   if (result.type !== 'exited') return `${unit}: ${result.reason}`;
-  if (result.stopped === 'timeout') return `${unit} has not ended within ${unitLimitMs / 1000} s`;
+  if (result.stopped === 'timeout') return `${unit} has not ended within ${unitTimeoutMs / 1000} s`;
   if (result.stopped !== undefined) return `${unit} was stopped`;
   const { code, status } = result.exit;
   if (code === 'exited' && status === 0) return null;
@@ -91,7 +91,7 @@ async function call(
   if (url === null) return { why: `no ${what} is set` };
   try {
     // The response body is never shown, because it may contain the secret URL.
-    const { status } = await exchange(new URL(url), { ...request, limitMs });
+    const { status } = await exchange(new URL(url), { ...request, limitMs: httpTimeoutMs });
     if (status >= 200 && status < 300) return null;
     const hint = status < 400 ? ', and redirects are not followed' : '';
     return { why: `the ${what} has answered with status ${status}${hint}`, status };

@@ -11,7 +11,10 @@ export interface AlertSubject extends OpenCause {
   readonly isExcused: boolean;
 }
 
-/** Only these causes share the key `machine/ID`, so that a minor one cannot hide a lost machine. */
+/**
+ * Only these causes share the alert key `machine/ID`. Otherwise an open alert about a minor problem
+ * would suppress the alert that the machine is lost.
+ */
 const lostMachineCodes = new Set(['machine-absent', 'server-down', 'server-address']);
 const maxLength = { title: 200, why: 500 };
 

@@ -13,8 +13,9 @@ export function assertOwnMembership({ membership }: Config, machine: string): vo
 }
 
 /**
- * Starts out refused if local files already show that the cluster will refuse this machine.
- * Otherwise the API of a refused machine would serve requests for a moment after each start.
+ * Creates the state that says whether the cluster accepts this machine. It begins as refused if
+ * local files already show that, or else the API would serve requests for a moment after each
+ * start.
  */
 export async function createAdmission(
   { config, hasAgent, clock, log }: DaemonOptions,

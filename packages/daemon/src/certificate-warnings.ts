@@ -1,5 +1,5 @@
 import type { Log } from '@muster/core';
-import { checkCertificates, hostOf, advertisedApiUrl, readAddress } from '@muster/host';
+import { advertisedApiUrl, checkCertificates, hostOf, readAddress } from '@muster/host';
 import type { CertificateReport, ComponentContext, Config } from '@muster/host';
 import { formatListenAddress } from './daemon-api.ts';
 

@@ -4,12 +4,13 @@ import { Agent, OwnAddresses } from '@muster/agent';
 import { linkSignals } from '@muster/core';
 import type { Log } from '@muster/core';
 import type { Config } from '@muster/host';
-import { MachineEnvUpdater, AutoPortsFile } from '@muster/host';
+import { AutoPortsFile } from '@muster/host';
 import { createProxyController } from '@muster/ingress';
 import {
   createCredentialController,
   createHostClashCheck,
   credentialFetcher,
+  MachineEnvUpdater,
   MachineProber,
   openUnitHost,
 } from '@muster/provision';
@@ -20,7 +21,11 @@ import { createOsUpdates } from '@muster/updates';
 import type { ApiBackends } from './create-api.ts';
 import type { OfflineStartComponent } from './create-offline-start.ts';
 import type { DaemonContext } from './daemon-context.ts';
-import { announceDeparture, waitForClientsOnLeave, waitForUnitsOnShutdown } from './presence/leave-cluster.ts';
+import {
+  announceDeparture,
+  waitForClientsOnLeave,
+  waitForUnitsOnShutdown,
+} from './presence/leave-cluster.ts';
 import { registerMachine } from './presence/register.ts';
 import { MachineRetirement } from './presence/retirement.ts';
 

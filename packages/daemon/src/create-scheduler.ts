@@ -12,7 +12,7 @@ function leaderTtlSeconds(machineTtlSeconds: number): number {
   return Math.min(Math.max(3, Math.floor(machineTtlSeconds / 3)), 10);
 }
 
-/** Creates the scheduler. While it leads, it also runs the certificate controller and the alerts. */
+/** Creates the scheduler. While it leads, it also runs the certificate controller and alerts. */
 export function createScheduler(
   context: DaemonContext,
   { member, alerts }: Pick<ApiBackends, 'member' | 'alerts'>,

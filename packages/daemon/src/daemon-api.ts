@@ -9,7 +9,7 @@ import type {
 } from '@muster/api';
 import type { RunResult } from '@muster/core';
 import type { Config, ListenAddress } from '@muster/host';
-import { isDiskFullError, advertisedApiUrl, readApiTls } from '@muster/host';
+import { advertisedApiUrl, isDiskFullError, readApiTls } from '@muster/host';
 
 interface DaemonApiOptions extends Omit<ApiServerOptions, 'forward' | 'peers'> {
   readonly inherited: readonly InheritedSocket[];

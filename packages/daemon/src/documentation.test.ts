@@ -5,7 +5,11 @@ import { countersOf } from '../../core/src/testing/counters.ts';
 import { RoutedCluster } from '../../api/src/testing/routed-cluster.ts';
 import { MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
 import { createClock } from '../../host/src/runtime/clock.ts';
-import { configKeyNames, configKeys, environmentVariableOf } from '../../host/src/config/config-keys.ts';
+import {
+  configKeyNames,
+  configKeys,
+  environmentVariableOf,
+} from '../../host/src/config/config-keys.ts';
 import { readYamlSettings } from '../../host/src/config/config-sources.ts';
 import { healthOf, seenServer } from '../../core/src/testing/servers.ts';
 import { createMetrics } from '../../telemetry/src/metrics.ts';

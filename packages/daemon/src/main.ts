@@ -125,7 +125,7 @@ async function run(flags: DaemonFlags): Promise<void> {
         inherited,
         restart: () => {
           stopFor({ reason: 'restart' });
-          // A restart follows a restore. The old etcd is usually gone, and a graceful stop would
+          // musterd restarts after a restore. The old etcd is usually gone, so a clean stop would
           // hang.
           setTimeout(() => process.exit(0), restartWithinMs).unref();
         },

@@ -25,16 +25,16 @@ import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext, DaemonOptions } from './daemon-context.ts';
 import { openStore } from './open-store.ts';
 import { serveReloads } from './serve-reloads.ts';
-import { watchMachineProblems, watchMachineFacts } from './watch-machine.ts';
+import { watchMachineFacts, watchMachineProblems } from './watch-machine.ts';
 
 interface Services extends ApiBackends {
   readonly api: DaemonApi;
 }
 
 /**
- * Starts all components of musterd, and runs them until the signal aborts. Then it stops gracefully:
- * a running reload ends, the loops finish their current pass, and the machine gives up leadership.
- * Units keep running, and the cluster keeps them assigned for `agent.away`.
+ * Starts all components of musterd, and runs them until the signal aborts. Then it stops
+ * gracefully: a running reload ends, the loops finish their current pass, and the machine gives up
+ * leadership. Units keep running, and the cluster keeps them assigned for `agent.away`.
  * @throws {MusterError} if musterd cannot run at all
  */
 export async function runDaemon(options: DaemonOptions, signal: AbortSignal): Promise<void> {
@@ -66,7 +66,11 @@ export async function runDaemon(options: DaemonOptions, signal: AbortSignal): Pr
     logCertificateProblems(await checkConfiguredCertificates(config), log);
     const apiUrl = await api.listen(config.api, facts.address);
     log.info({ listen: api.bound }, 'the API listens');
-    context.running.machine = { ...machine, ...(await readMachineFeatures(config.agent.manager)), apiUrl };
+    context.running.machine = {
+      ...machine,
+      ...(await readMachineFeatures(config.agent.manager)),
+      apiUrl,
+    };
     await services.member?.notices.begin();
     await runLoops(context, services, signal);
   } finally {

@@ -2,16 +2,16 @@ import { timeAt } from '@muster/client';
 import { untilAborted } from '@muster/core';
 import {
   lostAddressProblem,
+  podmanVersionReaders,
   readApiTls,
   readHaproxyVersion,
-  podmanVersionReaders,
-  watchClock,
-  watchDisks,
-  watchFacts,
 } from '@muster/host';
 import type { UpdateMachine } from '@muster/host';
 import type { MachineFacts } from '@muster/registry';
 import { spareAddress, watchAddress } from '@muster/setup';
+import { watchClock } from './presence/clock-watch.ts';
+import { watchDisks } from './presence/disk-watch.ts';
+import { watchFacts } from './presence/facts-watch.ts';
 import type { ApiBackends } from './create-api.ts';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
@@ -86,6 +86,9 @@ export function watchMachineFacts(
   signal: AbortSignal,
 ): Promise<void> {
   const urlAt = (address: string | null): string | null => api.urlAt(address);
-  const programs = { podman: podmanVersionReaders[config.agent.manager], haproxy: readHaproxyVersion };
+  const programs = {
+    podman: podmanVersionReaders[config.agent.manager],
+    haproxy: readHaproxyVersion,
+  };
   return watchFacts({ running, clock, log, urlAt, ...programs, publish }, signal);
 }

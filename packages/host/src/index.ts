@@ -35,15 +35,16 @@ export type { ComponentContext, RunningConfig, UpdateMachine } from './config/ru
 export { readApiTls, readEtcdTls } from './config/tls-files.ts';
 export { readBootId } from './machine/boot-id.ts';
 export { readCapacity } from './machine/capacity.ts';
-export { watchClock } from './machine/clock-watch.ts';
-export { watchDisks } from './machine/disk-watch.ts';
-export { MachineEnvUpdater } from './machine/env-file.ts';
-export { addressUnlessLost, watchFacts } from './machine/facts-watch.ts';
-export { readAddress, readFacts, readMachineFeatures, podmanVersionReaders } from './machine/facts.ts';
+export {
+  podmanVersionReaders,
+  readAddress,
+  readFacts,
+  readMachineFeatures,
+} from './machine/facts.ts';
 export type { Facts } from './machine/facts.ts';
 export { readHaproxyVersion } from './machine/haproxy.ts';
-export { hostOf, advertisedApiUrl } from './machine/published-url.ts';
-export { readMissingSandboxFeatures, systemdVersionIn } from './machine/sandbox-gaps.ts';
+export { advertisedApiUrl, hostOf } from './machine/advertised-url.ts';
+export { readMissingSandboxFeatures, systemdVersionIn } from './machine/sandbox-features.ts';
 export { createClock } from './runtime/clock.ts';
 export { errorCode, unlessCode } from './runtime/error-code.ts';
 export { runProgram, systemctl } from './runtime/run-program.ts';
@@ -57,10 +58,10 @@ export { prepareDirectories } from './state-files/directories.ts';
 export { DuplicateMachineFile } from './state-files/duplicate-machine-file.ts';
 export { acquireInstanceLock, AlreadyRunningError } from './state-files/instance-lock.ts';
 export type { InstanceLock } from './state-files/instance-lock.ts';
-export { KeptUnitsFile } from './state-files/kept-file.ts';
+export { KeptUnitsFile } from './state-files/kept-units-file.ts';
 export { FileLeaseStore } from './state-files/lease-file.ts';
 export { writeMembership } from './state-files/membership-file.ts';
-export { isDiskFullError } from './state-files/no-room.ts';
-export { AutoPortsFile } from './state-files/port-file.ts';
+export { isDiskFullError } from './state-files/disk-full.ts';
+export { AutoPortsFile } from './state-files/auto-ports-file.ts';
 export { isRecord, StateFile, StateFileDamagedError } from './state-files/state-file.ts';
 export { StoreIdentityFile } from './state-files/store-identity-file.ts';

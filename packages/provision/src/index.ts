@@ -6,6 +6,7 @@ export { MachineTrees } from './files/machine-trees.ts';
 export { removeStore, storeDirectory, storedTrees } from './files/store-files.ts';
 export type { TreeNotes, TreeParts, TreePeer } from './files/tree-parts.ts';
 export { assignedTrees, treesAtPaths } from './files/trees-in-use.ts';
+export { MachineEnvUpdater } from './machine-env-file.ts';
 export { createHostsController } from './names/create-hosts-controller.ts';
 export { removeNames } from './names/write-names.ts';
 export { MachineProber } from './probes/machine-prober.ts';

@@ -3,7 +3,7 @@ import { routesStatus } from '@muster/core/routes';
 import type { RouteStatus } from '@muster/core/routes';
 import type { MetricFactory } from './metric-factory.ts';
 
-/** @param latest - returns nothing on a machine that does not lead */
+/** @param latest - returns the leader's snapshot, or undefined on a machine that does not lead */
 export function addRouteMetrics(
   factory: MetricFactory,
   latest: () => ClusterSnapshot | undefined,

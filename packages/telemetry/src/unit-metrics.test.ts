@@ -18,7 +18,9 @@ function open() {
     return new Map(names.map((name) => [name, { unit }]));
   };
   const metrics = createMetrics(clock);
-  metrics.setSources({ use: { meter: world, projectsOf: createProjectLookup({ units: read }, clock) } });
+  metrics.setSources({
+    use: { meter: world, projectsOf: createProjectLookup({ units: read }, clock) },
+  });
   const scrape = async () => (await metrics.page.render()).match(/^muster_unit_.*/gm) ?? [];
   return { clock, world, scrape };
 }

@@ -3,7 +3,7 @@ import type { Clock, Unit } from '@muster/core';
 
 /** The cache's lifetime. A project can adopt a unit without any event on the unit's machine. */
 const freshForMs = 600_000;
-const patienceMs = 1000;
+const readTimeoutMs = 1000;
 
 /**
  * Returns the project of each unit, or '' for one without. Units not yet read from etcd are
@@ -35,7 +35,8 @@ export function createProjectLookup(registry: UnitReader, clock: Clock): Project
     for (const name of known.keys()) if (!wanted.has(name)) known.delete(name);
     const isStale = clock.monotonic() >= freshUntil;
     const names = units.filter((name) => isStale || !known.has(name));
-    if (names.length > 0 && !isReading) await withTimeout(read(names, isStale), patienceMs, clock);
+    if (names.length > 0 && !isReading)
+      await withTimeout(read(names, isStale), readTimeoutMs, clock);
     return known;
   };
 }

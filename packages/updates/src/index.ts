@@ -1,5 +1,5 @@
-export type { BootNotes } from './boot-notes.ts';
+export type { BootNotes } from './boot-state.ts';
 export { createOsUpdates } from './create-updates.ts';
 export { etcdMemberIdsOn } from './local-members.ts';
-export { SystemLoop } from './system-loop.ts';
-export { SystemState } from './system-state.ts';
+export { SystemLoop } from './reboot-controller.ts';
+export { SystemState } from './os-state-reporter.ts';

@@ -1,5 +1,5 @@
 import { hostname } from 'node:os';
-import { localEtcdMemberIds, etcdMemberIdsOn } from './local-members.ts';
+import { etcdMemberIdsOn, localEtcdMemberIds } from './local-members.ts';
 
 test('a member is local by its name, a loopback address or the published address', async () => {
   const hosts = {

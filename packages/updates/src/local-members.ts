@@ -20,8 +20,8 @@ export async function localEtcdMemberIds(
 }
 
 /**
- * Returns the ids of the etcd members that run on any machine. For a remote machine, only its host
- * name and published address can be compared.
+ * Returns the ids of the etcd members that run on the given machine. For a remote machine, only its
+ * host name and published address can be compared.
  * @param self - the id of this machine
  * @throws if the name service does not answer
  */

@@ -1,6 +1,6 @@
 import type { AgentSnapshot, Maintenance, RebootTask, Revision } from '@muster/core';
 import type { Inhibitor } from '@muster/systemd';
-import { toShortLine } from './phrase.ts';
+import { toShortLine } from './short-line.ts';
 
 /** The leader's permission to reboot, which is valid for the current boot only. */
 export interface RebootPermission {
@@ -8,7 +8,10 @@ export interface RebootPermission {
   readonly revision: Revision;
 }
 
-export function rebootPermissionOf(record: Maintenance | null, bootId: string): RebootPermission | null {
+export function rebootPermissionOf(
+  record: Maintenance | null,
+  bootId: string,
+): RebootPermission | null {
   if (record?.task?.type !== 'reboot') return null;
   const { task, modRevision: revision } = record;
   return task.state === 'rebooting' && task.bootId === bootId ? { task, revision } : null;

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { anyOtherVersion } from '@muster/core';
 import type { Clock, MachineSystem } from '@muster/core';
 import type { HostSystem } from '@muster/systemd';
-import { toShortLine } from './phrase.ts';
+import { toShortLine } from './short-line.ts';
 import type { ShellCommandResult } from './shell-command.ts';
 
 export type RebootNeedReport = Pick<MachineSystem, 'rebootNeed' | 'source' | 'nextVersion'>;
@@ -27,7 +27,7 @@ interface NeedWatch extends RebootNeedSources {
   readonly onChange: (need: RebootNeedReport) => void;
 }
 
-const lookEveryMs = 10_000;
+const pollEveryMs = 10_000;
 /** How often update_engine and `updates.needed` are polled while the result is stable. */
 const askEveryMs = 60_000;
 const no: RebootNeedReport = { rebootNeed: 'no' };
@@ -45,7 +45,7 @@ export async function watchRebootNeed(watch: NeedWatch, signal: AbortSignal): Pr
     const hasFile = watch.hasFile();
     const isSettled = hasFile === last.hasFile && isDeepStrictEqual(last.need, known);
     if (!isSettled || clock.monotonic() - last.at >= askEveryMs) {
-      const { cause, ...found } = await look(watch, hasFile);
+      const { cause, ...found } = await querySources(watch, hasFile);
       const need = cause !== undefined && cause === lastCause ? last.need : found;
       lastCause = cause;
       if (isDeepStrictEqual(need, last.need) && !isDeepStrictEqual(need, known)) {
@@ -54,12 +54,12 @@ export async function watchRebootNeed(watch: NeedWatch, signal: AbortSignal): Pr
       }
       last = { need, hasFile, at: clock.monotonic() };
     }
-    await clock.sleep(lookEveryMs, signal);
+    await clock.sleep(pollEveryMs, signal);
   }
 }
 
 /** Asks all sources. Any `yes` wins, and update_engine comes first because it knows the version. */
-async function look(sources: RebootNeedSources, hasFile: boolean): Promise<Finding> {
+async function querySources(sources: RebootNeedSources, hasFile: boolean): Promise<Finding> {
   const needs: Finding[] = [
     await askEngine(sources),
     hasFile ? { rebootNeed: 'yes', source: rebootRequiredFile } : no,

@@ -4,9 +4,9 @@ import type { AgentRegistry, Clock, Log } from '@muster/core';
 import type { HostSystem, Inhibitor } from '@muster/systemd';
 import { findRebootBlocker } from './permission.ts';
 import type { RebootPermission } from './permission.ts';
-import { toShortLine } from './phrase.ts';
+import { toShortLine } from './short-line.ts';
 import type { ShellCommandResult } from './shell-command.ts';
-import type { SystemState } from './system-state.ts';
+import type { SystemState } from './os-state-reporter.ts';
 
 export interface RebooterOptions {
   readonly state: SystemState;
@@ -36,7 +36,10 @@ const retryMs = 60_000;
  */
 export class Rebooter {
   readonly #options: RebooterOptions;
-  /** The last reboot request. `since` identifies its permission, and `retryAt` is monotonic. */
+  /**
+   * The last reboot request: `since` identifies the reboot task, and `retryAt` is the earliest
+   * retry on the monotonic clock.
+   */
   #last: { readonly since: number; readonly retryAt: number } | null = null;
 
   constructor(options: RebooterOptions) {

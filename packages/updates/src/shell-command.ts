@@ -2,7 +2,7 @@ import { Socket } from 'node:net';
 import { formatTimeSpan } from '@muster/core';
 import type { Environment } from '@muster/host';
 import { startProgram } from '@muster/systemd';
-import { toShortLine } from './phrase.ts';
+import { toShortLine } from './short-line.ts';
 
 export interface ShellCommandResult {
   /** The exit status. Null if the command was killed, timed out or could not be started. */
@@ -53,7 +53,10 @@ export function runShellCommand(
       child.on('close', end);
       setTimeout(end, outputWaitMs).unref();
     });
-  }).catch((error: unknown) => ({ status: null, text: `could not be started: ${toShortLine(error)}` }));
+  }).catch((error: unknown) => ({
+    status: null,
+    text: `could not be started: ${toShortLine(error)}`,
+  }));
 }
 
 function killGroup(pid: number): void {

@@ -4,7 +4,11 @@ import { join } from 'node:path';
 import type { CheckpointStore } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { FakeSystemd } from '@muster/systemd';
-import { announceDeparture, waitForClientsOnLeave, waitForUnitsOnShutdown } from './leave-cluster.ts';
+import {
+  announceDeparture,
+  waitForClientsOnLeave,
+  waitForUnitsOnShutdown,
+} from './leave-cluster.ts';
 import { writeMembership } from '../../../host/src/state-files/membership-file.ts';
 
 type Leaving = Parameters<typeof announceDeparture>[0];
@@ -43,7 +47,10 @@ async function setUp(config: { dev?: boolean; hasNoBus?: boolean } = {}) {
   } as unknown as Leaving;
   const stopDeadline = { extend: () => {} };
   const end = async (): Promise<void> => {
-    await announceDeparture(leaving, await waitForUnitsOnShutdown({ clock, stopDeadline }, leaving));
+    await announceDeparture(
+      leaving,
+      await waitForUnitsOnShutdown({ clock, stopDeadline }, leaving),
+    );
     calls.push('ends');
   };
   return { clock, systemd, calls, end };

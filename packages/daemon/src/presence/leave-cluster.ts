@@ -22,7 +22,7 @@ interface Leaving {
  * assumes that only musterd is being stopped. A systemd that is busy with a shutdown was seen to
  * take 2 s. The shorter timeout applies if calls fail at once, as when the message bus is gone.
  */
-const answerLimitMs = { slow: 15_000, refused: 3_000 };
+const responseTimeoutMs = { slow: 15_000, refused: 3_000 };
 const extendEveryMs = 1_000;
 
 interface Clocks {
@@ -34,9 +34,12 @@ interface Clocks {
  * Called when musterd is told to stop. If the machine is shutting down, this waits until its units
  * have stopped. Meanwhile the agent reports their states, and the lease keeps the leader from
  * starting them elsewhere.
- * @returns `cancelled` also if only musterd is stopped
+ * @returns `cancelled` if the shutdown was cancelled, or if only musterd is being stopped
  */
-export async function waitForUnitsOnShutdown(parts: Clocks, leaving: Leaving): Promise<ShutdownEnd> {
+export async function waitForUnitsOnShutdown(
+  parts: Clocks,
+  leaving: Leaving,
+): Promise<ShutdownEnd> {
   // With --dev, etcd stops together with musterd, so no other machine can take over the units.
   if (leaving.config.dev) return 'cancelled';
   // After `poweroff --force`, PID 1 kills all processes and answers no more requests.
@@ -105,8 +108,9 @@ async function isShuttingDown({ clock }: Clocks, systemd: Systemd): Promise<bool
     const answer = await systemd.isStopping().catch(() => null);
     if (answer !== null) return answer;
     const now = clock.monotonic();
-    const limitMs = now - askedAt > extendEveryMs ? answerLimitMs.slow : answerLimitMs.refused;
-    if (now - began > limitMs) return false;
+    const timeoutMs =
+      now - askedAt > extendEveryMs ? responseTimeoutMs.slow : responseTimeoutMs.refused;
+    if (now - began > timeoutMs) return false;
     await clock.sleep(200, never);
   }
 }

@@ -26,7 +26,10 @@ const retryMs = 10_000;
  * marked as refused and keeps retrying. If the machine is refused after its registration, musterd
  * has to be restarted. Never rejects.
  */
-export async function registerMachine(plan: RegistrationOptions, signal: AbortSignal): Promise<void> {
+export async function registerMachine(
+  plan: RegistrationOptions,
+  signal: AbortSignal,
+): Promise<void> {
   const { presence, admission, clock, log, onDuplicate, fail } = plan;
   const onRefused = async (error: unknown): Promise<void> => {
     if (error instanceof DuplicateMachineError) await onDuplicate();

@@ -49,7 +49,7 @@ export class MachineRetirement {
     this.#options = options;
   }
 
-  /** True when no unit of muster is left on this machine. */
+  /** True once the retirement is complete, so that no unit of muster is left on this machine. */
   isOver = false;
 
   begin(): void {

@@ -2,10 +2,16 @@ import type { DaemonFlags } from '../../../host/src/config/resolve-config.ts';
 import { configKeyNames } from '../../../host/src/config/config-keys.ts';
 import type { ConfigKey } from '../../../host/src/config/config-keys.ts';
 import type { Config } from '../../../host/src/config/config-model.ts';
-import { planReload, keysNeedingRestart } from './reload-plan.ts';
+import { keysNeedingRestart, planReload } from './reload-plan.ts';
 import { resolveConfig } from '../../../host/src/config/resolve-config.ts';
 
-const noFlags: DaemonFlags = { config: null, dev: false, user: false, state: null, acceptStore: false };
+const noFlags: DaemonFlags = {
+  config: null,
+  dev: false,
+  user: false,
+  state: null,
+  acceptStore: false,
+};
 
 /** Reads a configuration from flags, environment and these lines of the file. */
 function read(text: string, flags: Partial<DaemonFlags> = {}): Config {
@@ -142,5 +148,7 @@ test('flags from the start keep their precedence', () => {
 });
 
 test('all keys that need a restart exist', () => {
-  expect(configKeyNames.filter((key) => keysNeedingRestart.has(key))).toEqual([...keysNeedingRestart]);
+  expect(configKeyNames.filter((key) => keysNeedingRestart.has(key))).toEqual([
+    ...keysNeedingRestart,
+  ]);
 });

@@ -1,4 +1,4 @@
-import { relative, isAbsolute, join } from 'node:path';
+import { isAbsolute, join, relative } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { configKeyNames } from '@muster/host';
 import type { Config, ConfigKey, ListenAddress } from '@muster/host';

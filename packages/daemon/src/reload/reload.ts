@@ -1,7 +1,8 @@
 import type { Capacity, Log } from '@muster/core';
-import { ConfigError, addressUnlessLost } from '@muster/host';
+import { ConfigError } from '@muster/host';
 import type { Config, RunningConfig } from '@muster/host';
 import type { MachineFacts } from '@muster/registry';
+import { addressUnlessLost } from '../presence/facts-watch.ts';
 import { planReload } from './reload-plan.ts';
 
 /** The functions that read new values. If one of them rejects, nothing has changed. */
@@ -51,7 +52,9 @@ export async function reloadConfig(options: ReloadOptions): Promise<void> {
       throw new ConfigError(['this machine has joined or left a cluster; restart musterd']);
     }
     const { config, changed, waiting } = planReload(running.config, next);
-    const address = await sources.address(addressUnlessLost(config.machine.address, running.machine));
+    const address = await sources.address(
+      addressUnlessLost(config.machine.address, running.machine),
+    );
     const capacity = await sources.capacity(config);
     const apiUrl = await targets.listen(config, address);
     running.config = config;

@@ -1,4 +1,8 @@
-import { forgetInheritedSockets, parseListenFds, parseUnixSocketPaths } from './inherited-sockets.ts';
+import {
+  forgetInheritedSockets,
+  parseListenFds,
+  parseUnixSocketPaths,
+} from './inherited-sockets.ts';
 
 test.each([
   ['nothing', {}, []],

@@ -30,8 +30,8 @@ export function forgetInheritedSockets(env: NodeJS.ProcessEnv): void {
 }
 
 /**
- * Parses `LISTEN_FDS` and its companions, without checking that the descriptors are open. @throws
- * {ActivationError}
+ * Parses `LISTEN_FDS` and its companions, without checking that the descriptors are open.
+ * @throws {ActivationError}
  */
 export function parseListenFds(
   env: Environment,

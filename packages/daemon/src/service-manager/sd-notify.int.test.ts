@@ -3,10 +3,10 @@ import { chmodSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { startUserManager, noUserManagerReason } from '@muster/systemd/testing';
+import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
 import type { UserManager } from '@muster/systemd/testing';
 import { createClock } from '../../../host/src/runtime/clock.ts';
-import { formatMachineEnvFile, MachineEnvFile } from '../../../host/src/machine/env-file.ts';
+import { formatMachineEnvFile, MachineEnvFile } from '../../../provision/src/machine-env-file.ts';
 import { bundleScript } from '../../../host/src/testing/test-process.ts';
 
 const run = promisify(execFile);

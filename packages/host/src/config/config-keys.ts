@@ -1,27 +1,27 @@
 import { closestWord } from '@muster/core';
 import {
+  booleanFormat,
   byteAmountFormat,
   cpuCountFormat,
   directoryPathFormat,
   durationFormat,
   endpoint,
+  enumFormat,
   filePathFormat,
-  booleanFormat,
+  formatOrOff,
+  integerFormat,
   ipAddressFormat,
   keyPrefixFormat,
   listenAddressFormat,
   metadataEntryFormat,
-  integerFormat,
-  enumFormat,
-  formatOrOff,
-  wholeSecondsFormat,
   shellCommandFormat,
+  wholeSecondsFormat,
 } from './config-values.ts';
 import type { ValueFormat } from './config-values.ts';
 
 /** Describes one configuration key. `Value` is the type of its value in `Config`. */
 interface KeySpec<Value> {
-  /** `text` is one value, `list` several, `map` names with values. */
+  /** The shape of the value: `text` is a scalar, `list` a sequence, and `map` name-value pairs. */
   readonly kind: 'text' | 'list' | 'map';
   /** What a correct value looks like; completes the sentence "expected …". */
   readonly expected: string;
@@ -115,7 +115,7 @@ export function isConfigKey(key: string): key is ConfigKey {
 
 export const configKeyNames: readonly ConfigKey[] = Object.keys(configKeys).filter(isConfigKey);
 
-/** `etcd`, `etcd.tls`, …: the keys of the file that contain other keys. */
+/** The YAML keys that contain other keys, such as `etcd` and `etcd.tls`. */
 export const configSections: ReadonlySet<string> = new Set(
   configKeyNames.flatMap((key) => {
     const parts = key.split('.');
@@ -123,7 +123,7 @@ export const configSections: ReadonlySet<string> = new Set(
   }),
 );
 
-/** `machine.ttl` → `MUSTER_MACHINE_TTL` */
+/** Returns the variable that sets a key, such as `MUSTER_MACHINE_TTL` for `machine.ttl`. */
 export function environmentVariableOf(key: ConfigKey): string {
   return `MUSTER_${key.toUpperCase().replaceAll('.', '_')}`;
 }
@@ -139,7 +139,7 @@ export function suggestConfigKey(unknown: string): string {
   return closestWord(unknown, ['state', ...configKeyNames, ...configSections]);
 }
 
-/** Suggests a variable for an unknown `MUSTER_…` variable, as `suggestConfigKey` does for keys. */
+/** Suggests a variable for an unknown `MUSTER_…` variable, like `suggestConfigKey` for keys. */
 export function suggestEnvironmentVariable(unknown: string): string {
   const word = unknown.replace(/^MUSTER_/, '');
   const names = configKeyNames.map(environmentVariableOf);

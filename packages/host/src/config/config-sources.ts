@@ -8,8 +8,8 @@ import {
   configSections,
   environmentVariableOf,
   isConfigKey,
-  suggestEnvironmentVariable,
   suggestConfigKey,
+  suggestEnvironmentVariable,
 } from './config-keys.ts';
 import type { ConfigKey } from './config-keys.ts';
 
@@ -32,7 +32,10 @@ export interface RawSettings {
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Limits the file, as yaml's duplicate-key check is quadratic. An entry counts as three words. */
+/**
+ * Limits the size of the file, because the YAML parser's check for duplicate keys takes quadratic
+ * time. An entry counts as three words.
+ */
 const maxWords = 30_000;
 
 /** `MUSTER_…` variables that belong to musterctl, and so are not reported as unknown. */
@@ -48,7 +51,9 @@ export function readEnvironmentSettings(env: Environment): RawSettings {
     if (!name.startsWith('MUSTER_') || foreignVariables.has(name)) continue;
     const key = keyOf.get(name);
     if (key === undefined) {
-      problems.push(`${name}: unknown variable; the nearest is ${suggestEnvironmentVariable(name)}`);
+      problems.push(
+        `${name}: unknown variable; the nearest is ${suggestEnvironmentVariable(name)}`,
+      );
     } else if (value !== undefined && value !== '') {
       const isText = configKeys[key].kind === 'text';
       const items = isText ? [value] : value.split(',').map((item) => item.trim());
@@ -145,7 +150,8 @@ class YamlWalk implements RawSettings {
   #entry(path: string, node: unknown, where: string): void {
     if (isConfigKey(path)) this.#setting(path, node, where);
     else if (configSections.has(path)) this.section(path, node, where);
-    else this.problems.push(`${where}: unknown key ${path}; the nearest is ${suggestConfigKey(path)}`);
+    else
+      this.problems.push(`${where}: unknown key ${path}; the nearest is ${suggestConfigKey(path)}`);
   }
 
   #setting(key: ConfigKey, node: unknown, where: string): void {

@@ -61,7 +61,9 @@ export function byteAmountFormat(examples: string): ValueFormat<Amount> {
   return { expected: `an amount or a percentage, such as ${examples}`, parse: parseByteAmount };
 }
 
-export function enumFormat<const Word extends string>(...words: readonly Word[]): ValueFormat<Word> {
+export function enumFormat<const Word extends string>(
+  ...words: readonly Word[]
+): ValueFormat<Word> {
   const last = words.at(-1) ?? '';
   return {
     expected: `${words.slice(0, -1).join(', ')} or ${last}`,

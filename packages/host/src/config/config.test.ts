@@ -5,7 +5,13 @@ import type { DaemonFlags } from './resolve-config.ts';
 import { ConfigError, loadConfig } from './config.ts';
 import type { Environment } from './config-sources.ts';
 
-const noFlags: DaemonFlags = { config: null, dev: false, user: false, state: null, acceptStore: false };
+const noFlags: DaemonFlags = {
+  config: null,
+  dev: false,
+  user: false,
+  state: null,
+  acceptStore: false,
+};
 
 let directory: string;
 beforeEach(async () => {

@@ -105,7 +105,7 @@ async function readConfigFile(path: string, required: boolean): Promise<DecodedC
   }
 }
 
-/** @throws {ConfigError} for UTF-16 without a byte-order mark, and for NUL bytes outside of comments */
+/** @throws {ConfigError} for UTF-16 without a byte-order mark, or NUL bytes outside comments */
 function decodeConfig(path: string, bytes: Uint8Array): DecodedConfig {
   try {
     return { text: unifyLineEnds(decodeText(bytes)), misread: null };

@@ -3,7 +3,13 @@ import { configKeyNames, environmentVariableOf } from './config-keys.ts';
 import type { Environment } from './config-sources.ts';
 import { resolveConfig } from './resolve-config.ts';
 
-const noFlags: DaemonFlags = { config: null, dev: false, user: false, state: null, acceptStore: false };
+const noFlags: DaemonFlags = {
+  config: null,
+  dev: false,
+  user: false,
+  state: null,
+  acceptStore: false,
+};
 
 interface Given {
   readonly flags?: Partial<DaemonFlags>;

@@ -5,7 +5,7 @@ import { podmanVersionReader } from '@muster/systemd';
 import { readFileIfPresent } from '../state-files/atomic-file.ts';
 import { FactsError, readBootId } from './boot-id.ts';
 import { readHaproxyVersion } from './haproxy.ts';
-import { readMissingSandboxFeatures } from './sandbox-gaps.ts';
+import { readMissingSandboxFeatures } from './sandbox-features.ts';
 
 /** The properties that musterd reads from the system, without configuration and metadata. */
 export type Facts = Pick<Machine, 'id' | 'bootId' | 'hostname' | 'address' | 'version'> & {

@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { suspendAwareClock, createClock } from './clock.ts';
+import { createClock, suspendAwareClock } from './clock.ts';
 
 test.each([
   ['nothing happened', { bootMs: 5000, monotonicMs: 2000 }, 5000],

@@ -1,5 +1,5 @@
 import { MusterError } from '@muster/core';
-import { runProgram as run } from '@muster/systemd';
+import * as systemd from '@muster/systemd';
 
 class ProgramError extends MusterError {
   readonly code = 'program';
@@ -10,7 +10,7 @@ const timeoutMs = 3_600_000;
 
 /** Runs a program, and returns its trimmed output. @throws {ProgramError} if it fails */
 export async function runProgram(...command: readonly string[]): Promise<string> {
-  const { status, stdout, stderr, errorCode } = await run(command, { timeoutMs });
+  const { status, stdout, stderr, errorCode } = await systemd.runProgram(command, { timeoutMs });
   if (status === 0) return stdout.trim();
   const line = command.join(' ');
   const why = errorCode === null ? `Command failed: ${line}\n` : `spawn ${command[0]} ${errorCode}`;

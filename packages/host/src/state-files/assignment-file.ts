@@ -5,11 +5,11 @@ import { isDeepStrictEqual } from 'node:util';
 import type {
   Assignment,
   AssignmentStore,
-  StoreIdentityStore,
-  Log,
   CachedAssignments,
+  Log,
+  StoreIdentityStore,
 } from '@muster/core';
-import { isDiskFullError } from './no-room.ts';
+import { isDiskFullError } from './disk-full.ts';
 import { isRecord, StateFile, StateFileDamagedError } from './state-file.ts';
 
 /**

@@ -21,8 +21,8 @@ export class DuplicateMachineFile {
 
   /**
    * Returns the id of the boot in which the machine was refused, or null.
-   * @param bootId - the current boot; returned for a damaged file, because a boot empties the
-   *   directory
+   * @param bootId - the current boot. It is returned if the file is damaged, because a file in the
+   *   runtime directory can only be from this boot.
    */
   async load(bootId: string): Promise<string | null> {
     try {

@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LeaseRecord, LeaseStore, Log } from '@muster/core';
 import type { Config } from '../config/config-model.ts';
-import { RetryableWriteQueue } from './last-write.ts';
+import { RetryableWriteQueue } from './write-queue.ts';
 import { isRecord, StateFile, StateFileDamagedError } from './state-file.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { MusterError } from '@muster/core';
 import { readFileIfPresent, writeFileAtomically } from './atomic-file.ts';
-import { RetryableWriteQueue } from './last-write.ts';
-import { isDiskFullError, overwriteJsonInPlace } from './no-room.ts';
+import { RetryableWriteQueue } from './write-queue.ts';
+import { isDiskFullError, overwriteJsonInPlace } from './disk-full.ts';
 
 /** The content of a state file is invalid. */
 export class StateFileDamagedError extends MusterError {

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseRecord } from '@muster/core';
-import type { StoreIdentityStore, StoreIdentityRecord, StoreLogRecord } from '@muster/core';
+import type { StoreIdentityRecord, StoreIdentityStore, StoreLogRecord } from '@muster/core';
 import { isRecord, StateFile, StateFileDamagedError } from './state-file.ts';
 
 /**

@@ -8,7 +8,7 @@ import type { Config } from '@muster/host';
 import { readFileIfPresent, unlessCode, writeFileAtomically } from '@muster/host';
 import { SecretLinks } from '@muster/systemd';
 
-/** Where systemd also searches for a credential without a path, besides `/run/credstore`. */
+/** The directories besides `/run/credstore` in which systemd looks up a credential by name. */
 const hostStores = [
   'etc/credstore',
   'usr/local/lib/credstore',
@@ -53,7 +53,7 @@ export class DiskCredentialFiles implements CredentialFiles {
   readonly #digests: string;
   readonly #copies: string;
   readonly #revisions: string;
-  /** A directory with a marker for each podman secret created here. Others need no podman call. */
+  /** Has a marker file for each podman secret that muster created, so only these are removed. */
   readonly #linked: string;
   readonly #links: SecretLinks;
 

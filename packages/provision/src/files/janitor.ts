@@ -2,7 +2,7 @@ import { Mutex, ReconcileLoop, untilAborted } from '@muster/core';
 import { isSpareCopy } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { TreeAnnouncer } from './announcer.ts';
-import type { TreeTimestamps, TreeParts } from './tree-parts.ts';
+import type { TreeParts, TreeTimestamps } from './tree-parts.ts';
 
 const hourMs = 3600_000;
 const dayMs = 24 * hourMs;

@@ -9,7 +9,10 @@ import type { TreeParts } from './tree-parts.ts';
  * so they have their own limit and never queue behind the others.
  */
 const transfersAtOnce = { safe: 2, unsafe: 4 };
-/** How long a full machine stays marked as full. Free bytes prove little, as inodes may be out. */
+/**
+ * The minimum time for which a machine stays marked as full. Free bytes alone do not prove that
+ * there is room, because the disk may be out of inodes.
+ */
 const roomCheckMs = 10 * 60_000;
 
 /**
@@ -63,7 +66,8 @@ export class TreeReplicator {
     if (trees.size === 0 && this.#attempts.size === 0 && this.#fullAt === null) return;
     await this.#readStore();
     const lacking = [...trees.values()].filter(({ digest }) => !this.#whole.has(digest));
-    // Being listed is enough, so a keeper that is briefly disconnected continues its transfers.
+    // Only the list of keepers is checked, so a briefly disconnected keeper continues its
+    // transfers.
     const isListed = keepers.includes(this.#parts.machine);
     if (!isListed && lacking.length > 0) this.#installed ??= new Set(await inUse.installed());
     const wanted = lacking.filter(({ digest }) => isListed || this.#installed?.has(digest));
@@ -138,7 +142,9 @@ export class TreeReplicator {
       .catch((err: unknown) => log.debug({ err, tree: digest }, 'cannot read a damaged tree'));
   }
 
-  /** Clears the mark as full once all missing trees would fit, as they must on a keeper. */
+  /**
+   * Clears `lacksRoomForTrees` once all missing trees would fit, because a keeper needs them all.
+   */
   async #checkRoom(lacking: readonly Tree[]): Promise<void> {
     const { clock, roomBytes, onRoom } = this.#parts;
     const fullAt = this.#fullAt;

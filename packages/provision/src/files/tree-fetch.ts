@@ -2,26 +2,24 @@ import { createHash } from 'node:crypto';
 import { MusterError } from '@muster/core';
 import { FilesMismatchError, FilesUnavailableError, treeLimits } from '@muster/core/files';
 import type { Digest, Manifest, Selection, TreeSource, TreeStore } from '@muster/core/files';
-import { TransferRateMonitor } from './pace.ts';
-import type { MinTransferRate } from './pace.ts';
+import { TransferRateMonitor } from './transfer-rate.ts';
+import type { MinTransferRate } from './transfer-rate.ts';
 import type { TreeParts, TreePeer } from './tree-parts.ts';
 
 type FetchParts = Omit<TreeParts, 'store'> & { readonly store: Pick<TreeStore, 'add'> };
 
 export type ProgressCallback = (bytes: number, totalBytes: number) => void;
 
-const usualPace = { bytes: 500_000, ms: 5_000 };
-/**
- * The rate for a last attempt at the keepers. If all sources are slow, the local network may be.
- */
-const lastPace = { bytes: 30_000, ms: 30_000 };
+const usualMinRate = { bytes: 500_000, ms: 5_000 };
+/** A lower minimum for a last try at the keepers, in case this machine's own network is slow. */
+const lastResortMinRate = { bytes: 30_000, ms: 30_000 };
 /** The extra timeout for a manifest, which has about 100 bytes for each file on the wire. */
 const manifestMsPerFile = 2;
 /**
  * How long to keep retrying busy sources while no new source appears. A keeper gets longer, because
  * it may be sending large trees, whereas a worker may only claim to be busy.
  */
-const patienceMs = { keeper: 30 * 60_000, other: 2 * 60_000 };
+const busyTimeoutMs = { keeper: 30 * 60_000, other: 2 * 60_000 };
 const pauseMs = { first: 250, max: 5_000 };
 
 /** Downloads one tree, trying the machines that have it until one delivers. */
@@ -55,10 +53,11 @@ export class TreeFetch {
       for await (const source of this.#sources(round, () => waitMs > 0)) {
         if (source.hasCopy && !seen.has(source.machine)) progressAt = clock.monotonic();
         if (source.hasCopy) seen.add(source.machine);
-        const result = await this.#ask(source, usualPace);
+        const result = await this.#ask(source, usualMinRate);
         if (typeof result === 'object') return result;
         const isKeeper = this.#keepers.includes(source);
-        if (result === 'busy') waitMs = Math.max(waitMs, patienceMs[isKeeper ? 'keeper' : 'other']);
+        if (result === 'busy')
+          waitMs = Math.max(waitMs, busyTimeoutMs[isKeeper ? 'keeper' : 'other']);
         else if (source.hasCopy) this.#failed.add(source.machine);
       }
       if (clock.monotonic() - progressAt >= waitMs) return this.#askSlowKeepers();
@@ -99,7 +98,7 @@ export class TreeFetch {
 
   async #askSlowKeepers(): Promise<Manifest> {
     for (const keeper of this.#keepers.filter(({ machine }) => this.#slow.has(machine))) {
-      const result = await this.#ask(keeper, lastPace);
+      const result = await this.#ask(keeper, lastResortMinRate);
       if (typeof result === 'object') return result;
     }
     throw new FilesUnavailableError('no machine with it answers');

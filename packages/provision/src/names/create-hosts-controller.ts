@@ -2,7 +2,7 @@ import { hostsLines, MusterError, StoreUnavailableError } from '@muster/core';
 import type { ComponentContext, UpdateMachine } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import type { Metrics } from '@muster/telemetry';
-import { HostsController } from './hosts-keeper.ts';
+import { HostsController } from './hosts-controller.ts';
 import { podmanRunDirectory, treeRootHostsPath } from './write-names.ts';
 
 /** Creates the controller that writes the names of the cluster's units to the hosts files. */

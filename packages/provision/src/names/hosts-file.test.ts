@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import fc from 'fast-check';
 import { HostsFile } from './hosts-file.ts';
-import { musterLinesIn, inPlacePatchesFor } from './hosts-text.ts';
+import { inPlacePatchesFor, musterLinesIn } from './hosts-text.ts';
 import { writeHostsInPlace } from './open-hosts.ts';
 import { updateHostsFiles } from './write-names.ts';
 
@@ -27,7 +27,8 @@ afterEach(async () => {
 
 const put = (text: string): void => fs.writeFileSync(path, text, 'latin1');
 const read = (): string => fs.readFileSync(path, 'latin1');
-const set = (...lines: string[]): Promise<string | null> => updateHostsFiles({ file, run: null }, lines);
+const set = (...lines: string[]): Promise<string | null> =>
+  updateHostsFiles({ file, run: null }, lines);
 
 test.each([
   ['nothing', ''],
@@ -142,7 +143,9 @@ test.each([
   const copy = join(directory, 'containers/storage/overlay-containers/ab12/userdata/hosts');
   fs.mkdirSync(dirname(copy), { recursive: true });
   fs.writeFileSync(copy, '::2 a.muster\n'.repeat(count) + local);
-  expect(await updateHostsFiles({ file, run: directory }, [db])).toBe(`cannot write ${copy}: ${reason}`);
+  expect(await updateHostsFiles({ file, run: directory }, [db])).toBe(
+    `cannot write ${copy}: ${reason}`,
+  );
   expect(read()).toBe(`${db}\n`);
 });
 

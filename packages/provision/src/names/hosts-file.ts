@@ -4,7 +4,7 @@ import { open, realpath, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { errorCode, syncDirectory } from '@muster/host';
 import { runProgram } from '@muster/systemd';
-import { hasMusterLines, musterLinesIn, mergeLateEdit, replaceMusterLines } from './hosts-text.ts';
+import { hasMusterLines, mergeLateEdit, musterLinesIn, replaceMusterLines } from './hosts-text.ts';
 import { isFileUnchanged, openHostsFile, readHostsFile, writeHostsInPlace } from './open-hosts.ts';
 import type { OpenHostsFile } from './open-hosts.ts';
 import type { AddFileWatch } from './watches.ts';
@@ -54,7 +54,8 @@ export class HostsFile {
   async update(lines: readonly string[], watch: AddFileWatch = () => undefined): Promise<boolean> {
     watch(dirname(this.path), basename(this.path));
     const exists = lstatSync(this.path, { throwIfNoEntry: false }) !== undefined;
-    if (!exists) return lines.length === 0 || replace(this.path, replaceMusterLines('', lines), undefined);
+    if (!exists)
+      return lines.length === 0 || replace(this.path, replaceMusterLines('', lines), undefined);
     const target = await realpath(this.path);
     watch(target);
     const file = await openHostsFile(target, 'O_RDONLY');

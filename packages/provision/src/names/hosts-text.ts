@@ -6,7 +6,7 @@
 /** A line whose names all end in `.muster`. */
 interface OwnLine {
   readonly start: number;
-  /** The position after its newline. */
+  /** The offset just after the line's newline. */
   readonly end: number;
   /** The address and the names, with one space between them. */
   readonly entry: string;
@@ -91,8 +91,8 @@ export function inPlacePatchesFor(
 const blankLine = (bytes: number): string => '\n'.padStart(bytes);
 
 /**
- * Carries over an edit that was made to a file after musterd had replaced it. If the present file was
- * edited as well, only lines that were appended are carried over.
+ * Carries over an edit that was made to a file after musterd had replaced it. If the present file
+ * was edited as well, only lines that were appended are carried over.
  */
 export function mergeLateEdit(present: string, before: string, after: string): string {
   if (replaceMusterLines(present, []) === replaceMusterLines(before, [])) return after;

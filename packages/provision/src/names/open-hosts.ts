@@ -35,7 +35,10 @@ export async function openHostsFile(
   }
 }
 
-export async function readHostsFile(handle: FileHandle, maxMiB = maxHostMiB): Promise<OpenHostsFile> {
+export async function readHostsFile(
+  handle: FileHandle,
+  maxMiB = maxHostMiB,
+): Promise<OpenHostsFile> {
   const stats = await handle.stat();
   if (!stats.isFile()) throw new Error('it is not a regular file');
   if (stats.size > maxMiB * 2 ** 20) throw new Error(`it is larger than ${maxMiB} MiB`);

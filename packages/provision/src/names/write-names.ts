@@ -71,7 +71,7 @@ export function podmanRunDirectory({ agent, dev }: Config): string | null {
   return agent.manager === 'system' && !dev ? '/run' : null;
 }
 
-/** `EROFS: read-only file system, open '…'` → `read-only file system` */
+/** Strips code and path from a system error, leaving a reason such as `read-only file system`. */
 function reasonOf(error: unknown): string {
   const message = messageOf(error);
   return /^E[A-Z]+: ([^,]+),/.exec(message)?.[1] ?? message;
@@ -80,7 +80,7 @@ function reasonOf(error: unknown): string {
 /**
  * Finds the copies of the hosts file that podman has made for its containers, and watches each
  * directory in which the next one can appear.
- * @param run - `/run`
+ * @param run - the directory below which podman keeps its runtime files, usually `/run`
  */
 async function findContainerHosts(run: string, watch?: AddFileWatch): Promise<string[]> {
   let paths = [run];

@@ -1,10 +1,16 @@
 import { BlockList, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { exitText, expandSpecifiers, messageOf } from '@muster/core';
-import type { CheckFault, ProbeRequest, ProbeResult, Prober } from '@muster/core';
+import type { CheckFault, Prober, ProbeRequest, ProbeResult } from '@muster/core';
 import { CheckCommands, ContainerHealth } from '@muster/systemd';
 import type { CheckCommandOptions, CommandEnd } from '@muster/systemd';
-import { truncateText, outputExcerpt, timeoutMessage, probeNetwork, describeProbe } from './network-probe.ts';
+import {
+  describeProbe,
+  outputExcerpt,
+  probeNetwork,
+  timeoutMessage,
+  truncateText,
+} from './network-probe.ts';
 import type { NetworkProbe } from './network-probe.ts';
 
 interface MachineProberOptions extends CheckCommandOptions {

@@ -89,8 +89,7 @@ function outcome(): { promise: Promise<Answer>; end: (answer: Answer) => void } 
 
 function open(host: string, port: number, end: (answer: Answer) => void): Socket {
   const socket = connect({ host, port }, () => {
-    // If nothing listens, Linux may pick that port as the source, and the socket connects to
-    // itself.
+    // If nothing listens, Linux may pick the same port as source, connecting the socket to itself.
     const isSelf = socket.localPort === port && socket.localAddress === socket.remoteAddress;
     end(isSelf ? failed('refused', 'connection refused') : { type: 'passed' });
     // A normal close would leave the port in TIME_WAIT, and the unit might fail to bind it.

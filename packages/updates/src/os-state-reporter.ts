@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Log, MachineSystem, Revision } from '@muster/core';
 import type { StateFile } from '@muster/host';
 import type { SystemReporter } from '@muster/registry';
-import type { BootNotes } from './boot-notes.ts';
+import type { BootNotes } from './boot-state.ts';
 
 /** The facts that are not saved across restarts. Each is null if unknown or not applicable. */
 interface Findings {
@@ -47,7 +47,10 @@ export class SystemState {
     return this.#findings;
   }
 
-  /** Loads the saved state. Await it before registering, or `goesDown` is lost. Never rejects. */
+  /**
+   * Loads the saved state. Await it before the machine registers, or its record would lack
+   * `goesDown`. Never rejects.
+   */
   async restore(): Promise<void> {
     const { file, bootId, readVersion, reporter, log } = this.#options;
     const warn = (err: unknown): null => {

@@ -1,8 +1,8 @@
 import { hostname, networkInterfaces } from 'node:os';
 import type { Clock, Log } from '@muster/core';
+import type { Config } from '@muster/host';
+import { readAddress } from '@muster/host';
 import type { MachineFacts } from '@muster/registry';
-import type { Config } from '../config/config-model.ts';
-import { readAddress } from './facts.ts';
 
 interface FactsWatchOptions {
   /** The current configuration and machine record. `watchFacts` replaces `machine`. */

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { StoreUnavailableError } from '@muster/core';
 import { createClock } from '../../../host/src/runtime/clock.ts';
-import { HostsController } from './hosts-keeper.ts';
+import { HostsController } from './hosts-controller.ts';
 
 const local = '127.0.0.1 localhost\n';
 const db = '10.0.0.1 a.machine.muster db.muster';

@@ -3,10 +3,10 @@ import type { MachineSystem, RebootTask } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { MemoryLeaseStore, MemoryStore, openFakeRegistry } from '@muster/registry';
 import type { Inhibitor } from '@muster/systemd';
-import type { BootNotes } from './boot-notes.ts';
+import type { BootNotes } from './boot-state.ts';
 import type { ShellCommandResult } from './shell-command.ts';
-import { SystemLoop } from './system-loop.ts';
-import { SystemState } from './system-state.ts';
+import { SystemLoop } from './reboot-controller.ts';
+import { SystemState } from './os-state-reporter.ts';
 
 const ignore = (): void => undefined;
 const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };

@@ -1,7 +1,7 @@
 import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { formatMachineEnvFile, MachineEnvFile } from './env-file.ts';
+import { formatMachineEnvFile, MachineEnvFile } from './machine-env-file.ts';
 
 const machine = { id: '3d12', hostname: 'web-1', address: '10.0.0.5', metadata: {} };
 const base = 'MUSTER_MACHINE_ID="3d12"\nMUSTER_MACHINE_NAME="web-1"\n';

@@ -74,7 +74,9 @@ export class HostsController {
     this.#watches = watches;
     const watch = lines?.length === 0 && file?.needsRelease !== true ? undefined : watches.add;
     const isWanted = file !== null && lines !== null;
-    const problem = isWanted ? await updateHostsFiles({ file, run, rootHosts }, lines, watch) : null;
+    const problem = isWanted
+      ? await updateHostsFiles({ file, run, rootHosts }, lines, watch)
+      : null;
     before?.close();
     this.#report(problem);
     this.#loop.setResync(this.#pauseMs());

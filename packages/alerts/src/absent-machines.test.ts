@@ -1,6 +1,6 @@
 import type { Machine } from '@muster/core';
 import { emptyNotifiedRecord } from './plan-changes.ts';
-import { absentMachineCauses } from './vanished-machines.ts';
+import { absentMachineCauses } from './absent-machines.ts';
 
 test('a machine without units is missed until it is back or no member', () => {
   const open = [{ key: 'machine/reported', code: 'machine-absent', title: '' }];

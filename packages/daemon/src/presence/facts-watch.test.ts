@@ -2,7 +2,7 @@ import type { Clock } from '@muster/core';
 import type { MachineFacts } from '@muster/registry';
 import { createLog } from '../../../telemetry/src/log.ts';
 import { watchFacts } from './facts-watch.ts';
-import { advertisedApiUrl } from './published-url.ts';
+import { advertisedApiUrl } from '../../../host/src/machine/advertised-url.ts';
 
 /** The properties of the machine at one check. */
 interface Check {

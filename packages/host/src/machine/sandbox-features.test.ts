@@ -1,4 +1,4 @@
-import { missingSandboxFeatures } from './sandbox-gaps.ts';
+import { missingSandboxFeatures } from './sandbox-features.ts';
 
 test.each([
   [['systemd/libsystemd-shared-257.so', 'libbpf.so.1.5.0'], {}],

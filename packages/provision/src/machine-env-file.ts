@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { Mutex } from '@muster/core';
 import type { AgentRegistry, Log, Machine, MachineSettings } from '@muster/core';
+import { readFileIfPresent, writeFileAtomically } from '@muster/host';
 import type { MachineFacts } from '@muster/registry';
-import { readFileIfPresent, writeFileAtomically } from '../state-files/atomic-file.ts';
 
 /**
  * Returns the content of `machine.env`, which units load with `EnvironmentFile=`. It defines

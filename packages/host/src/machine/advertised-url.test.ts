@@ -1,4 +1,4 @@
-import { hostOf, advertisedApiUrl } from './published-url.ts';
+import { advertisedApiUrl, hostOf } from './advertised-url.ts';
 
 test.each<[string, readonly string[], string | null, boolean, string | null]>([
   ['only a unix socket', ['unix:/run/muster/muster.sock'], '10.0.0.5', false, null],

@@ -3,7 +3,7 @@ import { open } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { overwriteJsonInPlace } from './no-room.ts';
+import { overwriteJsonInPlace } from './disk-full.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'muster-no-room-'));
 const path = join(directory, 'record.json');
