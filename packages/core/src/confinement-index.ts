@@ -1,15 +1,10 @@
 /* `@muster/core/confinement` has the rules for projects with limits. */
 
-export type { LimitsWrite } from './interfaces/projects.ts';
-export { limitsIn } from './projects/limits-in.ts';
-export type { LimitsByProject, PortSpan, ProjectLimits, StoredLimits } from './model/limits.ts';
 export { quotaUseOf } from './confinement/amounts.ts';
 export type { QuotaUse } from './confinement/amounts.ts';
-export { confineUnit } from './confinement/confine-unit.ts';
-export { ownDirectories } from './confinement/directories.ts';
-export { readMark } from './confinement/mark.ts';
+export { checkMarkedText, confineUnit } from './confinement/confine-unit.ts';
 export { machinesMismatch } from './confinement/machines.ts';
-export { checkMarkedText } from './confinement/marked-text.ts';
+export { readMark } from './confinement/mark.ts';
 export {
   hasPrefix,
   isConfinableName,
@@ -23,8 +18,12 @@ export {
   defaultDenyAddresses,
   formatPortSpan,
   isDenyAddress,
+  ownDirectories,
   sandboxLimitsIn,
   unprivilegedPorts,
   userOf,
 } from './confinement/sandbox.ts';
+export type { LimitsWrite } from './interfaces/projects.ts';
+export type { LimitsByProject, PortSpan, ProjectLimits, StoredLimits } from './model/limits.ts';
 export { readMetadata } from './options/metadata.ts';
+export { limitsIn } from './projects/project-limits.ts';

@@ -30,32 +30,32 @@ export {
   pathExpander,
   unescapedName,
 } from './files/paths.ts';
-export {
-  needsHostsFile,
-  placeFiles,
-  storedImageRepository,
-  withSharedLabel,
-} from './files/place-files.ts';
-export type { StoredImage } from './files/place-files.ts';
-export { checkFiles, layoutProblems } from './lint/check-files.ts';
-export { downloadPhrase } from './model/unit-state.ts';
-export type { Download } from './model/unit-state.ts';
-export { filesSection, mayHaveTrees } from './files/section.ts';
 export { selectedFiles, selectFiles } from './files/selection.ts';
 export type { Selection } from './files/selection.ts';
 export { downloadKey, placeOf, readSources } from './files/sources.ts';
 export type { FileSource } from './files/sources.ts';
 export {
   boundSources,
+  filesSection,
   isTreeOption,
-  readTreeLine,
+  mayHaveTrees,
   placesOfTrees,
+  readTreeLine,
   sourcesFor,
   treeOption,
   treesNamedIn,
   writtenTree,
 } from './files/tree-lines.ts';
 export type { BoundSource } from './files/tree-lines.ts';
+export {
+  needsHostsFile,
+  placeFiles,
+  storedImageRepository,
+  withSharedLabel,
+} from './files/tree-mounts.ts';
+export type { StoredImage } from './files/tree-mounts.ts';
+export type { CopyRegistry, TreeRecords, TreeSource } from './interfaces/copy-registry.ts';
+export type { TreeRegistry } from './interfaces/tree-registry.ts';
 export type {
   AddOptions,
   FileStream,
@@ -63,8 +63,8 @@ export type {
   TreeSupply,
   UnitHost,
 } from './interfaces/tree-store.ts';
-export type { TreeRegistry } from './interfaces/tree-registry.ts';
-export type { Digest, Keepers, Tree, TreeCopy, TreeSize } from './model/tree.ts';
-export { isSpareCopy } from './files/spare-copy.ts';
-export type { TreeStanding } from './files/spare-copy.ts';
-export type { CopyRegistry, TreeRecords, TreeSource } from './interfaces/copy-registry.ts';
+export { checkFiles, layoutProblems } from './lint/check-files.ts';
+export { isSpareCopy } from './model/tree.ts';
+export type { Digest, Keepers, Tree, TreeCopy, TreeSize, TreeStanding } from './model/tree.ts';
+export { downloadPhrase } from './model/unit-state.ts';
+export type { Download } from './model/unit-state.ts';

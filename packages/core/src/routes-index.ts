@@ -3,6 +3,7 @@
 export type { CertificateStore } from './interfaces/certificate-store.ts';
 export type { ProxyRegistry } from './interfaces/proxy-registry.ts';
 export type { PortStore, UnitPorts } from './interfaces/unit-ports.ts';
+export { isProxyCredential, proxyCredentials } from './model/credential.ts';
 export { autoPort, autoPorts, routeHostProblem, routePathProblem } from './model/route.ts';
 export type {
   AcmeAccount,
@@ -14,16 +15,12 @@ export type {
   RouteHost,
   RoutePath,
 } from './model/route.ts';
-export {
-  certificateFinder,
-  isProxyCredential,
-  proxyCredentials,
-} from './routes/proxy-credentials.ts';
+export { copiesByRoute, getsRequests, routeKey, tableOf } from './routes/backends.ts';
+export type { RouteCopy } from './routes/backends.ts';
+export { hostUses, hostUsesOf } from './routes/host-references.ts';
+export type { HostUse } from './routes/host-references.ts';
+export { certificateFinder } from './routes/proxy-credentials.ts';
 export type { CertificateCredential } from './routes/proxy-credentials.ts';
-export { copiesByRoute, getsRequests, routeKey, tableOf } from './routes/tables.ts';
-export type { RouteCopy } from './routes/tables.ts';
-export { hostUses, hostUsesOf } from './routes/host-uses.ts';
-export type { HostUse } from './routes/host-uses.ts';
 export { findProxy, haproxyMismatch } from './routes/proxy-unit.ts';
 export { certificateStates } from './status/certificate-status.ts';
 export { hasLapsed } from './status/condition.ts';

@@ -1,21 +1,21 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Assignment } from '../model/assignment.ts';
+import { isJobDone } from '../model/job-run.ts';
 import { takesNoUnits } from '../model/maintenance.ts';
 import type { Project } from '../model/project.ts';
-import { isJobDone } from '../model/run.ts';
 import type { UnitState } from '../model/unit-state.ts';
-import { dueUnits, wantedRevision } from '../projects/due-units.ts';
-import type { DueUnit } from '../projects/due-units.ts';
+import { dueUnits, isRolledOut, wantedRevision } from '../projects/pending-writes.ts';
+import type { DueUnit } from '../projects/pending-writes.ts';
 import type { KeptCopy } from '../recovery/kept.ts';
 import { isOfHold } from '../recovery/restore.ts';
 import { isDown } from '../status/activity.ts';
-import { failureOfNewFile } from '../status/held-file.ts';
+import { failureOfNewFile } from '../status/failed-change.ts';
 import { isReleased, keptCopiesOf, keptDifference } from '../status/kept-copies.ts';
 import { runContentOf } from '../unit-facts/run-content.ts';
 import { factsOf, storedFacts } from '../unit-facts/unit-facts.ts';
-import { heldUndos } from './held-undos.ts';
-import type { HeldUndos } from './held-undos.ts';
+import { heldUndos } from './pending-undos.ts';
+import type { HeldUndos } from './pending-undos.ts';
 
 /**
  * What the end of the hold does with a unit on one machine.
@@ -91,7 +91,7 @@ export function previewAcceptance(snapshot: ClusterSnapshot): AcceptancePreview 
   const { units, states, assignments, machines, restore, maintenance, projects } = snapshot;
   const copies: AcceptedCopy[] = [];
   const relocations: Relocation[] = [];
-  const underWay = [...projects.values()].filter(({ done, revision }) => done.at(-1) !== revision);
+  const underWay = [...projects.values()].filter((project) => !isRolledOut(project));
   const undos = heldUndos(snapshot);
   const launches = new Set(underWay.flatMap((project) => dueLaunches(snapshot, project)));
   for (const unit of [...new Set([...units.keys(), ...states.keys(), ...launches])].sort()) {

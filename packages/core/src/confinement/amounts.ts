@@ -3,7 +3,7 @@ import { lastOption } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
 
-/*
+/**
  * Parses a size strictly. systemd ignores an amount that it cannot read, leaving the unit without a
  * limit, and reads a leading zero as octal. So only unambiguous spellings are accepted.
  */

@@ -5,9 +5,8 @@ import { escapes } from '../testing/escapes.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
 import { allowList } from './allow-list.ts';
 import { quotaUseOf } from './amounts.ts';
-import { confineUnit } from './confine-unit.ts';
+import { checkMarkedText, confineUnit } from './confine-unit.ts';
 import { readMark } from './mark.ts';
-import { checkMarkedText } from './marked-text.ts';
 import { refusalCodes } from './refusal.ts';
 
 const limits = {

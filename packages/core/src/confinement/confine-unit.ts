@@ -1,21 +1,20 @@
 import { quadletTypeIn } from '../quadlet/stored-text.ts';
 import { UnitFileSyntaxError } from '../runtime/errors.ts';
 import { namedCredentials } from '../unit-file/named-credentials.ts';
-import { lastOption, locateOptions, serializeUnitFile } from '../unit-file/parser.ts';
+import { lastOption, locateOptions, parseIfValid, serializeUnitFile } from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { maxUnitFileBytes } from '../unit-file/size-limits.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
-import { allowedSections, allowList } from './allow-list.ts';
-import { markOption } from './mark.ts';
+import { allowedSections, allowList, remedyFor } from './allow-list.ts';
+import { confinementVersion, markOption, readMark } from './mark.ts';
 import { isConfinableName, isOwnName, isOwnUnit, prefixOf } from './ownership.ts';
 import { refuseLine, refuseUnit } from './refusal.ts';
 import type { Fault, Refusal } from './refusal.ts';
-import { remedyFor } from './remedies.ts';
 import { defaultsOf, impliedOptions, sandboxLimitsIn, sandboxOf } from './sandbox.ts';
 import { contextOf } from './value-rules.ts';
 import type { Context, RevisionUnits, TextLimits } from './value-rules.ts';
 
-export interface ConfinedUnit {
+interface ConfinedUnit {
   /** The normalised text with the sandbox and the `Confined=` line. Null if there are refusals. */
   readonly text: string | null;
   readonly refusals: readonly Refusal[];
@@ -153,4 +152,23 @@ function missingAmounts(name: string, file: UnitFile): Refusal[] {
       const message = `a service of a confined project needs ${option}= for the quota: add a line such as ${option}=${example} to [Service]`;
       return refuseUnit(name, 'confined-amount', message);
     });
+}
+
+/**
+ * Verifies a stored confined text without the project's limits record. The text passes only if
+ * confining it again gives the same bytes. An unmarked text is refused, so call `readMark` first.
+ */
+export function checkMarkedText(name: string, text: string): readonly Refusal[] {
+  const mark = readMark(text);
+  if (mark !== null && mark.version > confinementVersion) {
+    const message = `its sandbox has version ${mark.version}, and this musterd knows ${confinementVersion}: upgrade muster on this machine`;
+    return [refuseUnit(name, 'confined-mark', message)];
+  }
+  if (mark?.version === confinementVersion) {
+    const limits = sandboxLimitsIn(mark.project, parseIfValid(text) ?? { options: [] });
+    const again = confineUnit(name, text, { ...limits, hosts: null }, null);
+    if (again.text === null || again.text === text) return again.refusals;
+  }
+  const message = 'its sandbox or its mark is not as muster writes it: apply the project again';
+  return [refuseUnit(name, 'confined-mark', message)];
 }

@@ -4,7 +4,7 @@ import type { UnitOption } from '../unit-file/parser.ts';
 export const confinementVersion = 1;
 
 /** The parsed line `Confined=shop 1` in `[X-Muster]`, which marks a unit file as confined. */
-export interface Mark {
+interface Mark {
   /** The confined project, or '' if the line is malformed. */
   readonly project: string;
   /** The `confinementVersion` of the text, or 0 if the line is malformed. */

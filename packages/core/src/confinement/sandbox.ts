@@ -3,7 +3,7 @@ import type { PortSpan, ProjectLimits } from '../model/limits.ts';
 import { isIpAddress } from '../options/ports.ts';
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
-import { wordsOf } from './directories.ts';
+import { expandSpecifiers } from '../unit-file/unit-name.ts';
 
 /*
  * Agents verify stored texts against the sandbox lines in this file. Changing them therefore needs
@@ -153,4 +153,25 @@ function inSection(section: string, lines: readonly string[]): UnitOption[] {
     const equals = line.indexOf('=');
     return { section, name: line.slice(0, equals), value: line.slice(equals + 1) };
   });
+}
+
+const tops = {
+  StateDirectory: '/var/lib',
+  CacheDirectory: '/var/cache',
+  LogsDirectory: '/var/log',
+  RuntimeDirectory: '/run',
+};
+
+/** Splits a value at spaces and tabs only, as systemd does. */
+export function wordsOf(value: string): string[] {
+  return value.split(/[ \t]+/).filter((word) => word !== '');
+}
+
+/** Returns the paths that systemd hands over to the unit's user, such as `/var/lib/shop-db`. */
+export function ownDirectories(name: string, file: UnitFile): string[] {
+  return Object.entries(tops).flatMap(([option, top]) =>
+    optionValues(file, 'Service', option)
+      .flatMap(wordsOf)
+      .map((word) => `${top}/${expandSpecifiers(word, name)}`),
+  );
 }

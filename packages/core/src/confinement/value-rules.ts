@@ -10,10 +10,9 @@ import { groupBy } from '../runtime/group-by.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
 import { isCountUpTo, plainBytes, plainMilliCpus } from './amounts.ts';
-import { ownDirectories, wordsOf } from './directories.ts';
 import { hasPrefix, isOwnName, isOwnUnit, prefixOf } from './ownership.ts';
 import type { Fault } from './refusal.ts';
-import { coversPorts, formatPortSpan } from './sandbox.ts';
+import { coversPorts, formatPortSpan, ownDirectories, wordsOf } from './sandbox.ts';
 import type { SandboxLimits } from './sandbox.ts';
 
 /** The part of `ProjectLimits` that concerns a single text. */

@@ -1,6 +1,6 @@
 import { splitArguments } from '../quadlet/images.ts';
 import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
-import { lastOption, optionValues } from '../unit-file/parser.ts';
+import { lastOption, optionValues, parseBoolean } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { hostPaths } from './host-paths.ts';
 import type { HostPath } from './host-paths.ts';
@@ -84,7 +84,8 @@ export function layoutOf(file: UnitFile, expand: ExpandPath): Layout {
     mounts.push({ line: lineAt(file, root.index), target: '/', what: root });
     mounts.push(...implied('folder', ['/proc', '/sys', '/dev', '/run']));
   }
-  if (root !== null && nearest(mounts.filter(isInsideRoot), '/etc/hosts') === null)
+  const insideRoot = mounts.filter(({ target }) => target !== '/');
+  if (root !== null && nearest(insideRoot, '/etc/hosts') === null)
     mounts.push(...implied('file', ['/etc/hosts']));
   return { mounts, paths, root, locate, expand };
 }
@@ -108,13 +109,7 @@ export function serviceWords(file: UnitFile, option: string): { line: string; wo
 
 /** Returns the last value of a boolean in `[Service]`, or null if it is missing or invalid. */
 export function serviceSwitch(file: UnitFile, option: string): boolean | null {
-  const value = lastOption(file, 'Service', option) ?? '';
-  if (/^(?:1|yes|y|true|t|on)$/i.test(value)) return true;
-  return /^(?:0|no|n|false|f|off)$/i.test(value) ? false : null;
-}
-
-function isInsideRoot({ target }: Mount): boolean {
-  return target !== '/';
+  return parseBoolean(lastOption(file, 'Service', option));
 }
 
 function nearest<T extends Mount>(mounts: readonly T[], path: string): T | null {

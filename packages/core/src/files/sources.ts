@@ -21,7 +21,7 @@ export interface FileSource {
   readonly architecture: string | null;
 }
 
-export interface ReadSources {
+interface ReadSources {
   /** The sources of `Files=` come first. Lines that are replaced or have a problem are left out. */
   readonly sources: readonly FileSource[];
   readonly problems: readonly string[];

@@ -1,26 +1,27 @@
-import type { Rebalance, RequestedMoves } from '../model/move.ts';
-import type { Assignment, Placement } from '../model/assignment.ts';
-import type { Brake, CorruptRecord, Leader, Policy } from '../model/cluster.ts';
 import type { Address } from '../model/address.ts';
+import type { Assignment, Placement } from '../model/assignment.ts';
 import type { Change } from '../model/change.ts';
+import type { Brake, CorruptRecord, Leader, Policy } from '../model/cluster.ts';
 import type { Credential } from '../model/credential.ts';
 import type { Home } from '../model/home.ts';
+import type { Runs } from '../model/job-run.ts';
 import type { StoredLimits } from '../model/limits.ts';
 import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
+import type { Rebalance, RequestedMoves } from '../model/move.ts';
 import type { Notified, NotifySettings } from '../model/notify.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { AcmeAccount, ProxyReport, RouteHost } from '../model/route.ts';
-import type { Runs } from '../model/run.ts';
 import type { TimerRecord } from '../model/timer.ts';
 import type { Digest, Keepers, Tree, TreeCopy } from '../model/tree.ts';
 import type { Revision, Unit } from '../model/unit.ts';
-import type { UpdateGroup } from '../model/update.ts';
 import type { UnitState } from '../model/unit-state.ts';
+import type { UpdateGroup } from '../model/update.ts';
 import type { Release } from '../recovery/kept.ts';
 import type { Restore } from '../recovery/restore.ts';
-import type { ServerTurn } from '../recovery/server-turn.ts';
+import type { ServerTurn } from '../recovery/server-health.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
+import { MusterError } from '../runtime/errors.ts';
 
 /** Records by unit name, and then by machine id. */
 export type ByUnitAndMachine<T> = ReadonlyMap<string, ReadonlyMap<string, T>>;
@@ -153,4 +154,36 @@ export interface ChangedRecords {
   readonly assignments: ReadonlyMap<string, ReadonlySet<string>>;
   /** For each unit, the machines whose `UnitState` or `Release` may have changed. */
   readonly states: ReadonlyMap<string, ReadonlySet<string>>;
+}
+
+type View = Pick<ClusterView, 'snapshot' | 'onChange'>;
+
+/** Resolves when a snapshot satisfies `fits`, or when the signal aborts. There is no timeout. */
+export function untilSnapshot(
+  view: View,
+  fits: (snapshot: ClusterSnapshot) => boolean,
+  signal: AbortSignal,
+): Promise<void> {
+  return new Promise((resolve) => {
+    const check = (): void => {
+      const snapshot = readableSnapshot(view);
+      if (!signal.aborted && (snapshot === null || !fits(snapshot))) return;
+      unsubscribe();
+      signal.removeEventListener('abort', check);
+      resolve();
+    };
+    const unsubscribe = view.onChange(check);
+    signal.addEventListener('abort', check);
+    check();
+  });
+}
+
+/** Returns the snapshot, or null while the view is unreadable. `onChange` fires on recovery. */
+export function readableSnapshot(view: View): ClusterSnapshot | null {
+  try {
+    return view.snapshot();
+  } catch (error) {
+    if (error instanceof MusterError) return null;
+    throw error;
+  }
 }

@@ -1,4 +1,4 @@
-import type { StoredImage } from '../files/place-files.ts';
+import type { StoredImage } from '../files/tree-mounts.ts';
 import type { Digest } from '../model/tree.ts';
 
 /** The text of a Quadlet unit, with its `Files=` paths pointing into the local tree store. */

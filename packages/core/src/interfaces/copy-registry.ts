@@ -1,5 +1,4 @@
-import type { TreeStanding } from '../files/spare-copy.ts';
-import type { Digest, Tree } from '../model/tree.ts';
+import type { Digest, Tree, TreeStanding } from '../model/tree.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 
 export interface TreeRecords {

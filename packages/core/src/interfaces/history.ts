@@ -2,7 +2,7 @@ import { MusterError } from '../runtime/errors.ts';
 import type { Holder } from '../model/access.ts';
 import type { Assignment } from '../model/assignment.ts';
 import type { Brake, Leader, Policy } from '../model/cluster.ts';
-import type { Change as RollingChange } from '../model/change.ts';
+import type { Change } from '../model/change.ts';
 import type { Credential } from '../model/credential.ts';
 import type { Home } from '../model/home.ts';
 import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
@@ -43,7 +43,7 @@ export type AuditEntry =
     };
 
 /** A record before and after a transaction. `Part` names the key fields that readers need. */
-type Change<Type, T, Part extends string = never> = Readonly<Record<Part, string>> & {
+type BeforeAndAfter<Type, T, Part extends string = never> = Readonly<Record<Part, string>> & {
   readonly type: Type;
   /** Null if the transaction created the record. */
   readonly before: T | null;
@@ -56,25 +56,25 @@ type Change<Type, T, Part extends string = never> = Readonly<Record<Part, string
  * With the revision it identifies the change, so that every reader derives the same ids for events.
  */
 export type RecordChange = { readonly index: number } & (
-  | Change<'unit', Unit, 'unit'>
-  | Change<'assignment', Assignment, 'unit' | 'machine'>
-  | Change<'state', UnitState, 'unit' | 'machine'>
-  | Change<'machine', Machine, 'machine'>
-  | Change<'settings', MachineSettings, 'machine'>
-  | Change<'credential', Credential, 'name'>
-  | Change<'home', Home, 'unit'>
-  | Change<'change', RollingChange, 'name'>
-  | Change<'holder', Holder>
-  | Change<'leader', Leader>
-  | Change<'brake', Brake>
-  | Change<'policy', Policy>
-  | Change<'rebalance', Rebalance>
-  | Change<'restore', Restore>
-  | Change<'loss', Loss, 'machine'>
-  | Change<'maintenance', Maintenance, 'machine'>
-  | Change<'project', Project, 'project'>
-  | Change<'revision', ProjectRevision>
-  | Change<'updates', UpdateGroup, 'group'>
+  | BeforeAndAfter<'unit', Unit, 'unit'>
+  | BeforeAndAfter<'assignment', Assignment, 'unit' | 'machine'>
+  | BeforeAndAfter<'state', UnitState, 'unit' | 'machine'>
+  | BeforeAndAfter<'machine', Machine, 'machine'>
+  | BeforeAndAfter<'settings', MachineSettings, 'machine'>
+  | BeforeAndAfter<'credential', Credential, 'name'>
+  | BeforeAndAfter<'home', Home, 'unit'>
+  | BeforeAndAfter<'change', Change, 'name'>
+  | BeforeAndAfter<'holder', Holder>
+  | BeforeAndAfter<'leader', Leader>
+  | BeforeAndAfter<'brake', Brake>
+  | BeforeAndAfter<'policy', Policy>
+  | BeforeAndAfter<'rebalance', Rebalance>
+  | BeforeAndAfter<'restore', Restore>
+  | BeforeAndAfter<'loss', Loss, 'machine'>
+  | BeforeAndAfter<'maintenance', Maintenance, 'machine'>
+  | BeforeAndAfter<'project', Project, 'project'>
+  | BeforeAndAfter<'revision', ProjectRevision>
+  | BeforeAndAfter<'updates', UpdateGroup, 'group'>
   | { readonly type: 'audit'; readonly entries: readonly AuditEntry[] }
   /** The transaction wrote a record that cannot be parsed. */
   | { readonly type: 'corrupt'; readonly key: string; readonly problem: string }

@@ -1,15 +1,15 @@
-import type { Rebalance, RequestedMove } from '../model/move.ts';
+import type { Address } from '../model/address.ts';
 import type { Assignment, Placement } from '../model/assignment.ts';
 import type { ChangeWrite } from '../model/change.ts';
 import type { Brake } from '../model/cluster.ts';
-import type { Address } from '../model/address.ts';
 import type { HomeContent } from '../model/home.ts';
+import type { Runs } from '../model/job-run.ts';
 import type { Loss } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
+import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { Notified } from '../model/notify.ts';
 import type { Project } from '../model/project.ts';
 import type { RouteHost } from '../model/route.ts';
-import type { Runs } from '../model/run.ts';
 import type { TimerWrite } from '../model/timer.ts';
 import type { Digest } from '../model/tree.ts';
 import type { Revision } from '../model/unit.ts';

@@ -1,5 +1,4 @@
-import type { CheckFault } from '../model/check-state.ts';
-import type { Probe } from '../model/probe.ts';
+import type { CheckFault, Probe } from '../model/check-state.ts';
 import type { Route } from '../model/route.ts';
 
 /** A request to probe the health of a unit's copy on this machine once. */

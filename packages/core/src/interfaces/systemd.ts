@@ -1,9 +1,9 @@
 import type { ProcessExit } from '../model/exit-status.ts';
+import type { RunMark } from '../model/job-run.ts';
 import type { LeaseDeadlines } from '../model/lease-term.ts';
-import type { RunMark } from '../model/run.ts';
+import type { TimerState } from '../model/timer.ts';
 import type { Revision } from '../model/unit.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
-import type { Timers } from './timers.ts';
 import type { UnitPorts } from './unit-ports.ts';
 
 /** A unit that systemd has in memory, as ListUnits returns it. */
@@ -12,7 +12,7 @@ export interface LoadedUnit {
   readonly loadState: string;
   readonly activeState: string;
   readonly subState: string;
-  /** Type of the queued job: `start`, `stop`, … null: no job is queued. */
+  /** The type of the queued job, such as `start` or `stop`. Null if no job is queued. */
   readonly job: string | null;
 }
 
@@ -192,4 +192,22 @@ export interface Systemd {
   onJobEnd(listener: (end: JobEnd) => void): Unsubscribe;
   /** Calls back when units may have changed, or when there is a new connection to systemd. */
   onChange(listener: () => void): Unsubscribe;
+}
+
+/** A timer as systemd reports it. Stopping it erases its triggers and a successful last run. */
+export interface TimerReading extends TimerState {
+  /** The unit that the timer starts. */
+  readonly job: string;
+}
+
+/** The timers of this machine's systemd. Times are as in `TimerState`. */
+export interface Timers {
+  /** Returns null if systemd cannot describe the timer. */
+  read(name: string): Promise<TimerReading | null>;
+  /** Whether the job was started over D-Bus since `read`. Listing units would miss a short run. */
+  wasJobRequested(name: string, job: string): boolean;
+  /** Returns the time of the `Persistent=` stamp file, if any, without calling systemd. */
+  stamp(name: string): number | undefined;
+  /** Sets the stamp file, unless it is newer. systemd reads it when the timer starts. */
+  raiseStamp(name: string, at: number): Promise<void>;
 }

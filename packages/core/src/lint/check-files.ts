@@ -4,6 +4,7 @@ import { hasSpecifier, pathBelow, pathExpander } from '../files/paths.ts';
 import { readSources } from '../files/sources.ts';
 import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
+import type { UnitFileFindings } from '../unit-file/findings.ts';
 import { optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
@@ -25,10 +26,7 @@ const commandOptions = [
  * Checks `Files=` and relative host paths. It does not look at `[X-Files]`, which a text may lack.
  * Each sentence begins with its line.
  */
-export function checkFiles(
-  file: UnitFile,
-  name: string,
-): { problems: string[]; warnings: string[] } {
+export function checkFiles(file: UnitFile, name: string): UnitFileFindings {
   const { sources, problems } = readSources(file);
   if (sources.length === 0) return { problems: few(problems), warnings: [] };
   const type = quadletTypeIn(file);

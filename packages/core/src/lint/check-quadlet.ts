@@ -1,23 +1,25 @@
 import { hostPaths } from '../files/host-paths.ts';
 import { layoutOf } from '../files/mounts.ts';
 import { pathExpander } from '../files/paths.ts';
+import type { Requirements } from '../options/requirements.ts';
 import { quadletFileName, quadletSections, unsupportedQuadlet } from '../quadlet/file-names.ts';
 import type { QuadletUnitType } from '../quadlet/file-names.ts';
 import { splitArguments } from '../quadlet/images.ts';
-import { startWarnings } from '../quadlet/start-warnings.ts';
 import {
   declaredTypes,
   followNames,
+  lastUnquoted,
   mountSources,
   namedFiles,
   splitFiles,
   unquote,
 } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
+import { formatTimeSpan, parseTimeSpan } from '../text/time-span.ts';
+import type { UnitFileFindings } from '../unit-file/findings.ts';
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
-import type { Requirements } from '../options/requirements.ts';
 
 /**
  * Checks the rules that muster adds for Quadlet files. The keys themselves depend on podman's
@@ -27,7 +29,7 @@ export function checkQuadlet(
   file: UnitFile,
   name: string,
   requirements: Requirements,
-): { problems: string[]; warnings: string[] } {
+): UnitFileFindings {
   const [type, other] = declaredTypes(file);
   if (type === undefined) return { problems: [], warnings: [] };
   const section = quadletSections[type];
@@ -50,7 +52,8 @@ export function checkQuadlet(
         : [
             ...imageWarnings(file, section),
             ...containerWarnings(file, name),
-            ...startWarnings(file),
+            ...timeoutWarnings(file),
+            ...unreadableCredentials(file),
             ...(type === 'pod' && requirements.onPartition === 'stop'
               ? ['OnPartition=stop of a pod does not kill its containers: each needs it as well']
               : []),
@@ -71,7 +74,7 @@ function optionProblems(file: UnitFile, name: string, type: QuadletUnitType): st
   if (type !== 'pod' && !has('Image') && !has('Rootfs')) {
     problems.push(`section [${section}] needs Image=${type === 'image' ? '' : ' or Rootfs='}`);
   }
-  const pod = unquote(lastOption(file, 'Container', 'Pod') ?? '');
+  const pod = lastUnquoted(file, 'Container', 'Pod');
   if (pod !== '' && !pod.endsWith('.pod')) {
     problems.push(`Pod=${pod} has to name a .pod file: write Pod=${pod}.pod`);
   }
@@ -121,9 +124,9 @@ function fileProblems(file: UnitFile, fileName: string): string[] {
 }
 
 function imageWarnings(file: UnitFile, section: string): string[] {
-  const given = unquote(lastOption(file, section, 'Image') ?? '');
+  const given = lastUnquoted(file, section, 'Image');
   const named = splitFiles(file).embedded.get(given);
-  const image = named === undefined ? given : unquote(lastOption(named, 'Image', 'Image') ?? '');
+  const image = named === undefined ? given : lastUnquoted(named, 'Image', 'Image');
   if (layoutOf(file, pathExpander(null)).paths.some(({ option }) => option === 'Image')) return [];
   if (image === '' || namedFiles(file).includes(image)) return [];
   if (/\$|%[^nNpi]/.test(image)) {
@@ -155,4 +158,50 @@ function containerWarnings(file: UnitFile, name: string): string[] {
     );
   }
   return warnings;
+}
+
+/** systemd's default for `DefaultTimeoutStartSec=`. */
+const defaultTimeoutMs = 90_000;
+
+/** Warns if systemd's start timeout would end the container before it can become healthy. */
+function timeoutWarnings(file: UnitFile): string[] {
+  const period = lastUnquoted(file, 'Container', 'HealthStartPeriod');
+  const periodMs = parseTimeSpan(period) ?? 0;
+  const notify = lastUnquoted(file, 'Container', 'Notify');
+  const args = optionValues(file, 'Container', 'PodmanArgs').join(' ');
+  // Without such a setting, the start job ends once the container exists, and cannot time out.
+  const waitsUntilReady =
+    /^(?:healthy|true|yes|on|1)$/i.test(notify) || /--sdnotify[= ](?:healthy|container)/.test(args);
+  if (!waitsUntilReady || lastOption(file, 'Service', 'Type') === 'oneshot') return [];
+  const given = file.options.findLast(
+    ({ section, name }) => section === 'Service' && /^Timeout(?:Start)?Sec$/.test(name),
+  );
+  const timeoutMs = parseTimeSpan(given?.value ?? '');
+  if (timeoutMs === 0 || (timeoutMs ?? defaultTimeoutMs) >= periodMs) return [];
+  const limit =
+    given === undefined || timeoutMs === null
+      ? `systemd's default start timeout of ${formatTimeSpan(defaultTimeoutMs)}`
+      : `${given.name}=${given.value}`;
+  return [
+    `HealthStartPeriod=${period} is longer than ${limit}, which ends a slow start first: set a longer TimeoutStartSec= in [Service]`,
+  ];
+}
+
+function unreadableCredentials(file: UnitFile): string[] {
+  const user = lastUnquoted(file, 'Container', 'User');
+  if (/^(?:root|0|)(?::|$)/.test(user)) return [];
+  const mounts = ['Volume', 'Mount'].flatMap((option) =>
+    optionValues(file, 'Container', option).flatMap((value) => {
+      const mount = unquote(value);
+      const name = /(?:^|\b(?:source|src)=)(?:\/run|%t)\/credstore\/([^:,]+)/.exec(mount)?.[1];
+      // With the option U, podman gives the file to the user.
+      const isChowned = /[:,](?:U|chown)(?:=true)?(?:,|$)/.test(mount);
+      return name === undefined || isChowned ? [] : { option, mount, name };
+    }),
+  );
+  return firstFewSentences(
+    mounts,
+    ({ option, mount, name }) =>
+      `${option}=${mount} is readable only by root, not by User=${user}: write Secret=${name},target=PATH instead`,
+  );
 }

@@ -1,26 +1,23 @@
-import { firstFewSentences } from '../text/first-few.ts';
-import { readInstallSection } from '../unit-file/install-section.ts';
-import { manualJobWarnings } from '../unit-file/manual-jobs.ts';
-import { misreadText } from './misread-text.ts';
-import { isMisspelt } from '../options/option-values.ts';
+import { networkNameWarnings } from '../options/network-name.ts';
+import { fleetSection, isMisspelt } from '../options/option-values.ts';
 import { parseRequirements } from '../options/requirements.ts';
 import { isOneshot, remainsAfterExit } from '../options/service-type.ts';
-import { lastOption, optionProblem, optionValues, serializeUnitFile } from '../unit-file/parser.ts';
-import type { UnitFile } from '../unit-file/parser.ts';
-import { maxUnitFileBytes } from '../unit-file/size-limits.ts';
-import { parseUnitName } from '../unit-file/unit-name.ts';
+import { dataWarnings } from '../options/sticky.ts';
 import { quadletSections } from '../quadlet/file-names.ts';
 import { declaredTypes } from '../quadlet/stored-text.ts';
+import { firstFewSentences } from '../text/first-few.ts';
+import type { UnitFileFindings } from '../unit-file/findings.ts';
+import { readInstallSection } from '../unit-file/install-section.ts';
+import { manualJobWarnings } from '../unit-file/manual-jobs.ts';
+import { credentialWarnings } from '../unit-file/named-credentials.ts';
+import { lastOption, optionProblem, optionValues, serializeUnitFile } from '../unit-file/parser.ts';
+import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
+import { maxUnitFileBytes } from '../unit-file/size-limits.ts';
+import { parseUnitName } from '../unit-file/unit-name.ts';
 import { checkFiles } from './check-files.ts';
 import { checkQuadlet } from './check-quadlet.ts';
-import { networkNameWarnings } from '../options/network-name.ts';
-import { dataWarnings } from '../options/sticky.ts';
-import { credentialWarnings } from '../unit-file/named-credentials.ts';
 
-export interface UnitFileCheck {
-  /** Reasons to refuse the unit, one sentence each. */
-  readonly problems: readonly string[];
-  readonly warnings: readonly string[];
+interface UnitFileCheck extends UnitFileFindings {
   /** The warnings that say that systemd will not load the file. In a project they are errors. */
   readonly systemdRefusals: readonly string[];
 }
@@ -165,4 +162,43 @@ function missingCommand(file: UnitFile): string[] {
   const stops = remainsAfterExit(file) && lastOption(file, 'Service', 'ExecStop') !== null;
   const acts = lastOption(file, 'Unit', 'SuccessAction') !== null;
   return isOneshot(file) && (stops || acts) ? [] : ['systemd refuses a service without ExecStart='];
+}
+
+/** Warns of text that looks right but is read differently: invisible characters and comments. */
+function misreadText(file: UnitFile): string[] {
+  const suspects = file.options.filter(({ name }) => !texts.has(name));
+  return [
+    ...firstFewSentences(
+      suspects.filter(({ value }) => invisible.test(value)),
+      ({ section, name, value }) =>
+        `${name} in [${section}] contains the invisible character ${codeOf(value)}, which is not a space`,
+    ),
+    ...firstFewSentences(
+      suspects.filter(hasComment),
+      ({ section, name }) =>
+        `${name} in [${section}] contains a "#", which begins no comment here: put comments on a line of their own`,
+    ),
+  ];
+}
+
+/** The free-text options, in which any character is fine. */
+const texts: ReadonlySet<string> = new Set(['Description', 'Documentation']);
+
+/**
+ * No-break and zero-width spaces. They get into files with text that was copied from a web page.
+ */
+const invisible = /[\u00A0\u2007\u200B\u202F\u2060\uFEFF]/;
+
+function codeOf(value: string): string {
+  const code = (invisible.exec(value)?.[0] ?? '').charCodeAt(0);
+  return `U+${code.toString(16).toUpperCase().padStart(4, '0')}`;
+}
+
+/**
+ * Returns whether the value contains a comment: a `#` that is a word of its own. Only some options
+ * accept such a value. For all others systemd reports an error itself.
+ */
+function hasComment({ section, name, value }: UnitOption): boolean {
+  if (section !== fleetSection && !name.startsWith('Exec')) return false;
+  return value.includes('#') && /\s#(?:\s|$)/.test(value.replace(/"[^"]*"|'[^']*'/g, '""'));
 }

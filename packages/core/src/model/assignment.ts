@@ -1,4 +1,4 @@
-import type { Run } from './run.ts';
+import type { Run } from './job-run.ts';
 import type { DesiredState, Revision } from './unit.ts';
 
 /**

@@ -1,4 +1,5 @@
-import type { Revision } from './unit.ts';
+import type { Assignment } from './assignment.ts';
+import type { Revision, Unit } from './unit.ts';
 
 /**
  * The rolling change of a template's instances or of one unit, stored under `change/<name>`. The
@@ -72,3 +73,11 @@ export interface ChangeWrite {
 }
 
 export type ChangeContent = Omit<Change, 'name' | 'createRevision' | 'modRevision'>;
+
+/** Whether the copy still waits for its turn in a rolling change, and so is not updated yet. */
+export function waitsForTurn(unit: Unit, { hash, restarts }: Assignment): boolean {
+  if (unit.rolling === undefined) return false;
+  // A restart of all copies raises the shared counter above that of every machine. Restarts on
+  // single machines do not wait for a turn.
+  return hash !== unit.hash || restarts < unit.restarts;
+}

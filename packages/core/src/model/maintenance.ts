@@ -12,7 +12,10 @@ export interface Maintenance {
   readonly cordon?: Cordon;
   /** The pending drain or reboot. Once the task has begun, the machine gets no new units. */
   readonly task?: MachineTask;
-  /** An operator ended the post-reboot check. No update reboots this boot and version again. */
+  /**
+   * Set when an operator has ended the health check after a reboot. Automatic updates do not reboot
+   * the machine again as long as its boot id and the pending OS version stay the same.
+   */
   readonly accepted?: Pick<RebootTask, 'bootId' | 'nextVersion'>;
   /**
    * The times of recent automatic reboots that changed neither the OS nor the kernel version, in ms

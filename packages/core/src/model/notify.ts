@@ -22,7 +22,7 @@ export interface NotifyUrls {
   readonly heartbeat: string | null;
 }
 
-/** An ongoing cause that was reported. Its key identifies the subject, whatever the symptom. */
+/** An ongoing problem that was alerted. `key` names what is affected, whatever the symptom. */
 export interface OpenCause {
   readonly key: string;
   readonly code: string;

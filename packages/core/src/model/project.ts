@@ -38,7 +38,10 @@ export interface WantedUnit {
 export interface ProjectUnit extends WantedUnit {
   /** The revision that last changed this unit, or asked for it to be reset. */
   readonly since: number;
-  /** An uncounted template that had launched instances. One must come up with the new file. */
+  /**
+   * The unit is a template whose instances the directory does not list or count, and some were
+   * launched. At least one has to come up with the new file before the rollout is complete.
+   */
   readonly hasInstances?: true;
 }
 

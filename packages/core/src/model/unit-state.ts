@@ -1,7 +1,7 @@
 import { formatBytes } from '../text/quantities.ts';
 import type { CheckState, Crash } from './check-state.ts';
 import type { ProcessExit } from './exit-status.ts';
-import type { RunMark } from './run.ts';
+import type { RunMark } from './job-run.ts';
 import type { TimerState } from './timer.ts';
 import type { DesiredState, Revision } from './unit.ts';
 

@@ -1,5 +1,6 @@
 import type { Address } from '../model/address.ts';
 import { isLabel } from '../options/network-name.ts';
+import { groupBy } from '../runtime/group-by.ts';
 import { nameTable } from './name-table.ts';
 
 /** musl reads only the first 511 bytes of a line. */
@@ -12,16 +13,19 @@ const maxHostnameBytes = 64;
  * line is the machine's, so that a reverse lookup of the address gives the machine.
  */
 export function hostsLines(addresses: Iterable<Address>): string[] {
-  const machines = new Map<string, { readonly address: Address; readonly names: Set<string> }>();
-  for (const { name, address } of nameTable(addresses)) {
-    const key = `${address.ip} ${address.machine}`;
-    const known = machines.get(key);
-    if (known === undefined) machines.set(key, { address, names: new Set([name]) });
-    else known.names.add(name);
-  }
+  const machines = groupBy(
+    nameTable(addresses),
+    ({ address }) => `${address.ip} ${address.machine}`,
+  );
   return [...machines]
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .flatMap(([, { address, names }]) => wrap(`${address.ip} ${machineName(address)}`, names));
+    .flatMap(([, entries]) => {
+      const [{ address }] = entries;
+      return wrap(
+        `${address.ip} ${machineName(address)}`,
+        new Set(entries.map(({ name }) => name)),
+      );
+    });
 }
 
 /** Returns the machine's name in `.muster`, using its id if the reported host name is invalid. */

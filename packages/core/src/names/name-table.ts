@@ -3,7 +3,7 @@ import { networkNames } from '../options/network-name.ts';
 import { isIpAddress } from '../options/ports.ts';
 
 /** One copy of a unit under one of its names. */
-export interface NameEntry {
+interface NameEntry {
   readonly name: string;
   /** The name covers all instances of a template. The copy also has a name of its own. */
   readonly isGroup: boolean;

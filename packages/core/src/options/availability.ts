@@ -10,7 +10,7 @@ export interface Availability {
 }
 
 /** `MaxUnavailable=`: how many units of a group may be down at once. */
-export interface MaxUnavailable {
+interface MaxUnavailable {
   readonly amount: number;
   readonly isPercent: boolean;
   /** The file does not set the option, so a reboot may take down all units that cannot move. */

@@ -1,11 +1,16 @@
 import { firstFewSentences } from '../text/first-few.ts';
-import { readNames, unique } from './option-values.ts';
-import { isPeer, readPeer } from './machine-of.ts';
-import { parseRequirements } from './requirements.ts';
-import { lastOption } from '../unit-file/parser.ts';
+import { isYes, lastOption } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { reservedNameProblem } from '../unit-file/reserved-names.ts';
-import { expandSpecifiers, parseUnitName, templateOf } from '../unit-file/unit-name.ts';
+import {
+  expandSpecifiers,
+  groupNameOf,
+  parseUnitName,
+  templateOf,
+} from '../unit-file/unit-name.ts';
+import { isPeer, readPeer } from './machine-of.ts';
+import { readNames, unique } from './option-values.ts';
+import { parseRequirements } from './requirements.ts';
 
 /** Another unit that is in the cluster, or that is checked in the same command. */
 export interface KnownUnit {
@@ -18,7 +23,7 @@ export interface KnownUnit {
  * A unit that systemd starts because of another one: the service of a timer, or a unit in
  * OnFailure=. systemd finds it only if it is on the same machine.
  */
-export interface Companion {
+interface Companion {
   /** Null if systemd chooses the name, as for each connection to a socket with Accept=yes. */
   readonly unit: string | null;
   /** The template, if the companion is an instance. */
@@ -76,8 +81,7 @@ export function onceMisuses(
   name: string,
   isOnce: (unit: string) => boolean | null,
 ): string[] {
-  const isJob = (unit: string): boolean =>
-    isOnce(unit) ?? isOnce(templateOf(unit) ?? unit) ?? false;
+  const isJob = (unit: string): boolean => isOnce(unit) ?? isOnce(groupNameOf(unit)) ?? false;
   const started = triggeredUnit(file, name);
   return [
     ...(started !== null && isJob(started)
@@ -146,10 +150,7 @@ export function triggeredBy(file: UnitFile, name: string): Companion | null {
   const { prefix, stem, type, isTemplate } = parseUnitName(name);
   const [section, option] = triggers.get(type) ?? [];
   if (section === undefined || option === undefined) return null;
-  if (
-    type === 'socket' &&
-    /^(?:1|yes|y|true|t|on)$/i.test(lastOption(file, section, 'Accept') ?? '')
-  ) {
+  if (type === 'socket' && isYes(lastOption(file, section, 'Accept'))) {
     const template = `${prefix}@.service`;
     return { unit: null, template, kind: 'handler', option: 'Accept=yes' };
   }

@@ -1,8 +1,9 @@
-import type { Listener, Probe } from '../model/probe.ts';
+import type { Listener, Probe } from '../model/check-state.ts';
 import { autoPort } from '../model/route.ts';
-import { quadletTypeIn, splitFiles, unquote } from '../quadlet/stored-text.ts';
+import { lastUnquoted, quadletTypeIn, splitFiles } from '../quadlet/stored-text.ts';
 import { formatTimeSpan, parseTimeSpan } from '../text/time-span.ts';
 import { hasAutoPort } from '../unit-file/auto-port.ts';
+import type { UnitFileFindings } from '../unit-file/findings.ts';
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
@@ -70,7 +71,7 @@ interface Source {
 export function readCheck(
   source: Source,
   valueOf: (option: string) => string | null,
-): { check: Check | null; problems: string[]; warnings: string[] } {
+): UnitFileFindings & { check: Check | null } {
   const problems: string[] = [];
   const span = spanReader(valueOf, problems);
   // A command keeps its quotes and specifiers, which `valueOf` would resolve.
@@ -119,7 +120,7 @@ export function portsDependOnInstance({ options }: UnitFile, name: string): bool
 
 /** Returns the ports that a container's pod publishes, or null if the unit is not in a pod. */
 export function portsOfPod(file: UnitFile, name: string): readonly PortClaim[] | null {
-  const pod = splitFiles(file).embedded.get(containerOption(file, 'Pod'));
+  const pod = splitFiles(file).embedded.get(lastUnquoted(file, 'Container', 'Pod'));
   return pod === undefined ? null : (readResources(pod, name).resources?.ports ?? []);
 }
 
@@ -166,10 +167,6 @@ function commandProblem(command: string): string | null {
     : null;
 }
 
-function containerOption(file: UnitFile, option: string): string {
-  return unquote(lastOption(file, 'Container', option) ?? '');
-}
-
 /** Validates `Check=container`. Without `HealthCmd=`, the image may still define a command. */
 function containerProblem(file: UnitFile): string | null {
   if (quadletTypeIn(file) === null)
@@ -177,9 +174,9 @@ function containerProblem(file: UnitFile): string | null {
   const user = lastOption(file, 'Service', 'User') ?? '';
   if (!/^(?:root|0|)$/.test(user))
     return `cannot see the containers of User=${user} in [Service]: ask a published port, as in Check=/up`;
-  const command = containerOption(file, 'HealthCmd');
+  const command = lastUnquoted(file, 'Container', 'HealthCmd');
   const hasOther =
-    containerOption(file, 'Image') !== '' ||
+    lastUnquoted(file, 'Container', 'Image') !== '' ||
     optionValues(file, 'Container', 'PodmanArgs').some((args) => args.includes('--health-cmd'));
   return command === 'none' || (command === '' && !hasOther)
     ? 'needs a command in [Container], such as HealthCmd=pg_isready -q'
@@ -197,12 +194,12 @@ function containerWarnings(
       (what) =>
         `Check${what}Sec= has no effect, because podman runs this check: write Health${what}= in [Container]`,
     );
-  const interval = containerOption(file, 'HealthInterval') || '30s';
+  const interval = lastUnquoted(file, 'Container', 'HealthInterval') || '30s';
   const isAskedInTime =
     (parseTimeSpan(interval) ?? 0) < startMs ||
-    containerOption(file, 'HealthCmd') === '' ||
-    containerOption(file, 'HealthStartupCmd') !== '' ||
-    containerOption(file, 'Notify') === 'healthy';
+    lastUnquoted(file, 'Container', 'HealthCmd') === '' ||
+    lastUnquoted(file, 'Container', 'HealthStartupCmd') !== '' ||
+    lastUnquoted(file, 'Container', 'Notify') === 'healthy';
   if (isAskedInTime) return warnings;
   return [
     ...warnings,
@@ -268,7 +265,7 @@ function readListener(
   // A probe of the container's inner port could reach another unit, and pass by mistake.
   const publishes =
     claims.some(({ option }) => option.startsWith('PublishPort=')) ||
-    (isAuto && containerOption(file, 'PublishPort') !== '');
+    (isAuto && lastUnquoted(file, 'Container', 'PublishPort') !== '');
   return publishes && !parseUnitName(name).isTemplate
     ? `asks port ${port} of the machine, which the container does not publish; an example is ${usual}`
     : { port, address: null };

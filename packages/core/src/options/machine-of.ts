@@ -5,7 +5,7 @@ import type { Glob } from '../text/glob.ts';
  * A word in `MachineOf=`: the name of one unit, or a glob. In a name, backslashes are ordinary
  * characters, as in `srv-a\x2db.mount`.
  */
-export type PeerPattern =
+type PeerPattern =
   { readonly type: 'name'; readonly name: string } | { readonly type: 'glob'; readonly glob: Glob };
 
 export function readPeer(word: string): PeerPattern {

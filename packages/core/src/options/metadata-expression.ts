@@ -6,7 +6,14 @@ export type MetadataTest =
   | { readonly type: 'present' | 'absent'; readonly key: string }
   | { readonly type: Comparison; readonly key: string; readonly limit: number };
 
-type Comparison = '<' | '<=' | '>' | '>=';
+const comparisons = {
+  '<': (value: number, limit: number) => value < limit,
+  '<=': (value: number, limit: number) => value <= limit,
+  '>': (value: number, limit: number) => value > limit,
+  '>=': (value: number, limit: number) => value >= limit,
+};
+
+type Comparison = keyof typeof comparisons;
 
 /** The syntax of a metadata key. */
 const keyForm = '[A-Za-z0-9_.-]+';
@@ -44,7 +51,7 @@ export function isMetadataKeyForm(key: string): boolean {
 }
 
 function isComparison(operator: string): operator is Comparison {
-  return ['<', '<=', '>', '>='].includes(operator);
+  return Object.hasOwn(comparisons, operator);
 }
 
 /**
@@ -66,20 +73,7 @@ export function meetsMetadataTest(test: MetadataTest, metadata: Metadata): boole
     case '<=':
     case '>':
     case '>=':
-      return value !== undefined && numberForm.test(value) && compares(test, Number(value));
-  }
-}
-
-function compares({ type, limit }: { type: Comparison; limit: number }, value: number): boolean {
-  switch (type) {
-    case '<':
-      return value < limit;
-    case '<=':
-      return value <= limit;
-    case '>':
-      return value > limit;
-    case '>=':
-      return value >= limit;
+      return numberForm.test(value ?? '') && comparisons[test.type](Number(value), test.limit);
   }
 }
 

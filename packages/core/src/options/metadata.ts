@@ -1,4 +1,5 @@
 import { firstFewSentences } from '../text/first-few.ts';
+import type { UnitFileFindings } from '../unit-file/findings.ts';
 import {
   isMetadataKeyForm,
   parseComparison,
@@ -17,7 +18,7 @@ type Condition = { readonly key: string; readonly value: string } | MetadataTest
 export function readMetadata(
   option: string,
   values: readonly string[],
-): MetadataConditions & { readonly problems: string[]; readonly warnings: string[] } {
+): MetadataConditions & UnitFileFindings {
   const allowed = new Map<string, Set<string>>();
   const metadataTests = new Map<string, MetadataTest>();
   const malformed: string[] = [];
@@ -27,9 +28,8 @@ export function readMetadata(
     else if ('type' in condition) metadataTests.set(JSON.stringify(condition), condition);
     else {
       if (!isMetadataKeyForm(condition.key)) impossible.push(condition.key);
-      const known = allowed.get(condition.key);
-      if (known === undefined) allowed.set(condition.key, new Set([condition.value]));
-      else known.add(condition.value);
+      const known = allowed.get(condition.key) ?? new Set<string>();
+      allowed.set(condition.key, known.add(condition.value));
     }
   }
   return {

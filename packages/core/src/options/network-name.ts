@@ -4,7 +4,7 @@ import { parseUnitName } from '../unit-file/unit-name.ts';
 import type { PortClaim } from './ports.ts';
 import type { Resources } from './resources.ts';
 
-export interface NetworkNames {
+interface NetworkNames {
   /** `db.muster` for `db.service`, and `1.web.muster` for `web@1.service`. */
   readonly own: string;
   /** The name that all instances share, like `web.muster`. Null if the unit is not an instance. */

@@ -1,6 +1,7 @@
-import { parseUnitName } from '../unit-file/unit-name.ts';
 import { onPartitions } from '../model/assignment.ts';
 import type { OnPartition } from '../model/assignment.ts';
+import type { UnitFileFindings } from '../unit-file/findings.ts';
+import { parseUnitName } from '../unit-file/unit-name.ts';
 
 /**
  * Types that are certainly gone when systemd has stopped them and their processes are dead. A mount
@@ -8,16 +9,11 @@ import type { OnPartition } from '../model/assignment.ts';
  */
 const stoppable: ReadonlySet<string> = new Set(['service', 'socket', 'timer', 'path']);
 
-const starters: ReadonlySet<string> = new Set(['socket', 'timer', 'path']);
-
-export interface ReadOnPartition {
-  readonly onPartition: OnPartition;
-  readonly problems: readonly string[];
-  readonly warnings: readonly string[];
-}
-
 /** Parses `OnPartition=`. `value` is null if the unit does not have the option. */
-export function readOnPartition(value: string | null, unit: string): ReadOnPartition {
+export function readOnPartition(
+  value: string | null,
+  unit: string,
+): UnitFileFindings & { onPartition: OnPartition } {
   const onPartition = onPartitions.find((known) => known === value) ?? 'keep';
   const { type } = parseUnitName(unit);
   const problems: string[] = [];
@@ -29,7 +25,7 @@ export function readOnPartition(value: string | null, unit: string): ReadOnParti
       `OnPartition=stop is not possible for a .${type}: only a service, socket, timer or path is certainly gone when it was stopped`,
     );
   }
-  const isStarter = onPartition === 'stop' && starters.has(type);
+  const isStarter = onPartition === 'stop' && stoppable.has(type) && type !== 'service';
   return {
     onPartition,
     problems,

@@ -54,16 +54,12 @@ export function parseListenAddress(text: string): Pick<PortClaim, 'port' | 'addr
   const port = Number(digits);
   if (port < 1 || port > maxPort) return null;
   if (ipv6 === undefined && ipv4 === undefined)
-    return scope === undefined ? allAddresses(port) : null;
+    return scope === undefined ? { port, address: null } : null;
   if (ipv4 !== undefined) return isIpv4(ipv4) ? { port, address: ipv4 } : null;
   const address = canonicalIpv6(ipv6 ?? '', scope);
   if (address === null) return null;
   // A socket on `::` also accepts IPv4 connections, unless it is configured otherwise.
-  return address === '::' ? allAddresses(port) : { port, address };
-}
-
-function allAddresses(port: number): Pick<PortClaim, 'port' | 'address'> {
-  return { port, address: null };
+  return address === '::' ? { port, address: null } : { port, address };
 }
 
 /** Whether the text is an IPv4 or IPv6 address, without a scope or anything else. */

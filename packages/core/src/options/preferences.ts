@@ -1,11 +1,12 @@
 import { compileGlob, escapeGlob } from '../text/glob.ts';
-import { readMetadata } from './metadata.ts';
-import type { MetadataTest } from './metadata-expression.ts';
-import { isMetadataKeyForm } from './metadata-expression.ts';
-import { fleetSection, fleetValues, lastFleetValue, readNames, unique } from './option-values.ts';
 import { hasAutoPort } from '../unit-file/auto-port.ts';
+import type { UnitFileFindings } from '../unit-file/findings.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
+import { readMetadata } from './metadata.ts';
+import { isMetadataKeyForm } from './metadata-expression.ts';
+import type { MetadataTest } from './metadata-expression.ts';
+import { fleetSection, fleetValues, lastFleetValue, readNames, unique } from './option-values.ts';
 
 /**
  * Preferences for choosing between machines that can take a unit. They never keep a unit from
@@ -36,16 +37,16 @@ export const preferenceOptions = [
   'SpreadUnits',
 ] as const;
 
-export interface ReadPreferences {
+interface ReadPreferences extends UnitFileFindings {
   /** Null if the unit has no preferences, or if they have no effect. */
   readonly preferences: Preferences | null;
-  readonly problems: readonly string[];
-  readonly warnings: readonly string[];
 }
 
 /** Parses the placement preferences. `isFixed` means that the unit has no choice of machine. */
 export function readPreferences(file: UnitFile, name: string, isFixed: boolean): ReadPreferences {
-  const given = preferenceOptions.filter((option) => isGiven(file, option));
+  const given = preferenceOptions.filter((option) =>
+    file.options.some((o) => o.name === option && o.section === fleetSection),
+  );
   const implied = impliedAvoidance(file, name);
   if (given.length + implied.length === 0) return { preferences: null, problems: [], warnings: [] };
   const [prefer, avoid] = (['PreferMetadata', 'AvoidMetadata'] as const).map((option) =>
@@ -72,7 +73,7 @@ export function readPreferences(file: UnitFile, name: string, isFixed: boolean):
     : [
         ...(prefer?.warnings ?? []),
         ...(avoid?.warnings ?? []),
-        ...malformedPatterns([...avoidUnits, ...spreadUnits]),
+        ...malformedPatternWarnings([...avoidUnits, ...spreadUnits]),
         ...spreadWarnings(name, key, spreadUnits),
       ];
   const isIdle = isFixed || isEmpty(preferences);
@@ -83,10 +84,6 @@ export function readPreferences(file: UnitFile, name: string, isFixed: boolean):
 function impliedAvoidance(file: UnitFile, name: string): string[] {
   if (!name.includes('@') || !hasAutoPort(file)) return [];
   return [`${escapeGlob(parseUnitName(name).prefix)}@*.service`];
-}
-
-function isGiven(file: UnitFile, option: string): boolean {
-  return file.options.some((o) => o.name === option && o.section === fleetSection);
 }
 
 /**
@@ -113,7 +110,7 @@ function tooManyPatterns(lists: Readonly<Record<string, readonly string[]>>): st
     );
 }
 
-function malformedPatterns(patterns: readonly string[]): string[] {
+export function malformedPatternWarnings(patterns: readonly string[]): string[] {
   return [...new Set(patterns)]
     .filter((pattern) => compileGlob(pattern).isMalformed)
     .map((pattern) => `the pattern ${JSON.stringify(pattern)} is malformed and never matches`);

@@ -1,4 +1,6 @@
 import { formatTimeSpan } from '../text/time-span.ts';
+import type { UnitFileFindings } from '../unit-file/findings.ts';
+import { parseBoolean } from '../unit-file/parser.ts';
 import { spanReader } from './health-check.ts';
 
 /** How the copies of a unit are drained, and whether one that fails a change is rolled back. */
@@ -42,15 +44,14 @@ interface Traits {
 export function readReplacement(
   valueOf: (option: string) => string | null,
   traits: Traits,
-): { replacement: Replacement; problems: string[]; warnings: string[] } {
+): UnitFileFindings & { replacement: Replacement } {
   const problems: string[] = [];
   const span = spanReader(valueOf, problems);
   const rollback = valueOf('Rollback');
-  const isYes = /^(?:1|yes|y|true|t|on)$/i.test(rollback ?? '');
-  const isNo = /^(?:0|no|n|false|f|off)$/i.test(rollback ?? '');
-  if (rollback !== null && !isYes && !isNo)
+  const rollsBack = parseBoolean(rollback);
+  if (rollback !== null && rollsBack === null)
     problems.push(`Rollback=${rollback} is neither yes nor no`);
-  if (isYes && !traits.isService)
+  if (rollsBack === true && !traits.isService)
     problems.push(`Rollback=${rollback} is only for a service that stays up: remove it`);
   const [drainMs, canaryMs] = [span('DrainSec'), span('CanarySec')];
   const newerOption =
@@ -60,8 +61,8 @@ export function readReplacement(
   const replacement = {
     drainMs: drainMs ?? (traits.hasCheck || traits.isRouted ? 30_000 : null),
     canaryMs: Math.max(canaryMs ?? 0, traits.minReadyMs),
-    goesBack: wayBack(isYes === isNo ? null : isYes, traits),
-    ...(isNo && { refusesRollback: true as const }),
+    goesBack: wayBack(rollsBack, traits),
+    ...(rollsBack === false && { refusesRollback: true as const }),
     ...(newerOption === undefined ? {} : { newerOption }),
   };
   const warnings: string[] = [];

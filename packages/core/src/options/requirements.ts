@@ -1,18 +1,25 @@
 import { readFileNeeds } from '../files/file-needs.ts';
 import type { FileNeeds } from '../files/file-needs.ts';
+import type { OnPartition } from '../model/assignment.ts';
+import { laterQuadletType } from '../quadlet/podman-version.ts';
+import type { PodmanNeeds } from '../quadlet/podman-version.ts';
+import { joinedUnits, quadletTypeIn } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import { compileGlob, escapeGlob } from '../text/glob.ts';
+import { closestWithin, closestWord } from '../text/suggestions.ts';
+import type { UnitFileFindings } from '../unit-file/findings.ts';
+import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
+import { reservedNameProblem } from '../unit-file/reserved-names.ts';
+import { parseUnitName, withDefaultSuffix } from '../unit-file/unit-name.ts';
 import { availabilityOptions, availabilityWarnings, readAvailability } from './availability.ts';
 import type { Availability } from './availability.ts';
 import { checkOptions, portsDependOnInstance, readCheck } from './health-check.ts';
 import type { Check } from './health-check.ts';
-import { readReplacement, replacementOptions } from './replacement.ts';
-import type { Replacement } from './replacement.ts';
+import { isPeer, readPeer } from './machine-of.ts';
 import { readMetadata } from './metadata.ts';
-import type { MetadataTest } from './metadata-expression.ts';
-import { closestWithin, closestWord } from '../text/suggestions.ts';
+import type { MetadataConditions } from './metadata-expression.ts';
+import { reachablePorts } from './network-name.ts';
 import { readOnPartition } from './on-partition.ts';
-import type { OnPartition } from '../model/assignment.ts';
 import {
   fleetSection,
   fleetValues,
@@ -24,32 +31,23 @@ import {
   singleFleetValue,
   unique,
 } from './option-values.ts';
-import { isPeer, readPeer } from './machine-of.ts';
-import { reachablePorts } from './network-name.ts';
-import { endsWhenDone, isOneshot, readOnce } from './service-type.ts';
-import { impliedCheck, readRouting, routingOptions } from './routing.ts';
-import type { Routing } from './routing.ts';
-import { readSticky } from './sticky.ts';
-import { preferenceOptions, readPreferences } from './preferences.ts';
+import { malformedPatternWarnings, preferenceOptions, readPreferences } from './preferences.ts';
 import type { Preferences } from './preferences.ts';
+import { readReplacement, replacementOptions } from './replacement.ts';
+import type { Replacement } from './replacement.ts';
 import { readReschedule, rescheduleOptions } from './reschedule.ts';
 import type { Reschedule } from './reschedule.ts';
-import { dependencyWarnings } from './dependency-warnings.ts';
 import { readResources, resourceOptions } from './resources.ts';
 import type { Resources } from './resources.ts';
-import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
-import { parseUnitName, withDefaultSuffix } from '../unit-file/unit-name.ts';
-import { laterQuadletType } from '../quadlet/podman-version.ts';
-import type { PodmanNeeds } from '../quadlet/podman-version.ts';
-import { joinedUnits, quadletTypeIn } from '../quadlet/stored-text.ts';
+import { impliedCheck, readRouting, routingOptions } from './routing.ts';
+import type { Routing } from './routing.ts';
+import { endsWhenDone, isOneshot, readOnce } from './service-type.ts';
+import { readSticky } from './sticky.ts';
 
 /** What a unit file says about the machines that can run the unit. Specifiers are expanded. */
-export interface Requirements extends PodmanNeeds, FileNeeds, Routing {
+export interface Requirements extends MetadataConditions, PodmanNeeds, FileNeeds, Routing {
   /** `MachineID=`: a machine-id, or its first 8 digits. Null allows any machine. */
   readonly machineId: string | null;
-  /** The plain `key=value` conditions of `MachineMetadata=`. See `MetadataConditions`. */
-  readonly metadata: ReadonlyMap<string, readonly string[]>;
-  readonly metadataTests: readonly MetadataTest[];
   /**
    * `MachineOf=`: names and globs of units. The unit has to be on the same machine as all of them.
    */
@@ -79,16 +77,13 @@ export interface Requirements extends PodmanNeeds, FileNeeds, Routing {
   readonly resources: Resources | null;
 }
 
-export interface ParsedRequirements {
+interface ParsedRequirements extends UnitFileFindings {
   readonly requirements: Requirements;
-  /** Reasons to refuse the unit, one sentence each. */
-  readonly problems: readonly string[];
   /**
    * The `problems` that do not keep a stored unit from being placed. An older version may have
    * accepted the unit without knowing the option, so the scheduler ignores the invalid value.
    */
   readonly disregarded: readonly string[];
-  readonly warnings: readonly string[];
 }
 
 /**
@@ -374,9 +369,7 @@ function machineOfWarnings({ machineOf }: Requirements, name: string): string[] 
 
 function globWarnings({ machineOf, conflicts, replaces }: Requirements): string[] {
   const peers = machineOf.filter((peer) => readPeer(peer).type === 'glob');
-  return unique([...conflicts, ...replaces, ...peers])
-    .filter((pattern) => compileGlob(pattern).isMalformed)
-    .map((pattern) => `the pattern ${JSON.stringify(pattern)} is malformed and never matches`);
+  return malformedPatternWarnings([...conflicts, ...replaces, ...peers]);
 }
 
 function replacesWarnings({ replaces }: Requirements, name: string): string[] {
@@ -390,4 +383,25 @@ function replacesWarnings({ replaces }: Requirements, name: string): string[] {
 
 function conflictingPeerWarning(peer: string): string {
   return `${peer} is in MachineOf and in Conflicts of [Unit]: it is placed on the same machine, where systemd lets only one of the two run`;
+}
+
+/** Units that usually belong to the host. Dependencies on them need no warning. */
+const hostUnits =
+  /\.(?:target|slice|mount|automount|device|swap|scope)$|^(?:docker|containerd|podman)\./;
+
+function dependencyWarnings(
+  file: UnitFile,
+  name: string,
+  isOfPeers: (unit: string) => boolean,
+): string[] {
+  return ['Requires', 'BindsTo'].flatMap((option) => {
+    const loose = readNames(file, name, 'Unit', [option])
+      .filter((unit) => !isOfPeers(unit) && unit !== name)
+      .filter((unit) => !hostUnits.test(unit) && reservedNameProblem(unit) === null);
+    return firstFewSentences(
+      loose,
+      (unit) =>
+        `${option}=${unit} without MachineOf=${unit}: if it is a unit of the cluster it may be on another machine`,
+    );
+  });
 }

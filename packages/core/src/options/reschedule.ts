@@ -1,4 +1,5 @@
 import { formatTimeSpan, parseTimeSpan } from '../text/time-span.ts';
+import type { UnitFileFindings } from '../unit-file/findings.ts';
 
 /** The retry policy for moving a failed unit to another machine once systemd has given up. */
 export interface Reschedule {
@@ -34,11 +35,9 @@ export const rescheduleOptions = [
 ] as const;
 
 /** Parses the `Reschedule…=` options. `valueOf` returns an option's last value, or null. */
-export function readReschedule(valueOf: (option: string) => string | null): {
+export function readReschedule(valueOf: (option: string) => string | null): UnitFileFindings & {
   /** Null if a failed unit stays on its machine. */
   readonly reschedule: Reschedule | null;
-  readonly problems: readonly string[];
-  readonly warnings: readonly string[];
 } {
   const problems: string[] = [];
   const mode = valueOf('Reschedule');
@@ -71,7 +70,7 @@ export function readReschedule(valueOf: (option: string) => string | null): {
   return { reschedule: null, problems, warnings };
 }
 
-/** Returns the delay before the next attempt. @param attempts - the number of earlier ones */
+/** Returns the delay before the next attempt, given the number of earlier attempts. */
 export function rescheduleDelayMs({ delayMs, maxDelayMs }: Reschedule, attempts: number): number {
   return Math.min(maxDelayMs, delayMs * 2 ** Math.min(30, attempts));
 }

@@ -1,3 +1,6 @@
+import { publishesAutoPort } from '../quadlet/auto-port.ts';
+import { unquote } from '../quadlet/stored-text.ts';
+import { firstFewSentences } from '../text/first-few.ts';
 import {
   parseByteAmount,
   parseCountAmount,
@@ -6,14 +9,13 @@ import {
   parsePermyriad,
 } from '../text/quantities.ts';
 import type { Amount } from '../text/quantities.ts';
-import { firstFewSentences } from '../text/first-few.ts';
-import { parseListenAddress, parsePorts } from './ports.ts';
-import type { PortClaim, PortRange } from './ports.ts';
-import { lastOption, optionValues } from '../unit-file/parser.ts';
 import { hasAutoPort, portWords } from '../unit-file/auto-port.ts';
+import type { UnitFileFindings } from '../unit-file/findings.ts';
+import { isYes, lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
-import { publishedPorts } from './published-ports.ts';
+import { parseListenAddress, parsePorts } from './ports.ts';
+import type { PortClaim, PortRange } from './ports.ts';
 
 /** Countable resources, in bytes, thousandths of a CPU, bytes, and tasks. */
 export const resourceKinds = ['memory', 'cpu', 'disk', 'tasks'] as const;
@@ -40,11 +42,9 @@ export interface Resources {
   readonly starts: string | null;
 }
 
-export interface ReadResources {
+interface ReadResources extends UnitFileFindings {
   /** Null if the unit uses none of these resources. */
   readonly resources: Resources | null;
-  readonly problems: readonly string[];
-  readonly warnings: readonly string[];
 }
 
 const reservations = {
@@ -284,9 +284,8 @@ function readListens(file: UnitFile, name: string, warnings: string[]): PortClai
   // Sockets bound to a device conflict only on that device, and muster does not know devices.
   if (socketSays('BindToDevice') !== null) return [];
   // Sockets in other network namespaces do not conflict.
-  if (isTrue(socketSays('PrivateNetwork')) || socketSays('NetworkNamespacePath') !== null)
-    return [];
-  const isShared = isTrue(socketSays('ReusePort'));
+  if (isYes(socketSays('PrivateNetwork')) || socketSays('NetworkNamespacePath') !== null) return [];
+  const isShared = isYes(socketSays('ReusePort'));
   const isIpv6Only = socketSays('BindIPv6Only') === 'ipv6-only';
   const protocol = socketSays('SocketProtocol');
   const claims = new Map<string, PortClaim>();
@@ -349,6 +348,21 @@ function serviceOf(file: UnitFile, name: string): string | null {
   return service === null ? `${stem}.service` : expandSpecifiers(service, name);
 }
 
-function isTrue(value: string | null): boolean {
-  return value !== null && /^(?:1|yes|y|true|t|on)$/i.test(value);
+/**
+ * Reads the machine's ports from `PublishPort=[[ADDRESS:][PORT]:]INNER[/PROTOCOL]`. Lines that let
+ * podman or `Ports=auto` choose a port are left out. `range` is null if the line cannot be read.
+ */
+function publishedPorts(
+  file: UnitFile,
+  name: string,
+): { option: string; range: PortRange | null }[] {
+  return ['Container', 'Pod']
+    .flatMap((section) => optionValues(file, section, 'PublishPort'))
+    .filter((value) => !publishesAutoPort(value) || !hasAutoPort(file))
+    .map((value) => expandSpecifiers(unquote(value), name))
+    .flatMap((value) => {
+      const [, outer = '', protocol = ''] = /^(.*):[^:/]*(\/\w+)?$/.exec(value) ?? [];
+      if (/(?:^|:)0?$/.test(outer)) return [];
+      return { option: `PublishPort=${value}`, range: parsePorts(outer + protocol) };
+    });
 }

@@ -2,7 +2,8 @@ import { autoPort } from '../model/route.ts';
 import type { Route } from '../model/route.ts';
 import { hasHostNetwork } from '../quadlet/auto-port.ts';
 import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
-import { lastOption, optionValues } from '../unit-file/parser.ts';
+import type { UnitFileFindings } from '../unit-file/findings.ts';
+import { isYes, lastOption, optionValues } from '../unit-file/parser.ts';
 import { fleetSection, lastFleetLine } from './option-values.ts';
 import { readRouteLines } from './route-lines.ts';
 import type { RouteSource } from './route-lines.ts';
@@ -24,7 +25,7 @@ const letsEncrypt = 'https://acme-v02.api.letsencrypt.org/directory';
 export function readRouting(
   source: RouteSource,
   isGlobal: boolean,
-): { routing: Routing; problems: string[]; warnings: string[] } {
+): UnitFileFindings & { routing: Routing } {
   const isAuto = source.resources?.hasAutoPort === true;
   const proxy = readProxy(source, isGlobal);
   const { routes, problems } = readRoutes(source);
@@ -79,7 +80,7 @@ function autoPortProblem(source: RouteSource): string | null {
   const type = quadletTypeIn(file);
   if (type === 'pod' || lastOption(file, 'Container', 'Pod') !== null)
     return 'does not work in a pod: publish a fixed port in the .pod file, as in PublishPort=8080:80';
-  if (/^(?:1|yes|y|true|t|on)$/i.test(lastOption(file, 'Service', 'PrivateNetwork') ?? ''))
+  if (isYes(lastOption(file, 'Service', 'PrivateNetwork')))
     return 'gives a port that nobody can reach with PrivateNetwork=yes: remove one of them';
   const isPublished = optionValues(file, 'Container', 'PublishPort').some((value) =>
     /^(?:0\.0\.0\.0:|\[::\]:)?\$\{PORT\}:[^:/\s]+(?:\/tcp)?$/.test(unquote(value)),

@@ -1,10 +1,7 @@
-import { lastOption } from '../unit-file/parser.ts';
-import type { UnitFile } from '../unit-file/parser.ts';
 import { quadletTypeIn } from '../quadlet/stored-text.ts';
+import { isYes, lastOption, parseBoolean } from '../unit-file/parser.ts';
+import type { UnitFile } from '../unit-file/parser.ts';
 import { fleetSection } from './option-values.ts';
-
-const yes = /^(?:1|yes|y|true|t|on)$/i;
-const no = /^(?:0|no|n|false|f|off)$/i;
 
 /** Like in systemd, a service with neither `Type=` nor a command is a oneshot. */
 export function isOneshot(file: UnitFile): boolean {
@@ -15,7 +12,7 @@ export function isOneshot(file: UnitFile): boolean {
 
 /** Returns whether the service stays active when its processes have ended. */
 export function remainsAfterExit(file: UnitFile): boolean {
-  return yes.test(lastOption(file, 'Service', 'RemainAfterExit') ?? '');
+  return isYes(lastOption(file, 'Service', 'RemainAfterExit'));
 }
 
 /**
@@ -26,13 +23,14 @@ export function remainsAfterExit(file: UnitFile): boolean {
 export function endsWhenDone(file: UnitFile): boolean {
   const isService = file.options.some(({ section }) => section === 'Service');
   if (!isService || !isOneshot(file)) return false;
-  return !remainsAfterExit(file) || yes.test(lastOption(file, fleetSection, 'Once') ?? '');
+  return !remainsAfterExit(file) || isYes(lastOption(file, fleetSection, 'Once'));
 }
 
 /** Like `endsWhenDone`, but also true for a timer that goes inactive after its last trigger. */
 export function mayEnd(file: UnitFile): boolean {
-  const remains = lastOption(file, 'Timer', 'RemainAfterElapse') ?? '';
-  return endsWhenDone(file) || no.test(remains);
+  return (
+    endsWhenDone(file) || parseBoolean(lastOption(file, 'Timer', 'RemainAfterElapse')) === false
+  );
 }
 
 /** Reads `Once=`. A misspelt value is refused, because taking it for "no" could repeat the job. */
@@ -43,8 +41,8 @@ export function readOnce(
 ): { isOnce: boolean; problems: string[] } {
   const value = lastOption(file, fleetSection, 'Once');
   const refused = (problem: string) => ({ isOnce: false, problems: [problem] });
-  if (value === null || no.test(value)) return { isOnce: false, problems: [] };
-  if (!yes.test(value)) return refused(`Once=${value} is neither yes nor no`);
+  if (value === null || parseBoolean(value) === false) return { isOnce: false, problems: [] };
+  if (!isYes(value)) return refused(`Once=${value} is neither yes nor no`);
   if (!name.endsWith('.service') || !isOneshot(file))
     return refused('Once=yes is for a job that ends: it needs a service with Type=oneshot');
   if (isGlobal)

@@ -3,7 +3,8 @@ import { splitArguments } from '../quadlet/images.ts';
 import { commandMounts, quadletMounts } from '../quadlet/mounts.ts';
 import type { WritableMount } from '../quadlet/mounts.ts';
 import { some } from '../text/first-few.ts';
-import { lastOption, optionValues } from '../unit-file/parser.ts';
+import type { UnitFileFindings } from '../unit-file/findings.ts';
+import { isYes, lastOption, optionValues, parseBoolean } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers, templateOf } from '../unit-file/unit-name.ts';
 import { fleetSection } from './option-values.ts';
@@ -12,13 +13,12 @@ import { fleetSection } from './option-values.ts';
 export function readSticky(
   value: string | null,
   isGlobal: boolean,
-): { isSticky: boolean; problems: string[]; warnings: string[] } {
-  const isYes = value !== null && /^(?:1|yes|y|true|t|on)$/i.test(value);
-  const isValid = value === null || isYes || /^(?:0|no|n|false|f|off)$/i.test(value);
+): UnitFileFindings & { isSticky: boolean } {
+  const isValid = value === null || parseBoolean(value) !== null;
   return {
-    isSticky: isYes && !isGlobal,
+    isSticky: isYes(value) && !isGlobal,
     problems: isValid ? [] : [`Sticky=${value} is neither yes nor no`],
-    warnings: isYes && isGlobal ? [`Sticky=${value} has no effect on a global unit`] : [],
+    warnings: isYes(value) && isGlobal ? [`Sticky=${value} has no effect on a global unit`] : [],
   };
 }
 

@@ -4,12 +4,7 @@ import { unitsThatMayBeDown } from '../options/availability.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { isServing } from '../status/condition.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
-import { templateOf } from '../unit-file/unit-name.ts';
-
-/** Returns the template of an instance, or else the unit's own name. */
-export function groupNameOf(unit: string): string {
-  return templateOf(unit) ?? unit;
-}
+import { groupNameOf } from '../unit-file/unit-name.ts';
 
 /**
  * Splits the handover on one machine into as many steps as the smallest template has instances. Old

@@ -1,17 +1,17 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
+import { isPeer, readPeer } from '../options/machine-of.ts';
 import { stronglyConnectedComponents } from '../runtime/strongly-connected.ts';
 import { globMatches } from '../text/glob.ts';
-import { templateOf } from '../unit-file/unit-name.ts';
-import type { DueUnit, DueUnits } from './due-units.ts';
-import { predecessorsOf } from './heirs.ts';
-import { lastCompleted } from './rollout-scope.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
 import type { UnitFacts } from '../unit-facts/unit-facts.ts';
-import { isPeer, readPeer } from '../options/machine-of.ts';
+import { templateOf } from '../unit-file/unit-name.ts';
+import type { DueUnit, DueUnits } from './pending-writes.ts';
+import { predecessorsOf } from './renamed-units.ts';
+import { lastCompleted } from './rollout-scope.ts';
 
-export interface Rollout extends DueUnits {
+interface Rollout extends DueUnits {
   readonly project: Project;
   readonly revision: ProjectRevision;
   /** The units that this rollout has written, and that have not been up for `MinReadySec=` yet. */
@@ -55,7 +55,7 @@ export function heldUnits(
       }
     }
   }
-  holdHeirs(snapshot, rollout, held);
+  holdRenamedInstances(snapshot, rollout, held);
   // The loop also visits the units that it adds.
   for (const name of held.keys()) {
     for (const companion of companions.get(name) ?? [])
@@ -69,12 +69,12 @@ export function heldUnits(
  * time. Additional instances come last, because they could take the machine of a renamed one. The
  * same applies to instances that evict dropped units with `Replaces=`.
  */
-function holdHeirs(
+function holdRenamedInstances(
   snapshot: ClusterSnapshot,
   { revision, due, unproven }: Rollout,
   held: Map<string, string>,
 ): void {
-  const heirs = [...snapshot.homes.keys()].filter(
+  const renamed = [...snapshot.homes.keys()].filter(
     (name) => revision.units.has(name) && predecessorsOf(snapshot, name).length > 0,
   );
   const dropped = [...revision.dropped.keys()].filter((name) => snapshot.assignments.has(name));
@@ -83,7 +83,7 @@ function holdHeirs(
       dropped.some((other) => globMatches(pattern, other)),
     ),
   );
-  const successors = new Set([...heirs, ...replacers.map(({ name }) => name)]);
+  const successors = new Set([...renamed, ...replacers.map(({ name }) => name)]);
   for (const template of new Set([...successors].map(templateOf))) {
     if (template === null) continue;
     const isInstance = (name: string): boolean => templateOf(name) === template;

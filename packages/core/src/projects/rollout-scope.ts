@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
-import { isDropped } from './due-units.ts';
+import { isDropped } from './pending-writes.ts';
 
 /** The units that decide whether a rollout is complete. */
 export interface RolloutScope {

@@ -1,20 +1,20 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import { isHolder } from '../model/assignment.ts';
 import type { Assignment } from '../model/assignment.ts';
+import { waitsForTurn } from '../model/change.ts';
+import { failedRunPhrase, isJobDone } from '../model/job-run.ts';
 import { hasCountersOf } from '../model/restart-counters.ts';
-import { failedRunPhrase, isJobDone } from '../model/run.ts';
-import { waitsForTurn } from '../model/rolling.ts';
 import type { Unit } from '../model/unit.ts';
 import { downloadPhrase, drainingSubState } from '../model/unit-state.ts';
 import type { UnitState } from '../model/unit-state.ts';
-import { storedFacts } from '../unit-facts/unit-facts.ts';
 import { outcomeOf } from '../status/condition.ts';
 import { holdingFailure } from '../status/failed-change.ts';
 import { failedChangePhrase } from '../status/failure-phrases.ts';
-import { predecessorsOf } from './heirs.ts';
-import { isHolder } from '../model/assignment.ts';
+import { storedFacts } from '../unit-facts/unit-facts.ts';
+import { predecessorsOf } from './renamed-units.ts';
 
 /** How far the machines are in bringing a unit to its desired state. */
-export interface UnitProgress {
+interface UnitProgress {
   /**
    * `skipped` means that no agent is there to act, `waiting` that the unit's turn in a rolling
    * change has not come, and `unplaced` that no machine has the unit.

@@ -2,7 +2,7 @@ import { lastOption, optionValues, serializeUnitFile } from '../unit-file/parser
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { withAutoPort } from './auto-port.ts';
 import { quadletFileName, quadletServiceName } from './file-names.ts';
-import { followNames, quadletTypeIn, splitFiles, unquote } from './stored-text.ts';
+import { followNames, lastUnquoted, quadletTypeIn, splitFiles } from './stored-text.ts';
 
 /** Returns the possible paths of podman's generator. As in systemd, the first existing one wins. */
 export function generatorPaths(manager: 'system' | 'user'): string[] {
@@ -41,10 +41,7 @@ function instanceName(file: UnitFile, unit: string): UnitOption[] {
 
 function addedOptions(file: UnitFile): UnitOption[] {
   const type = quadletTypeIn(file);
-  if (
-    type === 'container' &&
-    unquote(lastOption(file, 'X-Fleet', 'OnPartition') ?? '') === 'stop'
-  ) {
+  if (type === 'container' && lastUnquoted(file, 'X-Fleet', 'OnPartition') === 'stop') {
     return [{ section: 'Container', name: 'PodmanArgs', value: '--env=MUSTER_EPOCH' }];
   }
   const hasExitPolicy =

@@ -1,7 +1,7 @@
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
-import { followNames, quadletTypeIn, splitFiles, unquote } from './stored-text.ts';
+import { followNames, isPodmanTrue, quadletTypeIn, splitFiles, unquote } from './stored-text.ts';
 
 /** An image that has to be on the machine before a unit starts. */
 export interface NeededImage {
@@ -81,7 +81,7 @@ function readImage(file: UnitFile, expand: (text: string) => string): NeededImag
       ...Object.entries(pullOptions).flatMap(([option, flag]) => {
         const value = last(option);
         if (value === undefined) return [];
-        return `${flag}=${isSwitch(flag) ? /^(?:1|yes|true|on)$/i.test(value) : value}`;
+        return `${flag}=${isSwitch(flag) ? isPodmanTrue(value) : value}`;
       }),
       ...(section === 'Image' ? args : pullArgumentsAmong(args)),
     ],

@@ -1,7 +1,7 @@
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { splitArguments } from './images.ts';
-import { splitFiles, unquote } from './stored-text.ts';
+import { isPodmanTrue, lastUnquoted, splitFiles, unquote } from './stored-text.ts';
 
 /** A host path or volume that a container writes to, and that outlasts the container. */
 export interface WritableMount {
@@ -76,29 +76,25 @@ function typedMount(prefix: string, value: string): WritableMount[] {
   const source = fields.get('source') ?? fields.get('src') ?? '';
   const isKept = ['volume', 'bind', 'glob'].includes(fields.get('type') ?? 'volume');
   const isReadOnly =
-    isYes(fields.get('ro')) || isYes(fields.get('readonly')) || fields.get('rw') === 'false';
+    isPodmanTrue(fields.get('ro')) ||
+    isPodmanTrue(fields.get('readonly')) ||
+    fields.get('rw') === 'false';
   return source === '' || !isKept || isReadOnly ? [] : [{ option: prefix + source, source }];
 }
 
 function rootMount(file: UnitFile): WritableMount[] {
-  const [source = '', ...options] = unquote(lastOption(file, 'Container', 'Rootfs') ?? '').split(
-    ':',
-  );
-  const isReadOnly = isYes(lastOption(file, 'Container', 'ReadOnly'));
+  const [source = '', ...options] = lastUnquoted(file, 'Container', 'Rootfs').split(':');
+  const isReadOnly = isPodmanTrue(lastOption(file, 'Container', 'ReadOnly'));
   if (source === '' || isReadOnly || options.includes('O')) return [];
   return [{ option: `Rootfs=${source}`, source }];
 }
 
 /** Returns the path or volume name of a `.volume` file. Null unless it is local and writable. */
 function volumeSource(name: string, volume: UnitFile): string | null {
-  const last = (option: string): string => unquote(lastOption(volume, 'Volume', option) ?? '');
+  const last = (option: string): string => lastUnquoted(volume, 'Volume', option);
   if (notLocal.test(last('Type')) || last('Device') === 'tmpfs') return null;
   if (last('Options').split(',').includes('ro')) return null;
   // A block device falls back to the volume name, since /dev paths are dropped as system paths.
   if (/^\/(?!dev\/)/.test(last('Device'))) return last('Device');
   return last('VolumeName') || `systemd-${name.replace(/\.volume$/, '')}`;
-}
-
-function isYes(value: string | null | undefined): boolean {
-  return /^(?:1|yes|true|on)$/i.test(value ?? '');
 }

@@ -9,7 +9,7 @@ const laterTypes = [
   { type: 'image', major: 4, minor: 8 },
 ] as const;
 
-export type LaterQuadletType = (typeof laterTypes)[number]['type'];
+type LaterQuadletType = (typeof laterTypes)[number]['type'];
 
 /** The requirements that a unit places on its machine's podman. */
 export interface PodmanNeeds {

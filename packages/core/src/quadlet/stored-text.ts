@@ -74,6 +74,16 @@ function valuesOf(file: UnitFile, option: string): string[] {
     .map(unquote);
 }
 
+/** Returns the last value of an option without its quotes, or '' if the file does not have it. */
+export function lastUnquoted(file: UnitFile, section: string, option: string): string {
+  return unquote(lastOption(file, section, option) ?? '');
+}
+
+/** Whether a value is one of podman's spellings of true, which are fewer than systemd's. */
+export function isPodmanTrue(value: string | null | undefined): boolean {
+  return /^(?:1|yes|true|on)$/i.test(value ?? '');
+}
+
 export function unquote(value: string): string {
   return value.replace(/^"(.*)"$/, '$1');
 }

@@ -1,5 +1,6 @@
 import type { MachineRole } from '../model/access.ts';
 import type { Origin, Revision } from '../model/unit.ts';
+import { MusterError } from '../runtime/errors.ts';
 
 /**
  * The stages of the hold after a restore:
@@ -58,3 +59,17 @@ export function isOfHold(restore: Restore | null, revision: number): boolean {
   if (restore === null || revision <= restore.firstRevision) return false;
   return isHeld(restore) || revision < restore.modRevision;
 }
+
+/** A change of units was refused during the hold after a restore. Nothing was written. */
+export class RestoreHeldError extends MusterError {
+  readonly code = 'restore-held';
+
+  constructor() {
+    super(
+      'the cluster was restored, and no unit changes until that is accepted: run "musterctl accept"',
+    );
+  }
+}
+
+/** The note that is shown next to each copy that is kept after a restore. */
+export const keptNote = 'kept since the restore, without failover: see musterctl accept';

@@ -1,8 +1,6 @@
-import { isProxyCredential, proxyCredentials } from '../model/credential.ts';
+import { proxyCredentials } from '../model/credential.ts';
 import type { Credential } from '../model/credential.ts';
 import type { RouteCertificate } from '../model/route.ts';
-
-export { isProxyCredential, proxyCredentials };
 
 export type CertificateCredential = Credential & { readonly certificate: RouteCertificate };
 

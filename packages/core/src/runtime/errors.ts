@@ -1,5 +1,5 @@
 /** A retry can succeed after a `transient` error, but fails again after a `terminal` one. */
-export type Retry = 'transient' | 'terminal';
+type Retry = 'transient' | 'terminal';
 
 /**
  * The base class of all errors that muster throws on purpose. Any other error is a bug, or comes
@@ -18,9 +18,8 @@ export class InvalidInputError extends MusterError {
   readonly code = 'invalid-input';
 }
 
-/** A unit file that cannot be parsed. `line` counts from 1. */
-export class UnitFileSyntaxError extends MusterError {
-  readonly code = 'unit-file-syntax';
+/** An error in one line of a text file. `line` counts from 1. */
+abstract class LineError extends MusterError {
   readonly line: number;
   readonly reason: string;
 
@@ -31,17 +30,13 @@ export class UnitFileSyntaxError extends MusterError {
   }
 }
 
-/** A text file that cannot be decoded. `line` counts from 1. */
-export class TextEncodingError extends MusterError {
-  readonly code = 'text-encoding';
-  readonly line: number;
-  readonly reason: string;
+export class UnitFileSyntaxError extends LineError {
+  readonly code = 'unit-file-syntax';
+}
 
-  constructor(line: number, reason: string) {
-    super(`line ${line}: ${reason}`);
-    this.line = line;
-    this.reason = reason;
-  }
+/** A text file cannot be decoded. */
+export class TextEncodingError extends LineError {
+  readonly code = 'text-encoding';
 }
 
 export class NotFoundError extends MusterError {

@@ -12,7 +12,7 @@ import type { UnitState } from '../model/unit-state.ts';
  * - `stopping`: its processes are ending, or systemd cleans up after them.
  * - `stopped`, `failed`: it has no processes.
  */
-export type Activity =
+type Activity =
   'running' | 'exited' | 'starting' | 'restarting' | 'stopping' | 'stopped' | 'failed';
 
 export type SystemdState = Pick<UnitState, 'activeState' | 'subState'>;

@@ -1,20 +1,11 @@
-import { knowsFeature } from '../model/older-machines.ts';
+import { knowsFeature } from '../model/feature-versions.ts';
 import { isHeld } from '../recovery/restore.ts';
 import { some } from '../text/first-few.ts';
 import { failedChanges } from './change-causes.ts';
 import { fewCopiesOfFiles, lostFiles } from './file-causes.ts';
 import type { Evidence, Finder, Finding } from './finding.ts';
 import { absentMachines, skewedClocks, stoppedUpdates, unwritableDisks } from './machine-causes.ts';
-import {
-  downServers,
-  expiringCertificates,
-  failingBackups,
-  fullDatabases,
-  lostAddresses,
-  lowDisks,
-} from './server-causes.ts';
-import { strayMachines, twoClusters } from './stray-causes.ts';
-import { heldRestore, keptUnits } from './restore-causes.ts';
+import { heldRestore, keptUnits, strayMachines, twoClusters } from './restore-causes.ts';
 import {
   expiredRouteCertificates,
   expiringRouteCertificates,
@@ -25,9 +16,16 @@ import {
   unattendedProxies,
   unreachableCopies,
 } from './route-causes.ts';
-import { waitingMaintenance } from './maintenance-causes.ts';
-import { failedJobs } from './timer-causes.ts';
-import { copiesThat, skippedAfterBeingUp, unitsWithoutMachine } from './unit-causes.ts';
+import {
+  downServers,
+  expiringCertificates,
+  failingBackups,
+  fullDatabases,
+  lostAddresses,
+  lowDisks,
+  waitingMaintenance,
+} from './server-causes.ts';
+import { copiesThat, failedJobs, skippedAfterBeingUp, unitsWithoutMachine } from './unit-causes.ts';
 
 export const compactionRemedy =
   "Give musterd's user of etcd the role root. Or start etcd with --auto-compaction-retention=1h, and set etcd.compact to off.";

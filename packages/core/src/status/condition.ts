@@ -152,8 +152,12 @@ export function outcomeOf(
     return activityOf(state) === 'stopping' ? 'open' : 'done';
   }
   const { check } = state;
-  const isJudged = check != null && check.isAdvisory !== true && check.isOutdated !== true;
-  const condition = conditionOf(isJudged ? state : { ...state, check: null }, desiredState, facts);
+  const checkCounts = check != null && check.isAdvisory !== true && check.isOutdated !== true;
+  const condition = conditionOf(
+    checkCounts ? state : { ...state, check: null },
+    desiredState,
+    facts,
+  );
   if (condition === 'up' && check?.isOutdated === true) return 'open';
   // Otherwise a wrong `Condition…=` line would take down one instance after the other.
   return condition === 'skipped' && wasUp === true ? 'failed' : outcomes[condition];

@@ -1,14 +1,20 @@
 import { ownerOf } from '../confinement/ownership.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import { isHolder } from '../model/assignment.ts';
+import type { Assignment } from '../model/assignment.ts';
+import { waitsForTurn } from '../model/change.ts';
 import type { Change, ChangeFailure } from '../model/change.ts';
 import type { Unit } from '../model/unit.ts';
-import { templateOf } from '../unit-file/unit-name.ts';
+import { unitsThatMayBeDown } from '../options/availability.ts';
+import { storedFacts } from '../unit-facts/unit-facts.ts';
+import { groupNameOf, templateOf } from '../unit-file/unit-name.ts';
+import { isServing } from './condition.ts';
 
 type Records = Pick<ClusterSnapshot, 'changes' | 'units'>;
 
 /** Returns the rolling change of a unit or its template, or null if there is none. */
 export function changeOf({ changes }: Pick<Records, 'changes'>, name: string): Change | null {
-  return changes.size === 0 ? null : (changes.get(templateOf(name) ?? name) ?? null);
+  return changes.size === 0 ? null : (changes.get(groupNameOf(name)) ?? null);
 }
 
 /**
@@ -67,4 +73,109 @@ export function isInOpenChange(records: Pick<Records, 'changes'>, unit: Unit): b
   const change = isRolling ? changeOf(records, unit.name) : null;
   if (change === null) return false;
   return change.failures.length === 0 || holdingFailure(records, unit) !== null;
+}
+
+/** Only these fields are used, because the API also passes units that are not stored yet. */
+type DesiredUnit = Pick<Unit, 'name' | 'hash' | 'rolling' | 'desiredState'>;
+
+/** Returns the stored failure that keeps the unit's new file from further copies, or null. */
+export function failureOfNewFile(
+  snapshot: ClusterSnapshot,
+  unit: DesiredUnit,
+): ChangeFailure | null {
+  const failure = holdingFailure(snapshot, unit);
+  return failure?.isRestart === true ? null : failure;
+}
+
+/**
+ * Chooses the file with which a copy starts while its rolling change is halted by a failure.
+ * @param had - the file with which the instance may have run, or null if it has never run
+ */
+function fileForStart(snapshot: ClusterSnapshot, unit: DesiredUnit, had: string | null): string {
+  const { replacement } = storedFacts(snapshot, unit.name, had ?? unit.hash).requirements;
+  if (had !== null && replacement.goesBack === 'never') return had;
+  return goodFileOf(snapshot, unit) ?? had ?? unit.hash;
+}
+
+/** Like `lastGoodFile`, but also null if the text is gone, as when an older leader deleted it. */
+export function goodFileOf(snapshot: ClusterSnapshot, unit: DesiredUnit): string | null {
+  const good = lastGoodFile(snapshot, unit);
+  return good !== null && snapshot.files.has(good) ? good : null;
+}
+
+/**
+ * Chooses the unit file for a copy while its rolling change is halted by a failure.
+ * @param stored - the copy's assignment, or undefined if the unit is new on the machine
+ * @param present - the file that the unit has on other machines
+ * @param isRestarted - whether a user has asked to start or restart the copy
+ */
+export function heldFile(
+  snapshot: ClusterSnapshot,
+  { unit, failure }: { readonly unit: DesiredUnit; readonly failure: ChangeFailure },
+  copy: {
+    readonly stored: Assignment | undefined;
+    readonly present: string;
+    readonly isRestarted: boolean;
+  },
+): string {
+  const { stored, present, isRestarted } = copy;
+  const { isGlobal } = storedFacts(snapshot, unit.name, present);
+  if (stored === undefined || stored.role === 'successor' || stored.isLeaving === true)
+    return fileForStart(snapshot, unit, isGlobal ? null : present);
+  const isLaunchedAnew =
+    stored.desiredState === 'loaded' &&
+    stored.isPaused !== true &&
+    unit.desiredState === 'launched';
+  if (stored.hash !== unit.hash)
+    return isLaunchedAnew || isRestarted ? fileForStart(snapshot, unit, stored.hash) : stored.hash;
+  const isThis = (other: { unit: string; machine: string }): boolean =>
+    other.unit === unit.name && (!isGlobal || other.machine === stored.machine);
+  if (failure.rolledBack.some(isThis)) return goodFileOf(snapshot, unit) ?? stored.hash;
+  // A unit that was stopped before the failure has got the new file, but has never run it.
+  const isUntried = isLaunchedAnew && !isThis(failure);
+  return isUntried ? fileForStart(snapshot, unit, stored.hash) : stored.hash;
+}
+
+/** Chooses the file for an unplaced unit while its rolling change is halted by a failure. */
+export function fileWithoutCopy(snapshot: ClusterSnapshot, unit: DesiredUnit): string {
+  const { name, hash } = unit;
+  const change = changeOf(snapshot, name);
+  const mayHaveRun =
+    snapshot.homes.has(name) ||
+    change?.good.has(name) === true ||
+    change?.failures.some((failure) => failure.unit === name) === true;
+  const had = snapshot.placements.get(name)?.hash ?? (mayHaveRun ? hash : null);
+  return fileForStart(snapshot, unit, had);
+}
+
+/**
+ * Predicts whether stopping the failed instance lets its rolling change continue. That requires a
+ * unit without a health check, and a version that is up nowhere never replaces the last good ones.
+ * @returns the instances that wait for their turn, sorted, or null if the change stays halted
+ */
+export function nextAfterStop(snapshot: ClusterSnapshot, failure: ChangeFailure): string[] | null {
+  const { units, assignments, states } = snapshot;
+  const template = templateOf(failure.unit);
+  const { check, availability } = storedFacts(snapshot, failure.unit, failure.hash).requirements;
+  if (template === null || check !== null) return null;
+  const others = [...units.values()].filter(
+    (unit) =>
+      unit.name !== failure.unit &&
+      unit.desiredState === 'launched' &&
+      templateOf(unit.name) === template &&
+      holdingFailure(snapshot, unit)?.id === failure.id,
+  );
+  if (others.length === 0) return null;
+  const copies = others.flatMap((unit) =>
+    [...(assignments.get(unit.name)?.values() ?? [])].filter(isHolder).map((copy) => ({
+      name: unit.name,
+      waits: waitsForTurn(unit, copy),
+      state: states.get(unit.name)?.get(copy.machine),
+    })),
+  );
+  const up = copies.filter(({ state }) => isServing(state));
+  const atOnce = Math.max(1, unitsThatMayBeDown(availability.maxUnavailable, others.length));
+  const hasWorked = up.some(({ state }) => state?.hash === failure.hash);
+  if (!hasWorked && up.length > 0 && up.length <= atOnce) return null;
+  return copies.flatMap(({ name, waits }) => (waits ? name : [])).sort();
 }

@@ -1,9 +1,9 @@
-import { mayHaveTrees } from '../files/section.ts';
+import { mayHaveTrees } from '../files/tree-lines.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Digest } from '../model/tree.ts';
 import { some } from '../text/first-few.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
-import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
+import { groupNameOf, parseUnitName } from '../unit-file/unit-name.ts';
 import { isRecent } from './finding.ts';
 import type { Evidence, Finder } from './finding.ts';
 
@@ -32,7 +32,7 @@ export const lostFiles: Finder = (evidence) => {
   const lost = usedTrees(evidence.snapshot).filter((tree) => !hasCopy(evidence, tree));
   if (lost.length === 0) return [];
   const units = [...new Set(lost.flatMap((tree) => [...tree.units]))].sort();
-  const groups = [...new Set(units.map((unit) => templateOf(unit) ?? unit))];
+  const groups = [...new Set(units.map(groupNameOf))];
   const started = some(units.filter((unit) => !parseUnitName(unit).isTemplate));
   const absent = keepers?.machines.filter((id) => !evidence.snapshot.machines.has(id)) ?? [];
   const again = 'the same files again: musterctl apply DIRECTORY, or musterctl start FILE';
@@ -122,7 +122,7 @@ function usedTrees(snapshot: ClusterSnapshot): UsedTree[] {
     for (const { digest, destination, source } of storedFacts(snapshot, name, hash).trees) {
       const tree = found.get(digest) ?? { digest, units: new Set(), places: new Set(), since };
       tree.units.add(name);
-      tree.places.add(`${templateOf(name) ?? name}:${destination ?? source}`);
+      tree.places.add(`${groupNameOf(name)}:${destination ?? source}`);
       tree.since = Math.min(tree.since, since);
       found.set(digest, tree);
     }

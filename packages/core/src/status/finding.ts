@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { PendingUnit } from '../interfaces/explainer.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { ServerSurvey } from '../recovery/servers.ts';
-import type { JudgedState } from './explained-failure.ts';
+import type { JudgedState } from './failure-phrases.ts';
 
 export type Copy = JudgedState & Pick<UnitState, 'unit' | 'machine' | 'since' | 'check'>;
 

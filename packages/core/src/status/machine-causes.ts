@@ -7,7 +7,7 @@ import { formatTimeSpan } from '../text/time-span.ts';
 import type { Evidence, Finder, Finding } from './finding.ts';
 import { awaitedMachine } from './unit-causes.ts';
 
-/** Finds absent machines, unless they reboot as planned or a brake or update cause has them. */
+/** Finds absent machines, except planned reboots and those in a brake or update finding. */
 export const absentMachines: Finder = (evidence) => {
   const { snapshot, absent } = evidence;
   const waiting = waitingUnits(evidence);
@@ -54,7 +54,7 @@ export const skewedClocks: Finder = ({ snapshot: { machines, leader } }) => {
   );
   return [...groupBy(skewed, ({ isBehind = false }) => isBehind).values()].flatMap((alike) => {
     const [first] = alike;
-    if (first === undefined || alike.length < 2 || alike.length <= machines.size / 2) {
+    if (alike.length < 2 || alike.length <= machines.size / 2) {
       return alike.map((skew) => wrongClock(skew.id, skew, `the leader, ${skew.leader}`));
     }
     const others = some(alike.map(({ id }) => id));

@@ -24,7 +24,7 @@ export interface ProxyStatus extends Pick<ProxyReport, 'machine' | 'refused'> {
 /** Returns the status of the proxy on one machine. `unit` is the unit with `Proxy=`. */
 export function proxyStatus(snapshot: ClusterSnapshot, unit: string, machine: string): ProxyStatus {
   const { problem = null, refused = [] } = snapshot.proxies.get(machine) ?? {};
-  const { state, why } = judge(snapshot, unit, machine);
+  const { state, why } = evaluateProxy(snapshot, unit, machine);
   const unreachable = (snapshot.proxies.get(machine)?.unreachable ?? []).filter(
     (copy) =>
       state === 'up' &&
@@ -52,7 +52,7 @@ export function portsPhrase(copies: readonly UnreachableCopy[]): string {
   return some(copies.map(({ unit, machine, port }) => `port ${port} of ${unit} on ${machine}`));
 }
 
-function judge(
+function evaluateProxy(
   { machines, states, proxies }: ClusterSnapshot,
   unit: string,
   id: string,

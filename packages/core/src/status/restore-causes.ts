@@ -1,6 +1,7 @@
 import { isHeld } from '../recovery/restore.ts';
+import type { ServerHealth, Stray } from '../recovery/server-health.ts';
 import { some } from '../text/first-few.ts';
-import type { Finder } from './finding.ts';
+import type { Evidence, Finder } from './finding.ts';
 import { isReleased, keptCopies } from './kept-copies.ts';
 
 export const heldRestore: Finder = ({ snapshot: { restore, machines } }) => {
@@ -36,3 +37,58 @@ export const keptUnits: Finder = ({ snapshot }) => {
     },
   ];
 };
+
+/** Returns the addresses of the machines that, for this reason, do not follow a restore. */
+export function strayAddresses(
+  reports: Iterable<ServerHealth | null>,
+  reason: Stray['reason'],
+): string[] {
+  const strays = [...reports].flatMap((health) => health?.strays ?? []);
+  const found = strays.filter((stray) => stray.reason === reason).map(({ address }) => address);
+  return [...new Set(found)].sort();
+}
+
+/** Returns the advice for a cluster that runs twice. `own` is a server address of this cluster. */
+export function twoClustersRemedy(own: string): string {
+  return `Decide which one stays. To keep this one, run on each server of the other: musterctl join ${own}`;
+}
+
+const reportsIn = ({ survey }: Evidence): ServerHealth[] =>
+  (survey?.servers ?? []).flatMap(({ health }) => health ?? []);
+
+export const twoClusters: Finder = (evidence) => {
+  const reports = reportsIn(evidence);
+  const addresses = strayAddresses(reports, 'two-clusters');
+  if (addresses.length === 0) return [];
+  return [
+    {
+      title: 'This cluster runs twice',
+      why: `Since a restore, another copy of it works on ${some(addresses)}. Units may run in both.`,
+      remedy: twoClustersRemedy(reports[0]?.address ?? 'ADDRESS'),
+    },
+  ];
+};
+
+const texts = {
+  ahead: {
+    why: 'They have acted on a later state of the cluster than the restored one.',
+    remedy: 'Restore again while they can be reached: musterctl restore FILE --force',
+  },
+  older: {
+    why: 'They take no notices, as an older musterd does. Their units keep running.',
+    remedy: 'Upgrade muster there. If they do not follow then, run musterctl join ADDRESS there.',
+  },
+  unknown: {
+    why: 'They have joined after the backup was made. Their units keep running.',
+    remedy:
+      'Run musterctl token create server or worker here, and musterctl join ADDRESS TOKEN there.',
+  },
+} as const;
+
+export const strayMachines: Finder = (evidence) =>
+  (['ahead', 'older', 'unknown'] as const).flatMap((reason) => {
+    const addresses = strayAddresses(reportsIn(evidence), reason);
+    if (addresses.length === 0) return [];
+    const title = `Machines cannot follow the cluster: ${some(addresses)}`;
+    return { subject: reason, title, ...texts[reason] };
+  });

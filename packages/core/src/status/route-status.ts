@@ -2,16 +2,16 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { autoPort } from '../model/route.ts';
 import type { RouteHost, RoutePath } from '../model/route.ts';
 import { isHeld } from '../recovery/restore.ts';
-import { hostUsesOf } from '../routes/host-uses.ts';
+import { copiesByRoute, routeKey, tableOf } from '../routes/backends.ts';
+import type { RouteCopy } from '../routes/backends.ts';
+import { hostUsesOf } from '../routes/host-references.ts';
 import { certificateFinder } from '../routes/proxy-credentials.ts';
 import type { CertificateCredential } from '../routes/proxy-credentials.ts';
 import { findProxy } from '../routes/proxy-unit.ts';
 import type { ProxyUnit } from '../routes/proxy-unit.ts';
-import { copiesByRoute, routeKey, tableOf } from '../routes/tables.ts';
-import type { RouteCopy } from '../routes/tables.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { some } from '../text/first-few.ts';
-import { templateOf } from '../unit-file/unit-name.ts';
+import { groupNameOf } from '../unit-file/unit-name.ts';
 import { certificateStatus } from './certificate-status.ts';
 import type { CertificateStatus } from './certificate-status.ts';
 import { proxyStatus } from './proxy-status.ts';
@@ -112,7 +112,7 @@ function countCopies(
   );
   const table = new Set(tableOf(copies));
   return {
-    units: [...new Set(all.map((unit) => templateOf(unit) ?? unit))].sort(),
+    units: [...new Set(all.map(groupNameOf))].sort(),
     up: copies.filter(({ isUp }) => isUp).length,
     wanted: copies.length + unplaced.length,
     copies: copies

@@ -1,13 +1,16 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { PendingUnit } from '../interfaces/explainer.ts';
+import { failureText } from '../model/exit-status.ts';
+import { hasRunFailed } from '../model/timer.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import type { Several } from '../runtime/group-by.ts';
 import { some } from '../text/first-few.ts';
-import { templateOf } from '../unit-file/unit-name.ts';
+import { storedFacts } from '../unit-facts/unit-facts.ts';
+import { groupNameOf, templateOf } from '../unit-file/unit-name.ts';
 import type { Condition } from './condition.ts';
-import { explainedFailure, needsAttention } from './explained-failure.ts';
+import { explainedFailure, failedChangePhrase, needsAttention } from './failure-phrases.ts';
 import type { Copy, Finder } from './finding.ts';
-import { failedChangePhrase } from './failure-phrases.ts';
+import { timerHistory } from './timer-history.ts';
 
 /**
  * Creates a finder for the copies in one condition. Instances that fail alike share a finding.
@@ -82,7 +85,7 @@ function alike<T extends { readonly unit: string }>(
   items: readonly T[],
   kindOf: (item: T) => string,
 ): [string, Several<T>][] {
-  const groups = groupBy(items, (item) => `${templateOf(item.unit) ?? item.unit} ${kindOf(item)}`);
+  const groups = groupBy(items, (item) => `${groupNameOf(item.unit)} ${kindOf(item)}`);
   return [...groups].sort(([, a], [, b]) => b.length - a.length);
 }
 
@@ -91,3 +94,35 @@ type Verbs = readonly [one: string, several: string];
 function clause(unit: string, units: number, [one, several]: Verbs): string {
   return units === 1 ? `${unit} ${one}` : `${units} instances of ${templateOf(unit)} ${several}`;
 }
+
+/** Finds failed runs of timer jobs that no unit state shows any more, as after a move or reboot. */
+export const failedJobs: Finder = ({ snapshot, copies, now }) => {
+  if (snapshot.timers.size === 0) return [];
+  const shown = new Set(copies.filter(needsAttention).map(({ unit }) => unit));
+  const failed = [...snapshot.timers.keys()].sort().flatMap((timer) => {
+    const unit = snapshot.units.get(timer);
+    const run = timerHistory(snapshot, timer, now)?.run;
+    if (unit?.desiredState !== 'launched' || run === undefined || !hasRunFailed(run)) return [];
+    const { triggered, isDelay } = storedFacts(snapshot, timer, unit.hash);
+    const job = triggered ?? timer;
+    // A timer that only delays a start fires again on the next machine, so no run is lost.
+    return shown.has(job) || (isDelay && run.result === 'unknown') ? [] : [{ ...run, job }];
+  });
+  return [...groupBy(failed, ({ job }) => groupNameOf(job))].map(([subject, group]) => {
+    const [{ job, result, exit = null, machine, at }] = group;
+    const units = [...new Set(group.map((each) => each.job))];
+    const what = units.length === 1 ? job : `${units.length} instances of ${subject}`;
+    const isUnknown = result === 'unknown';
+    return {
+      subject,
+      title: `The last run of ${what} has ${isUnknown ? 'an unknown result' : 'failed'}`,
+      why: isUnknown
+        ? `${machine} has not reported its end, and it is not repeated.`
+        : `${failureText(job, result, exit)} on ${machine}`,
+      remedy: `Wait for the next run, or start one now: musterctl run ${job}`,
+      units,
+      machines: [...new Set(group.map((each) => each.machine))],
+      since: at,
+    };
+  });
+};

@@ -1,4 +1,4 @@
-import type { UnitCounters } from '../model/use.ts';
+import type { UnitCounters } from '../model/usage.ts';
 
 /** Returns the counters of a unit of which everything is measured. */
 export function countersOf(unit: string, changes: Partial<UnitCounters> = {}): UnitCounters {

@@ -99,7 +99,7 @@ function parseClass(pattern: string, start: number): { atom: Atom; end: number }
     ranges.push([low.character, high.character]);
   }
   const atom = (c: string): boolean =>
-    isNegated !== ranges.some(([low, high]) => isBetween(c, low, high));
+    isNegated !== ranges.some(([low, high]) => low <= c && c <= high);
   return { atom, end: at };
 }
 
@@ -112,10 +112,6 @@ function parseClassCharacter(
   if (first !== '\\') return { character: first, next: at + 1 };
   const quoted = pattern[at + 1];
   return quoted === undefined ? null : { character: quoted, next: at + 2 };
-}
-
-function isBetween(character: string, low: string, high: string): boolean {
-  return low <= character && character <= high;
 }
 
 /**

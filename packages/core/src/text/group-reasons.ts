@@ -1,7 +1,7 @@
 import { groupBy } from '../runtime/group-by.ts';
 
 /** Items with the same reason. Numbers and machine ids in the reason may differ. */
-export interface ReasonGroup<T> {
+interface ReasonGroup<T> {
   /** The reason of the first item. */
   readonly reason: string;
   /** True if the reasons of the items differ in their numbers or machine ids. */

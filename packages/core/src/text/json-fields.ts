@@ -32,8 +32,7 @@ function isObject(value: unknown): value is Record<string, unknown> {
 
 /**
  * Reads the fields of one JSON object and checks their types. Every method throws {Malformed}. A
- * schema library is not faster: 40,000 records, as many as a large cluster has, take 0.2 s to 0.3
- * s.
+ * schema library is not faster: the 40,000 records of a large cluster take 0.2 s to 0.3 s.
  */
 export class Fields {
   readonly #values: Record<string, unknown>;

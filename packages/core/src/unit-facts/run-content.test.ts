@@ -1,6 +1,6 @@
 import { confineUnit } from '../confinement/confine-unit.ts';
+import type { Run } from '../model/job-run.ts';
 import type { ProjectRevision } from '../model/project.ts';
-import type { Run } from '../model/run.ts';
 import { runContentOf } from './run-content.ts';
 import { factsOf } from './unit-facts.ts';
 

@@ -1,7 +1,6 @@
 import { readMark } from '../confinement/mark.ts';
 import { withoutSandbox } from '../confinement/sandbox.ts';
-import { filesSection, mayHaveTrees } from '../files/section.ts';
-import { boundSources } from '../files/tree-lines.ts';
+import { boundSources, filesSection, mayHaveTrees } from '../files/tree-lines.ts';
 import type { BoundSource } from '../files/tree-lines.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isTrigger, triggeredBy } from '../options/companions.ts';
@@ -109,7 +108,7 @@ export class UnitFacts {
     return this.#read().data;
   }
 
-  /** Like `data`, unless the file has `Sticky=no`, which says that they may be lost. */
+  /** Like `data`, unless the file has `Sticky=no`, which says that the data may be lost. */
   get dataToKeep(): readonly string[] {
     return this.#source.text.includes('\nSticky=') && !this.isSticky ? [] : this.data;
   }

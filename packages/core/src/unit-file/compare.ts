@@ -3,7 +3,7 @@ import { hashUnitFile } from './parser.ts';
 import type { UnitFile, UnitOption } from './parser.ts';
 
 /** An option that differs between two versions of a unit file. */
-export interface ChangedOption {
+interface ChangedOption {
   readonly section: string;
   readonly name: string;
   /** The old values as written, including empty ones. Empty if the old file lacks the option. */

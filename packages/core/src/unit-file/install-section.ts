@@ -1,8 +1,9 @@
 import { firstFewSentences } from '../text/first-few.ts';
 import { closestWord } from '../text/suggestions.ts';
-import { reservedNameProblem } from './reserved-names.ts';
+import type { UnitFileFindings } from './findings.ts';
 import { optionValues } from './parser.ts';
 import type { UnitFile } from './parser.ts';
+import { reservedNameProblem } from './reserved-names.ts';
 import { checkUnitName, parseUnitName } from './unit-name.ts';
 
 /** A symbolic link that enables a unit, like the ones of `systemctl enable`. */
@@ -15,12 +16,9 @@ export interface InstallLink {
   readonly alias: string | null;
 }
 
-export interface InstallSection {
+interface InstallSection extends UnitFileFindings {
   /** The links, sorted by path, without those that need a machine or instance not yet known. */
   readonly links: readonly InstallLink[];
-  /** Reasons to refuse the unit, one sentence each. */
-  readonly problems: readonly string[];
-  readonly warnings: readonly string[];
 }
 
 /** The values of the specifiers `%H`, `%l` and `%m`. */

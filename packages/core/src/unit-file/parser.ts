@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { UnitFileSyntaxError } from '../runtime/errors.ts';
+import { groupBy } from '../runtime/group-by.ts';
 import { maxUnitFileBytes, optionSize } from './size-limits.ts';
 
 /**
@@ -35,7 +36,7 @@ export function parseUnitFile(text: string): UnitFile {
   const options: UnitOption[] = [];
   for (const { section, name, value } of locateOptions(text))
     options.push({ section, name, value });
-  return { options: [...bySection(options).values()].flat() };
+  return { options: [...groupBy(options, sectionOf).values()].flat() };
 }
 
 /**
@@ -73,7 +74,7 @@ function refuseFarTooLarge(size: number, line: number): void {
 
 /** Returns the normalised text. This is what muster hashes, stores, shows and gives to systemd. */
 export function serializeUnitFile(file: UnitFile): string {
-  return [...bySection(file.options)]
+  return [...groupBy(file.options, sectionOf)]
     .map(([section, options]) =>
       [`[${section}]`, ...options.map((option) => `${option.name}=${option.value}`), ''].join('\n'),
     )
@@ -105,6 +106,17 @@ export function lastOption(file: UnitFile, section: string, name: string): strin
   return optionValues(file, section, name).at(-1) ?? null;
 }
 
+/** Whether a value is one of systemd's spellings of true. */
+export function isYes(value: string | null): boolean {
+  return /^(?:1|yes|y|true|t|on)$/i.test(value ?? '');
+}
+
+/** Parses one of systemd's spellings of a boolean. Returns null for any other value. */
+export function parseBoolean(value: string | null): boolean | null {
+  if (isYes(value)) return true;
+  return /^(?:0|no|n|false|f|off)$/i.test(value ?? '') ? false : null;
+}
+
 /**
  * Checks an option that came as JSON, as in fleet's API, and not from a unit file. A newline in its
  * value could smuggle in other options, for example. Returns null if the option can be written to a
@@ -131,15 +143,7 @@ function isPlain({ section, name, value }: UnitOption): boolean {
   return areWords && /^(?:[!-[\]-~](?:[ -[\]-~]*[!-[\]-~])?)?$/.test(value);
 }
 
-function bySection(options: readonly UnitOption[]): Map<string, UnitOption[]> {
-  const sections = new Map<string, UnitOption[]>();
-  for (const option of options) {
-    const group = sections.get(option.section);
-    if (group === undefined) sections.set(option.section, [option]);
-    else group.push(option);
-  }
-  return sections;
-}
+const sectionOf = ({ section }: UnitOption): string => section;
 
 /** Yields lines without comments and blank lines. Continued lines are joined. */
 function* logicalLines(text: string): Generator<LogicalLine> {

@@ -1,4 +1,4 @@
-interface Assignment {
+interface NameAndValue {
   readonly name: string;
   readonly value: string;
 }
@@ -24,7 +24,7 @@ const totals = {
 } as const;
 
 /** Returns a close lower bound of an option's size in the normalised text, in bytes. */
-export function optionSize({ name, value }: Assignment): number {
+export function optionSize({ name, value }: NameAndValue): number {
   return name.length + value.length + 2;
 }
 
@@ -39,7 +39,7 @@ export class OptionTotal {
   }
 
   /** Counts more options. Returns an error message once the limit is exceeded, else null. */
-  add(more: readonly Assignment[]): string | null {
+  add(more: readonly NameAndValue[]): string | null {
     const { options, mebibytes, subject } = this.#limits;
     this.#options += more.length;
     for (const option of more) this.#bytes += optionSize(option);

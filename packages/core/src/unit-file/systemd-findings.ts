@@ -46,7 +46,7 @@ function readLine(text: string): (SystemdFinding & { readonly unit: string }) | 
     const [, unit = '', line, message = ''] = located;
     return isKnownOtherwise.test(message)
       ? null
-      : { unit, line: Number(line), message: withoutStop(message) };
+      : { unit, line: Number(line), message: message.replace(/\.$/, '') };
   }
   const [, refused] = /^Unit (\S+) has a bad unit file setting/.exec(text) ?? [];
   if (refused !== undefined)
@@ -59,7 +59,3 @@ function readLine(text: string): (SystemdFinding & { readonly unit: string }) | 
 
 /** Ignored findings: `checkUnitFile` reports unknown sections, and builds of systemd differ. */
 const isKnownOtherwise = /^Unknown section|compile|compiled/i;
-
-function withoutStop(sentence: string): string {
-  return sentence.replace(/\.$/, '');
-}

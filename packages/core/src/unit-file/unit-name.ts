@@ -14,11 +14,11 @@ export const unitTypes = [
   'target',
   'timer',
 ] as const;
-export type UnitType = (typeof unitTypes)[number];
+type UnitType = (typeof unitTypes)[number];
 
 const templateTypes: readonly string[] = ['path', 'service', 'socket', 'target', 'timer'];
 
-export interface UnitName {
+interface UnitName {
   readonly name: string;
   /** The name without the type: `web@1` of `web@1.service`. */
   readonly stem: string;
@@ -68,6 +68,11 @@ export function parseUnitName(name: string): UnitName {
 export function templateOf(name: string): string | null {
   const { prefix, instance, type } = parseUnitName(name);
   return instance === null || instance === '' ? null : `${prefix}@.${type}`;
+}
+
+/** Returns the template of an instance, or else the unit's own name. */
+export function groupNameOf(unit: string): string {
+  return templateOf(unit) ?? unit;
 }
 
 /** Appends `.service` unless the name ends in a unit type. */

@@ -6,7 +6,7 @@ import { defaultUpdateGroup, updateGroupKey } from '../model/update.ts';
 type Records = Pick<ClusterSnapshot, 'settings' | 'updateGroups'>;
 
 /** The fields of a reboot task that are copied from the machine's record. */
-export type RebootFacts = Pick<
+type RebootFacts = Pick<
   RebootTask,
   | 'bootId'
   | 'hostname'

@@ -1,5 +1,4 @@
-import { parseWindow, periodAt } from './window.ts';
-import { windowState } from './window-state.ts';
+import { parseWindow, periodAt, windowState } from './window.ts';
 
 test.each([
   ['Sat 02:00/4h Europe/Berlin', '2026-12-24T12:00', '2026-12-26T01:00', '2026-12-26T05:00'],

@@ -1,8 +1,8 @@
-import type { Period } from '../model/update.ts';
+import type { Period, UpdateGroup } from '../model/update.ts';
 import { parseTimeSpan } from '../text/time-span.ts';
 
 /** A time of the week or of the day in which updates may reboot machines. */
-export interface UpdateWindow {
+interface UpdateWindow {
   /** The weekdays on which the window opens, where 0 is Sunday. */
   readonly days: ReadonlySet<number>;
   /** The local time at which the window opens, in ms after midnight. */
@@ -55,7 +55,7 @@ export function periodAt(window: UpdateWindow, at: number): Period {
 }
 
 /** Returns the day and the time in the window's zone: `Sat 06:00 (Europe/Berlin)`. */
-export function localTime({ offsetAt, timeZone }: UpdateWindow, at: number): string {
+function localTime({ offsetAt, timeZone }: UpdateWindow, at: number): string {
   const local = new Date(at + offsetAt(at));
   return `${local.toUTCString().slice(0, 3)} ${local.toISOString().slice(11, 16)} (${timeZone})`;
 }
@@ -96,4 +96,34 @@ function offsetsOf(timeZone: string): UpdateWindow['offsetAt'] | null {
     if (error instanceof RangeError) return null;
     throw error;
   }
+}
+
+interface WindowState {
+  readonly isOpen: boolean;
+  /** The current period, or else the next one. Null if the group has no valid window. */
+  readonly period: Period | null;
+  /** A description such as `open until Sat 06:00 (Europe/Berlin)`. */
+  readonly text: string;
+}
+
+/** A cache, because time zones are slow to compute and the leader asks in each pass. */
+const known = new WeakMap<UpdateGroup, Period & { readonly state: WindowState }>();
+
+/** Evaluates a group's reboot window. One that cannot be parsed, as with old tzdata, is closed. */
+export function windowState(group: UpdateGroup, at: number): WindowState {
+  if (group.window === undefined) return { isOpen: true, period: null, text: 'always open' };
+  const last = known.get(group);
+  if (last !== undefined && last.start <= at && at < last.end) return last.state;
+  const window = parseWindow(group.window);
+  if (typeof window === 'string') return { isOpen: false, period: null, text: `closed: ${window}` };
+  const period = periodAt(window, at);
+  const isOpen = period.start <= at;
+  const end = isOpen ? period.end : period.start;
+  const state = {
+    isOpen,
+    period,
+    text: `${isOpen ? 'open' : 'closed'} until ${localTime(window, end)}`,
+  };
+  known.set(group, { start: at, end, state });
+  return state;
 }

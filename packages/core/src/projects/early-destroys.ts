@@ -6,15 +6,15 @@ import { groupBy } from '../runtime/group-by.ts';
 import { isServing } from '../status/condition.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
 import type { NamedCredential } from '../unit-file/named-credentials.ts';
-import { templateOf } from '../unit-file/unit-name.ts';
-import { excessPhrase, groupNameOf, groupSizes, handoversOf, stepBudget } from './handovers.ts';
+import { groupNameOf, templateOf } from '../unit-file/unit-name.ts';
+import { excessPhrase, groupSizes, handoversOf, stepBudget } from './handovers.ts';
 import type { StepBudget } from './handovers.ts';
-import { heirsOf } from './heirs.ts';
+import { heirsOf } from './renamed-units.ts';
 import type { RolloutScope } from './rollout-scope.ts';
 import { heirPreparation, presentProgress, unitProgress } from './unit-progress.ts';
 
 /** Which dropped units a rollout destroys before the new units are up. */
-export interface EarlyEnds {
+interface EarlyEnds {
   /** The units to destroy now. */
   readonly going: ReadonlySet<string>;
   /** For each new unit that has no room yet, the reason why nothing is destroyed for it now. */
@@ -49,7 +49,7 @@ class Decision implements EarlyEnds {
   readonly #scope: RolloutScope;
   readonly #unproven: ReadonlySet<string>;
   readonly #unwritten: ReadonlySet<string>;
-  readonly #doomed: ReadonlyMap<string, Unit>;
+  readonly #toDestroy: ReadonlyMap<string, Unit>;
   #sizeOf: ((unit: string) => number) | undefined;
 
   constructor(
@@ -63,54 +63,56 @@ class Decision implements EarlyEnds {
     this.#scope = scope;
     this.#unproven = unproven;
     this.#unwritten = new Set(snapshot.projects.get(revision.project)?.unwritten);
-    this.#doomed = new Map(scope.toDestroy.map((unit) => [unit.name, unit]));
+    this.#toDestroy = new Map(scope.toDestroy.map((unit) => [unit.name, unit]));
   }
 
   /** Takes as many handover steps as `MaxUnavailable=` allows, first those without downtime. */
   advance({ steps }: Handover): void {
-    const open = steps.filter(({ ends }) => ends.some((name) => this.#doomed.has(name)));
-    const { homeless, down, failed } = this.#successorsOf(steps, open);
-    if (homeless.length === 0 && down.length === 0) return;
+    const open = steps.filter(({ ends }) => ends.some((name) => this.#toDestroy.has(name)));
+    const { needRoom, down, failed } = this.#successorsOf(steps, open);
+    if (needRoom.length === 0 && down.length === 0) return;
     // These old units are unplaced too, and would take the room that is freed, so they go first.
     for (const { ends } of open.filter(({ starts }) => starts.length === 0)) this.#end(ends);
     const ranked = open
-      .filter(({ starts }) => starts.length > 0 && homeless.length > 0)
+      .filter(({ starts }) => starts.length > 0 && needRoom.length > 0)
       .map((step) => ({ step, ...this.#budgetOf(step) }))
       .sort((a, b) => Math.sign(a.cost) - Math.sign(b.cost));
-    let obstacle = failed === undefined ? null : `${failed} has failed`;
+    let blocker = failed === undefined ? null : `${failed} has failed`;
     const oldDown = open
       .flatMap(({ ends, starts }) => (starts.length === 0 ? [] : ends))
       .filter((name) => this.#isDown(name));
     for (const { step, ...budget } of ranked) {
       const others = oldDown.filter((name) => !step.ends.includes(name) && !this.going.has(name));
-      obstacle ??=
+      blocker ??=
         this.#unsetCredential(step) ??
         excessPhrase(step, budget) ??
-        budgetObstacle(budget, budget.cost === 0 ? down : [...down, ...others]);
-      if (obstacle !== null) break;
+        budgetBlocker(budget, budget.cost === 0 ? down : [...down, ...others]);
+      if (blocker !== null) break;
       this.#end(step.ends);
       down.push(...step.starts.slice(0, 1));
     }
-    for (const name of homeless) this.waiting.set(name, obstacle ?? 'its place is being freed');
+    for (const name of needRoom) this.waiting.set(name, blocker ?? 'its place is being freed');
   }
 
   /** Decides whether to destroy a dropped unit early that is not part of a handover. */
   consider(unit: Unit): void {
     const { name } = unit;
-    const heirs = heirsOf(this.#snapshot, name).filter((heir) => this.#revision.units.has(heir));
-    if (heirs.length > 0) this.#bequeath(name, heirs);
+    const renamedUnits = heirsOf(this.#snapshot, name).filter((renamed) =>
+      this.#revision.units.has(renamed),
+    );
+    if (renamedUnits.length > 0) this.#destroyIfReplaced(name, renamedUnits);
     else if (this.#revision.dropped.get(name) !== 'first' && this.#usesUpBudget(unit))
       this.going.add(name);
   }
 
   /**
    * Classifies the new units of a handover. Any instance may take freed room, so they are counted:
-   * an unplaced one is `homeless` if an open step will free room for it, and `down` otherwise.
+   * an unplaced one is in `needRoom` if an open step will free room for it, and else in `down`.
    */
   #successorsOf(
     steps: readonly HandoverStep[],
     open: readonly HandoverStep[],
-  ): { homeless: string[]; down: string[]; failed: string | undefined } {
+  ): { needRoom: string[]; down: string[]; failed: string | undefined } {
     const [snapshot, { units: wanted }] = [this.#snapshot, this.#revision];
     const groups = new Set(steps.flatMap(({ starts }) => starts.map(groupNameOf)));
     // An unwritten unit waits for another unit, which may still fail, so it needs no room yet.
@@ -127,7 +129,7 @@ class Decision implements EarlyEnds {
     );
     const listed = [...wanted].filter(([, { desiredState }]) => desiredState !== 'inactive');
     const names = [...listed.map(([name]) => name), ...this.#scope.changed.map(({ name }) => name)];
-    const found = { homeless: [] as string[], down: [] as string[] };
+    const found = { needRoom: [] as string[], down: [] as string[] };
     let failed: string | undefined;
     for (const name of [...new Set(names.filter(isMember))].sort().reverse()) {
       const unit = snapshot.units.get(name);
@@ -135,15 +137,15 @@ class Decision implements EarlyEnds {
       const freed = (cleared.get(name) ?? []).map(({ step }) => step);
       if (state === 'failed') failed = name;
       if (unit !== undefined && storedFacts(snapshot, name, unit.hash).isGlobal) {
-        if (isLater.has(name)) found.homeless.push(name);
+        if (isLater.has(name)) found.needRoom.push(name);
         if (this.#isArriving(unit, freed)) found.down.unshift(name);
       } else if (state === 'waiting') {
         // The unit keeps its old file until its turn comes, and that file may have failed too.
-        if (isLater.has(name)) found.homeless.push(name);
+        if (isLater.has(name)) found.needRoom.push(name);
         else if (freed.length > 0 || (unit?.desiredState === 'launched' && !this.#serves(name)))
           found.down.unshift(name);
       } else if (state === 'unplaced' && places.get(groupNameOf(name))?.pop() !== undefined) {
-        found.homeless.push(name);
+        found.needRoom.push(name);
       } else if (this.#unproven.has(name)) found.down.unshift(name);
     }
     return { ...found, failed };
@@ -180,26 +182,26 @@ class Decision implements EarlyEnds {
   }
 
   /** Destroys an old unit once its renamed units are prepared. `heldUnits` staggers instances. */
-  #bequeath(name: string, heirs: readonly string[]): void {
+  #destroyIfReplaced(name: string, renamedUnits: readonly string[]): void {
     const snapshot = this.#snapshot;
-    const ready = heirs
-      .flatMap((heir) => snapshot.units.get(heir) ?? [])
+    const ready = renamedUnits
+      .flatMap((renamed) => snapshot.units.get(renamed) ?? [])
       .filter(({ desiredState }) => desiredState !== 'inactive');
     // The old unit keeps running until the renamed units have their images and credentials.
-    if (ready.length === 0 || ready.some((heir) => heirPreparation(snapshot, heir) !== null))
+    if (ready.length === 0 || ready.some((renamed) => heirPreparation(snapshot, renamed) !== null))
       return;
-    const step = { ends: [name], starts: ready.map((heir) => heir.name) };
+    const step = { ends: [name], starts: ready.map((renamed) => renamed.name) };
     const budget = this.#budgetOf(step);
-    const down = [...this.#doomed.keys()].filter(
+    const down = [...this.#toDestroy.keys()].filter(
       (other) =>
         other !== name &&
         groupNameOf(other) === groupNameOf(name) &&
         (this.going.has(other) || this.#isDown(other)),
     );
-    const obstacle =
-      budget.cost === 0 ? null : (excessPhrase(step, budget) ?? budgetObstacle(budget, down));
-    if (obstacle === null) this.going.add(name);
-    else for (const heir of step.starts) this.waiting.set(heir, obstacle);
+    const blocker =
+      budget.cost === 0 ? null : (excessPhrase(step, budget) ?? budgetBlocker(budget, down));
+    if (blocker === null) this.going.add(name);
+    else for (const renamed of step.starts) this.waiting.set(renamed, blocker);
   }
 
   /** Whether a dropped instance of a template that stays is down, and can be spared. */
@@ -228,7 +230,7 @@ class Decision implements EarlyEnds {
   }
 
   #end(names: readonly string[]): void {
-    for (const name of names) if (this.#doomed.has(name)) this.going.add(name);
+    for (const name of names) if (this.#toDestroy.has(name)) this.going.add(name);
   }
 
   #serves(name: string): boolean {
@@ -236,14 +238,14 @@ class Decision implements EarlyEnds {
   }
 
   #isDown(name: string): boolean {
-    const unit = this.#doomed.get(name);
+    const unit = this.#toDestroy.get(name);
     if (unit?.desiredState !== 'launched' || this.#serves(name)) return false;
     return presentProgress(this.#snapshot, unit).state !== 'done';
   }
 }
 
 /** Says why a step has to wait while these units are down, or null if it need not. */
-function budgetObstacle({ cost, allowed }: StepBudget, down: readonly string[]): string | null {
+function budgetBlocker({ cost, allowed }: StepBudget, down: readonly string[]): string | null {
   if ((down.length + 1) * Math.max(1, cost) <= Math.max(1, allowed)) return null;
   return `${down[0]} has to be up first (MaxUnavailable=)`;
 }

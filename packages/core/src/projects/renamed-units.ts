@@ -4,11 +4,11 @@ import type { HomeContent } from '../model/home.ts';
 import type { RevisionContent } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
-import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
-import type { DueUnit } from './due-units.ts';
+import { groupNameOf, parseUnitName } from '../unit-file/unit-name.ts';
+import type { DueUnit } from './pending-writes.ts';
 
 /** The work that a rollout still has to do. */
-interface Change extends Pick<RevisionContent, 'units'> {
+interface Work extends Pick<RevisionContent, 'units'> {
   readonly due: readonly DueUnit[];
   /** The unit file texts of `units`, by hash. */
   readonly files: ClusterSnapshot['files'];
@@ -30,7 +30,7 @@ interface Predecessor {
  */
 export function inheritedHomes(
   snapshot: ClusterSnapshot,
-  change: Change,
+  change: Work,
 ): ReadonlyMap<string, HomeContent | null> {
   const homes = new Map<string, HomeContent | null>();
   if (change.dropped.length === 0 && snapshot.homes.size === 0) return homes;
@@ -43,8 +43,8 @@ export function inheritedHomes(
   });
   // No two instances of a template may inherit the data of the same old unit.
   const taken = new Set<string>();
-  const keyOf = (heir: string, { unit }: Predecessor): string =>
-    `${templateOf(heir) ?? heir} ${unit.name}`;
+  const keyOf = (renamed: string, { unit }: Predecessor): string =>
+    `${groupNameOf(renamed)} ${unit.name}`;
   for (const { name, namesake } of choices) if (namesake) taken.add(keyOf(name, namesake));
   for (const { name, candidates, namesake } of choices) {
     const chosen = namesake ?? candidates.find((each) => !taken.has(keyOf(name, each)));
@@ -68,14 +68,13 @@ export function predecessorsOf(
 
 /** Returns the renamed units that wait to take over this unit's data. They may not exist yet. */
 export function heirsOf({ homes }: Pick<ClusterSnapshot, 'homes'>, name: string): string[] {
-  const heirs: string[] = [];
-  for (const { unit, inheritedFrom } of homes.values())
-    if (inheritedFrom?.includes(name) === true) heirs.push(unit);
-  return heirs;
+  return [...homes.values()]
+    .filter((home) => home.inheritedFrom?.includes(name))
+    .map(({ unit }) => unit);
 }
 
 /** Returns the data paths of the sticky units that are new or wait to inherit, sorted by unit. */
-function newStickyUnits(snapshot: ClusterSnapshot, change: Change): Map<string, readonly string[]> {
+function newStickyUnits(snapshot: ClusterSnapshot, change: Work): Map<string, readonly string[]> {
   const created = change.due.filter(({ current }) => current === null).map(({ name }) => name);
   const waiting = [...snapshot.homes.keys()].filter(
     (name) => predecessorsOf(snapshot, name).length > 0,
@@ -100,28 +99,28 @@ function predecessorOf(snapshot: ClusterSnapshot, unit: Unit): Predecessor | nul
 }
 
 /** The choice of predecessors is stable: a unit that was passed over once is not chosen later. */
-function mayPrecede({ homes }: ClusterSnapshot, { unit }: Predecessor, heir: string): boolean {
-  const home = homes.get(heir);
+function mayPrecede({ homes }: ClusterSnapshot, { unit }: Predecessor, renamed: string): boolean {
+  const home = homes.get(renamed);
   if (home?.inheritedFrom === undefined) return true;
   return home.inheritedFrom.includes(unit.name) || unit.createRevision > home.modRevision;
 }
 
-function isSameInstance({ unit }: Predecessor, heir: string): boolean {
-  const { instance } = parseUnitName(heir);
+function isSameInstance({ unit }: Predecessor, renamed: string): boolean {
+  const { instance } = parseUnitName(renamed);
   return instance !== null && parseUnitName(unit.name).instance === instance;
 }
 
 /** Builds a home that waits for all old units with the same data there, and their predecessors. */
 function homeFrom(
   snapshot: ClusterSnapshot,
-  heir: string,
+  renamed: string,
   { unit, machine }: Predecessor,
   candidates: readonly Predecessor[],
 ): HomeContent {
   const there = candidates.filter((each) => each.machine === machine).map(({ unit }) => unit.name);
-  const ending = [heir, ...there]
+  const ending = [renamed, ...there]
     .flatMap((name) => predecessorsOf(snapshot, name))
-    .filter((name) => name !== heir && !snapshot.units.has(name));
+    .filter((name) => name !== renamed && !snapshot.units.has(name));
   const { hostname } = snapshot.machines.get(machine) ?? snapshot.homes.get(unit.name) ?? {};
   const inheritedFrom = [...new Set([...there, ...ending])].sort();
   return { machine, ...(hostname === undefined ? {} : { hostname }), inheritedFrom };

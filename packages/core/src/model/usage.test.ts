@@ -1,5 +1,5 @@
 import { countersOf } from '../testing/counters.ts';
-import { useBetween } from './use.ts';
+import { useBetween } from './usage.ts';
 
 const round = (at: number, cpuSeconds: number | null, machine = 'm1') => [
   { machine, at, units: [countersOf('a.service', { cpuSeconds, writtenBytes: at })] },

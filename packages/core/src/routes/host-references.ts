@@ -1,7 +1,8 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Route } from '../model/route.ts';
+import { groupBy } from '../runtime/group-by.ts';
 import { factsOf, storedFacts } from '../unit-facts/unit-facts.ts';
-import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
+import { groupNameOf, parseUnitName } from '../unit-file/unit-name.ts';
 
 /** One `Route=` line in one of a unit's files. It reserves the host against other owners. */
 export interface HostUse extends Route {
@@ -27,14 +28,8 @@ export function hostUses(
   snapshot: ClusterSnapshot,
   names: Iterable<string> = new Set([...snapshot.units.keys(), ...snapshot.states.keys()]),
 ): ReadonlyMap<string, readonly HostUse[]> {
-  const byHost = new Map<string, HostUse[]>();
   const ofUnits = [...names].flatMap((name) => hostUsesOf(snapshot, name));
-  for (const use of [...ofUnits, ...usesOfRevisions(snapshot)]) {
-    const uses = byHost.get(use.host);
-    if (uses === undefined) byHost.set(use.host, [use]);
-    else uses.push(use);
-  }
-  return byHost;
+  return groupBy([...ofUnits, ...usesOfRevisions(snapshot)], ({ host }) => host);
 }
 
 /** Returns the routes in all files of one unit, except the files in project revisions. */
@@ -60,7 +55,7 @@ export function hostUsesOf(snapshot: ClusterSnapshot, name: string): HostUse[] {
   for (const { hash } of snapshot.assignments.get(name)?.values() ?? []) add(hash, 'copy');
   add(snapshot.placements.get(name)?.hash, 'copy');
   if (snapshot.changes.size > 0)
-    add(snapshot.changes.get(templateOf(name) ?? name)?.good.get(name), 'rollback');
+    add(snapshot.changes.get(groupNameOf(name))?.good.get(name), 'rollback');
   return uses;
 }
 

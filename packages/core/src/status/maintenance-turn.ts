@@ -1,9 +1,8 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Assignment } from '../model/assignment.ts';
-import { olderMachines } from '../model/older-machines.ts';
+import { olderMachines } from '../model/feature-versions.ts';
 import { isHeld } from '../recovery/restore.ts';
-import type { DueMaintenance } from '../recovery/server-health.ts';
-import type { ServerTurn } from '../recovery/server-turn.ts';
+import type { DueMaintenance, ServerTurn } from '../recovery/server-health.ts';
 import { countVotes, isMemberDown } from '../recovery/servers.ts';
 import type { SeenServer } from '../recovery/servers.ts';
 import { isDown } from './activity.ts';
@@ -72,8 +71,8 @@ export function judgeTurn(
   { machine, work }: Work,
   isConfirmed: boolean,
 ): TurnPlan {
-  const obstacle = turnObstacle(facts, machine);
-  if (obstacle !== null) return { type: 'blocked', machine, work, why: obstacle };
+  const blocker = turnBlocker(facts, machine);
+  if (blocker !== null) return { type: 'blocked', machine, work, why: blocker };
   const voters = facts.servers.filter(isVoter);
   const own = voters.find((server) => server.machine === machine);
   const pausesEtcd = own !== undefined && voters.length < 3;
@@ -113,7 +112,7 @@ function isVoter({ member }: SeenServer): boolean {
   return member?.isLearner === false;
 }
 
-function turnObstacle({ snapshot, servers, leaving }: TurnFacts, next: string): string | null {
+function turnBlocker({ snapshot, servers, leaving }: TurnFacts, next: string): string | null {
   if (isHeld(snapshot.restore)) return 'a restore waits for "musterctl accept"';
   const older = olderMachines(snapshot, 'recovery');
   for (const server of servers) {

@@ -2,9 +2,9 @@ import type { Assignment } from '../model/assignment.ts';
 import type { DueMaintenance, ServerHealth } from '../recovery/server-health.ts';
 import type { SeenServer } from '../recovery/servers.ts';
 import type { Evidence } from './finding.ts';
-import { waitingMaintenance } from './maintenance-causes.ts';
-import { planTurn } from './plan-turn.ts';
-import type { TurnFacts } from './plan-turn.ts';
+import { planTurn } from './maintenance-turn.ts';
+import type { TurnFacts } from './maintenance-turn.ts';
+import { waitingMaintenance } from './server-causes.ts';
 
 interface Traits {
   readonly due?: DueMaintenance;

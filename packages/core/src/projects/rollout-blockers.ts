@@ -7,21 +7,20 @@ import { groupBy } from '../runtime/group-by.ts';
 import { changeOf, failureOfFile, holdingFailure } from '../status/failed-change.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
-import { parseUnitName } from '../unit-file/unit-name.ts';
-import { groupNameOf } from './handovers.ts';
+import { groupNameOf, parseUnitName } from '../unit-file/unit-name.ts';
 import { lastCompleted } from './rollout-scope.ts';
 import type { RolloutScope } from './rollout-scope.ts';
 import { unitProgress } from './unit-progress.ts';
 
 /** Why a unit blocks the completion of a rollout, although it may have nothing left to do. */
-export interface OwedRun {
+interface OwedRun {
   /** A human-readable explanation of what the rollout waits for. */
   readonly reason: string;
   /** The run that has failed. Absent if none is known. */
   readonly failed?: Pick<ChangeFailure, 'machine' | 'invocationId'>;
 }
 
-interface Basis {
+interface Context {
   readonly snapshot: ClusterSnapshot;
   readonly project: Project;
   readonly revision: ProjectRevision;
@@ -32,7 +31,7 @@ interface Basis {
   readonly written: readonly (readonly [string, ProjectUnit])[];
 }
 
-type Owed = readonly [unit: string, run: OwedRun];
+type Entry = readonly [unit: string, blocker: OwedRun];
 
 /**
  * A rollout skips units that were stopped or destroyed by hand, or that no agent has. This finds
@@ -54,17 +53,17 @@ export function owedRuns(
       !unwritten.has(name) &&
       (desiredState === 'launched' || hasInstances === true),
   );
-  const basis = { snapshot, project, revision, scope, known, written };
+  const context = { snapshot, project, revision, scope, known, written };
   // For a unit with several reasons, the last one is shown.
   return new Map(
-    [unprovenFiles, neededUnits, lateCrashes, storedFailures].flatMap((f) => f(basis)),
+    [untestedFiles, neededUnits, lateCrashes, storedFailures].flatMap((f) => f(context)),
   );
 }
 
 /** At least one instance has to come up with each new file, or an undo could restore a bad one. */
-function unprovenFiles({ snapshot, project, scope, known, written }: Basis): Owed[] {
+function untestedFiles({ snapshot, project, scope, known, written }: Context): Entry[] {
   const keyOf = (name: string, hash: string): string => `${groupNameOf(name)} ${hash}`;
-  const proven = new Set(
+  const tested = new Set(
     [...known]
       .filter(([, unit]) => unit.desiredState === 'launched' || unit.hasInstances === true)
       .map(([name, { hash }]) => keyOf(name, hash)),
@@ -73,24 +72,23 @@ function unprovenFiles({ snapshot, project, scope, known, written }: Basis): Owe
   const isBack = (name: string, { hash, hasInstances }: ProjectUnit): boolean =>
     hasInstances === true && known.get(name)?.hash === hash;
   const open = written.filter(
-    ([name, unit]) => !proven.has(keyOf(name, unit.hash)) && !isBack(name, unit),
+    ([name, unit]) => !tested.has(keyOf(name, unit.hash)) && !isBack(name, unit),
   );
   const changed = groupBy(
     scope.changed.filter(({ name }) => !parseUnitName(name).isTemplate),
     ({ name, hash }) => keyOf(name, hash),
   );
   // A unit that is not skipped will test the file, because the rollout waits for it anyway.
-  const willProve = (unit: Unit): boolean => whyPassedOver(snapshot, unit.name)?.isFree !== false;
+  const willTest = (unit: Unit): boolean => whySkipped(snapshot, unit.name)?.isFree !== false;
   const groups = groupBy(open, ([name, { hash }]) => keyOf(name, hash));
   return [...groups].flatMap(([key, listed]) => {
     const instances = changed.get(key) ?? [];
-    if (instances.some(willProve)) return [];
-    return listed.flatMap(([name, { hasInstances }]): Owed[] => {
+    if (instances.some(willTest)) return [];
+    return listed.flatMap(([name, { hasInstances }]): Entry[] => {
       const owner = snapshot.units.get(name)?.project?.name ?? project.name;
       if (owner !== project.name) return [];
       const unit = hasInstances === true ? (instances[0]?.name ?? null) : name;
-      const { why, remedy } =
-        unit === null ? noInstance : (whyPassedOver(snapshot, unit) ?? replaced);
+      const { why, remedy } = unit === null ? noInstance : (whySkipped(snapshot, unit) ?? replaced);
       return [[unit ?? name, { reason: `${why}, and its new file has to run first: ${remedy}` }]];
     });
   });
@@ -100,19 +98,19 @@ function unprovenFiles({ snapshot, project, scope, known, written }: Basis): Owe
  * Finds skipped units that have to run first: oneshots that others are ordered after, such as a
  * migration, and new units that may replace one that is to be destroyed.
  */
-function neededUnits({ snapshot, revision, scope, known, written }: Basis): Owed[] {
-  const [doomed] = scope.toDestroy;
+function neededUnits({ snapshot, revision, scope, known, written }: Context): Entry[] {
+  const [toDestroy] = scope.toDestroy;
   let predecessors: ReadonlySet<string> | undefined;
-  return written.flatMap(([name, { hash, desiredState }]): Owed[] => {
-    const passed = desiredState === 'launched' ? whyPassedOver(snapshot, name) : null;
-    if (passed === null) return [];
-    const { why, remedy } = passed;
+  return written.flatMap(([name, { hash, desiredState }]): Entry[] => {
+    const skipped = desiredState === 'launched' ? whySkipped(snapshot, name) : null;
+    if (skipped === null) return [];
+    const { why, remedy } = skipped;
     const { isOneshot, order } = storedFacts(snapshot, name, hash);
     predecessors ??= namedInAfter(snapshot, revision);
     const isFirst = predecessors.has(name) || order.before.some((each) => revision.units.has(each));
     if (isOneshot && isFirst) return [[name, { reason: `${why}, and it has to end well first` }]];
-    if (doomed === undefined || known.has(name)) return [];
-    const reason = `${why}, and it has to run before ${doomed.name} is destroyed: ${remedy}`;
+    if (toDestroy === undefined || known.has(name)) return [];
+    const reason = `${why}, and it has to run before ${toDestroy.name} is destroyed: ${remedy}`;
     return [[name, { reason }]];
   });
 }
@@ -122,7 +120,7 @@ function neededUnits({ snapshot, revision, scope, known, written }: Basis): Owed
  * `MinReadySec=` is ignored, because many programs exit until their database is up. A later one
  * counts if the unit has a health check, or if other units are to be destroyed.
  */
-function lateCrashes({ snapshot, revision, scope, known }: Basis): Owed[] {
+function lateCrashes({ snapshot, revision, scope, known }: Context): Entry[] {
   return scope.changed.flatMap(({ name, hash, desiredState }) => {
     const crashed = [...(snapshot.states.get(name)?.values() ?? [])].find(
       (state) => state.crash !== undefined && state.hash === hash,
@@ -141,7 +139,7 @@ function lateCrashes({ snapshot, revision, scope, known }: Basis): Owed[] {
 }
 
 /** A stored failure blocks the rollout, whatever has happened to the failed instance since. */
-function storedFailures({ snapshot, scope, written }: Basis): Owed[] {
+function storedFailures({ snapshot, scope, written }: Context): Entry[] {
   if (snapshot.changes.size === 0) return [];
   const launched = scope.changed.filter(({ desiredState }) => desiredState === 'launched');
   const failures = [
@@ -157,7 +155,7 @@ function storedFailures({ snapshot, scope, written }: Basis): Owed[] {
   );
 }
 
-interface PassedOver {
+interface SkipReason {
   readonly why: string;
   readonly remedy: string;
   /** Nobody stopped the unit: it is global, and merely has no matching machine. */
@@ -173,7 +171,7 @@ const noInstance = {
   remedy: 'start one, or give it the number 0 in muster.yaml',
 };
 
-function whyPassedOver(snapshot: ClusterSnapshot, name: string): PassedOver | null {
+function whySkipped(snapshot: ClusterSnapshot, name: string): SkipReason | null {
   const unit = snapshot.units.get(name);
   if (unit === undefined)
     return { why: 'it was destroyed', remedy: '`apply --reset` creates it again', isFree: false };

@@ -30,7 +30,10 @@ export interface Run {
  */
 export interface Runs {
   readonly unit: string;
-  /** Oldest first. A content's last run counts. While that is open or lost, earlier ones stay. */
+  /**
+   * The runs, oldest first. For each version of the job (`content`) the latest run counts. Earlier
+   * runs of that version are kept while the latest is open or lost.
+   */
   readonly runs: readonly Run[];
   readonly modRevision: Revision;
 }

@@ -1,8 +1,8 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { ProjectRevision } from '../model/project.ts';
 import type { Revision } from '../model/unit.ts';
-import { dueUnits, wantedRevision } from '../projects/due-units.ts';
-import type { DueUnit } from '../projects/due-units.ts';
+import { dueUnits, wantedRevision } from '../projects/pending-writes.ts';
+import type { DueUnit } from '../projects/pending-writes.ts';
 import { rolloutScope } from '../projects/rollout-scope.ts';
 import { isHeld, isOfHold } from '../recovery/restore.ts';
 

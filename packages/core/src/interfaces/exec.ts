@@ -39,7 +39,7 @@ export interface RunRequest {
  * earlier request with the same id may have started the command. `not-runnable` means that the kind
  * of work does not suit the unit.
  */
-export type RunRefusal =
+type RunRefusal =
   | 'invalid-run'
   | 'other-boot'
   | 'unknown-run'

@@ -1,0 +1,6 @@
+/** What is wrong with a unit file, as one sentence for each problem or warning. */
+export interface UnitFileFindings {
+  /** The reasons to refuse the unit. */
+  readonly problems: readonly string[];
+  readonly warnings: readonly string[];
+}
